@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "assemble/judge.h"
-#include "base/clock.h"
 #include "config/record.h"
 #include "dm-io/samples.h"
 
@@ -17,9 +16,10 @@ struct facts {
   const struct membership *log;
   struct inspections *all;
   const struct candidate *c;
-  const struct inspection *seen, *place; /* the region; its own copy of the log, if that exists */
-  const struct membership *own;          /* what is there, if it is valid */
-  bool has_labels;                       /* it is meant to have one */
+  const struct inspection *seen,
+    *own_seen;                  /* the region; its own copy of the log, if that exists */
+  const struct membership *own; /* what is there, if it is valid */
+  bool needs_own_log;           /* it is meant to have one */
 
   /* Of the leg; all zero for a new one. */
   struct log_leg_description known;
@@ -46,7 +46,7 @@ legs_with_identity (const struct facts *f)
 
 /* A server that has no label for it is not the one that had. */
 static bool
-is_other_thing (const struct facts *f)
+has_other_identity (const struct facts *f)
 {
   return identity_differs (&f->leg.identity, &f->seen->identity) ||
          (f->seen->export.is_connected && identity_is_replica (&f->leg.identity) &&
@@ -65,14 +65,14 @@ is_known_only_there (const struct facts *f)
  * has no label, as the user wishes.
  */
 static bool
-lacks_label (const struct facts *f)
+lacks_own_log (const struct facts *f)
 {
   const char *uuid = f->log->log.uuid;
 
-  if (!f->has_labels || f->seen->link != NULL || f->own != NULL ||
-      (f->place == NULL && !is_file (f)))
+  if (!f->needs_own_log || f->seen->link != NULL || f->own != NULL ||
+      (f->own_seen == NULL && !is_file (f)))
     return false;
-  return (f->place == NULL || strcmp (f->place->uuid, uuid) != 0) &&
+  return (f->own_seen == NULL || strcmp (f->own_seen->uuid, uuid) != 0) &&
          strcmp (inspect (f->all, inspect (f->all, f->leg.place)->own_log)->uuid, uuid) != 0;
 }
 
@@ -100,13 +100,9 @@ judge_disk (const struct membership *log, const struct inspection *seen,
   if (!is_ours (log, own))
     return DISK_IS_LEG;
 
-  const uint64_t recorded =
-    log->log
-      .legs[own->log.leg >= 0 &&
-                identity_is_same (&log->legs[own->log.leg].identity, &seen->identity) ?
-              own->log.leg :
-              slot]
-      .label;
+  const bool says_slot =
+    own->log.leg >= 0 && identity_is_same (&log->legs[own->log.leg].identity, &seen->identity);
+  const uint64_t recorded = log->log.legs[says_slot ? own->log.leg : slot].label;
 
   return own->log.sequence < recorded && !may_be_torn (own, recorded) ? DISK_IS_OLD_IMAGE :
                                                                         DISK_IS_LEG;
@@ -148,9 +144,10 @@ judge_was_served_since (const struct membership *log, const struct membership *o
 }
 
 struct identity
-judge_recorded_copy (const struct membership *log, const struct spec *place)
+judge_recorded_copy (const struct membership *log, const struct spec *location)
 {
-  g_autofree char *id = spec_id (place), *text = record_identity (log->log.record, RECORD_COPY, id);
+  g_autofree char *id = spec_id (location),
+                  *text = record_identity (log->log.record, RECORD_COPY, id);
 
   return identity_parse (text);
 }
@@ -166,7 +163,7 @@ judge_is_clone (const char *record, const struct inspection *seen)
 
 struct spec *
 judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disks,
-                 const struct spec *place, const struct identity *known, const char *record)
+                 const struct spec *location, const struct identity *known, const char *record)
 {
   AUTO_SPEC *found = NULL;
 
@@ -174,9 +171,9 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
     const struct spec *disk = disks->pdata[i];
     const struct inspection *seen = look (all, disk);
     AUTO_SPEC *whole = spec_of_path (disk->absolute, true);
-    AUTO_SPEC *there = known->kind == IDENTITY_LABEL && place->is_log ?
+    AUTO_SPEC *there = known->kind == IDENTITY_LABEL && location->is_log ?
                          inspection_expand (seen, whole) :
-                         spec_moved_to (place, disk->absolute);
+                         spec_moved_to (location, disk->absolute);
 
     if (there != NULL && !judge_is_clone (record, seen) && seen->medium->overlay == NULL &&
         (known->kind == IDENTITY_LABEL ||
@@ -192,7 +189,7 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
 
 /* A file that has taken the place of one is checked for its contents when it is open. */
 char *
-judge_copy (const struct membership *log, const struct spec *place, const struct identity *known,
+judge_copy (const struct membership *log, const struct spec *location, const struct identity *known,
             const struct inspection *seen, bool is_clone, bool is_named)
 {
   const bool is_other =
@@ -206,7 +203,7 @@ judge_copy (const struct membership *log, const struct spec *place, const struct
   if (inspection_is (seen, LOCATION_DISK) &&
       (is_clone || seen->medium->overlay != NULL || (is_other && !is_current)))
     spec_refuse (
-      &why, place,
+      &why, location,
       "is another disk than it was, and is left as it is; if what that holds may be lost, "
       "use 'dmioctl log remove' and 'dmioctl log add'");
   return why;
@@ -220,19 +217,19 @@ judge_copy (const struct membership *log, const struct spec *place, const struct
  * split brain of one of our legs, the mirror looks at all copies that may have been used with it.
  */
 static char *
-claim_of_label (const struct facts *f)
+claim_of_own_log (const struct facts *f)
 {
   const bool is_new = f->c->slot < 0 || f->c->is_moving;
   const char *text = f->seen->own_log->text, *record = f->log->log.record;
   g_autofree char *id = spec_id (f->c->spec);
 
-  if (f->place->later_version != 0 && (is_new || f->has_labels))
+  if (f->own_seen->later_version != 0 && (is_new || f->needs_own_log))
     return g_strdup_printf (
       "%s is the log of a mirror of a newer program, with format version %" PRIu32
       ", so this may be a leg of that",
-      text, f->place->later_version);
+      text, f->own_seen->later_version);
   if (f->own != NULL && !is_ours (f->log, f->own) &&
-      (is_new || f->has_labels || is_known_only_there (f)))
+      (is_new || f->needs_own_log || is_known_only_there (f)))
     return g_strdup_printf ("%s is the log of mirror %s, so this may be a leg of that", text,
                             f->own->log.uuid);
   if (inspection_is_of_copy (f->seen, f->own, f->log))
@@ -243,7 +240,7 @@ claim_of_label (const struct facts *f)
     return g_strdup_printf ("%s has seen changes that this mirror has not (split brain)", text);
   if (is_known_only_there (f) && record != NULL && !record_has_location (record, id) &&
       f->own->log.copy >= 0 &&
-      inspections_meet (inspect (f->all, f->own->copies[f->own->log.copy]), f->place))
+      inspections_meet (inspect (f->all, f->own->copies[f->own->log.copy]), f->own_seen))
     return g_strdup (OF_COPY);
   return NULL;
 }
@@ -265,10 +262,10 @@ claim_of_replica (const struct facts *f)
 
 /* With its label may have gone all that showed a split brain. */
 static bool
-was_written_unlabelled (const struct facts *f)
+was_written_without_own_log (const struct facts *f)
 {
-  return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !is_other_thing (f) &&
-         f->place == NULL && lacks_label (f) && f->seen->medium->st.st_blocks > 0 &&
+  return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !has_other_identity (f) &&
+         f->own_seen == NULL && lacks_own_log (f) && f->seen->medium->st.st_blocks > 0 &&
          inspection_mtime (f->seen) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
@@ -281,12 +278,12 @@ is_ahead (const struct facts *f)
 
 /* A copy that has kept its times has the stamp that its label records. */
 static bool
-is_copied_with_label (const struct facts *f)
+is_copied_with_own_log (const struct facts *f)
 {
   const struct bdev_stamp *stamp =
     f->c->slot >= 0 && f->own != NULL ? &f->own->log.legs[f->c->slot].stamp : NULL;
 
-  return is_other_thing (f) && stamp != NULL && stamp->valid &&
+  return has_other_identity (f) && stamp != NULL && stamp->valid &&
          (uint64_t)f->seen->medium->st.st_size == stamp->size &&
          inspection_mtime (f->seen) == stamp->mtime;
 }
@@ -301,7 +298,7 @@ is_always (void *context, sector_t sector, sector_t count)
  * label shows that only the mirror has written there (Q1).  But the name of a disk says nothing.
  */
 static bool
-is_stranger (const struct facts *f, bool *needs_samples)
+is_foreign_device (const struct facts *f, bool *needs_samples)
 {
   const struct samples_filter all = { is_always, NULL };
   const bool is_disk = inspection_is (f->seen, LOCATION_DISK);
@@ -310,9 +307,10 @@ is_stranger (const struct facts *f, bool *needs_samples)
   if (f->leg.identity.kind == IDENTITY_LABEL &&
       !identity_is_same (&f->leg.identity, &f->seen->identity))
     return !f->c->is_moving && is_disk && !f->seen->medium->is_unreadable;
-  if (!is_other_thing (f) || is_copied_with_label (f))
+  if (!has_other_identity (f) || is_copied_with_own_log (f))
     return false;
-  if (is_disk ? !f->c->is_accepted : f->has_labels && f->place != NULL && f->place->is_unreadable)
+  if (is_disk ? !f->c->is_accepted :
+                f->needs_own_log && f->own_seen != NULL && f->own_seen->is_unreadable)
     return true;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
                    samples_count (f->c->source, f->c->region, f->log->log.volume, &all, &n) < 0;
@@ -334,10 +332,10 @@ why_left (const struct facts *f)
 static void
 find_foreign (const struct facts *f, const char *command, struct judgement *j)
 {
-  g_autofree char *claim = f->place != NULL ? claim_of_label (f) : claim_of_replica (f);
+  g_autofree char *claim = f->own_seen != NULL ? claim_of_own_log (f) : claim_of_replica (f);
   const char *kind = is_file (f) ? "file" : f->c->spec->is_uri ? "export" : "disk";
 
-  j->is_ahead = claim == NULL && (is_ahead (f) || was_written_unlabelled (f));
+  j->is_ahead = claim == NULL && (is_ahead (f) || was_written_without_own_log (f));
   if (j->is_ahead ||
       (claim == NULL && f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign))
     claim = g_strdup ("was written while a copy of the log was missing, so it may have writes that "
@@ -348,7 +346,7 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
                  "%s; use 'dmioctl %s --overwrite' if what it holds may be lost", claim, command);
     j->consent = DM_MIRROR_ADD_OVERWRITE;
   }
-  else if (is_stranger (f, &j->needs_samples)) {
+  else if (is_foreign_device (f, &j->needs_samples)) {
     spec_refuse (&j->foreign, f->c->spec,
                  "is not leg %u of the mirror but another %s, and is not used (a start without the "
                  "leg may need degraded=yes); if what it holds may be lost, use 'dmioctl add%s'",
@@ -368,11 +366,11 @@ static bool
 may_have_left (const struct facts *f)
 {
   g_autofree char *id = spec_id (f->c->spec);
-  g_autofree char *place = record_location_with (id, identity_text (&f->seen->identity));
+  g_autofree char *location = record_location_with (id, identity_text (&f->seen->identity));
 
-  return f->c->is_at_old_place && f->own == NULL && is_file (f) &&
-         (f->has_labels || f->seen->identity.kind == IDENTITY_NONE ||
-          record_has_location (f->log->log.record, place));
+  return f->c->is_at_old_location && f->own == NULL && is_file (f) &&
+         (f->needs_own_log || f->seen->identity.kind == IDENTITY_NONE ||
+          record_has_location (f->log->log.record, location));
 }
 
 /* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
@@ -381,16 +379,16 @@ may_have_left (const struct facts *f)
 static bool
 is_ambiguous (const struct facts *f)
 {
-  const unsigned long twins = legs_with_identity (f);
+  const unsigned long duplicates = legs_with_identity (f);
   bool any_stale = false;
 
   FOR_EACH_SLOT (i, f->log)
-    any_stale |= twins & 1UL << i && f->log->log.legs[i].state != DM_LOG_IN_SYNC;
+    any_stale |= duplicates & 1UL << i && f->log->log.legs[i].state != DM_LOG_IN_SYNC;
   if (may_have_left (f))
     return true;
-  if ((twins & (twins - 1)) == 0 || !any_stale)
+  if ((duplicates & (duplicates - 1)) == 0 || !any_stale)
     return false;
-  if (f->has_labels && f->own != NULL && f->own->log.leg >= 0)
+  if (f->needs_own_log && f->own != NULL && f->own->log.leg >= 0)
     return f->own->log.leg != f->c->slot;
   return g_strcmp0 (f->c->spec->name,
                     f->known.names.name != NULL ? f->known.names.name : f->known.names.id) != 0;
@@ -399,7 +397,7 @@ is_ambiguous (const struct facts *f)
 static bool
 is_set_back (const struct facts *f)
 {
-  const uint64_t mark = is_other_thing (f) ? 0 : f->seen->export.mark;
+  const uint64_t mark = has_other_identity (f) ? 0 : f->seen->export.mark;
 
   return mark != 0 ? mark < f->known.label :
                      f->own != NULL && f->own->log.sequence < f->known.label;
@@ -407,9 +405,9 @@ is_set_back (const struct facts *f)
 
 /* Another file where the leg was may be anything, whatever the lease says of its time. */
 static bool
-has_taken_place (const struct facts *f)
+has_replaced_leg (const struct facts *f)
 {
-  return is_other_thing (f) && inspections_meet (inspect (f->all, f->leg.place), f->seen);
+  return has_other_identity (f) && inspections_meet (inspect (f->all, f->leg.place), f->seen);
 }
 
 /* Is it, or a copy of it, another leg, or one that has left?  Their times may be alike by chance.
@@ -417,11 +415,11 @@ has_taken_place (const struct facts *f)
 static bool
 is_other_leg (const struct facts *f)
 {
-  const int owner = f->has_labels && is_ours (f->log, f->own) && f->own->log.leg != f->c->slot ?
+  const int owner = f->needs_own_log && is_ours (f->log, f->own) && f->own->log.leg != f->c->slot ?
                       f->own->log.leg :
                       -1;
 
-  if (is_other_thing (f))
+  if (has_other_identity (f))
     return owner >= 0 || legs_with_identity (f) != 0;
   if (owner >= 0)
     return identity_is_same (&f->own->legs[owner].identity, &f->seen->identity);
@@ -435,25 +433,25 @@ why_unverified (const struct facts *f)
     return "it is new";
   if (is_set_back (f))
     return "it was set back to an older state, as its label was";
-  if (is_other_thing (f))
+  if (has_other_identity (f))
     return "it is a copy of the leg, or something else in its place";
   if (is_ambiguous (f) || is_other_leg (f))
     return "another leg has the same serial number or inode, or may have had";
   if (f->seen->medium->overlay != NULL || f->seen->medium->is_suspect)
     return "something else was put over its label";
-  return lacks_label (f) ? "its label is missing" : NULL;
+  return lacks_own_log (f) ? "its label is missing" : NULL;
 }
 
 static struct facts
 gather (const struct membership *log, struct inspections *all, const struct candidate *c)
 {
   struct facts f = { log, all, c, .seen = inspect (all, c->spec) };
-  const struct inspection *place = inspect (all, f.seen->own_log);
+  const struct inspection *own = inspect (all, f.seen->own_log);
 
-  f.place =
-    inspection_is (place, LOCATION_FILE) || inspection_is (place, LOCATION_DISK) ? place : NULL;
-  f.own = place->log;
-  f.has_labels =
+  f.own_seen =
+    inspection_is (own, LOCATION_FILE) || inspection_is (own, LOCATION_DISK) ? own : NULL;
+  f.own = own->log;
+  f.needs_own_log =
     c->in_sidecars || (f.seen->identity.kind == IDENTITY_LABEL && is_ours (log, f.own));
   if (c->slot >= 0) {
     f.known = log->log.legs[c->slot];
@@ -468,9 +466,9 @@ judge_region (const struct membership *log, struct inspections *all, const struc
               const char *command)
 {
   struct facts facts = gather (log, all, c), *f = &facts;
-  struct judgement j = { .is_copy = is_copied_with_label (f) };
+  struct judgement j = { .is_copy = is_copied_with_own_log (f) };
 
-  if (c->is_upgrade && has_taken_place (f) && f->leg.identity.kind == IDENTITY_FILE &&
+  if (c->is_upgrade && has_replaced_leg (f) && f->leg.identity.kind == IDENTITY_FILE &&
       f->seen->identity.kind == IDENTITY_FILE) {
     f->leg.identity = f->seen->identity;
     j.is_copy = true;
@@ -478,11 +476,12 @@ judge_region (const struct membership *log, struct inspections *all, const struc
   find_foreign (f, command, &j);
   j.verdict = (struct dm_mirror_verdict){
     .why = why_unverified (f),
-    .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_taken_place (f)),
+    .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_replaced_leg (f)),
     .is_twin = is_ambiguous (f),
     .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),
     .is_no_source = (is_set_back (f) && !may_be_torn (f->own, f->known.label)) ||
-                    (is_other_thing (f) && !c->spec->is_uri && !is_file (f)) || is_other_leg (f),
+                    (has_other_identity (f) && !c->spec->is_uri && !is_file (f)) ||
+                    is_other_leg (f),
   };
   if (j.foreign != NULL)
     j.verdict.kind = DM_MIRROR_FOREIGN;

@@ -16,13 +16,13 @@
 
 struct candidate {
   const struct spec *spec;
-  int slot;             /* of the leg that it is meant to be; -1: a new one */
-  bool is_open;         /* the mirror has had it open since it was last judged */
-  bool is_accepted;     /* the user or the plan has taken it, on whatever hardware it is */
-  bool is_moving;       /* the user says that the leg is there now */
-  bool in_sidecars;     /* files have their own copies of the log */
-  bool is_upgrade;      /* the log is of a release to which a file at its place was the leg */
-  bool is_at_old_place; /* which a leg has left: that may have had the same identity */
+  int slot;                /* of the leg that it is meant to be; -1: a new one */
+  bool is_open;            /* the mirror has had it open since it was last judged */
+  bool is_accepted;        /* the user or the plan has taken it, on whatever hardware it is */
+  bool is_moving;          /* the user says that the leg is there now */
+  bool in_sidecars;        /* files have their own copies of the log */
+  bool is_upgrade;         /* the log is of a release to which a file at its place was the leg */
+  bool is_at_old_location; /* which a leg has left: that may have had the same identity */
 
   /* If both are given, samples are compared: the region, open; and a leg in sync. */
   const struct io_region *region, *source;
@@ -71,7 +71,8 @@ extern char *judge_why_left (const struct membership *log, int slot, const struc
                              const struct membership *own, bool is_clone);
 
 /* The identity that LOG records for a copy at PLACE that is no leg's own. */
-extern struct identity judge_recorded_copy (const struct membership *log, const struct spec *place);
+extern struct identity judge_recorded_copy (const struct membership *log,
+                                            const struct spec *location);
 
 /* True if the disk that is SEEN has a label, and RECORD, which may be NULL, has other hardware for
  * it. */
@@ -81,7 +82,7 @@ extern bool judge_is_clone (const char *record, const struct inspection *seen);
  * RECORD; to be released, or NULL.
  */
 extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
-                                     const GPtrArray *disks, const struct spec *place,
+                                     const GPtrArray *disks, const struct spec *location,
                                      const struct identity *known, const char *record);
 
 /* True if another server has had the copy OWN since that of LOG, which is running, has started. */
@@ -91,7 +92,7 @@ extern bool judge_was_served_since (const struct membership *log, const struct m
  * be freed with g_free.
   Unless it IS_NAMED by the user, a disk of which nothing
  * is recorded has to have the log. */
-extern char *judge_copy (const struct membership *log, const struct spec *place,
+extern char *judge_copy (const struct membership *log, const struct spec *location,
                          const struct identity *known, const struct inspection *seen, bool is_clone,
                          bool is_named);
 

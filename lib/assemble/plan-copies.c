@@ -24,45 +24,46 @@
 #define BIT(number) (UINT64_C (1) << (number))
 
 static bool
-is_planned (const struct planner *p, const struct spec *place)
+is_planned (const struct planner *p, const struct spec *location)
 {
-  for (guint i = 0; i < p->plan->copies->len; i++)
-    if (plan_meet (p, PLANNED_COPY (p->plan, i)->spec, place))
+  FOR_EACH_PLANNED (copy, p->plan->copies)
+    if (plan_meet (p, copy->spec, location))
       return true;
   return false;
 }
 
 /* It is at PLACE, and the log knows it by RECORDED, which may be NULL. */
 static struct planned_copy *
-append (struct planner *p, struct spec *place, const struct spec *recorded,
+append (struct planner *p, struct spec *location, const struct spec *recorded,
         enum planned_copy_kind kind, struct spec *leg)
 {
-  const struct inspection *seen = plan_see (p, place);
-  struct planned_copy copy = { spec_ref (place), kind, .leg = leg != NULL ? spec_ref (leg) : NULL };
+  const struct inspection *seen = plan_see (p, location);
+  struct planned_copy copy = { spec_ref (location), kind,
+                               .leg = leg != NULL ? spec_ref (leg) : NULL };
 
   if (recorded != NULL && p->plan->log != NULL && !p->is_copied && !p->are_clones)
     copy.known = judge_recorded_copy (p->plan->log, recorded);
   if (kind != COPY_OWN && p->plan->log != NULL && seen->identity.kind == IDENTITY_LABEL &&
       strcmp (seen->uuid, p->uuid) == 0 && history_is_foreign (p, seen->log, kind == COPY_NAMED))
-    spec_refuse (&copy.left, place,
+    spec_refuse (&copy.left, location,
                  "has another history of this mirror (split brain), and is left as it is; if that "
                  "may be lost, use 'dmioctl log remove' and 'dmioctl log add --overwrite'");
   g_array_append_val (p->plan->copies, copy);
-  p->plan->is_provisional |= place->is_uri && !seen->export.is_tried;
+  p->plan->is_provisional |= location->is_uri && !seen->export.is_tried;
   return PLANNED_COPY (p->plan, p->plan->copies->len - 1);
 }
 
 /* The same, but it is left alone unless it is the disk that was RECORDED (L7). */
 static void
-append_judged (struct planner *p, struct spec *place, const struct spec *recorded,
+append_judged (struct planner *p, struct spec *location, const struct spec *recorded,
                enum planned_copy_kind kind)
 {
-  const bool is_clone = p->plan->log != NULL && history_is_wrong_disk (p, place);
-  struct planned_copy *copy = append (p, place, recorded, kind, NULL);
+  const bool is_clone = p->plan->log != NULL && history_is_wrong_disk (p, location);
+  struct planned_copy *copy = append (p, location, recorded, kind, NULL);
   char *why = p->plan->log == NULL || p->is_copied ?
                 NULL :
-                judge_copy (p->plan->log, recorded, &copy->known, plan_see (p, place), is_clone,
-                            kind == COPY_NAMED && p->seeds->state.uuid == NULL);
+                judge_copy (p->plan->log, recorded, &copy->known, plan_see (p, location), is_clone,
+                            kind == COPY_NAMED && p->given->state.uuid == NULL);
 
   if (why != NULL) {
     g_free (copy->left);
@@ -71,52 +72,52 @@ append_judged (struct planner *p, struct spec *place, const struct spec *recorde
 }
 
 static void
-add (struct planner *p, struct spec *place, enum planned_copy_kind kind, struct spec *leg)
+add (struct planner *p, struct spec *location, enum planned_copy_kind kind, struct spec *leg)
 {
-  if (place != NULL && !is_planned (p, place) && p->plan->copies->len < DM_IO_MAX_REGIONS)
-    append (p, place, place, kind, leg);
+  if (location != NULL && !is_planned (p, location) && p->plan->copies->len < DM_IO_MAX_REGIONS)
+    append (p, location, location, kind, leg);
 }
 
 /* An export may have one until it has been asked. */
 static bool
-may_have_log (const struct planner *p, const struct spec *place)
+may_have_log (const struct planner *p, const struct spec *location)
 {
-  const struct inspection *seen = plan_see (p, place);
+  const struct inspection *seen = plan_see (p, location);
 
-  return g_strcmp0 (seen->uuid, p->uuid) == 0 || (place->is_uri && !seen->export.is_connected);
+  return g_strcmp0 (seen->uuid, p->uuid) == 0 || (location->is_uri && !seen->export.is_connected);
 }
 
 /* The leg whose own copy the log has at PLACE; or -1. */
 static int
-owner_of (const struct planner *p, const struct spec *place)
+owner_of (const struct planner *p, const struct spec *location)
 {
   FOR_EACH_SLOT (i, p->plan->log)
-    if (inspection_is_log_of (inspected, p->seen, place, p->plan->log->legs[i].place))
+    if (inspection_is_log_of (inspected, p->seen, location, p->plan->log->legs[i].place))
       return (int)i;
   return -1;
 }
 
 static struct spec *
-follow_disk (struct planner *p, struct spec *place)
+follow_disk (struct planner *p, struct spec *location)
 {
-  const struct identity known = judge_recorded_copy (p->plan->log, place);
+  const struct identity known = judge_recorded_copy (p->plan->log, location);
 
   if ((known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE) ||
-      (identity_is_same (&known, &plan_see (p, place)->identity) &&
-       !history_is_wrong_disk (p, place)))
-    return place;
+      (identity_is_same (&known, &plan_see (p, location)->identity) &&
+       !history_is_wrong_disk (p, location)))
+    return location;
 
-  struct spec *found = judge_find_disk (inspected, p->seen, inspected_disks (p->seen), place,
+  struct spec *found = judge_find_disk (inspected, p->seen, inspected_disks (p->seen), location,
                                         &known, history_hardware_record (p));
 
-  return found != NULL ? plan_keep (p, found) : place;
+  return found != NULL ? plan_keep (p, found) : location;
 }
 
 /* That copy goes with its leg, whichever had this name before. */
 static bool
-is_on_disk_of_leg (const struct planner *p, const struct spec *place)
+is_on_disk_of_leg (const struct planner *p, const struct spec *location)
 {
-  const struct inspection *seen = plan_see (p, place);
+  const struct inspection *seen = plan_see (p, location);
 
   return seen->identity.kind == IDENTITY_LABEL && history_has_own_log (p, seen) &&
          membership_slots_of (p->plan->log, &seen->identity) != 0;
@@ -127,16 +128,17 @@ static struct spec *
 find_recorded (struct planner *p, unsigned int number)
 {
   const struct membership *log = p->plan->log;
-  struct spec *place = log->log.copies & BIT (number) ? locate_log (p, log->copies[number]) : NULL;
+  struct spec *location =
+    log->log.copies & BIT (number) ? locate_log (p, log->copies[number]) : NULL;
 
-  place = place != NULL ? follow_disk (p, place) : NULL;
-  return is_on_disk_of_leg (p, place) || history_is_wrong_disk (p, place) ? NULL : place;
+  location = location != NULL ? follow_disk (p, location) : NULL;
+  return is_on_disk_of_leg (p, location) || history_is_wrong_disk (p, location) ? NULL : location;
 }
 
 static bool
 has_majority (const struct planner *p)
 {
-  return p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY ||
+  return p->given->params->log_quorum == LOG_QUORUM_MAJORITY ||
          (p->plan->log != NULL && p->plan->log->log.voters != 0);
 }
 
@@ -147,14 +149,15 @@ copies_consider (struct planner *p)
   const struct membership *log = p->plan->log;
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
-    const struct spec *place = log->copies[i];
+    const struct spec *location = log->copies[i];
 
-    if (place != NULL && place->is_uri && log->log.super.seats & BIT (i))
-      history_log_at (p, place);
-    else if (place != NULL && place->sector == DISK_LABEL_LOG_SECTOR && owner_of (p, place) >= 0)
+    if (location != NULL && location->is_uri && log->log.super.seats & BIT (i))
+      history_log_at (p, location);
+    else if (location != NULL && location->sector == DISK_LABEL_LOG_SECTOR &&
+             owner_of (p, location) >= 0)
       continue; /* it counts if its disk does */
-    else if (place != NULL &&
-             (!p->said_degraded || (p->plan->in_sidecars && owner_of (p, place) < 0)))
+    else if (location != NULL &&
+             (!p->said_degraded || (p->plan->in_sidecars && owner_of (p, location) < 0)))
       history_log_at (p, find_recorded (p, i));
   }
 }
@@ -188,13 +191,10 @@ has_moved (const struct planner *p, int slot)
 {
   const struct membership_leg *known = &p->plan->log->legs[slot];
 
-  for (guint i = 0; i < p->plan->legs->len; i++) {
-    const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
-
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     if (!leg->is_left && identity_is_same (&plan_see (p, leg->spec)->identity, &known->identity) &&
         strcmp (leg->spec->absolute, known->place->absolute) != 0)
       return true;
-  }
   return false;
 }
 
@@ -208,31 +208,29 @@ add_recorded (struct planner *p, unsigned int number)
   if (slot >= 0 && (log->copies[number]->has_sector || p->is_copied || !has_moved (p, slot)))
     return;
 
-  struct spec *place = find_recorded (p, number);
+  struct spec *location = find_recorded (p, number);
 
   /* Why one is not there is told when it is tried. */
-  if (place != NULL && (may_have_log (p, place) || !(place->is_uri || plan_exists (p, place))))
-    add (p, place, COPY_RECORDED, slot >= 0 ? log->legs[slot].place : NULL);
+  if (location != NULL &&
+      (may_have_log (p, location) || !(location->is_uri || plan_exists (p, location))))
+    add (p, location, COPY_RECORDED, slot >= 0 ? log->legs[slot].place : NULL);
 }
 
 static void
 plan_own_copies (struct planner *p)
 {
-  for (guint i = 0; i < p->plan->legs->len; i++)
-    if (!PLANNED_LEG (p->plan, i)->is_left)
-      add_own (p, PLANNED_LEG (p->plan, i));
+  FOR_EACH_PLANNED (leg, p->plan->legs)
+    if (!leg->is_left)
+      add_own (p, leg);
 }
 
 static void
 plan_sidecars (struct planner *p)
 {
   plan_own_copies (p);
-  for (guint i = 0; i < p->plan->legs->len; i++) {
-    const struct planned_leg *leg = PLANNED_LEG (p->plan, i);
-
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     if (!leg->is_left)
       add (p, plan_see (p, leg->spec)->link, COPY_LINKED, leg->spec);
-  }
   if (p->plan->log == NULL)
     return;
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
@@ -242,7 +240,7 @@ plan_sidecars (struct planner *p)
   const struct find *ruling = history_ruling (p);
 
   if (ruling->log->log.leg < 0)
-    add (p, (struct spec *)ruling->place, COPY_RECORDED, NULL);
+    add (p, (struct spec *)ruling->location, COPY_RECORDED, NULL);
 }
 
 /*----------------------------------------------------------------------
@@ -253,15 +251,26 @@ static void
 add_named (struct planner *p, struct spec *named)
 {
   const struct membership *log = p->is_copied ? NULL : p->plan->log;
-  struct spec *place = log != NULL ? follow_disk (p, named) : named;
-  g_autofree char *removed = log != NULL && p->seeds->state.uuid != NULL ?
+  struct spec *location = log != NULL ? follow_disk (p, named) : named;
+  g_autofree char *removed = log != NULL && p->given->state.uuid != NULL ?
                                record_identity (log->log.record, RECORD_REMOVED, named->absolute) :
                                NULL;
 
-  if (removed != NULL || (log != NULL && is_on_disk_of_leg (p, place)))
+  if (removed != NULL || (log != NULL && is_on_disk_of_leg (p, location)))
     return;
-  if (place != NULL && (place == named || !is_planned (p, place)))
-    append_judged (p, place, named, COPY_NAMED);
+  if (location != NULL && (location == named || !is_planned (p, location)))
+    append_judged (p, location, named, COPY_NAMED);
+}
+
+/* The number that the copy of our log at LOCATION says it has, as a set; or the empty set. */
+static uint64_t
+number_of (const struct planner *p, const struct spec *location)
+{
+  const struct membership *log = plan_see (p, location)->log;
+
+  return log != NULL && log->log.copy >= 0 && strcmp (log->log.uuid, p->uuid) == 0 ?
+           BIT (log->log.copy) :
+           0;
 }
 
 /* Copies that 'dmioctl log add' has made count like those of log=. */
@@ -270,69 +279,62 @@ add_unnamed (struct planner *p)
 {
   uint64_t unnamed = p->plan->log->log.copies;
 
-  for (guint i = 0; i < p->plan->copies->len; i++) {
-    const struct spec *place = PLANNED_COPY (p->plan, i)->spec;
-    const struct membership *log = plan_see (p, place)->log;
-
-    if (place->is_uri) /* it may be any of them, at a new address */
+  FOR_EACH_PLANNED (copy, p->plan->copies) {
+    if (copy->spec->is_uri) /* it may be any of them, at a new address */
       return;
-    if (log != NULL && log->log.copy >= 0 && strcmp (log->log.uuid, p->uuid) == 0)
-      unnamed &= ~BIT (log->log.copy);
+    unnamed &= ~number_of (p, copy->spec);
   }
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
     const struct spec *recorded = p->plan->log->copies[i];
     const bool is_own =
       recorded != NULL && recorded->sector == DISK_LABEL_LOG_SECTOR && owner_of (p, recorded) >= 0;
-    struct spec *place = unnamed & BIT (i) && !is_own ? find_recorded (p, i) : NULL;
+    struct spec *location = unnamed & BIT (i) && !is_own ? find_recorded (p, i) : NULL;
 
-    if (place != NULL && (place->is_uri || may_have_log (p, place)))
-      add (p, place, COPY_NAMED, NULL);
+    if (location != NULL && (location->is_uri || may_have_log (p, location)))
+      add (p, location, COPY_NAMED, NULL);
   }
 }
 
 /* The seat that the planned copy I has by its label, as a set. */
 static uint64_t
-seat_of (const struct planner *p, guint i)
+voter_of (const struct planner *p, guint i)
 {
-  const struct membership *log = plan_see (p, PLANNED_COPY (p->plan, i)->spec)->log;
-
-  return log != NULL && log->log.copy >= 0 && strcmp (log->log.uuid, p->uuid) == 0 ?
-           p->plan->log->log.super.seats & BIT (log->log.copy) :
-           0;
+  return number_of (p, PLANNED_COPY (p->plan, i)->spec) & p->plan->log->log.super.seats;
 }
 
 static uint64_t
-find_unheld (const struct planner *p)
+find_unplanned_voters (const struct planner *p)
 {
   uint64_t seats = p->plan->log->log.super.seats;
 
   for (guint i = 0; i < p->plan->copies->len; i++)
-    seats &= ~seat_of (p, i);
+    seats &= ~voter_of (p, i);
   return seats;
 }
 
 static void
-add_unheld (struct planner *p, char *const *places)
+add_unplanned_voters (struct planner *p, char *const *locations)
 {
-  for (uint64_t seats = find_unheld (p); seats != 0; seats &= seats - 1) {
-    const char *place = places[__builtin_ctzll (seats)];
+  for (uint64_t seats = find_unplanned_voters (p); seats != 0; seats &= seats - 1) {
+    const char *location = locations[__builtin_ctzll (seats)];
 
-    add (p, place != NULL ? plan_keep (p, spec_parse_log (place, NULL)) : NULL, COPY_VOTER, NULL);
+    add (p, location != NULL ? plan_keep (p, spec_parse_log (location, NULL)) : NULL, COPY_VOTER,
+         NULL);
   }
 }
 
 static void
-drop_retired (struct planner *p, char *const *places)
+drop_retired (struct planner *p, char *const *locations)
 {
-  const uint64_t unheld = find_unheld (p);
+  const uint64_t unplanned = find_unplanned_voters (p);
 
   for (guint i = p->plan->copies->len; i-- > 0;) {
     const struct spec *spec = PLANNED_COPY (p->plan, i)->spec;
-    g_autofree char *place = spec_absolute_text (spec);
-    bool is_voter = seat_of (p, i) != 0;
+    g_autofree char *location = spec_absolute_text (spec);
+    bool is_voter = voter_of (p, i) != 0;
 
-    for (uint64_t left = unheld; left != 0; left &= left - 1)
-      is_voter |= g_strcmp0 (places[__builtin_ctzll (left)], place) == 0;
+    for (uint64_t left = unplanned; left != 0; left &= left - 1)
+      is_voter |= g_strcmp0 (locations[__builtin_ctzll (left)], location) == 0;
     if (is_voter)
       continue;
     plan_remark (p, "log copy '%s': is no voter of the mirror any more, and is ignored",
@@ -346,27 +348,27 @@ static void
 follow_voters (struct planner *p)
 {
   const struct log_description *d = &p->plan->log->log;
-  char *places[DM_IO_MAX_REGIONS];
+  char *locations[DM_IO_MAX_REGIONS];
 
-  memcpy (places, d->places, sizeof places);
-  add_unheld (p, places);
+  memcpy (locations, d->places, sizeof locations);
+  add_unplanned_voters (p, locations);
   for (guint i = 0; i < p->plan->copies->len; i++)
-    if (seat_of (p, i) != 0) {
-      g_autofree char *place = spec_absolute_text (PLANNED_COPY (p->plan, i)->spec);
+    if (voter_of (p, i) != 0) {
+      g_autofree char *location = spec_absolute_text (PLANNED_COPY (p->plan, i)->spec);
 
-      log_trade_places (places, d->super.seats, __builtin_ctzll (seat_of (p, i)), place);
-      add_unheld (p, places);
+      log_trade_places (locations, d->super.seats, __builtin_ctzll (voter_of (p, i)), location);
+      add_unplanned_voters (p, locations);
     }
   if (!p->plan->is_provisional)
-    drop_retired (p, places);
+    drop_retired (p, locations);
 }
 
 /* A disk that is away may be in the plan under an earlier name, which the user gave. */
 static bool
 awaits_disk (const struct planner *p, const struct identity *disk)
 {
-  for (guint i = 0; i < p->plan->copies->len; i++)
-    if (identity_is_same (&PLANNED_COPY (p->plan, i)->known, disk))
+  FOR_EACH_PLANNED (copy, p->plan->copies)
+    if (identity_is_same (&copy->known, disk))
       return true;
   return false;
 }
@@ -376,24 +378,25 @@ static void
 add_log_disks (struct planner *p)
 {
   const struct membership *log = p->plan->log;
-  g_auto (GStrv) places =
+  g_auto (GStrv) locations =
     record_log_disks (log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL);
 
-  for (char **text = places; *text != NULL && !has_majority (p) && !p->said_degraded; text++) {
+  for (char **text = locations; *text != NULL && !has_majority (p) && !p->said_degraded; text++) {
     struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));
-    struct spec *place = recorded != NULL ? follow_disk (p, recorded) : NULL;
+    struct spec *location = recorded != NULL ? follow_disk (p, recorded) : NULL;
 
-    if (place == NULL || p->plan->copies->len >= DM_IO_MAX_REGIONS)
+    if (location == NULL || p->plan->copies->len >= DM_IO_MAX_REGIONS)
       continue;
 
     const struct identity known = judge_recorded_copy (log, recorded);
 
     if (awaits_disk (p, &known) ||
-        (is_planned (p, place) && identity_is_same (&known, &plan_see (p, place)->identity)))
+        (is_planned (p, location) && identity_is_same (&known, &plan_see (p, location)->identity)))
       continue;
-    if (is_planned (p, place) || is_on_disk_of_leg (p, place)) /* another member has its name */
-      place = plan_keep (p, spec_nowhere (place));
-    append_judged (p, place, recorded, COPY_RECORDED);
+    if (is_planned (p, location) ||
+        is_on_disk_of_leg (p, location)) /* another member has its name */
+      location = plan_keep (p, spec_nowhere (location));
+    append_judged (p, location, recorded, COPY_RECORDED);
   }
 }
 
@@ -413,6 +416,6 @@ copies_plan (struct planner *p)
   if (!has_majority (p) && !p->said_degraded)
     add_unnamed (p);
   add_log_disks (p);
-  if (p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY && p->plan->log->log.super.appointed)
+  if (p->given->params->log_quorum == LOG_QUORUM_MAJORITY && p->plan->log->log.super.appointed)
     follow_voters (p);
 }

@@ -29,9 +29,9 @@ is_of (const struct membership *log, const char *uuid)
  */
 
 static const struct membership *
-consider (struct planner *p, const struct spec *place, const struct inspection *leg)
+consider (struct planner *p, const struct spec *location, const struct inspection *leg)
 {
-  const struct find find = { plan_see (p, place)->log, place, leg };
+  const struct find find = { plan_see (p, location)->log, location, leg };
 
   for (guint i = 0; i < p->finds->len; i++) {
     struct find *known = &g_array_index (p->finds, struct find, i);
@@ -47,11 +47,11 @@ consider (struct planner *p, const struct spec *place, const struct inspection *
 }
 
 const struct membership *
-history_log_at (struct planner *p, const struct spec *place)
+history_log_at (struct planner *p, const struct spec *location)
 {
-  const struct inspection *seen = plan_see (p, place);
+  const struct inspection *seen = plan_see (p, location);
 
-  return consider (p, place, seen->identity.kind == IDENTITY_LABEL ? seen : NULL);
+  return consider (p, location, seen->identity.kind == IDENTITY_LABEL ? seen : NULL);
 }
 
 static bool
@@ -68,7 +68,7 @@ history_has_own_log (const struct planner *p, const struct inspection *seen)
 {
   if (p->plan->in_sidecars || seen->identity.kind != IDENTITY_LABEL)
     return p->plan->in_sidecars;
-  return p->seeds->params->label_disks ||
+  return p->given->params->label_disks ||
          labels_disks (p->plan->log != NULL ? p->plan->log : plan_see (p, seen->own_log)->log);
 }
 
@@ -114,7 +114,7 @@ history_disks (struct planner *p)
 static const char *
 hardware_record (const struct planner *p)
 {
-  const struct state_file *state = &p->seeds->state;
+  const struct state_file *state = &p->given->state;
 
   return state->hardware->len > 0 ? state->hardware->str :
          p->side != NULL          ? p->side->log.record :
@@ -198,7 +198,7 @@ is_wrong_disk (struct planner *p, const struct inspection *seen)
   if (history_hardware (p, seen) != HARDWARE_OTHER)
     return false;
   return has_original (p,
-                       p->seeds->state.uuid == NULL && is_named (p, seen) ? &seen->identity : NULL);
+                       p->given->state.uuid == NULL && is_named (p, seen) ? &seen->identity : NULL);
 }
 
 bool
@@ -308,40 +308,38 @@ history_is_foreign (struct planner *p, const struct membership *log, bool is_nam
   if (log == NULL || !is_of (log, p->uuid))
     return log != NULL;
   if (log_descriptions_conflict (&log->log, &p->side->log))
-    return p->own != NULL || (!is_named && p->seeds->state.uuid == NULL);
+    return p->own != NULL || (!is_named && p->given->state.uuid == NULL);
   return history_is_other_side (p, log);
 }
 
-/* The index of the newest of the mirror UUID, and of the side if there is one; or -1. */
-static int
+/* The newest copy of the mirror UUID, in the chosen history if there is one yet; or NULL. */
+static const struct find *
 find_newest (struct planner *p, const char *uuid)
 {
   const struct membership *newest = NULL;
-  int at = -1;
+  guint at = 0;
 
   FOR_EACH_FIND (f, p)
     if (is_of (f.log, uuid) && membership_newer (newest, f.log) != newest &&
         (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
       newest = f.log;
-      at = (int)f_at;
+      at = f_at;
     }
-  return at;
+  return newest != NULL ? &g_array_index (p->finds, struct find, at) : NULL;
 }
 
 static const struct membership *
 newest_of (struct planner *p, const char *uuid)
 {
-  const int at = find_newest (p, uuid);
+  const struct find *f = find_newest (p, uuid);
 
-  return at >= 0 ? g_array_index (p->finds, struct find, at).log : NULL;
+  return f != NULL ? f->log : NULL;
 }
 
 const struct find *
 history_ruling (struct planner *p)
 {
-  const int at = find_newest (p, p->uuid);
-
-  return &g_array_index (p->finds, struct find, at);
+  return find_newest (p, p->uuid);
 }
 
 /*----------------------------------------------------------------------
@@ -359,8 +357,8 @@ has_leg_at (const struct planner *p, const struct membership *log, const struct 
 
 /* A labelled disk is remembered by its plain name, too: another disk may have that now. */
 bool
-history_knows_place (const struct planner *p, const struct membership *log,
-                     const struct spec *region)
+history_knows_location (const struct planner *p, const struct membership *log,
+                        const struct spec *region)
 {
   g_autofree char *id = spec_id (region), *device = spec_quote (region->absolute, "");
 
@@ -384,7 +382,7 @@ static bool
 knows_all (const struct planner *p, const struct membership *log)
 {
   for (guint i = 0; i < p->named->len; i++)
-    if (!history_knows_place (p, log, p->named->pdata[i]) &&
+    if (!history_knows_location (p, log, p->named->pdata[i]) &&
         membership_slots_of (log, &plan_see (p, p->named->pdata[i])->identity) == 0)
       return false;
   return true;
@@ -413,7 +411,7 @@ choose_volume (struct planner *p)
     if (most == NULL || count_copies (p, f.log->log.uuid) > count_copies (p, most))
       most = f.log->log.uuid;
   if (count_copies (p, most) == p->finds->len ||
-      p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY)
+      p->given->params->log_quorum == LOG_QUORUM_MAJORITY)
     return most;
   FOR_EACH_FIND (f, p)
     if (f.log == newest_of (p, f.log->log.uuid) && knows_all (p, f.log)) {
@@ -426,7 +424,7 @@ choose_volume (struct planner *p)
 static void
 read_logs (struct planner *p)
 {
-  const struct seeds *s = p->seeds;
+  const struct named_members *s = p->given;
   const struct membership *first = NULL;
 
   for (guint i = 0; i < s->logs->len; i++) {
@@ -447,7 +445,7 @@ read_logs (struct planner *p)
 static void
 read_regions (struct planner *p)
 {
-  const struct seeds *s = p->seeds;
+  const struct named_members *s = p->given;
 
   for (guint i = 0; i < s->regions->len; i++)
     history_own_log (p, s->regions->pdata[i]);
@@ -467,7 +465,7 @@ read_regions (struct planner *p)
 void
 history_read_named (struct planner *p)
 {
-  const struct seeds *s = p->seeds;
+  const struct named_members *s = p->given;
   const char *wanted = s->params->volume != NULL ? s->params->volume : s->state.uuid;
 
   read_logs (p);
@@ -484,7 +482,7 @@ history_read_named (struct planner *p)
 static const struct membership *
 find_own (const struct planner *p, bool exactly)
 {
-  const struct state_file *state = &p->seeds->state;
+  const struct state_file *state = &p->given->state;
   const struct membership *elsewhere = NULL;
 
   FOR_EACH_FIND (f, p)
@@ -501,7 +499,7 @@ find_own (const struct planner *p, bool exactly)
 static bool
 had_disks (const struct planner *p)
 {
-  const GPtrArray *regions = p->seeds->state.regions;
+  const GPtrArray *regions = p->given->state.regions;
 
   for (guint i = 0; i < regions->len; i++)
     if (((const struct spec *)regions->pdata[i])->has_sector)

@@ -72,17 +72,11 @@ locate_log (struct planner *p, struct spec *recorded)
 
 /* Its own copy of the log, if that is of this mirror. */
 static const struct membership *
-label_of (struct planner *p, const struct spec *region)
+own_log_of (struct planner *p, const struct spec *region)
 {
   const struct membership *own = history_own_log (p, region);
 
   return own != NULL && strcmp (own->log.uuid, p->uuid) == 0 ? own : NULL;
-}
-
-static bool
-has_twin (const struct membership *log, unsigned int slot)
-{
-  return (membership_slots_of (log, &log->legs[slot].identity) & ~(1UL << slot)) != 0;
 }
 
 static bool
@@ -95,7 +89,7 @@ has_identity (const struct planner *p, const struct membership *log, unsigned in
 static bool
 is_other_side (struct planner *p, const struct spec *region)
 {
-  const struct membership *own = label_of (p, region);
+  const struct membership *own = own_log_of (p, region);
 
   return history_is_wrong_disk (p, region) ||
          (own != NULL && !p->has_both_sides && history_is_other_side (p, own));
@@ -104,7 +98,7 @@ is_other_side (struct planner *p, const struct spec *region)
 static bool
 is_current (struct planner *p, int slot, const struct spec *region)
 {
-  const struct membership *own = label_of (p, region);
+  const struct membership *own = own_log_of (p, region);
 
   return own != NULL && has_identity (p, p->plan->log, slot, region) && own->log.leg == slot &&
          own->log.sequence >= p->plan->log->log.legs[slot].label && !is_other_side (p, region);
@@ -114,7 +108,7 @@ is_current (struct planner *p, int slot, const struct spec *region)
 const struct spec *
 locate_cloned (struct planner *p, const struct spec *region)
 {
-  const struct membership *own = p->is_copied ? NULL : label_of (p, region);
+  const struct membership *own = p->is_copied ? NULL : own_log_of (p, region);
 
   if (own == NULL || own->log.leg < 0 || !has_identity (p, p->plan->log, own->log.leg, region))
     return NULL;
@@ -126,18 +120,18 @@ locate_cloned (struct planner *p, const struct spec *region)
 
   for (guint i = 0; i < others->len; i++)
     if (is_current (p, own->log.leg, others->pdata[i]) &&
-        (!current || label_of (p, others->pdata[i])->log.sequence > own->log.sequence))
+        (!current || own_log_of (p, others->pdata[i])->log.sequence > own->log.sequence))
       return others->pdata[i];
   return NULL;
 }
 
 bool
-locate_is_spoilt (struct planner *p, const struct spec *region)
+locate_is_unusable (struct planner *p, const struct spec *region)
 {
   const struct inspection *seen = plan_see (p, region);
 
   return history_is_wrong_disk (p, region) ||
-         judge_disk (p->plan->log, seen, label_of (p, region)) != DISK_IS_LEG;
+         judge_disk (p->plan->log, seen, own_log_of (p, region)) != DISK_IS_LEG;
 }
 
 /* Does REGION have the identity of the leg in this SLOT of LOG, and is not its twin or clone? */
@@ -148,7 +142,8 @@ is_leg (struct planner *p, const struct membership *log, unsigned int slot,
   if (!has_identity (p, log, slot, region) || locate_cloned (p, region) != NULL)
     return false;
 
-  const struct membership *own = has_twin (log, slot) ? label_of (p, region) : NULL;
+  const struct membership *own =
+    membership_has_duplicate_id (log, slot) ? own_log_of (p, region) : NULL;
 
   return own == NULL || own->log.leg < 0 || own->log.leg == (int)slot;
 }
@@ -169,7 +164,7 @@ has_stayed (struct planner *p, const struct membership *log, unsigned int slot,
 }
 
 enum standing {
-  STRANGER,
+  FOREIGN,
   AT_HOME,   /* at the place of a leg, or said to be one with name= */
   MOVED,     /* the leg itself, at another place */
   DISPLACED, /* not the leg itself, but it has its label or its identity */
@@ -188,11 +183,11 @@ has_same_leg (const struct membership *a, const struct membership *b, int slot)
 static enum standing
 standing_of (struct planner *p, const struct membership *log, const struct spec *region, int *slot)
 {
-  const struct membership *own = label_of (p, region);
+  const struct membership *own = own_log_of (p, region);
 
   *slot = -1;
   if (!region->is_uri && !plan_exists (p, region))
-    return STRANGER;
+    return FOREIGN;
   FOR_EACH_SLOT (i, log)
     if (plan_meet (p, log->legs[i].place, region))
       return AT_HOME;
@@ -208,7 +203,7 @@ standing_of (struct planner *p, const struct membership *log, const struct spec 
   if (*slot >= 0 && log->log.legs[*slot].names.id != NULL &&
       (log->legs[*slot].place == NULL || log->legs[*slot].place->sector == region->sector))
     return DISPLACED;
-  return region->name != NULL && own == NULL ? AT_HOME : STRANGER;
+  return region->name != NULL && own == NULL ? AT_HOME : FOREIGN;
 }
 
 /*----------------------------------------------------------------------
@@ -224,23 +219,23 @@ home_of (const struct membership *log)
 
 /* Returns true if the copy at PLACE is a copy of one that is still where it says that it is. */
 static bool
-anchor_log (struct planner *p, const struct spec *place)
+anchor_log (struct planner *p, const struct spec *location)
 {
-  const struct spec *home = place->is_uri ? NULL : home_of (plan_see (p, place)->log);
+  const struct spec *home = location->is_uri ? NULL : home_of (plan_see (p, location)->log);
 
-  if (home == NULL || is_same_file (p, home, place))
+  if (home == NULL || is_same_file (p, home, location))
     return false;
-  relocate (p, home, place);
-  return inspection_is (plan_see (p, place), LOCATION_FILE) &&
-         strcmp (plan_see (p, home)->uuid, plan_see (p, place)->uuid) == 0;
+  relocate (p, home, location);
+  return inspection_is (plan_see (p, location), LOCATION_FILE) &&
+         strcmp (plan_see (p, home)->uuid, plan_see (p, location)->uuid) == 0;
 }
 
 static void
-check_own_log (struct planner *p, const struct spec *place)
+check_own_log (struct planner *p, const struct spec *location)
 {
   if (p->plan->refusal == NULL &&
-      (place->is_uri || plan_meet (p, home_of (plan_see (p, place)->log), place)))
-    spec_refuse (&p->plan->refusal, place,
+      (location->is_uri || plan_meet (p, home_of (plan_see (p, location)->log), location)))
+    spec_refuse (&p->plan->refusal, location,
                  "is the log of the mirror of which the regions are copies, and that must not be "
                  "changed; copy the log, too, and put that in its place");
 }
@@ -254,7 +249,7 @@ locate_anchor (struct planner *p)
 
   for (guint i = 0; i < p->named->len; i++) {
     const struct spec *region = p->named->pdata[i];
-    const struct membership *own = label_of (p, region), *log = own != NULL ? own : p->plan->log;
+    const struct membership *own = own_log_of (p, region), *log = own != NULL ? own : p->plan->log;
     int slot;
     const enum standing standing = standing_of (p, log, region, &slot);
     const bool is_disk = plan_see (p, region)->identity.kind == IDENTITY_LABEL;
@@ -268,7 +263,7 @@ locate_anchor (struct planner *p)
     any_copy |= anchor_log (p, p->logs->pdata[i]);
   p->is_copied = any_copy && !any_itself;
   for (guint i = 0; p->is_copied && i < p->named->len; i++)
-    if (label_of (p, p->named->pdata[i]) != NULL)
+    if (own_log_of (p, p->named->pdata[i]) != NULL)
       check_own_log (p, plan_see (p, p->named->pdata[i])->own_log);
   for (guint i = 0; p->is_copied && i < p->logs->len; i++)
     check_own_log (p, p->logs->pdata[i]);
@@ -290,10 +285,10 @@ locate_original (struct planner *p, const struct spec *region)
 bool
 locate_has_returned (struct planner *p, const struct spec *region)
 {
-  const struct membership *log = p->plan->log, *own = label_of (p, region);
-  g_autofree char *id = spec_id (region), *twin = record_location_with (id, RECORD_TWIN);
+  const struct membership *log = p->plan->log, *own = own_log_of (p, region);
+  g_autofree char *id = spec_id (region), *duplicate = record_location_with (id, RECORD_TWIN);
 
-  if (own == NULL && record_has_location (log->log.record, twin))
+  if (own == NULL && record_has_location (log->log.record, duplicate))
     return false;
   FOR_EACH_SLOT (i, log)
     if (is_leg (p, log, i, region) && !has_stayed (p, log, i, region) &&
@@ -305,7 +300,7 @@ locate_has_returned (struct planner *p, const struct spec *region)
 }
 
 int
-locate_moved_place (struct planner *p, const struct spec *region)
+locate_moved_slot (struct planner *p, const struct spec *region)
 {
   const struct membership *log = p->plan->log;
 
@@ -324,12 +319,10 @@ locate_moved_place (struct planner *p, const struct spec *region)
 static struct spec *
 take (const struct planner *p, struct spec *region, bool if_free)
 {
-  for (guint i = 0; if_free && region != NULL && i < p->plan->legs->len; i++) {
-    const struct spec *other = PLANNED_LEG (p->plan, i)->spec;
-
-    if (plan_meet (p, region, other) || is_same_file (p, region, other))
+  FOR_EACH_PLANNED (leg, p->plan->legs)
+    if (if_free && region != NULL &&
+        (plan_meet (p, region, leg->spec) || is_same_file (p, region, leg->spec)))
       return NULL;
-  }
   return region;
 }
 
@@ -346,7 +339,7 @@ find_disk (struct planner *p, unsigned int slot)
 
   for (guint i = 0; i < disks->len; i++)
     if (is_leg (p, p->plan->log, slot, disks->pdata[i]) && !is_other_side (p, disks->pdata[i]) &&
-        !locate_is_spoilt (p, disks->pdata[i])) {
+        !locate_is_unusable (p, disks->pdata[i])) {
       if (found != NULL)
         return NULL;
       found = disks->pdata[i];
@@ -374,10 +367,10 @@ is_leg_at (struct planner *p, unsigned int slot, unsigned int owner, const struc
   if (region == NULL)
     return false;
   if (p->is_copied)
-    return !is_any_original (p, region) && label_of (p, region) != NULL &&
-           label_of (p, region)->log.leg == (int)slot;
+    return !is_any_original (p, region) && own_log_of (p, region) != NULL &&
+           own_log_of (p, region)->log.leg == (int)slot;
   return is_leg (p, log, slot, region) && (owner == slot || !is_leg (p, log, owner, region)) &&
-         !locate_is_spoilt (p, region);
+         !locate_is_unusable (p, region);
 }
 
 /* Its own place comes first.  It may have changed places with another leg. */
@@ -388,12 +381,13 @@ find_leg (struct planner *p, unsigned int slot, bool if_free)
 
   for (unsigned int n = 0; n < log->log.num_legs && !p->are_clones; n++) {
     const unsigned int other = (slot + n) % log->log.num_legs;
-    struct spec *place = log->legs[other].place, *moved = follow (p, place);
+    struct spec *location = log->legs[other].place, *moved = follow (p, location);
 
     if (is_leg_at (p, slot, other, moved) && take (p, moved, if_free) != NULL)
       return moved;
-    if (!p->is_copied && is_leg_at (p, slot, other, place) && take (p, place, if_free) != NULL)
-      return place;
+    if (!p->is_copied && is_leg_at (p, slot, other, location) &&
+        take (p, location, if_free) != NULL)
+      return location;
   }
   return p->is_copied ? NULL : take (p, find_disk (p, slot), if_free);
 }
@@ -405,15 +399,16 @@ locate_leg (struct planner *p, unsigned int slot)
 }
 
 struct spec *
-locate_place (struct planner *p, unsigned int slot)
+locate_expected (struct planner *p, unsigned int slot)
 {
-  struct spec *place = p->plan->log->legs[slot].place, *moved = follow (p, place);
+  struct spec *location = p->plan->log->legs[slot].place, *moved = follow (p, location);
 
   if (p->are_clones || (p->is_copied && moved != NULL && is_any_original (p, moved)))
     return NULL;
-  if (p->is_copied || (moved != NULL && !plan_exists (p, place) && label_of (p, moved) != NULL))
-    place = moved;
-  return take (p, place, true);
+  if (p->is_copied ||
+      (moved != NULL && !plan_exists (p, location) && own_log_of (p, moved) != NULL))
+    location = moved;
+  return take (p, location, true);
 }
 
 /* Is the leg itself among the named regions, or at a place where it is looked for? */
@@ -430,11 +425,11 @@ is_around (struct planner *p, unsigned int slot)
 int
 locate_claim (struct planner *p, const struct spec *region)
 {
-  const struct membership *log = p->plan->log, *own = label_of (p, region);
+  const struct membership *log = p->plan->log, *own = own_log_of (p, region);
   int slot = own != NULL ? own->log.leg : -1;
 
-  if (slot >= 0 && log->log.legs[slot].names.id != NULL && has_twin (log, slot) &&
-      is_leg (p, log, slot, region))
+  if (slot >= 0 && log->log.legs[slot].names.id != NULL &&
+      membership_has_duplicate_id (log, slot) && is_leg (p, log, slot, region))
     return slot;
 
   const enum standing standing = standing_of (p, log, region, &slot);
@@ -442,7 +437,7 @@ locate_claim (struct planner *p, const struct spec *region)
   if (standing == DISPLACED &&
       (p->is_copied || !(has_stayed (p, log, slot, region) || is_around (p, slot))))
     return slot;
-  slot = standing != AT_HOME ? locate_moved_place (p, region) : -1;
+  slot = standing != AT_HOME ? locate_moved_slot (p, region) : -1;
   if (standing == MOVED) /* of twins, the one whose place this is */
     return slot >= 0 && is_leg (p, log, slot, region) ? slot : -1;
   return slot >= 0 && (p->is_copied || !is_around (p, slot)) ? slot : -1;

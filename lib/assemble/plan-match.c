@@ -86,12 +86,6 @@ matching_add (struct matching *m, const struct spec *region, int claim, bool loo
   return given;
 }
 
-static void
-matching_run (struct matching *m)
-{
-  recognise (m->num_legs, m->legs, m->num_regions, m->regions, m->results);
-}
-
 static int
 slot_of (const struct matching *m, unsigned int region)
 {
@@ -109,7 +103,7 @@ match_legs (struct planner *p, bool loosely)
 
   for (unsigned int i = 0; i < n; i++)
     matching_add (m, PLANNED_LEG (p->plan, i)->spec, PLANNED_LEG (p->plan, i)->slot, loosely);
-  matching_run (m);
+  recognise (m->num_legs, m->legs, m->num_regions, m->regions, m->results);
   for (unsigned int i = 0; i < n; i++)
     PLANNED_LEG (p->plan, i)->slot = slot_of (m, i);
   matching_free (m);
@@ -150,7 +144,7 @@ plan_match (struct plan *plan, struct inspections *seen, const struct membership
     if (given->place == m->ids[i])
       try_former_id (m, leg->spec, given);
   }
-  matching_run (m);
+  recognise (m->num_legs, m->legs, m->num_regions, m->regions, m->results);
   for (guint i = 0; i < plan->legs->len; i++) {
     struct planned_leg *leg = PLANNED_LEG (plan, i);
     const bool was_guess = !leg->is_named || (leg->slot >= 0 && leg->spec->is_uri);
@@ -174,7 +168,7 @@ plan_recognise (struct inspections *seen, const struct membership *log, unsigned
   struct matching *m = matching_new (inspect, seen, log, slots);
 
   matching_add (m, spec, -1, true);
-  matching_run (m);
+  recognise (m->num_legs, m->legs, m->num_regions, m->regions, m->results);
 
   const int slot = slot_of (m, 0);
 

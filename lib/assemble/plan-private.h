@@ -22,12 +22,12 @@
 /* A copy of a log that the plan has come across. */
 struct find {
   const struct membership *log;
-  const struct spec *place;
+  const struct spec *location;
   const struct inspection *leg; /* whose own copy it is, or its labelled disk; or NULL */
 };
 
 struct planner {
-  const struct seeds *seeds;
+  const struct named_members *given;
   struct inspections *seen;
   struct plan *plan;
   GPtrArray *kept;  /* specs that have to outlive their uses */
@@ -87,7 +87,7 @@ extern void history_read_named (struct planner *p);
 extern void history_choose_side (struct planner *p);
 
 /* The copy of any log at PLACE, and the own copy of REGION; or NULL.  These count from now on. */
-extern const struct membership *history_log_at (struct planner *p, const struct spec *place);
+extern const struct membership *history_log_at (struct planner *p, const struct spec *location);
 extern const struct membership *history_own_log (struct planner *p, const struct spec *region);
 
 /* True if the region that is SEEN is meant to have a copy of the log of its own. */
@@ -118,8 +118,8 @@ extern const char *history_hardware_record (struct planner *p);
 extern const struct find *history_ruling (struct planner *p);
 
 /* True if LOG says that a leg is or was at the place of REGION. */
-extern bool history_knows_place (const struct planner *p, const struct membership *log,
-                                 const struct spec *region);
+extern bool history_knows_location (const struct planner *p, const struct membership *log,
+                                    const struct spec *region);
 
 /*----------------------------------------------------------------------
  * plan-locate.c.  Specs that these return belong to the planner or the log.
@@ -132,7 +132,7 @@ extern void locate_anchor (struct planner *p);
 extern int locate_claim (struct planner *p, const struct spec *region);
 
 /* The slot of the leg whose place has moved to REGION with its directory; or -1. */
-extern int locate_moved_place (struct planner *p, const struct spec *region);
+extern int locate_moved_slot (struct planner *p, const struct spec *region);
 
 /* The slot of the leg of which REGION is a copy, and which is still at its place; or -1. */
 extern int locate_original (struct planner *p, const struct spec *region);
@@ -144,13 +144,13 @@ extern const struct spec *locate_cloned (struct planner *p, const struct spec *r
 extern bool locate_has_returned (struct planner *p, const struct spec *region);
 
 /* True if the disk REGION has the label of a leg, but must be left as it is. */
-extern bool locate_is_spoilt (struct planner *p, const struct spec *region);
+extern bool locate_is_unusable (struct planner *p, const struct spec *region);
 
 /* These return a region that the plan does not have yet, or NULL: the one that is the leg in SLOT;
  * and the place where it belongs, whatever is there.
  */
 extern struct spec *locate_leg (struct planner *p, unsigned int slot);
-extern struct spec *locate_place (struct planner *p, unsigned int slot);
+extern struct spec *locate_expected (struct planner *p, unsigned int slot);
 
 /* Where the copy of the log is that was RECORDED, which may be NULL; NULL if it must not be used.
  */

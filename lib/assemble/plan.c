@@ -14,10 +14,6 @@
 #include "assemble/judge.h"
 #include "assemble/plan-private.h"
 
-#define FOR_EACH_PLANNED(leg, p)                                                                   \
-  for (struct planned_leg * (leg) = PLANNED_LEG ((p)->plan, 0);                                    \
-       (leg) < PLANNED_LEG ((p)->plan, (p)->plan->legs->len); (leg)++)
-
 static void
 clear_leg (void *data)
 {
@@ -41,7 +37,7 @@ plan_new (void)
   struct plan *plan = g_new0 (struct plan, 1);
 
   plan->legs = g_array_sized_new (FALSE, FALSE, sizeof (struct planned_leg), 4);
-  plan->copies = g_array_new (FALSE, FALSE, sizeof (struct planned_copy));
+  plan->copies = g_array_sized_new (FALSE, FALSE, sizeof (struct planned_copy), 4);
   plan->remarks = g_ptr_array_new_with_free_func (g_free);
   g_array_set_clear_func (plan->legs, clear_leg);
   g_array_set_clear_func (plan->copies, clear_copy);
@@ -73,7 +69,7 @@ taken_slots (const struct planner *p)
 {
   unsigned long slots = 0;
 
-  FOR_EACH_PLANNED (leg, p)
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     slots |= leg->slot >= 0 ? 1UL << leg->slot : 0;
   return slots;
 }
@@ -83,19 +79,19 @@ taken_slots (const struct planner *p)
  */
 
 static bool
-is_at_old_place (const struct planner *p, const struct spec *region)
+is_at_old_location (const struct planner *p, const struct spec *region)
 {
   FOR_EACH_SLOT (i, p->plan->log)
     if (plan_meet (p, p->plan->log->legs[i].place, region))
       return false;
-  return !p->is_copied && !p->are_clones && history_knows_place (p, p->plan->log, region);
+  return !p->is_copied && !p->are_clones && history_knows_location (p, p->plan->log, region);
 }
 
 /* At a place that its leg has left, a region is not that leg, whatever its name= and its label. */
 static bool
-is_left_behind (struct planner *p, const struct spec *region)
+is_outdated_name (struct planner *p, const struct spec *region)
 {
-  return (is_at_old_place (p, region) && !locate_has_returned (p, region)) ||
+  return (is_at_old_location (p, region) && !locate_has_returned (p, region)) ||
          locate_cloned (p, region) != NULL;
 }
 
@@ -119,7 +115,7 @@ ignore (struct planner *p, const struct spec *region)
   const struct spec *disk = locate_cloned (p, region);
   /* The configuration of a named mirror keeps the device names of its first day. */
   const bool is_first_name =
-    p->seeds->state.uuid != NULL && g_str_has_prefix (region->absolute, "/dev/");
+    p->given->state.uuid != NULL && g_str_has_prefix (region->absolute, "/dev/");
 
   if (disk != NULL)
     plan_remark (p, "region '%s': is a clone of the leg that is at %s now, and is ignored",
@@ -137,11 +133,10 @@ take_named (struct planner *p)
     struct spec *region = p->named->pdata[i];
     const int original = region->name == NULL ? locate_original (p, region) : -1;
 
-    if (is_left_behind (p, region))
+    if (is_outdated_name (p, region))
       ignore (p, region);
-    else if (locate_is_spoilt (p,
-                               region)) /* the leg may be elsewhere; else remark_on_disks tells */
-      history_disks (p);
+    else if (locate_is_unusable (p, region))
+      history_disks (p); /* the leg may be elsewhere; if not, remark_on_disks reports that */
     else if (original >= 0)
       spec_refuse (
         &p->plan->refusal, region,
@@ -160,7 +155,7 @@ has_belonged (struct planner *p, const struct spec *region)
   const int slot = own != NULL ? inspection_own_slot (inspected, p->seen, own) : -1;
   const struct spec *leg = slot >= 0 ? own->legs[slot].place : NULL;
 
-  return history_knows_place (p, p->plan->log, region) || locate_moved_place (p, region) >= 0 ||
+  return history_knows_location (p, p->plan->log, region) || locate_moved_slot (p, region) >= 0 ||
          (leg != NULL && leg->sector == region->sector && strcmp (own->log.uuid, p->uuid) == 0);
 }
 
@@ -199,7 +194,7 @@ add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned i
     struct spec *region = taken_slots (p) & 1UL << i ? NULL : find (p, i);
 
     /* Another disk is left as it is, and the leg is waited for. */
-    if (region != NULL && (!is_left_behind (p, region) || is_other_label (p, i, region)))
+    if (region != NULL && (!is_outdated_name (p, region) || is_other_label (p, i, region)))
       append (p, region, (int)i, false);
   }
 }
@@ -213,15 +208,16 @@ add_other_addresses (struct planner *p)
   FOR_EACH_SLOT (i, p->plan->log)
     lacks_leg |= !(taken_slots (p) & 1UL << i);
   FOR_EACH_SLOT (i, p->plan->log) {
-    struct spec *place = lacks_leg && !p->said_degraded ? locate_place (p, i) : NULL;
-    const struct inspection *seen = place != NULL && place->is_uri ? plan_see (p, place) : NULL;
+    struct spec *location = lacks_leg && !p->said_degraded ? locate_expected (p, i) : NULL;
+    const struct inspection *seen =
+      location != NULL && location->is_uri ? plan_see (p, location) : NULL;
     const int slot =
       seen != NULL ?
         g_bit_nth_lsf (membership_slots_of (p->plan->log, &seen->identity) & ~taken_slots (p), -1) :
         -1;
 
     if (seen != NULL && (!seen->export.is_tried || slot >= 0))
-      append (p, place, slot, false);
+      append (p, location, slot, false);
   }
 }
 
@@ -242,9 +238,9 @@ find_members (struct planner *p)
     add_legs (p, locate_leg);
     match_legs (p, true);
     drop_retired (p);
-    add_legs (p, locate_place);
+    add_legs (p, locate_expected);
     add_other_addresses (p);
-    FOR_EACH_PLANNED (leg, p)
+    FOR_EACH_PLANNED (leg, p->plan->legs)
       history_own_log (p, leg->spec);
     copies_consider (p);
     p->plan->log = history_ruling (p)->log;
@@ -265,7 +261,7 @@ is_other_disk (const struct planner *p, const struct planned_leg *leg)
   if (!inspection_is (seen, LOCATION_DISK) || !identity_differs (&seen->identity, known))
     return false;
   return seen->identity.kind == IDENTITY_LABEL || known->kind == IDENTITY_LABEL || !leg->is_named ||
-         p->seeds->state.uuid != NULL;
+         p->given->state.uuid != NULL;
 }
 
 static void
@@ -273,13 +269,13 @@ settle_legs (struct planner *p)
 {
   if (p->plan->legs->len > DM_IO_MAX_REGIONS)
     g_array_set_size (p->plan->legs, DM_IO_MAX_REGIONS);
-  FOR_EACH_PLANNED (leg, p)
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     if (leg->slot >= 0) {
       const struct membership *own = history_own_log (p, leg->spec);
       const bool is_foreign = history_is_foreign (p, own, leg->is_named);
 
-      leg->has_returned = is_at_old_place (p, leg->spec);
-      leg->is_left = is_foreign || is_other_disk (p, leg) || locate_is_spoilt (p, leg->spec);
+      leg->has_returned = is_at_old_location (p, leg->spec);
+      leg->is_left = is_foreign || is_other_disk (p, leg) || locate_is_unusable (p, leg->spec);
       if (is_foreign && strcmp (own->log.uuid, p->uuid) == 0 &&
           plan_see (p, leg->spec)->identity.kind != IDENTITY_LABEL)
         plan_remark (
@@ -294,7 +290,7 @@ settle_legs (struct planner *p)
 static bool
 is_there (const struct planner *p, unsigned int slot, bool or_left)
 {
-  FOR_EACH_PLANNED (leg, p)
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     if (leg->slot == (int)slot && (or_left || !leg->is_left))
       return leg->spec->is_uri || plan_exists (p, leg->spec);
   return false;
@@ -303,7 +299,7 @@ is_there (const struct planner *p, unsigned int slot, bool or_left)
 static bool
 is_planned (const struct planner *p, const struct spec *region)
 {
-  FOR_EACH_PLANNED (leg, p)
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     if (inspections_share_medium (plan_see (p, leg->spec), plan_see (p, region)))
       return true;
   return false;
@@ -343,7 +339,7 @@ remark_on_disks (struct planner *p)
 static bool
 outranks_named (struct planner *p)
 {
-  FOR_EACH_PLANNED (leg, p)
+  FOR_EACH_PLANNED (leg, p->plan->legs)
     if (leg->is_named && !leg->is_left)
       return false;
   for (guint i = 0; i < p->named->len; i++) {
@@ -353,7 +349,7 @@ outranks_named (struct planner *p)
         membership_slots_of (p->plan->log, &plan_see (p, p->named->pdata[i])->identity) == 0)
       return false;
   }
-  return p->named->len > 0 && p->seeds->state.uuid == NULL;
+  return p->named->len > 0 && p->given->state.uuid == NULL;
 }
 
 static bool
@@ -375,14 +371,14 @@ refuse_old_image (struct planner *p)
     &p->plan->refusal, named,
     "is an older image of its leg, or holds something else now, and the mirror has gone on "
     "at %s; name that disk to serve the mirror, or take it away to serve the image",
-    history_ruling (p)->place->absolute);
+    history_ruling (p)->location->absolute);
 }
 
 /* Somebody else has served what is there since this host has. */
 static void
 check_not_ahead (struct planner *p)
 {
-  const struct state_file *state = &p->seeds->state;
+  const struct state_file *state = &p->given->state;
   const struct find *f = history_ruling (p);
   const enum record_hardware hardware = history_hardware (p, f->leg);
 
@@ -390,15 +386,15 @@ check_not_ahead (struct planner *p)
       p->plan->refusal != NULL || state->progress.owner[0] == '\0' ||
       (f->log->log.sequence <= state->progress.sequence && hardware != HARDWARE_OTHER) ||
       strcmp (f->log->log.term.owner, state->progress.owner) == 0 || hardware == HARDWARE_SAME ||
-      (hardware == HARDWARE_NOT_KNOWN && term_is_of_host (&f->log->log.term, p->seeds->host)))
+      (hardware == HARDWARE_NOT_KNOWN && term_is_of_host (&f->log->log.term, p->given->host)))
     return;
   refuse (
     &p->plan->refusal,
     "%s has been served on host %s since this host last served the mirror, and may be a clone.  "
     "To go on with the disks of this host, take it away or use 'dmioctl label clear %s'; to go "
     "on with what it holds, use 'dmioctl destroy' and 'dmioctl import %s' (or remove state=%s)",
-    f->place->absolute, term_host (&f->log->log.term), f->place->absolute, f->place->absolute,
-    p->seeds->params->state);
+    f->location->absolute, term_host (&f->log->log.term), f->location->absolute,
+    f->location->absolute, p->given->params->state);
 }
 
 /* The only current disk may be in another enclosure, while a stale one is on its own hardware. */
@@ -406,7 +402,7 @@ static void
 check_none_is_newer (struct planner *p)
 {
   const struct membership *log = p->plan->log;
-  const struct state_file *state = &p->seeds->state;
+  const struct state_file *state = &p->given->state;
 
   if (p->are_clones || p->said_degraded ||
       (state->uuid != NULL && state_file_is_reached (state, &log->log)))
@@ -432,7 +428,7 @@ check_none_is_newer (struct planner *p)
 static void
 check_state_is_ours (struct planner *p)
 {
-  const GPtrArray *regions = p->seeds->state.regions;
+  const GPtrArray *regions = p->given->state.regions;
 
   for (guint i = 0; i < regions->len && p->is_copied && p->plan->refusal == NULL; i++) {
     const struct spec *region = regions->pdata[i];
@@ -442,7 +438,7 @@ check_state_is_ours (struct planner *p)
         (!p->plan->in_sidecars || strcmp (plan_see (p, seen->own_log)->uuid, p->uuid) == 0))
       refuse (&p->plan->refusal,
               "state=%s: belongs to the mirror at %s, of which this is a copy; name another file",
-              p->seeds->params->state, region->absolute);
+              p->given->params->state, region->absolute);
   }
 }
 
@@ -450,10 +446,10 @@ check_state_is_ours (struct planner *p)
 static void
 check_not_outdated (struct planner *p)
 {
-  const struct params *params = p->seeds->params;
+  const struct params *params = p->given->params;
 
   if (params->degraded_auto && p->own == NULL &&
-      !state_file_is_reached (&p->seeds->state, &p->plan->log->log))
+      !state_file_is_reached (&p->given->state, &p->plan->log->log))
     refuse (
       &p->plan->refusal,
       "the members that are there are outdated: state=%s shows that the mirror went on without "
@@ -470,8 +466,8 @@ check_not_outdated (struct planner *p)
 static void
 plan_without_log (struct planner *p)
 {
-  const struct params *params = p->seeds->params;
-  const char *wanted = params->volume != NULL ? params->volume : p->seeds->state.uuid;
+  const struct params *params = p->given->params;
+  const char *wanted = params->volume != NULL ? params->volume : p->given->state.uuid;
   const struct spec *first = p->named->len > 0 ? p->named->pdata[0] : NULL;
 
   for (guint i = 0; i < p->named->len; i++)
@@ -535,25 +531,18 @@ plan_with_log (struct planner *p)
 
 /* Returns NULL if the seeds turn out to be clones. */
 static struct plan *
-try_plan (const struct seeds *seeds, struct inspections *seen, bool are_clones)
+try_plan (const struct named_members *given, struct inspections *seen, bool are_clones)
 {
   g_autoptr (GPtrArray) kept = spec_array_new (), named = g_ptr_array_new (),
                         logs = g_ptr_array_new ();
   g_autoptr (GArray) finds = g_array_new (FALSE, FALSE, sizeof (struct find));
-  const bool said_degraded = seeds->params->degraded && !seeds->params->degraded_auto;
-  struct planner p = { seeds,
-                       seen,
-                       plan_new (),
-                       kept,
-                       named,
-                       logs,
-                       finds,
-                       .said_degraded = said_degraded,
-                       .are_clones = are_clones };
+  struct planner p = { given, seen, plan_new (), kept, named, logs, finds, .disks = NULL };
 
-  p.plan->degraded = said_degraded || seeds->params->degraded_auto;
+  p.said_degraded = given->params->degraded && !given->params->degraded_auto;
+  p.are_clones = are_clones;
+  p.plan->degraded = p.said_degraded || given->params->degraded_auto;
   history_read_named (&p);
-  if (p.uuid == NULL || seeds->params->init != INIT_NOT_SAID)
+  if (p.uuid == NULL || given->params->init != INIT_NOT_SAID)
     plan_without_log (&p);
   else
     plan_with_log (&p);
@@ -571,11 +560,11 @@ try_plan (const struct seeds *seeds, struct inspections *seen, bool are_clones)
 
 /* A search never outranks what the user has named (L8). */
 struct plan *
-plan_make (const struct seeds *seeds, struct inspections *seen)
+plan_make (const struct named_members *given, struct inspections *seen)
 {
-  struct plan *plan = seeds->params->log_none ? plan_new () : try_plan (seeds, seen, false);
+  struct plan *plan = given->params->log_none ? plan_new () : try_plan (given, seen, false);
 
-  for (guint i = 0; seeds->params->log_none && i < seeds->regions->len; i++)
-    append (&(struct planner){ .plan = plan }, seeds->regions->pdata[i], -1, true);
-  return plan != NULL ? plan : try_plan (seeds, seen, true);
+  for (guint i = 0; given->params->log_none && i < given->regions->len; i++)
+    append (&(struct planner){ .plan = plan }, given->regions->pdata[i], -1, true);
+  return plan != NULL ? plan : try_plan (given, seen, true);
 }

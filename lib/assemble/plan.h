@@ -15,7 +15,7 @@
 #include "inspect/state-file.h"
 
 /* What the user has given, before a log has added to it. */
-struct seeds {
+struct named_members {
   const struct params *params; /* but for its regions and copies of the log */
   GPtrArray *regions, *logs;   /* struct spec */
   struct state_file state;
@@ -50,22 +50,27 @@ struct planned_copy {
 
 struct plan {
   char *refusal; /* NULL, or why there is no start; then the rest may be incomplete */
-  const struct membership
-    *log;                /* the newest of the history that is started; NULL: none was found */
-  GArray *legs, *copies; /* struct planned_leg, planned_copy */
-  GPtrArray *remarks;    /* for the user */
-  bool in_sidecars;      /* files have their own copies of the log */
-  bool is_copy;          /* of another mirror, which is left alone (M3) */
-  bool is_provisional;   /* an NBD server that has not been asked yet may have a newer log */
-  bool is_waiting;       /* for a leg in sync, or any log, that may still appear */
-  bool degraded;         /* by degraded=yes or degraded=auto */
+  const struct membership *log; /* the newest of the history that is started, or NULL */
+  GArray *legs, *copies;        /* struct planned_leg, planned_copy */
+  GPtrArray *remarks;           /* for the user */
+  bool in_sidecars;             /* files have their own copies of the log */
+  bool is_copy;                 /* of another mirror, which is left alone (M3) */
+  bool is_provisional;          /* an NBD server that has not been asked yet may have a newer log */
+  bool is_waiting;              /* for a leg in sync, or any log, that may still appear */
+  bool degraded;                /* by degraded=yes or degraded=auto */
 };
 
 #define PLANNED_LEG(plan, i) (&g_array_index ((plan)->legs, struct planned_leg, (i)))
 #define PLANNED_COPY(plan, i) (&g_array_index ((plan)->copies, struct planned_copy, (i)))
 
+/* FOR_EACH_PLANNED (leg, plan->legs), or (copy, plan->copies).  The array must not grow meanwhile.
+ */
+#define FOR_EACH_PLANNED(item, array)                                                              \
+  for (struct planned_##item *item = (void *)(array)->data;                                        \
+       item < (struct planned_##item *)(void *)(array)->data + (array)->len; item++)
+
 /* Does no I/O: see inspected.  The plan refers to SEEN. */
-extern struct plan *plan_make (const struct seeds *seeds, struct inspections *seen);
+extern struct plan *plan_make (const struct named_members *given, struct inspections *seen);
 extern void plan_free (struct plan *plan);
 
 /* The log has been loaded, and is LOG: set the slots by that.  MISSING has a bit for each leg of

@@ -15,9 +15,8 @@
 
 #include <glib.h>
 
-#include "dm-io.h"
-#include "inspect/identity.h"
 #include "assemble/plan-private.h"
+#include "dm-io.h"
 
 G_STATIC_ASSERT (DM_IO_MAX_REGIONS <= 8 * sizeof (unsigned long));
 
@@ -32,13 +31,13 @@ struct search {
 typedef bool rule (const struct known_leg *leg, const struct given_region *region);
 
 static bool
-same_as_told (const struct known_leg *leg, const struct given_region *region)
+same_as_claimed (const struct known_leg *leg, const struct given_region *region)
 {
   return region->is_told && region->told == leg->number;
 }
 
 static bool
-same_thing (const struct known_leg *leg, const struct given_region *region)
+same_identity (const struct known_leg *leg, const struct given_region *region)
 {
   return identity_is_same (leg->identity, region->identity);
 }
@@ -50,25 +49,26 @@ same_name (const struct known_leg *leg, const struct given_region *region)
 }
 
 static bool
-same_place (const struct known_leg *leg, const struct given_region *region)
+same_location (const struct known_leg *leg, const struct given_region *region)
 {
   return strcmp (leg->place, region->place) == 0;
 }
 
 static bool
-same_thing_and_name (const struct known_leg *leg, const struct given_region *region)
+same_identity_and_name (const struct known_leg *leg, const struct given_region *region)
 {
-  return same_thing (leg, region) && same_name (leg, region);
+  return same_identity (leg, region) && same_name (leg, region);
 }
 
 static bool
-same_thing_and_place (const struct known_leg *leg, const struct given_region *region)
+same_identity_and_location (const struct known_leg *leg, const struct given_region *region)
 {
-  return same_thing (leg, region) && same_place (leg, region);
+  return same_identity (leg, region) && same_location (leg, region);
 }
 
 static rule *const rules[] = {
-  same_as_told, same_thing_and_name, same_thing_and_place, same_thing, same_name, same_place,
+  same_as_claimed, same_identity_and_name, same_identity_and_location, same_identity,
+  same_name,       same_location,
 };
 
 static unsigned long
@@ -89,9 +89,8 @@ static unsigned long
 legs_for (const struct search *s, unsigned long legs, rule *fits, unsigned int region)
 {
   unsigned long set = 0;
-  unsigned int i;
 
-  for (i = 0; i < DM_IO_MAX_REGIONS; i++)
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (legs & 1UL << i && fits (&s->legs[i], &s->regions[region]))
       set |= 1UL << i;
   return set;
@@ -101,9 +100,8 @@ static unsigned long
 regions_for (const struct search *s, rule *fits, unsigned int leg)
 {
   unsigned long set = 0;
-  unsigned int i;
 
-  for (i = 0; i < DM_IO_MAX_REGIONS; i++)
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (s->regions_left & 1UL << i && fits (&s->legs[leg], &s->regions[i]))
       set |= 1UL << i;
   return set;
@@ -123,7 +121,7 @@ is_same_export (const struct identity *a, const struct identity *b)
 static bool
 has_moved (const struct known_leg *leg, const struct given_region *region)
 {
-  return !region->missing && !same_place (leg, region) &&
+  return !region->missing && !same_location (leg, region) &&
          !is_same_export (leg->identity, region->identity);
 }
 
@@ -155,11 +153,11 @@ static void
 give_up (const struct search *s, unsigned int region)
 {
   unsigned long found = ~s->legs_left & first_members (s->num_legs);
-  int first = g_bit_nth_lsf (legs_for (s, s->legs_left, same_thing, region), -1);
+  int first = g_bit_nth_lsf (legs_for (s, s->legs_left, same_identity, region), -1);
 
   s->results[region].ignored =
-    s->regions[region].missing &&
-    (legs_for (s, found, same_name, region) != 0 || legs_for (s, found, same_place, region) != 0);
+    s->regions[region].missing && (legs_for (s, found, same_name, region) != 0 ||
+                                   legs_for (s, found, same_location, region) != 0);
   if (first != -1)
     s->results[region].message =
       g_strdup_printf ("region '%s': may be leg %u (%s) of the mirror, but "
@@ -180,15 +178,14 @@ recognise (unsigned int num_legs, const struct known_leg *legs, unsigned int num
     .legs_left = first_members (num_legs),
     .regions_left = first_members (num_regions),
   };
-  unsigned int i, k;
 
-  for (i = 0; i < num_regions; i++)
+  for (unsigned int i = 0; i < num_regions; i++)
     results[i] = (struct recognised){ .leg = -1 };
-  for (k = 0; k < G_N_ELEMENTS (rules); k++)
-    for (i = 0; i < num_regions; i++)
+  for (size_t k = 0; k < G_N_ELEMENTS (rules); k++)
+    for (unsigned int i = 0; i < num_regions; i++)
       if (s.regions_left & 1UL << i)
         apply (&s, rules[k], i);
-  for (i = 0; i < num_regions; i++)
+  for (unsigned int i = 0; i < num_regions; i++)
     if (s.regions_left & 1UL << i)
       give_up (&s, i);
 }

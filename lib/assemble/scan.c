@@ -27,10 +27,10 @@ copy_specs (struct spec *const *specs, unsigned int n)
 }
 
 bool
-scan_read_named (struct seeds *s, const struct params *p, char **error)
+scan_read_named (struct named_members *s, const struct params *p, char **error)
 {
-  *s = (struct seeds){ p, copy_specs (p->regions, p->num_regions),
-                       copy_specs (p->logs, p->num_logs), .host = g_get_host_name () };
+  *s = (struct named_members){ p, copy_specs (p->regions, p->num_regions),
+                               copy_specs (p->logs, p->num_logs), .host = g_get_host_name () };
   if (!state_file_read (p->state, &s->state, error))
     return false;
   return s->state.uuid == NULL ||
@@ -41,7 +41,7 @@ scan_read_named (struct seeds *s, const struct params *p, char **error)
 }
 
 void
-scan_clear_named (struct seeds *s)
+scan_clear_named (struct named_members *s)
 {
   state_file_clear (&s->state);
   g_ptr_array_unref (s->logs);
@@ -49,19 +49,19 @@ scan_clear_named (struct seeds *s)
 }
 
 static struct plan *
-scan (const struct seeds *seeds, struct inspections *seen)
+scan (const struct named_members *given, struct inspections *seen)
 {
   struct plan *plan = NULL;
 
   /* That only saves rounds. */
-  for (guint i = 0; i < seeds->regions->len; i++)
-    if (seeds->logs->len == 0)
-      inspect_with_log (seen, seeds->regions->pdata[i]);
+  for (guint i = 0; i < given->regions->len; i++)
+    if (given->logs->len == 0)
+      inspect_with_log (seen, given->regions->pdata[i]);
     else
-      inspect (seen, seeds->regions->pdata[i]);
+      inspect (seen, given->regions->pdata[i]);
   do {
     plan_free (plan);
-    plan = plan_make (seeds, seen);
+    plan = plan_make (given, seen);
   } while (inspections_catch_up (seen));
   return plan;
 }
@@ -81,33 +81,33 @@ find_timeout (const struct params *params, const struct plan *plan)
 
 /* A member that hangs is missing (P2).  Only the others can tell how long to wait for it. */
 static struct plan *
-scan_past_hangs (const struct seeds *seeds, struct inspections *seen)
+scan_past_hangs (const struct named_members *given, struct inspections *seen)
 {
   const unsigned int hangs = probe_count_hangs ();
 
-  probe_set_timeout (1, !seeds->params->readonly);
+  probe_set_timeout (1, !given->params->readonly);
 
-  struct plan *plan = scan (seeds, seen);
+  struct plan *plan = scan (given, seen);
 
-  probe_set_timeout (find_timeout (seeds->params, plan), !seeds->params->readonly);
+  probe_set_timeout (find_timeout (given->params, plan), !given->params->readonly);
   if (probe_count_hangs () == hangs)
     return plan;
   plan_free (plan);
   inspections_renew (seen);
-  return scan (seeds, seen);
+  return scan (given, seen);
 }
 
 struct plan *
-scan_and_plan (const struct seeds *seeds, struct inspections *seen, bool is_first)
+scan_and_plan (const struct named_members *given, struct inspections *seen, bool is_first)
 {
   const uint64_t until = clock_now () + WAIT_NSEC;
-  struct plan *plan = is_first ? scan_past_hangs (seeds, seen) : scan (seeds, seen);
+  struct plan *plan = is_first ? scan_past_hangs (given, seen) : scan (given, seen);
 
-  while (is_first && seeds->params->degraded_auto && plan->is_waiting && clock_now () < until) {
+  while (is_first && given->params->degraded_auto && plan->is_waiting && clock_now () < until) {
     plan_free (plan);
     g_usleep (WAIT_STEP_USEC);
     inspections_renew (seen);
-    plan = scan_past_hangs (seeds, seen);
+    plan = scan_past_hangs (given, seen);
   }
   return plan;
 }

@@ -13,13 +13,14 @@
 #include "assemble/plan.h"
 
 /* Reads the file of state=.  *SEEDS is to be cleared in any case. */
-extern bool scan_read_named (struct seeds *seeds, const struct params *params, char **error);
-extern void scan_clear_named (struct seeds *seeds);
+extern bool scan_read_named (struct named_members *given, const struct params *params,
+                             char **error);
+extern void scan_clear_named (struct named_members *given);
 
 /* Returns the plan for what is there.  With IS_FIRST it waits for a member that hangs, as long as
  * timeout= says; and with degraded=auto for disks that are still appearing.
  */
-extern struct plan *scan_and_plan (const struct seeds *seeds, struct inspections *seen,
+extern struct plan *scan_and_plan (const struct named_members *given, struct inspections *seen,
                                    bool is_first);
 
 #endif /* DMIO_ASSEMBLE_SCAN_H */

@@ -14,8 +14,8 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "dm-log/log-rivals.h"
 #include "cluster/claim.h"
+#include "dm-log/log-rivals.h"
 
 #define ROUND_NSEC (NSEC_PER_SEC / 4)
 
@@ -33,7 +33,7 @@ struct claim {
   /* From claim_defend on, with a majority. */
   struct dm_log *log; /* atomic */
   struct job *job;
-  uint64_t patience; /* nsec */
+  uint64_t timeout; /* nsec */
   struct log_rivals rivals;
   bool is_draw; /* the job's */
 };
@@ -108,7 +108,7 @@ defend_job (void *context)
 
   if (claim_is_lost (c))
     return JOB_NEVER;
-  switch (log_rivals_settle (&c->rivals, c->log, c->patience)) {
+  switch (log_rivals_settle (&c->rivals, c->log, c->timeout)) {
   case LOG_CONTEST_NONE:
     return JOB_NEVER;
   case LOG_CONTEST_OPEN:
@@ -137,7 +137,7 @@ claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
 {
   if (!c->has_majority)
     return;
-  c->patience = timeout * NSEC_PER_SEC;
+  c->timeout = timeout * NSEC_PER_SEC;
   c->job = job_new (scheduler, defend_job, c);
   __atomic_store_n (&c->log, log, __ATOMIC_RELEASE);
   job_schedule (c->job, JOB_NOW);

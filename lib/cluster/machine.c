@@ -14,7 +14,6 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "config/owner.h"
-#include "inspect/inspect.h"
 #include "inspect/sidecar.h"
 
 /* The log has room for the checksums of a volume that is so many times as large, or has that size.

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -158,6 +157,7 @@ devices_add (struct devices *all, enum device_role role, struct spec *spec, size
 
   *d = (struct device){ .direct = spec->direct,
                         .role = role,
+                        .table = all,
                         .refs = 1,
                         .old_specs = spec_array_new (),
                         .old_ids = g_ptr_array_new_with_free_func (g_free),
@@ -264,7 +264,7 @@ devices_hold_id (struct devices *all, enum device_role role, const char *id)
 GPtrArray *
 devices_hold_disks (struct devices *all)
 {
-  GPtrArray *disks = g_ptr_array_new ();
+  GPtrArray *disks = g_ptr_array_new_with_free_func ((GDestroyNotify)device_let_go);
 
   pthread_mutex_lock (&all->lock);
   EACH (d, all)
@@ -274,14 +274,6 @@ devices_hold_disks (struct devices *all)
     }
   pthread_mutex_unlock (&all->lock);
   return disks;
-}
-
-void
-devices_let_go_all (struct devices *all, GPtrArray *held)
-{
-  for (guint i = 0; i < held->len; i++)
-    devices_let_go (all, held->pdata[i]);
-  g_ptr_array_unref (held);
 }
 
 void
@@ -295,7 +287,7 @@ device_set_in_use (struct devices *all, struct device *d)
 bool
 devices_release_pulled (struct devices *all)
 {
-  GPtrArray *disks = devices_hold_disks (all);
+  g_autoptr (GPtrArray) disks = devices_hold_disks (all);
   bool any = false;
 
   for (guint i = 0; i < disks->len; i++) {
@@ -306,17 +298,26 @@ devices_release_pulled (struct devices *all)
       any = true;
     }
   }
-  devices_let_go_all (all, disks);
   return any;
 }
 
 void
-devices_let_go (struct devices *all, struct device *d)
+device_let_go (struct device *d)
 {
-  pthread_mutex_lock (&all->lock);
+  if (d == NULL)
+    return;
+  pthread_mutex_lock (&d->table->lock);
   d->holds--;
-  pthread_cond_broadcast (&all->let_go);
-  close_if_unused (all, d);
+  pthread_cond_broadcast (&d->table->let_go);
+  close_if_unused (d->table, d);
+}
+
+struct admitted
+devices_admitted_leg (struct devices *all, const char *id)
+{
+  AUTO_HELD *leg = id != NULL ? devices_hold_id (all, DEVICE_LEG, id) : NULL;
+
+  return write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
 }
 
 /*----------------------------------------------------------------------
@@ -336,14 +337,18 @@ is_blank_file (int fd)
   return n == 0;
 }
 
-/* Only such a copy can be removed or made larger without losing something else. */
+bool
+device_is_file (const struct device *d)
+{
+  return d->region.bdev->file != NULL && S_ISREG (d->region.bdev->file->st.st_mode);
+}
+
+/* Only a copy in a file of its own can be removed or enlarged without losing something else. */
 static bool
 has_own_file (const struct device *d)
 {
-  const struct open_file *file = d->region.bdev->file;
-
-  return !d->spec->has_count && !d->spec->has_sector && file != NULL &&
-         S_ISREG (file->st.st_mode) && __atomic_load_n (&file->users, __ATOMIC_RELAXED) == 1;
+  return !d->spec->has_count && !d->spec->has_sector && device_is_file (d) &&
+         __atomic_load_n (&d->region.bdev->file->users, __ATOMIC_RELAXED) == 1;
 }
 
 enum device_remains

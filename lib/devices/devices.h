@@ -45,6 +45,7 @@ struct device {
   unsigned int windows; /* atomic, for sum-store.c: its checksums are open */
 
   /* For devices.c. */
+  struct devices *table;
   struct bdev_opening *opening;
   sector_t reserved, for_sums;
   unsigned int holds;
@@ -110,14 +111,26 @@ extern void device_walk_end (struct device_walk *walk);
  */
 extern struct device *devices_hold (struct devices *all, const struct block_device *bdev);
 extern struct device *devices_hold_id (struct devices *all, enum device_role role, const char *id);
-extern void devices_let_go (struct devices *all, struct device *d);
+
+/* End a hold.  D may be NULL. */
+extern void device_let_go (struct device *d);
+
+/* The type of a device that is held until the end of its scope: AUTO_HELD *d = devices_hold ... */
+#define AUTO_HELD __attribute__ ((cleanup (device_end_hold))) struct device
+static inline void
+device_end_hold (struct device **d)
+{
+  device_let_go (*d);
+}
+
+/* What the write gate has admitted as the open leg with this ID; all zero if there is none. */
+extern struct admitted devices_admitted_leg (struct devices *all, const char *id);
 
 /* The mirror or the log has D now, so that only devices_drop closes it.  The next holds all such
  * that are on disks.
  */
 extern void device_set_in_use (struct devices *all, struct device *d);
 extern GPtrArray *devices_hold_disks (struct devices *all);
-extern void devices_let_go_all (struct devices *all, GPtrArray *held);
 
 /* D gets this SPEC and this ID, unless they are NULL.  The old ones stay valid as long as D. */
 extern void device_relocate (struct devices *all, struct device *d, struct spec *spec,
@@ -157,6 +170,9 @@ extern struct device *devices_try (struct devices *all, struct spec *spec, struc
  * cannot be used, or somebody else has it open.
  */
 extern bool device_may_return (const struct device *d, int err);
+
+/* True if the open device D is on a regular file. */
+extern bool device_is_file (const struct device *d);
 
 /* Of an open copy of the log. */
 extern enum device_remains device_remains (const struct device *d);

@@ -122,20 +122,6 @@ labelling_repair (struct block_device *bdev, const struct disk_label *label, boo
   return ok;
 }
 
-bool
-labelling_is_incomplete (struct block_device *bdev, const struct disk_label *label)
-{
-  struct disk_label_part *parts =
-    disk_label_encode (label, false, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
-  unsigned char found[DISK_LABEL_BYTES];
-  const bool is = label->flags == 0 &&
-                  transfer ((struct io_region){ bdev, 0, parts[0].count }, READ, found) &&
-                  memcmp (found, parts[0].data, sizeof found) == 0;
-
-  g_free (parts);
-  return is;
-}
-
 static void
 free_undo (void *data)
 {
@@ -341,7 +327,6 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, spec);
   AUTO_SPEC *part = inspection_expand (seen, spec);
-  g_autofree char *lost = NULL;
 
   if (part != NULL && (seen->medium->overlay == NULL || !cmd->overwrite) &&
       keeps_label (all, log, part))
@@ -363,6 +348,7 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
     return NULL;
 
   const struct disk_label label = choose_label (d, dm_log_volume (log), is_complete);
+  g_autofree char *lost = NULL;
   const bool ok = fits (d, &label, dm_log_volume (log), error) &&
                   (spec->is_log ? overwrite_may_add_copy (d, log, cmd, &lost, error) :
                                   overwrite_may_add_leg (d, NULL, log, cmd, &lost, error));

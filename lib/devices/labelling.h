@@ -45,9 +45,6 @@ extern void labelling_end (struct labelling *l, bool kept, const struct volume_o
 extern bool labelling_repair (struct block_device *bdev, const struct disk_label *label,
                               bool is_complete, const char **wrong);
 
-/* True if the disk BDEV has LABEL as a volume without the feature disk-labels writes it. */
-extern bool labelling_is_incomplete (struct block_device *bdev, const struct disk_label *label);
-
 /* False if the disk BDEV has become too small for a VOLUME of so many sectors.  Then
  * labelling_repair would put the end of its partition table into the data.
  */

@@ -9,16 +9,15 @@
 
 #include <string.h>
 
-#include "block-device/file/open-file.h"
 #include "config/record.h"
+#include "devices/overwrite.h"
 #include "dm-log/log-format.h"
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
-#include "inspect/sidecar.h"
 #include "inspect/foreign.h"
 #include "inspect/mounted.h"
+#include "inspect/sidecar.h"
 #include "inspect/stack.h"
-#include "devices/overwrite.h"
 
 /* A whole file of this size is a disk image: no log needs more than 70 MB. */
 #define IMAGE_SECTORS (UINT64_C (1) << 31)
@@ -201,11 +200,11 @@ overwrite_may_add_leg (const struct device *t, const struct device *volume, stru
 
 /* True if the copy of the log at PLACE has legs that are not those of LOG, though its id is. */
 static bool
-is_log_of_copy (const struct spec *place, struct dm_log *log)
+is_log_of_copy (const struct spec *location, struct dm_log *log)
 {
   g_autoptr (Inspections) all = inspections_new ();
   g_autoptr (Membership) ours = membership_of_log (log);
-  const struct membership *theirs = inspect (all, place)->log;
+  const struct membership *theirs = inspect (all, location)->log;
 
   if (theirs == NULL)
     return false;
@@ -274,14 +273,13 @@ read_start (const struct io_region *region)
   const sector_t counts[] = { block, MIN (region->count, LOG_START_SECTORS) };
   g_autofree char *buffer = g_malloc (MAX (counts[0], counts[1]) * DM_IO_SECTOR_SIZE);
   enum contents_read read = CONTENTS_ZERO;
-  sector_t at;
-  size_t i;
 
-  for (i = 0; i < G_N_ELEMENTS (counts); i++) {
+  for (size_t i = 0; i < G_N_ELEMENTS (counts); i++) {
     read = contents_read (region, 0, counts[i], buffer);
     if (read == CONTENTS_UNREADABLE)
       return START_UNREADABLE;
-    for (at = 0; read == CONTENTS_DATA && at < MIN (counts[i], LOG_DIRTY_AT * LOG_BLOCK_SECTORS);
+    for (sector_t at = 0;
+         read == CONTENTS_DATA && at < MIN (counts[i], LOG_DIRTY_AT * LOG_BLOCK_SECTORS);
          at += LOG_BLOCK_SECTORS)
       if (log_has_magic (buffer + at * DM_IO_SECTOR_SIZE))
         return START_OF_LOG;
@@ -292,9 +290,7 @@ read_start (const struct io_region *region)
 static bool
 is_whole_file (const struct device *t)
 {
-  const struct open_file *file = t->region.bdev->file;
-
-  return !t->spec->has_count && file != NULL && S_ISREG (file->st.st_mode);
+  return !t->spec->has_count && device_is_file (t);
 }
 
 /* Data of no known kind may be a copy that was destroyed, which is written anew; but dmio makes no

@@ -8,12 +8,11 @@
 #include <config.h>
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "devices/sum-store.h"
 #include "devices/write-gate.h"
 #include "dm-io/overlay.h"
@@ -54,9 +53,9 @@ check_sized (const char *path, int r, char **error)
  * link may lead to anything, and a file without a whole sector could not be opened as a device.
  */
 static bool
-create_sums (const char *path, const char *place, uint64_t size, char **error)
+create_sums (const char *path, const char *location, uint64_t size, char **error)
 {
-  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+  AUTO_SPEC *copy = spec_parse_log (location, NULL);
   struct stat st;
   int r;
 
@@ -94,9 +93,9 @@ is_absent (const char *path)
 
 /* A copy of the log whose file system is away for now is still to have checksums beside it. */
 static int
-why_no_path (const char *place, char **error)
+why_no_path (const char *location, char **error)
 {
-  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+  AUTO_SPEC *copy = spec_parse_log (location, NULL);
   struct stat st;
 
   if (stat (copy->absolute, &st) == 0 && !S_ISREG (st.st_mode))
@@ -109,19 +108,19 @@ why_no_path (const char *place, char **error)
  * uses.  One that is open may be in a directory that this process cannot search any more.
  */
 static int
-open_now (const char *place, sector_t sectors, struct io_region *region, char **error)
+open_now (const char *location, sector_t sectors, struct io_region *region, char **error)
 {
   const bool was_open = region->bdev != NULL;
   const uint64_t size = sectors * DM_IO_SECTOR_SIZE;
   g_autofree char *path =
-    was_open ? g_strdup (dm_bdev_name (region->bdev)) : sidecar_path (place, SIDECAR_SUMS);
+    was_open ? g_strdup (dm_bdev_name (region->bdev)) : sidecar_path (location, SIDECAR_SUMS);
   const char *why;
 
   if (path == NULL)
-    return why_no_path (place, error);
+    return why_no_path (location, error);
   if (!was_open && sectors == 0 && is_absent (path))
     return -ENOENT;
-  if ((!was_open && !(create_sums (path, place, size, error) &&
+  if ((!was_open && !(create_sums (path, location, size, error) &&
                       open_locked (path, BDEV_GUARDED, region, error))) ||
       !check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))
     return -EIO;
@@ -144,7 +143,7 @@ struct opening {
   bool was_open;
   int result;
   char *error;
-  char place[];
+  char location[];
 };
 
 static void
@@ -152,7 +151,7 @@ run_opening (void *opening)
 {
   struct opening *o = opening;
 
-  o->result = open_now (o->place, o->sectors, &o->region, &o->error);
+  o->result = open_now (o->location, o->sectors, &o->region, &o->error);
 }
 
 static void
@@ -166,19 +165,19 @@ undo_opening (void *opening)
 }
 
 static int
-open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
+open_sums (void *context, const char *location, sector_t sectors, struct io_region *region,
            char **error)
 {
-  AUTO_SPEC *copy = spec_parse_log (place, NULL);
+  AUTO_SPEC *copy = spec_parse_log (location, NULL);
 
   if (copy == NULL || copy->is_uri)
     return -ENOTSUP;
-  const size_t size = sizeof (struct opening) + strlen (place) + 1;
+  const size_t size = sizeof (struct opening) + strlen (location) + 1;
   struct opening *o = g_malloc (size);
   const struct timeout_task task = { run_opening, o, size, undo_opening };
 
   *o = (struct opening){ sectors, *region, region->bdev != NULL, .result = -EIO };
-  g_stpcpy (o->place, place);
+  g_stpcpy (o->location, location);
   if (!(o->was_open ? timeout_use_device (region->bdev, &task) :
                       timeout_use_path (copy->absolute, &task)) ||
       (o->result == -ENOTSUP && timeout_path_hangs (copy->absolute, NULL))) {
@@ -208,10 +207,10 @@ close_sums (void *context, struct io_region *region, bool remove)
 const struct dm_sum_store sum_files = { .open = open_sums, .close = close_sums };
 
 static int
-open_sums_to_read (void *context, const char *place, sector_t sectors, struct io_region *region,
+open_sums_to_read (void *context, const char *location, sector_t sectors, struct io_region *region,
                    char **error)
 {
-  g_autofree char *path = sidecar_path (place, SIDECAR_SUMS);
+  g_autofree char *path = sidecar_path (location, SIDECAR_SUMS);
 
   if (region->bdev == NULL) {
     if (path == NULL || is_absent (path))
@@ -238,9 +237,9 @@ const struct dm_sum_store sum_files_to_read = { .open = open_sums_to_read,
 
 /* Only a file that has checksums, and that nobody uses. */
 void
-sum_files_remove (const char *place)
+sum_files_remove (const char *location)
 {
-  g_autofree char *path = sidecar_path (place, SIDECAR_SUMS);
+  g_autofree char *path = sidecar_path (location, SIDECAR_SUMS);
   struct io_region region = { .count = 1 };
   unsigned char header[DM_IO_SECTOR_SIZE];
 

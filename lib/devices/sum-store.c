@@ -13,7 +13,6 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "block-device/file/open-file.h"
 #include "devices/sum-store.h"
 #include "dm-io/digests.h"
 #include "dm-io/window.h"
@@ -23,24 +22,19 @@
 static bool
 is_area (const struct device *d)
 {
-  const struct open_file *file = d->region.bdev != NULL ? d->region.bdev->file : NULL;
-
-  return d->region.bdev != NULL && (file == NULL || !S_ISREG (file->st.st_mode));
+  return d->region.bdev != NULL && !device_is_file (d);
 }
 
 /* The copy of the log, held, on which OPEN is a window or, if that is NULL, at PLACE.  NULL for a
  * file.
  */
 static struct device *
-hold_area (const struct sum_store *s, const struct block_device *open, const char *place)
+hold_area (const struct sum_store *s, const struct block_device *open, const char *location)
 {
-  struct device *d = open != NULL ? devices_hold (s->devices, open->whole) :
-                                    devices_hold_id (s->devices, DEVICE_COPY, place);
+  AUTO_HELD *d = open != NULL ? devices_hold (s->devices, open->whole) :
+                                devices_hold_id (s->devices, DEVICE_COPY, location);
 
-  if (d == NULL || is_area (d))
-    return d;
-  devices_let_go (s->devices, d);
-  return NULL;
+  return d != NULL && is_area (d) ? g_steal_pointer (&d) : NULL;
 }
 
 static bool
@@ -91,32 +85,26 @@ files_of (const struct sum_store *s)
 
 /* Beside another file under the name of the copy, the checksums are somebody else's, too (L7). */
 static bool
-is_in_place (const struct sum_store *s, const char *place, char **error)
+is_in_place (const struct sum_store *s, const char *location, char **error)
 {
-  struct device *d = devices_hold_id (s->devices, DEVICE_COPY, place);
-  const bool is = d == NULL || bdev_place (d->region.bdev) == BDEV_IN_PLACE;
+  AUTO_HELD *d = devices_hold_id (s->devices, DEVICE_COPY, location);
 
-  if (d != NULL)
-    devices_let_go (s->devices, d);
-  return is || refuse (error, "that copy is not in its place");
+  return d == NULL || bdev_place (d->region.bdev) == BDEV_IN_PLACE ||
+         refuse (error, "that copy is not in its place");
 }
 
 static int
-open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
+open_sums (void *context, const char *location, sector_t sectors, struct io_region *region,
            char **error)
 {
   struct sum_store *s = context;
-  struct device *d = hold_area (s, region->bdev, place);
+  AUTO_HELD *d = hold_area (s, region->bdev, location);
 
-  if (d == NULL && region->bdev == NULL && !is_in_place (s, place, error))
+  if (d != NULL)
+    return open_behind (s, d, sectors, region, error);
+  if (region->bdev == NULL && !is_in_place (s, location, error))
     return -EIO;
-  if (d == NULL)
-    return files_of (s)->open (NULL, place, sectors, region, error);
-
-  const int r = open_behind (s, d, sectors, region, error);
-
-  devices_let_go (s->devices, d);
-  return r;
+  return files_of (s)->open (NULL, location, sectors, region, error);
 }
 
 /* Without their first page they are no checksums any more.  If that fails, the log has still not
@@ -137,7 +125,7 @@ static void
 close_sums (void *context, struct io_region *region, bool remove)
 {
   const struct sum_store *s = context;
-  struct device *d = hold_area (s, region->bdev, NULL);
+  AUTO_HELD *d = hold_area (s, region->bdev, NULL);
 
   if (d == NULL) {
     files_of (s)->close (NULL, region, remove);
@@ -147,8 +135,7 @@ close_sums (void *context, struct io_region *region, bool remove)
     erase (region->bdev, 0);
   dm_bdev_close (region->bdev);
   __atomic_sub_fetch (&d->windows, 1, __ATOMIC_RELAXED);
-  devices_let_go (s->devices, d); /* for the window */
-  devices_let_go (s->devices, d);
+  device_let_go (d); /* the hold of the window */
 }
 
 /* NULL unless they are those of the very replica that LOG is. */
@@ -168,7 +155,7 @@ static bool
 digest_sums (void *context, const struct io_region *where, uint64_t *digests)
 {
   const struct sum_store *s = context;
-  struct device *d = hold_area (s, where->bdev, NULL);
+  AUTO_HELD *d = hold_area (s, where->bdev, NULL);
 
   if (d == NULL)
     return false;
@@ -179,7 +166,6 @@ digest_sums (void *context, const struct io_region *where, uint64_t *digests)
                                                  where->count / DM_SUM_SECTORS, digests);
 
   dm_bdev_close (bdev);
-  devices_let_go (s->devices, d);
   return ok;
 }
 

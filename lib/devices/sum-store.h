@@ -33,6 +33,6 @@ extern const struct dm_sum_store sum_files;
 extern const struct dm_sum_store sum_files_to_read;
 
 /* Remove the checksums of the copy of the log at PLACE, where a symbolic link may be now. */
-extern void sum_files_remove (const char *place);
+extern void sum_files_remove (const char *location);
 
 #endif /* DMIO_DEVICES_SUM_STORE_H */

@@ -11,12 +11,11 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/small-file.h"
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "devices/write-gate.h"
 
 struct disk_gate {
@@ -46,24 +45,24 @@ permit_for (const struct inspection *seen)
 struct permit
 permit_of_user (const struct inspection *seen)
 {
-  struct permit w = permit_for (seen);
+  struct permit permit = permit_for (seen);
 
-  w.is_named = true;
-  w.is_no_disk = seen != NULL && seen->medium->is_unreadable;
-  return w;
+  permit.is_named = true;
+  permit.is_no_disk = seen != NULL && seen->medium->is_unreadable;
+  return permit;
 }
 
 struct permit
 permit_of_log (const struct identity *recorded, const struct inspection *seen)
 {
-  struct permit w = permit_for (seen);
+  struct permit permit = permit_for (seen);
 
-  w.recorded = *recorded;
-  w.is_overlaid =
+  permit.recorded = *recorded;
+  permit.is_overlaid =
     seen != NULL && seen->identity.kind == IDENTITY_LABEL && seen->medium->overlay != NULL;
-  w.is_no_disk =
+  permit.is_no_disk =
     seen != NULL && (!inspection_is (seen, LOCATION_DISK) || seen->medium->is_unreadable);
-  return w;
+  return permit;
 }
 
 /*----------------------------------------------------------------------
@@ -170,37 +169,38 @@ identify (struct block_device *bdev, const struct spec *spec)
 }
 
 static bool
-is_as_seen (const struct permit *w, const struct stat *st)
+is_as_seen (const struct permit *permit, const struct stat *st)
 {
-  if (w->kind == LOCATION_ABSENT)
-    return !w->was_missing;
+  if (permit->kind == LOCATION_ABSENT)
+    return !permit->was_missing;
   if (S_ISBLK (st->st_mode))
-    return w->kind == LOCATION_DISK && w->device == st->st_rdev;
-  return w->kind == LOCATION_FILE && w->device == st->st_dev && w->inode == st->st_ino;
+    return permit->kind == LOCATION_DISK && permit->device == st->st_rdev;
+  return permit->kind == LOCATION_FILE && permit->device == st->st_dev &&
+         permit->inode == st->st_ino;
 }
 
 /* NULL if BDEV, a file or disk, may be written; else why not. */
 static const char *
-check (struct block_device *bdev, const struct spec *spec, const struct permit *w)
+check (struct block_device *bdev, const struct spec *spec, const struct permit *permit)
 {
   static const char changed[] = "has changed since it was looked at, or cannot be read";
 
-  if (!is_as_seen (w, &bdev->file->st))
+  if (!is_as_seen (permit, &bdev->file->st))
     return changed;
   if (!S_ISBLK (bdev->file->st.st_mode))
     return NULL;
 
   const struct admitted now = identify (bdev, spec);
 
-  if (w->is_no_disk || !is_still (&w->seen, &now.identity) ||
-      identity_differs (&w->hardware, &now.hardware))
+  if (permit->is_no_disk || !is_still (&permit->seen, &now.identity) ||
+      identity_differs (&permit->hardware, &now.hardware))
     return changed;
-  if (w->is_overlaid)
+  if (permit->is_overlaid)
     return "has got something else over its label, and is left as it is";
   /* The kernel knows less of a disk in a container, but a label is the same everywhere. */
-  if (!w->is_named &&
-      (w->recorded.kind == IDENTITY_LABEL ? !is_still (&w->recorded, &now.identity) :
-                                            identity_differs (&w->recorded, &now.identity)))
+  if (!permit->is_named && (permit->recorded.kind == IDENTITY_LABEL ?
+                              !is_still (&permit->recorded, &now.identity) :
+                              identity_differs (&permit->recorded, &now.identity)))
     return "is not the disk that the log has recorded, and is left as it is";
 
   struct disk_gate *g = g_new (struct disk_gate, 1);

@@ -21,10 +21,8 @@
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "inspect/contents.h"
-#include "inspect/inspect-private.h"
 #include "inspect/disk-label.h"
-
-#define MIB ((sector_t)2048)
+#include "inspect/inspect-private.h"
 
 /* contents_are_blank reads this much without a gap, and so many samples of the rest. */
 #define BLANK_SECTORS (64 * MIB)
@@ -82,17 +80,16 @@ zero_extent (const struct io_region *region, sector_t at, sector_t count)
 enum contents_read
 contents_read (const struct io_region *region, sector_t at, sector_t count, void *buffer)
 {
-  struct io_region piece = { .bdev = region->bdev };
-  sector_t done;
+  struct io_region part = { .bdev = region->bdev };
 
-  for (done = 0; done < count; done += piece.count) {
+  for (sector_t done = 0; done < count; done += part.count) {
     char *data = (char *)buffer + done * DM_IO_SECTOR_SIZE;
 
-    piece.sector = region->sector + at + done;
-    piece.count = MIN (count - done, MIB);
-    if (zero_extent (region, at + done, piece.count) == piece.count)
-      memset (data, 0, piece.count * DM_IO_SECTOR_SIZE);
-    else if (dm_io_sync_vm (1, &piece, READ, data, NULL) != 0)
+    part.sector = region->sector + at + done;
+    part.count = MIN (count - done, MIB);
+    if (zero_extent (region, at + done, part.count) == part.count)
+      memset (data, 0, part.count * DM_IO_SECTOR_SIZE);
+    else if (dm_io_sync_vm (1, &part, READ, data, NULL) != 0)
       return CONTENTS_UNREADABLE;
   }
   return memory_is_zero (buffer, count * DM_IO_SECTOR_SIZE) ? CONTENTS_ZERO : CONTENTS_DATA;
@@ -128,13 +125,12 @@ find_magic (struct block_device *bdev, sector_t sector)
   const struct io_region whole = contents_whole (bdev);
   const size_t size = dm_bdev_block_size (bdev);
   g_autofree char *block = g_malloc0 (size);
-  const struct magic *m;
 
   if (sector < whole.count ?
         contents_read (&whole, sector, size / DM_IO_SECTOR_SIZE, block) != CONTENTS_DATA :
         sector != 0 || bdev->file == NULL || pread (bdev->file->fd, block, size, 0) <= 0)
     return NULL;
-  for (m = magics; m < magics + G_N_ELEMENTS (magics); m++)
+  for (const struct magic *m = magics; m < magics + G_N_ELEMENTS (magics); m++)
     if (memcmp (block + m->offset, m->bytes, MAX (strlen (m->bytes), 4)) == 0)
       return m;
   return NULL;

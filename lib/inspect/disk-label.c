@@ -14,7 +14,6 @@
 
 #define VERSION_WITH_LEG 1
 #define VERSION_WITHOUT_LEG 2
-#define MIB ((sector_t)2048)
 
 /* The checksums have room for a disk that becomes so many times as large. */
 #define GROWTH 12

@@ -17,11 +17,10 @@
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
 #include "inspect/foreign.h"
+#include "inspect/inspect-private.h"
 #include "inspect/inspect.h"
 #include "inspect/mounted.h"
 #include "inspect/sidecar.h"
-
-#define MIB ((sector_t)2048)
 
 /* Each sector is looked at so near to the start and the end of a device, */
 #define HEAD_SECTORS (2 * MIB)
@@ -78,7 +77,7 @@ overlaps (const struct io_region *region, sector_t sector, sector_t count)
 
 /* Does the log have a leg in the region?  PLACE is where the log says that it is, or NULL. */
 static bool
-has_leg_there (const struct search *s, const struct log_description *d, const struct spec *place)
+has_leg_there (const struct search *s, const struct log_description *d, const struct spec *location)
 {
   bool has = false;
 
@@ -87,8 +86,8 @@ has_leg_there (const struct search *s, const struct log_description *d, const st
     AUTO_SPEC *leg = id != NULL ? spec_parse_region (id, NULL) : NULL;
 
     has = leg != NULL && overlaps (s->region, leg->sector, d->legs[i].sectors) &&
-          (place == NULL || strcmp (leg->absolute, place->absolute) == 0 ||
-           spec_is_same_path (leg, place));
+          (location == NULL || strcmp (leg->absolute, location->absolute) == 0 ||
+           spec_is_same_path (leg, location));
   }
   return has;
 }
@@ -98,13 +97,13 @@ static char *
 judge (const struct search *s, const struct log_description *d, sector_t at)
 {
   const char *text = d->places[d->copy];
-  AUTO_SPEC *place = text != NULL ? spec_parse_log (text, NULL) : NULL;
+  AUTO_SPEC *location = text != NULL ? spec_parse_log (text, NULL) : NULL;
 
   if (at == s->region->sector)
     return g_strdup_printf ("is the log of mirror %s", d->uuid);
-  if ((place == NULL || place->sector == at) &&
+  if ((location == NULL || location->sector == at) &&
       (overlaps (s->region, at, dm_log_least_sectors (d->volume, d->chunk)) ||
-       has_leg_there (s, d, place)))
+       has_leg_there (s, d, location)))
     return g_strdup_printf ("is a part of mirror %s, whose log is at sector %" PRIu64 " of %s",
                             d->uuid, at, s->spec->is_uri ? "the export" : s->spec->device);
   return NULL;
@@ -135,7 +134,6 @@ scan (struct search *s, sector_t from, sector_t count)
 {
   g_autofree char *buffer = NULL;
   enum contents_read read;
-  sector_t i;
 
   if (s->found.uuid != NULL || s->unreadable || from >= s->device.count || count == 0)
     return;
@@ -143,7 +141,7 @@ scan (struct search *s, sector_t from, sector_t count)
   buffer = g_malloc (count * DM_IO_SECTOR_SIZE);
   read = contents_read (&s->device, from, count, buffer);
   s->unreadable = read == CONTENTS_UNREADABLE;
-  for (i = 0; i < count && read == CONTENTS_DATA; i++) {
+  for (sector_t i = 0; i < count && read == CONTENTS_DATA; i++) {
     const char *sector = buffer + i * DM_IO_SECTOR_SIZE;
 
     if (!log_has_magic (sector) || (i >= LOG_BLOCK_SECTORS && log_has_magic (sector - LOG_BLOCK)))
@@ -161,13 +159,12 @@ search_device (struct search *s)
   const sector_t spot =
     MAX (2 * LOG_BLOCK, dm_bdev_block_size (s->device.bdev)) / DM_IO_SECTOR_SIZE;
   struct backup_header backup;
-  sector_t at;
 
   scan (s, s->region->sector, spot);
   scan (s, s->region->sector + s->region->count, spot);
   scan (s, 0, MIN (HEAD_SECTORS, tail));
   scan (s, tail, TAIL_SECTORS);
-  for (at = (size - MIN (size, SPARSE_SECTORS)) / MIB * MIB; at < tail; at += MIB)
+  for (sector_t at = (size - MIN (size, SPARSE_SECTORS)) / MIB * MIB; at < tail; at += MIB)
     scan (s, at, spot);
   if (s->found.uuid == NULL && !s->unreadable && backup_header_behind (s->region, &backup))
     found_backup (s, &backup);

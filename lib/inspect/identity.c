@@ -70,9 +70,9 @@ make (const char *kind, const char *value)
 
   g_string_replace (identity, ",", ",,", 0);
   if (identity->len > MAX_VALUE) {
-    g_autofree char *sum = g_compute_checksum_for_string (G_CHECKSUM_SHA256, value, -1);
+    g_autofree char *checksum = g_compute_checksum_for_string (G_CHECKSUM_SHA256, value, -1);
 
-    g_string_assign (identity, sum);
+    g_string_assign (identity, checksum);
   }
   g_string_prepend (identity, kind);
   return g_string_free (identity, FALSE);
@@ -118,9 +118,8 @@ static char *
 disk_identity (struct udev_device *disk)
 {
   const char *value;
-  size_t i;
 
-  for (i = 0; i < G_N_ELEMENTS (attributes); i++) {
+  for (size_t i = 0; i < G_N_ELEMENTS (attributes); i++) {
     value = udev_device_get_sysattr_value (disk, attributes[i].attribute);
     if (value != NULL && value[strspn (value, " ")] != '\0')
       return with_option (make (attributes[i].kind, value), "offset", number (disk, "loop/offset"));
@@ -256,11 +255,11 @@ identity_of_export (const char *uri, sector_t sector, uint64_t replica)
   if (!g_uri_is_valid (uri, G_URI_FLAGS_NON_DNS, NULL))
     return identity_parse (NULL);
 
-  g_autofree char *place = with_option (make (EXPORT_PREFIX, export), "sector", sector);
+  g_autofree char *location = with_option (make (EXPORT_PREFIX, export), "sector", sector);
 
   if (replica == 0)
-    return identity_parse (place);
-  return take (g_strdup_printf ("%s" REPLICA "%016" PRIx64 "+%" PRIu64, place, replica, sector));
+    return identity_parse (location);
+  return take (g_strdup_printf ("%s" REPLICA "%016" PRIx64 "+%" PRIu64, location, replica, sector));
 }
 
 struct identity

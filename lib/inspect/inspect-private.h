@@ -10,6 +10,9 @@
 
 #include <stdint.h>
 
+/* One MiB, in sectors. */
+#define MIB ((sector_t)2048)
+
 /* disks.c: The disks of this machine that a search may read.  Any thread can call this. */
 
 /* Their paths, to be freed with g_strfreev. */

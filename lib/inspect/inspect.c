@@ -13,8 +13,8 @@
 
 #include "base/clock.h"
 #include "base/path.h"
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
 #include "inspect/contents.h"
 #include "inspect/inspect-private.h"
@@ -271,9 +271,8 @@ inspect_label (struct block_device *bdev, struct disk_label *label)
   return found;
 }
 
-/* True if the start of the disk has all that LABEL has put there; see disk_label_encode. */
-static bool
-is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool is_complete)
+bool
+inspect_is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool is_complete)
 {
   struct disk_label_part *parts =
     disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
@@ -299,8 +298,8 @@ find_overlay (const struct io_region *disk, const struct medium *m, bool has_log
   const sector_t at = MIN (DISK_LABEL_SECOND_SECTOR, disk->count);
 
   if (has_log && !m->is_label_damaged &&
-      (is_as_labelled (disk->bdev, &m->label, true) ||
-       is_as_labelled (disk->bdev, &m->label, false)))
+      (inspect_is_as_labelled (disk->bdev, &m->label, true) ||
+       inspect_is_as_labelled (disk->bdev, &m->label, false)))
     return NULL;
   return contents_besides_label (disk, true) ?:
            contents_besides_label (&(struct io_region){ disk->bdev, at, disk->count - at }, true);
@@ -497,7 +496,6 @@ inspect_export (struct inspections *all, const struct spec *spec, const struct i
   if (bdev->leg_server != NULL) {
     seen->export.is_leg_server = true;
     seen->export.replica = bdev->leg_server->replica;
-    seen->export.instance = bdev_cache_id (bdev);
   }
   if (spec->is_log)
     take_log (seen, read_log ((struct known_medium *)seen->medium, bdev, spec->sector));

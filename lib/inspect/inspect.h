@@ -43,7 +43,7 @@ struct medium {
 struct export_report {
   bool is_tried, is_connected, is_leg_server;
   struct replica replica;
-  uint64_t mark, instance; /* bdev_mark; the bdev_cache_id of a leg server */
+  uint64_t mark; /* bdev_mark */
 };
 
 struct inspection {
@@ -178,6 +178,10 @@ extern struct block_device *inspect_refuse_partition (struct block_device *bdev,
 
 /* True if the disk BDEV has this TEXT in the place of its last scrub. */
 extern bool inspect_has_text (struct block_device *bdev, const char *text);
+
+/* True if the disk BDEV has all that disk_label_encode makes of LABEL and IS_COMPLETE. */
+extern bool inspect_is_as_labelled (struct block_device *bdev, const struct disk_label *label,
+                                    bool is_complete);
 
 /* The label of the disk that BDEV has open; false if it has none, or cannot be read. */
 extern bool inspect_label (struct block_device *bdev, struct disk_label *label);

@@ -89,6 +89,12 @@ membership_slots_of (const struct membership *r, const struct identity *identity
   return slots;
 }
 
+bool
+membership_has_duplicate_id (const struct membership *r, unsigned int slot)
+{
+  return (membership_slots_of (r, &r->legs[slot].identity) & ~(1UL << slot)) != 0;
+}
+
 const struct identity *
 membership_own_identity (const struct membership *r)
 {

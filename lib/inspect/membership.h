@@ -50,6 +50,9 @@ extern const struct membership *membership_newer (const struct membership *a,
 extern unsigned long membership_slots_of (const struct membership *r,
                                           const struct identity *identity);
 
+/* True if another leg has the same identity as the leg in SLOT (L1). */
+extern bool membership_has_duplicate_id (const struct membership *r, unsigned int slot);
+
 /* The recorded identity of the leg to which the copy R belongs, or none. */
 extern const struct identity *membership_own_identity (const struct membership *r);
 

@@ -20,8 +20,8 @@
 
 #include <glib.h>
 
-#include "block-device/file/timeout/probe.h"
 #include "block-device/file/storage.h"
+#include "block-device/file/timeout/probe.h"
 #include "inspect/mounted.h"
 
 /* The line in a file of sysfs, to be freed with g_free; or NULL. */
@@ -169,10 +169,9 @@ has_writer (const char *device)
 {
   bool any = false;
   glob_t found;
-  size_t i;
 
   if (glob ("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &found) == 0)
-    for (i = 0; i < found.gl_pathc && !any; i++) {
+    for (size_t i = 0; i < found.gl_pathc && !any; i++) {
       g_autofree char *target = g_file_read_link (found.gl_pathv[i], NULL);
       struct stat link;
 

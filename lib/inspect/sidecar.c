@@ -38,9 +38,9 @@ sidecar_name (const struct spec *owner, const char *suffix)
 }
 
 char *
-sidecar_path (const char *place, const char *suffix)
+sidecar_path (const char *location, const char *suffix)
 {
-  AUTO_SPEC *spec = place != NULL ? spec_parse_log (place, NULL) : NULL;
+  AUTO_SPEC *spec = location != NULL ? spec_parse_log (location, NULL) : NULL;
 
   if (spec == NULL || spec->is_uri || timeout_path_hangs (spec->absolute, NULL) ||
       !g_file_test (spec->device, G_FILE_TEST_IS_REGULAR))

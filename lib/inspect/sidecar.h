@@ -37,7 +37,7 @@ sidecar_area_sectors (sector_t volume)
 extern char *sidecar_name (const struct spec *owner, const char *suffix);
 
 /* The same for the copy of the log at PLACE; NULL if PLACE is NULL or no regular file. */
-extern char *sidecar_path (const char *place, const char *suffix);
+extern char *sidecar_path (const char *location, const char *suffix);
 
 /* True if FILE has the name of the checksums, the scrub or the term of OWNER.  Neither need exist.
  */

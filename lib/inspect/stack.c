@@ -11,7 +11,7 @@
 #include "inspect/stack.h"
 
 /* Seconds for a server on this machine. */
-#define PATIENCE 5
+#define TIMEOUT 5
 
 /* Closes BDEV, which may be NULL. */
 static void
@@ -38,6 +38,6 @@ stack_append (GString *uuids, const struct spec *spec, struct block_device *bdev
     g_autofree char *uri = g_strdup_printf ("nbd+unix:///%s?socket=%s", question, socket);
 
     append_answer (uuids,
-                   inspect_open_with (uri, (struct dm_bdev_options){ .timeout = PATIENCE }, NULL));
+                   inspect_open_with (uri, (struct dm_bdev_options){ .timeout = TIMEOUT }, NULL));
   }
 }

@@ -91,10 +91,10 @@ state_file_clear (struct state_file *state)
 }
 
 static void
-append_place (GString *text, const char *prefix, const char *place)
+append_location (GString *text, const char *prefix, const char *location)
 {
   g_string_append (text, prefix);
-  for (const char *p = place; *p != '\0'; p++)
+  for (const char *p = location; *p != '\0'; p++)
     if (*p == '\\' || *p == '\n')
       g_string_append (text, *p == '\n' ? "\\n" : "\\\\");
     else
@@ -126,11 +126,11 @@ state_file_compose (struct dm_log *log, struct dm_log_progress progress)
                    STATE_FILE_VOLUME "%s\n" GENERATION "%" PRIu64 "\n" EPOCH "%" PRIu64
                                      "\n" SEQUENCE "%" PRIu64 "\n",
                    dm_log_uuid (log), progress.generation, progress.epoch, progress.sequence);
-  append_place (text, OWNER, progress.owner);
+  append_location (text, OWNER, progress.owner);
   for (unsigned int i = 0; dm_log_next_leg (log, &i, &leg); i++)
-    append_place (text, "", leg.id);
+    append_location (text, "", leg.id);
   for (unsigned int i = 0; dm_log_get_copy (log, i, &copy); i++)
     if (copy.leg == NULL && copy.place != NULL)
-      append_place (text, LOG, copy.place);
+      append_location (text, LOG, copy.place);
   return g_string_free (g_string_append (text, hardware), FALSE);
 }

@@ -54,8 +54,7 @@ prefer_recorded_address (const struct application *a, struct volume *v, struct d
   g_autofree char *why = NULL;
   struct device *other = devices_hold (v->devices, d->alias);
 
-  if (other != NULL)
-    devices_let_go (v->devices, other);
+  device_let_go (other);
   if (other == NULL || !is_recorded_address (a, d, other))
     return false;
   device_close (v->devices, other);
@@ -115,14 +114,14 @@ static void
 plan (struct application *a, struct volume *v, bool is_first)
 {
   plan_free (a->plan);
-  a->plan = v->params.log_none ? plan_make (&a->seeds, a->seen) :
-                                 scan_and_plan (&a->seeds, a->seen, is_first);
+  a->plan = v->params.log_none ? plan_make (&a->given, a->seen) :
+                                 scan_and_plan (&a->given, a->seen, is_first);
 }
 
 static bool
 label_disks (struct application *a, struct volume *v, char **error)
 {
-  const GPtrArray *regions = a->seeds.regions, *logs = a->seeds.logs;
+  const GPtrArray *regions = a->given.regions, *logs = a->given.logs;
 
   a->labels.is_unfinished = v->owner.fills;
   if (!labelling_first (&a->labels, v->devices, (struct spec **)regions->pdata, regions->len,
@@ -170,7 +169,7 @@ bool
 apply_open (struct application *a, struct volume *v, char **error)
 {
   struct params *p = &v->params;
-  const bool has_named = scan_read_named (&a->seeds, p, error);
+  const bool has_named = scan_read_named (&a->given, p, error);
 
   a->seen = inspections_new ();
   if (has_named)
@@ -226,7 +225,7 @@ apply_end (struct application *a, struct volume *v, bool has_started)
   timeout_watchdog_end (a->start_watchdog);
   plan_free (a->plan);
   inspections_free (a->seen);
-  scan_clear_named (&a->seeds);
+  scan_clear_named (&a->given);
 }
 
 /*----------------------------------------------------------------------

@@ -10,12 +10,10 @@
 #include <xxhash.h>
 
 #include "volume/backup-targets.h"
-#include "config/owner.h"
+#include "volume/volume-private.h"
 
 struct delta {
-  struct dm_mirror *mirror;
-  struct trackers *trackers;
-  struct events *events;
+  struct volume *v;
 
   struct tracker *tracker; /* NULL, or it holds for the next four */
   struct extents extents;
@@ -28,11 +26,11 @@ struct delta {
 };
 
 struct delta *
-delta_new (struct dm_mirror *m, struct trackers *trackers, struct events *events)
+delta_new (struct volume *v)
 {
-  struct delta *d = g_new (struct delta, 1);
+  struct delta *d = g_new0 (struct delta, 1);
 
-  *d = (struct delta){ .mirror = m, .trackers = trackers, .events = events };
+  d->v = v;
   return d;
 }
 
@@ -53,7 +51,7 @@ count_repairs (const struct delta *d)
   uint64_t n = 0;
 
   for (size_t i = 0; i < G_N_ELEMENTS (kinds); i++)
-    n += events_count (d->events, kinds[i]);
+    n += events_count (d->v->events, kinds[i]);
   return n;
 }
 
@@ -67,7 +65,7 @@ bool
 delta_begin (struct delta *d, struct extents extents, uint64_t *digests)
 {
   const uint64_t repairs = count_repairs (d);
-  const unsigned int losses = digest_losses (d->mirror);
+  const unsigned int losses = digest_losses (d->v->mirror);
 
   d->table = digests;
   if (d->tracker != NULL && d->extents.volume == extents.volume &&
@@ -75,7 +73,7 @@ delta_begin (struct delta *d, struct extents extents, uint64_t *digests)
       d->losses == losses)
     return true;
   tracker_free (d->tracker);
-  d->tracker = tracker_new (d->trackers, extents);
+  d->tracker = tracker_new (d->v->trackers, extents);
   d->extents = extents;
   d->repairs = repairs;
   d->losses = losses;
@@ -87,26 +85,26 @@ is_hole (const struct delta *d, sector_t sector, sector_t count)
 {
   struct bdev_extent status;
 
-  return dm_mirror_extents (d->mirror, sector, count, &status, 1) == 1 && status.zero &&
+  return dm_mirror_extents (d->v->mirror, sector, count, &status, 1) == 1 && status.zero &&
          status.length >= count * DM_IO_SECTOR_SIZE;
 }
 
 /* The piece with its digest; with its data if that differs from the target's, and is to be SENT. */
 static struct extent *
-look_at (const struct delta *d, uint64_t index, bool sent, char **error)
+examine_extent (const struct delta *d, uint64_t index, bool sent, char **error)
 {
   const sector_t sector = index * d->extents.each, count = extents_sectors (d->extents, index);
-  const uint64_t digest = digest_by_sums (d->mirror, sector, count);
+  const uint64_t digest = digest_by_sums (d->v->mirror, sector, count);
 
   if (digest != DIGEST_UNKNOWN && (!sent || digest == d->table[index]))
     return extent_new (index, digest, 0);
   return is_hole (d, sector, count) ? extent_of_zeroes (d->extents, index) :
-                                      extent_read (d->mirror, d->extents, index, error);
+                                      extent_read (d->v->mirror, d->extents, index, error);
 }
 
 /* PIECE if the target lacks it, else NULL. */
 static const struct extent *
-hand_out (struct delta *d, const struct extent *extent)
+send_if_changed (struct delta *d, const struct extent *extent)
 {
   if (d->table[extent->index] == extent->digest)
     return NULL;
@@ -121,9 +119,9 @@ delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char *
 
   for (uint64_t i = 0, n = extents_count (d->extents); ok && i < n; i++)
     if (tracker_unmark (d->tracker, i)) {
-      struct extent *extent = look_at (d, i, sent, error);
+      struct extent *extent = examine_extent (d, i, sent, error);
 
-      ok = extent != NULL && sink (context, sent ? hand_out (d, extent) : NULL, error);
+      ok = extent != NULL && sink (context, sent ? send_if_changed (d, extent) : NULL, error);
       if (ok && extent->digest != d->table[i])
         tracker_mark (d->tracker, i);
       g_free (extent);
@@ -140,8 +138,8 @@ delta_marked_bytes (const struct delta *d)
 bool
 delta_freeze (struct delta *d, char **error)
 {
-  d->snapshot = tracker_begin_snapshot (d->tracker, d->mirror);
-  return dm_mirror_sectors (d->mirror) == d->extents.volume ||
+  d->snapshot = tracker_begin_snapshot (d->tracker, d->v->mirror);
+  return dm_mirror_sectors (d->v->mirror) == d->extents.volume ||
          refuse (error, "the volume has grown meanwhile; try again");
 }
 
@@ -152,13 +150,13 @@ delta_drain (struct delta *d, delta_sink *sink, void *context, char **error)
   bool ok = true;
 
   while (ok && (extent = snapshot_take (d->snapshot, error)) != NULL) {
-    ok = sink (context, hand_out (d, extent), error);
+    ok = sink (context, send_if_changed (d, extent), error);
     g_free (extent);
   }
   tracker_end_snapshot (d->tracker);
   if (*error != NULL)
     return false;
-  if (d->losses != digest_losses (d->mirror))
+  if (d->losses != digest_losses (d->v->mirror))
     return refuse (error, "the volume may have lost writes meanwhile; try again");
   d->table_hash = hash_table (d);
   g_clear_pointer (&d->table, g_free);

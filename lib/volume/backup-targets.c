@@ -9,8 +9,9 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "volume/backup-targets.h"
 #include "config/record.h"
+#include "volume/backup-targets.h"
+#include "volume/volume-private.h"
 
 /* A backup whose dmioctl has just been killed may not have noticed that yet. */
 #define ENDING_NSEC (2 * NSEC_PER_SEC)
@@ -23,7 +24,7 @@ struct backup {
 };
 
 struct backups {
-  struct backups_options o;
+  struct volume *v;
   pthread_mutex_t lock; /* owns the list, and each status; a leaf */
   pthread_cond_t ended;
   GPtrArray *list; /* struct backup */
@@ -36,7 +37,7 @@ add (struct backups *all, const char *target)
 
   b->all = all;
   b->status.target = g_strdup (target);
-  b->delta = delta_new (all->o.mirror, all->o.trackers, all->o.events);
+  b->delta = delta_new (all->v);
   g_ptr_array_add (all->list, b);
   return b;
 }
@@ -86,22 +87,22 @@ static bool
 store (const struct backup *b, const struct backup_status *new, char **error)
 {
   g_autofree char *old = line_of (&b->status), *line = new != NULL ? line_of (new) : NULL;
-  char *record = registry_begin (b->all->o.registry);
+  char *record = registry_begin (b->all->v->registry);
 
   record_remove (&record, RECORD_BACKUP, old);
   if (line != NULL)
     record_add (&record, RECORD_BACKUP, line);
-  return registry_end (b->all->o.registry, record, error);
+  return registry_end (b->all->v->registry, record, error);
 }
 
 struct backups *
-backups_new (const struct backups_options *options)
+backups_new (struct volume *v)
 {
   struct backups *all = g_new (struct backups, 1);
-  g_autofree char *record = dm_log_record (options->log);
+  g_autofree char *record = dm_log_record (v->log);
   g_auto (GStrv) lines = record_backups (record);
 
-  *all = (struct backups){ *options, .list = g_ptr_array_new () };
+  *all = (struct backups){ v, .list = g_ptr_array_new () };
   pthread_mutex_init (&all->lock, NULL);
   clock_cond_init (&all->ended);
   for (char **line = lines; *line != NULL; line++)
@@ -112,8 +113,6 @@ backups_new (const struct backups_options *options)
 void
 backups_free (struct backups *all)
 {
-  if (all == NULL)
-    return;
   for (unsigned int i = all->list->len; i-- > 0;)
     discard (all->list->pdata[i]);
   g_ptr_array_unref (all->list);
@@ -220,14 +219,14 @@ release (struct backup *b, const char *failure)
 void
 backup_end (struct backup *b, const char *failure)
 {
-  const struct notice_sink sink = events_sink (b->all->o.events);
+  const struct notice_sink *sink = &b->all->v->owner.notices;
   const char *target = b->status.target;
 
   delta_end (b->delta);
   if (failure == NULL)
-    notice (&sink, NOTICE_BACKUP_DONE, -1, target, "the backup to '%s' is whole", target);
+    notice (sink, NOTICE_BACKUP_DONE, -1, target, "the backup to '%s' is whole", target);
   else if (g_strcmp0 (failure, b->status.failure) != 0)
-    notice (&sink, NOTICE_BACKUP_FAILED, -1, target, "the backup to '%s' has failed: %s", target,
+    notice (sink, NOTICE_BACKUP_FAILED, -1, target, "the backup to '%s' has failed: %s", target,
             failure);
   release (b, failure);
 }

@@ -23,13 +23,13 @@
  * and delta_end; the last may come at any time.  False comes with a message in *ERROR.
  */
 struct delta;
+struct volume;
 
 /* Gets each piece that differs, which the target is then taken to have; and NULL for others that
  * were looked at.  Returns false, with a message, to stop. */
 typedef bool delta_sink (void *context, const struct extent *extent, char **error);
 
-extern struct delta *delta_new (struct dm_mirror *m, struct trackers *trackers,
-                                struct events *events);
+extern struct delta *delta_new (struct volume *v);
 extern void delta_free (struct delta *d);
 
 /* DIGESTS are those of the target, and belong to D.  True if the marks of the last backup hold. */
@@ -48,15 +48,7 @@ extern void delta_end (struct delta *d);
 struct backups;
 struct backup;
 
-struct backups_options {
-  struct dm_mirror *mirror;
-  struct dm_log *log;
-  struct registry *registry;
-  struct trackers *trackers;
-  struct events *events;
-};
-
-extern struct backups *backups_new (const struct backups_options *options);
+extern struct backups *backups_new (struct volume *v);
 /* None may be running.  ALL may be NULL. */
 extern void backups_free (struct backups *all);
 

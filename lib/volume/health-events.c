@@ -53,10 +53,7 @@ static const struct {
 };
 
 struct health_events {
-  struct dm_mirror *mirror;
-  struct events *events;
-  struct notice_sink sink;
-  struct scrub *scrub;
+  struct volume *v;
   /* Owns the rest.  It is held for a whole check, so that events have the order of the changes.
    * Only the mirror's watcher takes it.
    */
@@ -89,7 +86,7 @@ report (const struct health_events *h, enum notice_kind kind, const struct healt
     .unlogged = events_of[problem->cause].reporter != HERE,
   };
 
-  notice_tell (&h->sink, &notice);
+  notice_tell (&h->v->owner.notices, &notice);
 }
 
 /* Returns true if there was any. */
@@ -107,7 +104,7 @@ report_new (const struct health_events *h, const struct health *now)
       continue;
     any = true;
     if (kind != NO_EVENT && (events_of[problem->cause].reporter != LIBRARY ||
-                             (is_first && events_count (h->events, kind) == 0)))
+                             (is_first && events_count (h->v->events, kind) == 0)))
       report (h, kind, problem, problem->text);
   }
   return any;
@@ -186,7 +183,7 @@ report_change (const struct health_events *h, const struct health *now)
     .unlogged = true,
   };
 
-  notice_tell (&h->sink, &notice);
+  notice_tell (&h->v->owner.notices, &notice);
 }
 
 static void
@@ -198,13 +195,13 @@ check_health (void *context)
   bool ended;
 
   pthread_mutex_lock (&h->lock);
-  dm_mirror_get_status (h->mirror, &status);
+  dm_mirror_get_status (h->v->mirror, &status);
   health_assess (&status, &now);
   ended = report_ended (h, &status, &now);
   if (report_new (h, &now) || ended)
     report_change (h, &now);
   if (status.damage_version != h->damage_version)
-    scrub_damage_changed (h->scrub);
+    scrub_damage_changed (h->v->scrub);
   h->damage_version = status.damage_version;
   health_clear (&h->last);
   h->last = now;
@@ -213,19 +210,16 @@ check_health (void *context)
 }
 
 struct health_events *
-health_events_new (struct dm_mirror *mirror, struct events *events, struct scrub *scrub,
-                   unsigned int timeout)
+health_events_new (struct volume *v, unsigned int timeout)
 {
-  struct health_events *h = g_new (struct health_events, 1);
+  struct health_events *h = g_new0 (struct health_events, 1);
   const struct dm_mirror_watcher watcher = { .look = check_health,
                                              .context = h,
                                              .timeout = timeout * NSEC_PER_SEC };
 
-  *h = (struct health_events){
-    .mirror = mirror, .events = events, .sink = events_sink (events), .scrub = scrub
-  };
+  h->v = v;
   pthread_mutex_init (&h->lock, NULL);
-  dm_mirror_set_watcher (mirror, &watcher);
+  dm_mirror_set_watcher (v->mirror, &watcher);
   check_health (h);
   return h;
 }

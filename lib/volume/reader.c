@@ -74,12 +74,6 @@ reader_new (const struct volume_owner *owner, struct claim *claim, unsigned int 
   return g_steal_pointer (&r);
 }
 
-void
-reader_free (struct reader *r)
-{
-  g_free (r);
-}
-
 bool
 reader_is_alone (struct reader *r)
 {
@@ -110,10 +104,10 @@ pass_on (void *context, const struct notice *notice)
                          notice->kind == NOTICE_DATA_CHOSEN;
   g_autofree char *text =
     g_strconcat (notice->message, is_repair ? " (only in memory: readonly=yes)" : "", NULL);
-  struct notice told = *notice;
+  struct notice copy = *notice;
 
-  told.message = text;
-  notice_tell (&r->owner->notices, &told);
+  copy.message = text;
+  notice_tell (&r->owner->notices, &copy);
 }
 
 struct notice_sink

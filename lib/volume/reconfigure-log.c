@@ -40,9 +40,9 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
     to != NULL && dm_log_features (v->log) & DM_LOG_DISK_LABELS ? spec_parse_log (to, NULL) : NULL;
   const bool is_disk = v->params.label_disks && volume_labels_disk (v, given);
   AUTO_SPEC *part = is_disk ? labelling_add (&labels, v->devices, v->log, given, cmd, error) : NULL;
-  g_autofree char *place = part != NULL ? spec_absolute_text (part) : g_strdup (to);
+  g_autofree char *location = part != NULL ? spec_absolute_text (part) : g_strdup (to);
   const uint64_t named = registry_named_copies (v->registry);
-  const bool ok = *error == NULL && log_files_change (v->files, from, place, cmd, error);
+  const bool ok = *error == NULL && log_files_change (v->files, from, location, cmd, error);
 
   if (ok) {
     overwrite_report (&v->owner, cmd, given, labels.lost);
@@ -160,24 +160,29 @@ volume_integrity_off (struct volume *v, struct volume_change *c, char **error)
                                  set_integrity (v, false, &c->cmd, error));
 }
 
-#define NO_RESYNC "this mirror has no log (log=none), so it never copies from one leg to another"
+static bool
+has_resync (const struct volume *v, char **error)
+{
+  return volume_is_writable (v, error) &&
+         (v->log != NULL ||
+          refuse (error,
+                  "this mirror has no log (log=none), so it never copies from one leg to another"));
+}
 
 bool
 volume_resync_rate (struct volume *v, uint64_t rate, char **error)
 {
-  if (!volume_is_writable (v, error))
+  if (!has_resync (v, error))
     return false;
-  if (v->log != NULL)
-    dm_mirror_set_rate (v->mirror, rate);
-  return v->log != NULL || refuse (error, NO_RESYNC);
+  dm_mirror_set_rate (v->mirror, rate);
+  return true;
 }
 
 bool
 volume_resync_pause (struct volume *v, bool paused, char **error)
 {
-  if (!volume_is_writable (v, error))
+  if (!has_resync (v, error))
     return false;
-  if (v->log != NULL)
-    dm_mirror_set_paused (v->mirror, paused);
-  return v->log != NULL || refuse (error, NO_RESYNC);
+  dm_mirror_set_paused (v->mirror, paused);
+  return true;
 }

@@ -14,14 +14,12 @@
 #include <string.h>
 
 #include "block-device/file/timeout/timeout.h"
-#include "block-device/nbd/nbd-uri.h"
 #include "config/record.h"
-#include "devices/labelling.h"
 #include "devices/overwrite.h"
-#include "volume/events.h"
-#include "volume/registry.h"
+#include "volume/members/cluster.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
+#include "volume/registry.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -157,7 +155,7 @@ prepare_return (void *context, const char *id, char **error)
 {
   struct volume *v = context;
 
-  log_files_reopen_own (v->files, id);
+  log_files_reopen_own (v->files, id, false);
   volume_open_copies (v, id, error);
   return *error == NULL;
 }
@@ -170,13 +168,9 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
             char **error)
 {
   const enum dm_mirror_add copied = c->full ? DM_MIRROR_ADD_FULL : DM_MIRROR_ADD;
-  const struct legs_addition addition = { text,
-                                          c->cmd.overwrite ? DM_MIRROR_ADD_OVERWRITE : copied,
-                                          replaces,
-                                          &c->cmd,
-                                          c->recorded,
-                                          prepare_return,
-                                          v };
+  const enum dm_mirror_add how = c->cmd.overwrite ? DM_MIRROR_ADD_OVERWRITE : copied;
+  const struct legs_addition addition = { text,           how, replaces, &c->cmd, c->recorded,
+                                          prepare_return, v };
   const int slot = legs_find_slot (v->legs, text);
   AUTO_SPEC *successor = slot >= 0 && replaces != NULL ? spec_parse_region (text, NULL) : NULL;
 
@@ -250,9 +244,9 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
                        replaces, c, error);
   returns_find (v->returns, replaces != NULL ? dm_mirror_find_leg (v->mirror, replaces) : -1, disk);
   AUTO_SPEC *leg = labelling_add (&labels, v->devices, v->log, disk, &c->cmd, error);
-  g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : NULL;
+  g_autofree char *location = leg != NULL ? spec_absolute_text (leg) : NULL;
   if (leg != NULL && replaces != NULL &&
-      legs_find_slot (v->legs, place) == dm_mirror_find_leg (v->mirror, replaces)) {
+      legs_find_slot (v->legs, location) == dm_mirror_find_leg (v->mirror, replaces)) {
     replaces = NULL;
     c->full = true;
   }
@@ -262,12 +256,12 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
                        legs_find_slot (v->legs, disk->absolute) :
                        -1;
 
-  if (former >= 0 && legs_find_slot (v->legs, place) < 0 &&
+  if (former >= 0 && legs_find_slot (v->legs, location) < 0 &&
       !(dm_mirror_get_slots (v->mirror).used & 1UL << former))
     replaces = dm_mirror_leg_id (v->mirror, former);
   c->full |= labels.undo != NULL;
   c->cmd.ask &= labels.undo == NULL;
-  const bool ok = leg != NULL && add_region (v, place, replaces, c, error);
+  const bool ok = leg != NULL && add_region (v, location, replaces, c, error);
   if (ok)
     overwrite_report (&v->owner, &c->cmd, disk, labels.lost);
   labelling_end (&labels, ok, &v->owner);
@@ -419,10 +413,8 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
 
 /* Legs that the user is just changing may take long; then the job tries again. */
 bool
-volume_remove_replaced (void *context, unsigned int slot, char **error)
+volume_remove_replaced (struct volume *v, unsigned int slot, char **error)
 {
-  struct volume *v = context;
-
   if (claim_is_lost (v->claim) || legs_are_changing (v->legs) ||
       __atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST))
     return refuse (error, "legs are being changed");
@@ -524,12 +516,12 @@ volume_leg_move (struct volume *v, struct volume_change *c, char **error)
   AUTO_SPEC *leg = slot >= 0 && to != NULL && (v->in_sidecars || v->params.label_disks) ?
                      inspection_expand (inspect (all, to), to) :
                      NULL;
-  g_autofree char *place = leg != NULL ? spec_absolute_text (leg) : g_strdup (c->to);
+  g_autofree char *location = leg != NULL ? spec_absolute_text (leg) : g_strdup (c->to);
 
   if (slot >= 0)
     free_slots (v);
-  return volume_end_change (v, slot >= 0 &&
-                                 follow_leg (v, legs_move (v->legs, slot, place, error), &c->cmd));
+  return volume_end_change (
+    v, slot >= 0 && follow_leg (v, legs_move (v->legs, slot, location, error), &c->cmd));
 }
 
 bool
@@ -560,13 +552,13 @@ volume_grow (struct volume *v, struct volume_change *c, char **error)
  */
 
 bool
-volume_use_spare (void *context, unsigned int number, const struct spec *spare,
+volume_use_spare (struct volume *v, unsigned int number, const struct spec *spare,
                   const struct identity *recorded, char **error)
 {
   g_autofree char *leg = g_strdup_printf ("%u", number), *text = spec_absolute_text (spare);
   struct volume_change change = { .what = leg, .to = text, .cmd.ask = true, .recorded = recorded };
 
-  return volume_leg_replace (context, &change, error);
+  return volume_leg_replace (v, &change, error);
 }
 
 /* A disk gets its label now, by which it is found under any name. */

@@ -15,6 +15,7 @@
 #include "config/record.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"
+#include "volume/volume-private.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
 /* The file is not written more often only because the log has a new sequence number. */
@@ -25,7 +26,7 @@ struct registry {
   const struct volume_owner *owner;
   const char *path;           /* of the state file, or NULL */
   struct job *job, *watchdog; /* if there is one */
-  uint64_t patience;          /* for a write of it */
+  uint64_t timeout;           /* for a write of it */
   bool is_log_elsewhere;
   struct devices *devices;
   GPtrArray *named_logs; /* struct spec, as they were given */
@@ -43,7 +44,8 @@ struct registry {
 };
 
 static void
-add_place (char **record, const char *id, const struct spec *spec, const struct identity *identity)
+add_location (char **record, const char *id, const struct spec *spec,
+              const struct identity *identity)
 {
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
@@ -53,17 +55,16 @@ add_place (char **record, const char *id, const struct spec *spec, const struct 
 }
 
 static void
-add_places (const struct registry *r, char **record, const struct membership *log)
+add_locations (const struct registry *r, char **record, const struct membership *log)
 {
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
     g_autofree char *with = record_location_with (names->id, names->identity);
-    g_autofree char *twin = record_location_with (names->id, RECORD_TWIN);
+    g_autofree char *duplicate = record_location_with (names->id, RECORD_TWIN);
 
-    add_place (record, names->id, log->legs[i].place, &log->legs[i].identity);
-    if (log->legs[i].identity.kind == IDENTITY_FILE &&
-        membership_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
-      record_add_location (record, twin);
+    add_location (record, names->id, log->legs[i].place, &log->legs[i].identity);
+    if (log->legs[i].identity.kind == IDENTITY_FILE && membership_has_duplicate_id (log, i))
+      record_add_location (record, duplicate);
     if (r->is_log_elsewhere && log->legs[i].identity.kind == IDENTITY_FILE)
       record_add_location (record, with);
   }
@@ -71,11 +72,11 @@ add_places (const struct registry *r, char **record, const struct membership *lo
 
 /* A file that has been renamed to where it is SEEN has left no twin behind. */
 static void
-forget_former_place (char **record, const struct membership *log, struct inspections *all,
-                     const struct inspection *seen)
+forget_former_location (char **record, const struct membership *log, struct inspections *all,
+                        const struct inspection *seen)
 {
   FOR_EACH_SLOT (i, log)
-    if (membership_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
+    if (membership_has_duplicate_id (log, i))
       return;
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
@@ -112,7 +113,7 @@ add_hardware (const struct registry *r, char **record, const char *old,
 
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
-    struct device *d = devices_hold_id (r->devices, DEVICE_LEG, names->id);
+    AUTO_HELD *d = devices_hold_id (r->devices, DEVICE_LEG, names->id);
     const struct admitted disk = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
 
     if (d != NULL && log->legs[i].identity.kind == IDENTITY_LABEL &&
@@ -123,8 +124,6 @@ add_hardware (const struct registry *r, char **record, const char *old,
     }
     else
       keep_hardware (record, old, names->identity);
-    if (d != NULL)
-      devices_let_go (r->devices, d);
   }
   if (has_disk) {
     g_autofree char *value = g_strdup_printf ("%" G_GUINT64_FORMAT, size);
@@ -161,7 +160,7 @@ add_copies (const struct registry *r, char **record, const char *old)
     add_copy (record, old, spec->absolute, DISK_LABEL_LOG_SECTOR, NULL);
   }
   for (unsigned int i = 0; dm_log_get_copy (r->log, i, &copy); i++) {
-    struct device *d =
+    AUTO_HELD *d =
       copy.leg == NULL && !copy.on_server ? devices_hold (r->devices, copy.bdev) : NULL;
 
     if (d == NULL)
@@ -176,7 +175,6 @@ add_copies (const struct registry *r, char **record, const char *old)
       add_copy (record, old, d->spec->absolute, 0, identity.text);
       record_set_hardware (record, identity.text, identity_text (&disk.hardware));
     }
-    devices_let_go (r->devices, d);
   }
 }
 
@@ -330,7 +328,7 @@ static void
 begin_write (struct registry *r)
 {
   pthread_mutex_lock (&r->watch_lock);
-  r->overdue_at = clock_now () + r->patience;
+  r->overdue_at = clock_now () + r->timeout;
   job_schedule (r->watchdog, r->overdue_at);
   pthread_mutex_unlock (&r->watch_lock);
 }
@@ -386,29 +384,28 @@ file_job (void *context)
 }
 
 struct registry *
-registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *plan,
-              struct inspections *all, struct devices *devices, struct scheduler *scheduler,
-              const struct volume_owner *owner)
+registry_new (struct volume *v, const struct application *a)
 {
-  const struct params *p = seeds->params;
+  const struct params *p = &v->params;
+  const struct plan *plan = a->plan;
   struct registry *r = g_new (struct registry, 1);
-  g_autoptr (Membership) membership = membership_of_log (log);
+  g_autoptr (Membership) membership = membership_of_log (v->log);
   g_autofree char *why = NULL;
   char *record;
 
-  *r = (struct registry){ log,
-                          owner,
+  *r = (struct registry){ v->log,
+                          &v->owner,
                           p->state,
-                          .patience = (uint64_t)(p->timeout ?: DM_BDEV_TIMEOUT) * NSEC_PER_SEC,
+                          .timeout = (uint64_t)(p->timeout ?: DM_BDEV_TIMEOUT) * NSEC_PER_SEC,
                           .is_log_elsewhere = !plan->in_sidecars,
-                          .devices = devices,
-                          .named_logs = g_ptr_array_ref (seeds->logs) };
+                          .devices = v->devices,
+                          .named_logs = g_ptr_array_ref (a->given.logs) };
   pthread_mutex_init (&r->record_lock, NULL);
   pthread_mutex_init (&r->file_lock, NULL);
   pthread_mutex_init (&r->watch_lock, NULL);
   if (r->path != NULL) {
-    r->job = job_new (scheduler, file_job, r);
-    r->watchdog = job_new (scheduler, watchdog_job, r);
+    r->job = job_new (v->scheduler, file_job, r);
+    r->watchdog = job_new (v->scheduler, watchdog_job, r);
   }
   record = registry_begin (r);
   if (record == NULL)
@@ -418,18 +415,17 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
   if (plan->is_copy)
     record_disinherit (&record, p->state != NULL ? p->name : NULL);
   else
-    add_places (r, &record, membership);
-  for (guint i = 0; i < plan->legs->len; i++) {
-    const struct spec *region = PLANNED_LEG (plan, i)->spec;
-    const struct inspection *seen = inspect (all, region);
-    g_autofree char *id = spec_id (region);
+    add_locations (r, &record, membership);
+  FOR_EACH_PLANNED (leg, plan->legs) {
+    const struct inspection *seen = inspect (a->seen, leg->spec);
+    g_autofree char *id = spec_id (leg->spec);
 
-    add_place (&record, id, region, &seen->identity);
+    add_location (&record, id, leg->spec, &seen->identity);
     if (r->is_log_elsewhere)
-      forget_former_place (&record, membership, all, seen);
+      forget_former_location (&record, membership, a->seen, seen);
   }
   if (!registry_end (r, record, &why))
-    owner_message (owner, "%s", why);
+    owner_message (r->owner, "%s", why);
   return r;
 }
 
@@ -440,7 +436,7 @@ registry_update (struct registry *r)
   g_autofree char *why = NULL;
   char *record = registry_begin (r);
 
-  add_places (r, &record, log);
+  add_locations (r, &record, log);
   add_members (r, &record, log);
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
@@ -512,8 +508,6 @@ registry_stop (struct registry *r)
 void
 registry_free (struct registry *r)
 {
-  if (r == NULL)
-    return;
   job_free (r->job);
   job_free (r->watchdog);
   pthread_mutex_destroy (&r->watch_lock);

@@ -11,19 +11,18 @@
 #ifndef DMIO_VOLUME_REGISTRY_H
 #define DMIO_VOLUME_REGISTRY_H
 
-#include "base/scheduler.h"
-#include "assemble/plan.h"
-#include "devices/devices.h"
+#include <stdbool.h>
+#include <stdint.h>
 
+struct application;
+struct dm_mirror;
 struct registry;
+struct volume;
 
 /* Before legs_adopt and the start of the log, which makes it durable: record the places of the
  * legs, and the settings if none were ever recorded.
  */
-extern struct registry *registry_new (struct dm_log *log, const struct seeds *seeds,
-                                      const struct plan *plan, struct inspections *all,
-                                      struct devices *devices, struct scheduler *scheduler,
-                                      const struct volume_owner *owner);
+extern struct registry *registry_new (struct volume *v, const struct application *a);
 
 /* A state file that cannot be written is a concern of MIRROR, or with NULL of none.  R may be NULL.
  */

@@ -13,14 +13,14 @@
 #include <string.h>
 
 #include "config/record.h"
+#include "volume/registry.h"
 #include "volume/run.h"
+#include "volume/volume-private.h"
 
-enum { ID, PLACE, FIRST, HOST, WORDS };
+enum { ID, LOCATION, FIRST, HOST, WORDS };
 
 struct run {
-  struct dm_log *log;
-  struct registry *registry;
-  const struct volume_owner *owner;
+  struct volume *v;
   char **found; /* the words of a run that is unbroken so far, or NULL */
   char *id;
   uint64_t first_term;
@@ -29,14 +29,13 @@ struct run {
 };
 
 struct run *
-run_new (struct dm_log *log, struct registry *registry, const struct volume_owner *owner,
-         const struct term *last)
+run_new (struct volume *v, const struct term *last)
 {
-  g_autofree char *record = dm_log_record (log), *text = record_get (record, RECORD_RUN);
+  g_autofree char *record = dm_log_record (v->log), *text = record_get (record, RECORD_RUN);
   g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
   struct run *run = g_new (struct run, 1);
 
-  *run = (struct run){ log, registry, .owner = owner };
+  *run = (struct run){ .v = v };
   if (last != NULL && term_keeps_run (last) && g_strv_length (words) == WORDS &&
       strcmp (words[HOST], term_host (last)) == 0)
     run->found = g_steal_pointer (&words);
@@ -46,13 +45,13 @@ run_new (struct dm_log *log, struct registry *registry, const struct volume_owne
 static bool
 store (const struct run *run, const char *text, char **why)
 {
-  char *record = registry_begin (run->registry);
+  char *record = registry_begin (run->v->registry);
 
   if (!record_has (record, RECORD_RUN, text)) {
     record_remove (&record, RECORD_RUN, NULL);
     record_add (&record, RECORD_RUN, text);
   }
-  return registry_end (run->registry, record, why);
+  return registry_end (run->v->registry, record, why);
 }
 
 static char *
@@ -64,23 +63,24 @@ new_id (void)
 }
 
 void
-run_begin (struct run *run, const char *place, const struct term *term)
+run_begin (struct run *run, const char *location, const struct term *term)
 {
   char *const *found = run->found;
   const char *host = term_host (term);
-  const bool goes_on = found != NULL && strcmp (found[PLACE], place) == 0;
+  const bool goes_on = found != NULL && strcmp (found[LOCATION], location) == 0;
   g_autofree char *former = NULL, *why = NULL;
 
-  if (dm_log_num_legs (run->log) > DM_LOG_RECORD_LEGS)
+  if (dm_log_num_legs (run->v->log) > DM_LOG_RECORD_LEGS)
     return;
   run->id = goes_on ? g_strdup (found[ID]) : new_id ();
   run->first_term = goes_on ? g_ascii_strtoull (found[FIRST], NULL, 10) : term->number;
-  run->text = g_strdup_printf ("%s %s %" PRIu64 " %s", run->id, place, run->first_term, host);
+  run->text = g_strdup_printf ("%s %s %" PRIu64 " %s", run->id, location, run->first_term, host);
   run->is_pending = found != NULL && !goes_on;
   if (run->is_pending)
-    former = g_strjoin (" ", found[ID], found[PLACE], found[FIRST], host, NULL);
+    former = g_strjoin (" ", found[ID], found[LOCATION], found[FIRST], host, NULL);
   if (!store (run, former != NULL ? former : run->text, &why))
-    owner_message (run->owner, "an attached device may not outlive the next restart, as %s", why);
+    owner_message (&run->v->owner, "an attached device may not outlive the next restart, as %s",
+                   why);
 }
 
 const char *
@@ -103,7 +103,7 @@ run_use (struct run *run)
   if (run == NULL || !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE))
     return true;
   if (!store (run, run->text, &why)) {
-    owner_debug (run->owner, "the run: %s", why);
+    owner_debug (&run->v->owner, "the run: %s", why);
     return false;
   }
   __atomic_store_n (&run->is_pending, false, __ATOMIC_RELEASE);
@@ -113,8 +113,6 @@ run_use (struct run *run)
 void
 run_free (struct run *run)
 {
-  if (run == NULL)
-    return;
   g_strfreev (run->found);
   g_free (run->id);
   g_free (run->text);

@@ -11,21 +11,21 @@
 #ifndef DMIO_VOLUME_RUN_H
 #define DMIO_VOLUME_RUN_H
 
-#include "volume/registry.h"
+#include "block-device/term.h"
 
 struct run;
+struct volume;
 
 /* LAST is the term of the last server; NULL if there was none, or nothing shows that these members
  * have all that it has written.  The other arguments have to outlive the result.
  */
-extern struct run *run_new (struct dm_log *log, struct registry *registry,
-                            const struct volume_owner *owner, const struct term *last);
+extern struct run *run_new (struct volume *v, const struct term *last);
 extern void run_free (struct run *run);
 
 /* Before clients come.  PLACE is a word that is the same for all servers of one device, and for no
  * others.  TERM is this server's.
  */
-extern void run_begin (struct run *run, const char *place, const struct term *term);
+extern void run_begin (struct run *run, const char *location, const struct term *term);
 
 /* Any thread can call the rest.  RUN may be NULL.  These are NULL and 0 if there is no id. */
 extern const char *run_id (const struct run *run);

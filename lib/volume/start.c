@@ -14,26 +14,23 @@
 
 #include <config.h>
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/tracker.h"
 #include "base/clock.h"
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "inspect/mounted.h"
-#include "volume/volume-private.h"
-#include "volume/events.h"
-#include "volume/members/labels.h"
-#include "volume/registry.h"
+#include "volume/members/cluster.h"
 #include "volume/members/returns.h"
-#include "volume/run.h"
 #include "volume/members/spares.h"
-#include "backup/tracker.h"
+#include "volume/registry.h"
+#include "volume/run.h"
+#include "volume/volume-private.h"
 #include "volume/volume.h"
 
-#define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)
 #define RECONNECT_WINDOW_NSEC (120 * NSEC_PER_SEC)
 
 /* What the start has seen; that is reported only if it succeeds. */
@@ -97,7 +94,7 @@ may_be_older (const struct volume *v, const struct findings *found)
   const struct params *p = &v->params;
   g_autofree char *missing = dm_log_missing_copies (v->log);
 
-  return missing != NULL && ((p->state != NULL && found->members.seeds.state.uuid == NULL) ||
+  return missing != NULL && ((p->state != NULL && found->members.given.state.uuid == NULL) ||
                              (p->degraded && !p->degraded_auto));
 }
 
@@ -110,14 +107,12 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
   dm_log_set_sink (v->log, v->owner.notices);
   if (!dm_log_set_term (v->log, claim_term (v->claim), &rules, error))
     return false;
-  v->registry = registry_new (v->log, &found->members.seeds, found->members.plan,
-                              found->members.seen, v->devices, v->scheduler, &v->owner);
+  v->registry = registry_new (v, &found->members);
 
   const struct membership *last = found->members.plan->log;
 
   if (!v->params.readonly)
-    v->run = run_new (v->log, v->registry, &v->owner,
-                      last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
+    v->run = run_new (v, last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
   return true;
 }
 
@@ -374,7 +369,7 @@ precheck (struct volume *v, const struct findings *found, char **error)
 static bool
 lacks_newest_copy (struct volume *v, const struct application *a)
 {
-  const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->seeds.state.progress;
+  const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->given.state.progress;
   const struct membership *planned = a->plan->log;
 
   if (planned != NULL && now.epoch == planned->log.epoch && now.sequence >= planned->log.sequence)
@@ -503,7 +498,7 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
     .log = v->log,
     .degraded = p->degraded || p->degraded_auto,
     .log_is_last =
-      v->log != NULL && dm_log_progress (v->log).epoch == found->members.seeds.state.progress.epoch,
+      v->log != NULL && dm_log_progress (v->log).epoch == found->members.given.state.progress.epoch,
     .larger = p->grow,
     .read_only = p->readonly,
     .quorum = p->quorum,
@@ -598,19 +593,9 @@ log_has_changed (void *context)
 static void
 follow_log (struct volume *v)
 {
-  const uint64_t delay = v->params.spare_after != 0 ? v->params.spare_after : SPARE_AFTER_NSEC;
-
-  v->spares =
-    spares_new (&(struct spares_options){ v->mirror, v->log, v->registry, v->devices, v->legs,
-                                          &v->owner, delay, volume_use_spare, v },
-                v->scheduler);
-  v->returns = returns_new (&(struct returns_options){ v->mirror, v->log, v->devices, v->legs,
-                                                       v->files, v->labels, v->registry, &v->owner,
-                                                       volume_remove_replaced, v },
-                            v->scheduler);
-  v->cluster = cluster_new (
-    &(struct cluster_options){ v->mirror, v->log, v->files, &v->owner, v->params.timeout },
-    v->scheduler);
+  v->spares = spares_new (v, volume_use_spare);
+  v->returns = returns_new (v, volume_remove_replaced);
+  v->cluster = cluster_new (v);
   dm_log_listen (v->log, log_has_changed, v);
   registry_report_to (v->registry, v->mirror);
   registry_update (v->registry);
@@ -618,19 +603,14 @@ follow_log (struct volume *v)
 
 /* Then its partition table is outdated. */
 static bool
-has_larger_disk (const struct volume *v, const struct findings *found)
+has_larger_disk (const struct volume *v, const struct plan *plan)
 {
-  const struct plan *plan = found->members.plan;
-
-  for (guint i = 0; i < plan->legs->len && plan->log != NULL; i++) {
-    const struct planned_leg *leg = PLANNED_LEG (plan, i);
+  FOR_EACH_PLANNED (leg, plan->legs) {
     g_autofree char *id = spec_id (leg->spec);
-    struct device *d = leg->slot >= 0 ? devices_hold_id (v->devices, DEVICE_LEG, id) : NULL;
-    const bool is_larger = d != NULL && d->region.count > plan->log->log.legs[leg->slot].sectors;
+    AUTO_HELD *d =
+      plan->log != NULL && leg->slot >= 0 ? devices_hold_id (v->devices, DEVICE_LEG, id) : NULL;
 
-    if (d != NULL)
-      devices_let_go (v->devices, d);
-    if (is_larger)
+    if (d != NULL && d->region.count > plan->log->log.legs[leg->slot].sectors)
       return true;
   }
   return false;
@@ -653,7 +633,7 @@ change_files (struct volume *v, const struct findings *found)
   if (v->params.grow && found->loaded &&
       !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
-  if (has_larger_disk (v, found))
+  if (has_larger_disk (v, found->members.plan))
     labels_verify (v->labels, true);
 }
 

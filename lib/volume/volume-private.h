@@ -18,7 +18,7 @@
 #include "dm-mirror/dm-mirror.h"
 #include "inspect/inspect.h"
 #include "volume/events.h"
-#include "volume/members/cluster.h"
+#include "volume/members/log-files.h"
 #include "volume/scrub/scrub.h"
 
 struct volume {
@@ -70,9 +70,9 @@ extern int volume_find_leg (struct volume *v, const char *text, char **error);
 extern int volume_open_copies (struct volume *v, const char *id, char **error);
 
 /* For struct spares_options and returns_options, with V as CONTEXT. */
-extern bool volume_use_spare (void *context, unsigned int number, const struct spec *spare,
+extern bool volume_use_spare (struct volume *v, unsigned int number, const struct spec *spare,
                               const struct identity *recorded, char **error);
-extern bool volume_remove_replaced (void *context, unsigned int slot, char **error);
+extern bool volume_remove_replaced (struct volume *v, unsigned int slot, char **error);
 
 /* apply.c: The first half of a start (L6): the members are looked for, and opened as the plan says.
  * What NBD servers then tell, or a log that has changed before it was locked, leads to a new plan.
@@ -81,7 +81,7 @@ extern bool volume_remove_replaced (void *context, unsigned int slot, char **err
 
 /* All zero at first. */
 struct application {
-  struct seeds seeds;
+  struct named_members given;
   struct inspections *seen;
   struct plan *plan;
   struct labelling labels;
@@ -108,8 +108,7 @@ extern void apply_end (struct application *a, struct volume *v, bool has_started
 struct health_events;
 
 /* Before dm_mirror_start.  TIMEOUT is timeout=, in seconds. */
-extern struct health_events *health_events_new (struct dm_mirror *mirror, struct events *events,
-                                                struct scrub *scrub, unsigned int timeout);
+extern struct health_events *health_events_new (struct volume *v, unsigned int timeout);
 /* After dm_mirror_free. */
 extern void health_events_free (struct health_events *h);
 
@@ -132,7 +131,6 @@ struct reader;
 extern struct reader *reader_new (const struct volume_owner *owner, struct claim *claim,
                                   unsigned int num_copies, const struct dm_log_copy *copies,
                                   char **error);
-extern void reader_free (struct reader *reader);
 
 /* After a read.  False if that cannot be found out, or a writer has started: then the claim is
  * lost.  True for NULL.

@@ -11,17 +11,16 @@
 #include <string.h>
 
 #include "base/worker.h"
-#include "volume/backup-targets.h"
 #include "config/record.h"
 #include "inspect/stack.h"
-#include "volume/volume-private.h"
-#include "volume/members/labels.h"
-#include "volume/members/log-files.h"
-#include "volume/registry.h"
+#include "volume/backup-targets.h"
+#include "volume/members/cluster.h"
 #include "volume/members/returns.h"
-#include "volume/run.h"
 #include "volume/members/spares.h"
+#include "volume/registry.h"
+#include "volume/run.h"
 #include "volume/stats.h"
+#include "volume/volume-private.h"
 #include "volume/volume.h"
 
 struct volume *
@@ -72,10 +71,10 @@ volume_from_args (const char *const *args, const struct volume_owner *owner, cha
 }
 
 void
-volume_begin_run (struct volume *v, const char *place)
+volume_begin_run (struct volume *v, const char *location)
 {
   if (v->run != NULL)
-    run_begin (v->run, place, claim_term (v->claim));
+    run_begin (v->run, location, claim_term (v->claim));
 }
 
 void
@@ -92,10 +91,9 @@ volume_start_jobs (struct volume *v, char **error)
   int r;
 
   v->scrub = scrub_new (v->mirror, v->log, v->labels, v->scheduler, &v->owner);
-  v->health = health_events_new (v->mirror, v->events, v->scrub, timeout);
+  v->health = health_events_new (v, timeout);
   if (v->log != NULL)
-    v->backups = backups_new (
-      &(struct backups_options){ v->mirror, v->log, v->registry, v->trackers, v->events });
+    v->backups = backups_new (v);
   if (!v->params.readonly)
     claim_defend (v->claim, v->log, timeout, v->scheduler);
   if (!v->params.readonly && v->log != NULL && volume_name (v) != NULL)
@@ -149,32 +147,32 @@ volume_free (struct volume *v)
     return;
   if (v->scrub != NULL)
     scrub_close (v->scrub);
-  backups_free (v->backups);
+  g_clear_pointer (&v->backups, backups_free);
   trackers_free (v->trackers);
   spares_stop (v->spares);
   returns_stop (v->returns);
   cluster_stop (v->cluster);
   closing_stop (v->closing);
-  run_free (v->run);
+  g_clear_pointer (&v->run, run_free);
   claim_stop (v->claim);
   registry_report_to (v->registry, NULL);
   dm_mirror_free (v->mirror);
   dm_sum_free (v->sums);
   registry_stop (v->registry);
   dm_log_free (v->log);
-  closing_free (v->closing);
-  spares_free (v->spares);
-  returns_free (v->returns);
-  cluster_free (v->cluster);
-  registry_free (v->registry);
+  g_clear_pointer (&v->closing, closing_free);
+  g_clear_pointer (&v->spares, spares_free);
+  g_clear_pointer (&v->returns, returns_free);
+  g_clear_pointer (&v->cluster, cluster_free);
+  g_clear_pointer (&v->registry, registry_free);
   g_clear_pointer (&v->devices, devices_free);
-  log_files_free (v->files);
-  legs_free (v->legs);
-  labels_free (v->labels);
+  g_clear_pointer (&v->files, log_files_free);
+  g_clear_pointer (&v->legs, legs_free);
+  g_clear_pointer (&v->labels, labels_free);
   g_clear_pointer (&v->health, health_events_free);
   g_clear_pointer (&v->scrub, scrub_free);
   stats_free (v->stats);
-  reader_free (v->reader);
+  g_free (v->reader);
   claim_free (v->claim);
   scheduler_free (v->scheduler);
   events_free (v->events);
@@ -229,14 +227,11 @@ volume_stack (const struct volume *v, unsigned int depth)
   GString *uuids = g_string_new (v->log != NULL ? dm_log_uuid (v->log) : "");
 
   for (unsigned int slot = 0; slot < DM_IO_MAX_REGIONS && depth > 0; slot++) {
-    struct device *d = used & 1UL << slot ? devices_hold_id (v->devices, DEVICE_LEG,
-                                                             dm_mirror_leg_id (v->mirror, slot)) :
-                                            NULL;
+    const char *id = used & 1UL << slot ? dm_mirror_leg_id (v->mirror, slot) : NULL;
+    AUTO_HELD *d = id != NULL ? devices_hold_id (v->devices, DEVICE_LEG, id) : NULL;
 
-    if (d != NULL) {
+    if (d != NULL)
       stack_append (uuids, d->spec, d->region.bdev, depth - 1);
-      devices_let_go (v->devices, d);
-    }
   }
   return g_string_free (uuids, FALSE);
 }

@@ -45,7 +45,7 @@ extern struct volume *volume_from_args (const char *const *args, const struct vo
                                         char **error);
 
 /* For an owner that has clients: see run_begin. */
-extern void volume_begin_run (struct volume *v, const char *place);
+extern void volume_begin_run (struct volume *v, const char *location);
 
 /* End all threads that the devices have started, so that the process can fork. */
 extern void volume_quiesce (struct volume *v);

@@ -228,36 +228,36 @@ assume (struct inspections *all, const char *word)
  */
 
 static void
-give_state (struct seeds *seeds, struct params *params)
+give_state (struct named_members *given, struct params *params)
 {
   g_autofree char *record = make_record (false), *hardware = record_all_hardware (record);
 
   params->state = g_strdup ("/state");
   params->degraded_auto = true;
-  seeds->state.uuid = g_strdup (OURS);
-  seeds->state.progress =
+  given->state.uuid = g_strdup (OURS);
+  given->state.progress =
     (struct dm_log_progress){ .generation = 1, .epoch = 1, .sequence = SEQUENCE, .owner = OWNER };
-  g_string_append (seeds->state.hardware, hardware);
+  g_string_append (given->state.hardware, hardware);
   for (const char *place = "ab"; *place != '\0'; place++) {
     g_autofree char *leg = leg_at (*place);
 
-    g_ptr_array_add (seeds->state.regions, spec_parse_region (leg, NULL));
+    g_ptr_array_add (given->state.regions, spec_parse_region (leg, NULL));
   }
 }
 
 static void
-give (struct seeds *seeds, struct params *params, const char *word)
+give (struct named_members *given, struct params *params, const char *word)
 {
   g_autofree char *path = path_of (word[strlen (word) - 1], "");
 
   if (strcmp (word, "state") == 0)
-    give_state (seeds, params);
+    give_state (given, params);
   else if (strcmp (word, "degraded=yes") == 0)
     params->degraded = true;
   else if (g_str_has_prefix (word, "log="))
-    g_ptr_array_add (seeds->logs, spec_parse_log (path, NULL));
+    g_ptr_array_add (given->logs, spec_parse_log (path, NULL));
   else
-    g_ptr_array_add (seeds->regions, spec_parse_region (path, NULL));
+    g_ptr_array_add (given->regions, spec_parse_region (path, NULL));
 }
 
 /*----------------------------------------------------------------------
@@ -292,21 +292,21 @@ test_row (const void *data)
   g_auto (GStrv) things = g_strsplit (row->seen, " ", -1), words = g_strsplit (row->given, " ", -1);
   g_autoptr (Inspections) all = inspections_new ();
   struct params params = { 0 };
-  struct seeds seeds;
+  struct named_members given;
   struct plan *plan = NULL;
 
   on_disks = false;
   for (size_t i = 0; i < G_N_ELEMENTS (disks); i++)
     on_disks |= row == &disks[i];
-  g_assert_true (scan_read_named (&seeds, &params, NULL));
-  seeds.host = "here";
+  g_assert_true (scan_read_named (&given, &params, NULL));
+  given.host = "here";
   for (char **thing = things; *thing != NULL; thing++)
     assume (all, *thing);
   for (char **word = words; *word != NULL; word++)
-    give (&seeds, &params, *word);
+    give (&given, &params, *word);
   do {
     plan_free (plan);
-    plan = plan_make (&seeds, all);
+    plan = plan_make (&given, all);
   } while (inspections_catch_up (all));
 
   g_autofree char *text = plan->refusal != NULL ? g_strdup (plan->refusal) : describe (plan);
@@ -314,7 +314,7 @@ test_row (const void *data)
   if (plan->refusal != NULL ? strstr (text, row->plan) == NULL : strcmp (text, row->plan) != 0)
     g_test_fail_printf ("the plan is '%s', and not '%s'", text, row->plan);
   plan_free (plan);
-  scan_clear_named (&seeds);
+  scan_clear_named (&given);
   params_clear (&params);
 }
 

@@ -15,7 +15,6 @@
 
 #include "base/clock.h"
 #include "config/owner.h"
-#include "config/spec.h"
 #include "volume/members/legs.h"
 
 /* How long closing_await waits for requests under way. */
@@ -81,8 +80,6 @@ closing_stop (struct closing *c)
 void
 closing_free (struct closing *c)
 {
-  if (c == NULL)
-    return;
   job_free (c->job);
   pthread_mutex_destroy (&c->lock);
   g_free (c);
@@ -93,7 +90,7 @@ closing_free (struct closing *c)
  */
 
 static bool
-is_beside (const struct closing *c, const struct dm_log_copy_status *copy, unsigned int slot)
+is_of_leg (const struct closing *c, const struct dm_log_copy_status *copy, unsigned int slot)
 {
   return g_strcmp0 (copy->leg, dm_mirror_leg_id (c->mirror, slot)) == 0;
 }
@@ -105,7 +102,7 @@ are_sidecars_held (const struct closing *c, unsigned int slot)
   struct dm_log_copy_status copy;
 
   for (unsigned int i = 0; dm_log_get_copy (c->log, i, &copy); i++)
-    if (is_beside (c, &copy, slot) &&
+    if (is_of_leg (c, &copy, slot) &&
         (copy.held_open || (c->sums != NULL && dm_sum_is_held_open (c->sums, copy.first_place))))
       return true;
   return false;
@@ -120,7 +117,7 @@ hand_over_sums (const struct closing *c, unsigned int slot)
   const bool has_other = dm_log_copies (c->log, &all) > 1;
 
   for (unsigned int i = 0; has_other && c->sums != NULL && dm_log_get_copy (c->log, i, &copy); i++)
-    if (copy.in_use && is_beside (c, &copy, slot) && !dm_sum_hand_over (c->sums, copy.place))
+    if (copy.in_use && is_of_leg (c, &copy, slot) && !dm_sum_hand_over (c->sums, copy.place))
       return false;
   return true;
 }

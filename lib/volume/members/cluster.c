@@ -6,11 +6,10 @@
 #include <config.h>
 
 #include <pthread.h>
-#include <string.h>
 
 #include "base/clock.h"
-#include "base/scheduler.h"
 #include "volume/members/cluster.h"
+#include "volume/volume-private.h"
 
 #define ROUND_NSEC (2 * NSEC_PER_SEC)
 
@@ -18,18 +17,18 @@
 #define JOB_TIMEOUT 1
 
 struct cluster {
-  struct cluster_options options;
+  struct volume *v;
   char *name; /* of the volume on the machines */
   struct job *job;
   pthread_mutex_t asking; /* held over a question, and no other lock under it */
   bool stopping;          /* atomic */
-  char *said;             /* the job's: why it could not make a replica, last */
+  char *last_refusal;     /* the job's: why it could not make a replica, last */
 };
 
 static uint64_t
 size_of_volume (const struct cluster *c)
 {
-  return dm_mirror_sectors (c->options.mirror) * DM_IO_SECTOR_SIZE;
+  return dm_mirror_sectors (c->v->mirror) * DM_IO_SECTOR_SIZE;
 }
 
 /* A question is an export, which the job and a command cannot have open at the same time. */
@@ -59,20 +58,20 @@ renew (struct cluster *c, const char *text, const char *role, uint64_t size)
   if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
     return;
   if (create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
-    owner_message (c->options.owner, "%s: did not exist any more, and is made anew", text);
-  if (why.code == MACHINE_REFUSES && g_strcmp0 (why.text, c->said) != 0) {
-    owner_error (c->options.owner, "%s", why.text);
-    g_free (c->said);
-    c->said = g_steal_pointer (&why.text);
+    owner_message (&c->v->owner, "%s: did not exist any more, and is made anew", text);
+  if (why.code == MACHINE_REFUSES && g_strcmp0 (why.text, c->last_refusal) != 0) {
+    owner_error (&c->v->owner, "%s", why.text);
+    g_free (c->last_refusal);
+    c->last_refusal = g_steal_pointer (&why.text);
   }
 }
 
 /* An idle mirror has no commit by which a copy that is gone would go out of use. */
 static bool
-is_working (const struct dm_mirror_status *status, const char *place)
+is_working (const struct dm_mirror_status *status, const char *location)
 {
   for (unsigned int i = 0; i < status->log_copies_all; i++)
-    if (g_strcmp0 (status->copies[i].place, place) == 0)
+    if (g_strcmp0 (status->copies[i].place, location) == 0)
       return status->copies[i].in_use && status->copies[i].reachable;
   return false;
 }
@@ -84,42 +83,42 @@ renew_job (void *context)
   struct cluster *c = context;
   struct dm_log_leg known;
 
-  if (!dm_log_may_read (c->options.log, 0, 0))
+  if (!dm_log_may_read (c->v->log, 0, 0))
     return clock_now () + ROUND_NSEC;
 
   struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
-  dm_mirror_get_status (c->options.mirror, status);
+  dm_mirror_get_status (c->v->mirror, status);
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++)
     if ((leg->state == DM_MIRROR_FAILED || leg->state == DM_MIRROR_MISSING || leg->unreachable) &&
         !leg->by_user) {
-      dm_log_get_leg (c->options.log, leg->slot, &known);
+      dm_log_get_leg (c->v->log, leg->slot, &known);
       if (known.state != DM_LOG_VACANT)
         renew (c, known.id, REPLICA_LEG, known.sectors * DM_IO_SECTOR_SIZE);
     }
 
-  g_auto (GStrv) places = dm_log_voter_places (c->options.log);
-  for (char **place = places; *place != NULL; place++)
-    if (!is_working (status, *place))
-      renew (c, *place, REPLICA_LOG, machine_log_size (size_of_volume (c)));
+  g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
+  for (char **location = locations; *location != NULL; location++)
+    if (!is_working (status, *location))
+      renew (c, *location, REPLICA_LOG, machine_log_size (size_of_volume (c)));
   dm_mirror_status_clear (status);
   g_free (status);
   return clock_now () + ROUND_NSEC;
 }
 
 struct cluster *
-cluster_new (const struct cluster_options *options, struct scheduler *scheduler)
+cluster_new (struct volume *v)
 {
-  g_auto (GStrv) places = dm_log_voter_places (options->log);
+  g_auto (GStrv) locations = dm_log_voter_places (v->log);
   char *name = NULL;
 
-  for (char **place = places; *place != NULL && name == NULL; place++)
-    name = machine_volume_of (*place, REPLICA_LOG);
+  for (char **location = locations; *location != NULL && name == NULL; location++)
+    name = machine_volume_of (*location, REPLICA_LOG);
   if (name == NULL)
     return NULL;
 
   struct cluster *c = g_new (struct cluster, 1);
-  *c = (struct cluster){ *options, name, .job = job_new (scheduler, renew_job, c) };
+  *c = (struct cluster){ v, name, .job = job_new (v->scheduler, renew_job, c) };
   pthread_mutex_init (&c->asking, NULL);
   job_schedule (c->job, clock_now () + ROUND_NSEC);
   return c;
@@ -137,11 +136,9 @@ cluster_stop (struct cluster *c)
 void
 cluster_free (struct cluster *c)
 {
-  if (c == NULL)
-    return;
   job_free (c->job);
   pthread_mutex_destroy (&c->asking);
-  g_free (c->said);
+  g_free (c->last_refusal);
   g_free (c->name);
   g_free (c);
 }
@@ -170,31 +167,31 @@ cluster_member_clear (struct cluster_member *member)
 }
 
 bool
-cluster_has_vote (const struct cluster *c, const char *place)
+cluster_has_vote (const struct cluster *c, const char *location)
 {
-  g_auto (GStrv) places = dm_log_voter_places (c->options.log);
+  g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
 
-  return place != NULL && g_strv_contains ((const char *const *)places, place);
+  return location != NULL && g_strv_contains ((const char *const *)locations, location);
 }
 
 char *
 cluster_vote_of (const struct cluster *c, const char *id)
 {
-  g_autofree char *place = c != NULL ? machine_log_of (id) : NULL;
+  g_autofree char *location = c != NULL ? machine_log_of (id) : NULL;
 
-  return place != NULL && cluster_has_vote (c, place) ? g_steal_pointer (&place) : NULL;
+  return location != NULL && cluster_has_vote (c, location) ? g_steal_pointer (&location) : NULL;
 }
 
 bool
 cluster_prepare (struct cluster *c, struct cluster_member *member, const char *instead,
                  char **error)
 {
-  const unsigned int timeout = c->options.timeout;
+  const unsigned int timeout = c->v->params.timeout;
   uint64_t size = size_of_volume (c), log_size = machine_log_size (size);
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
   if (!cluster_has_vote (c, member->log) &&
-      !log_files_may_change_voters (c->options.files, instead, member->log, error))
+      !log_files_may_change_voters (c->v->files, instead, member->log, error))
     return false;
   if ((member->leg == NULL || create (c, member->leg, timeout, &size, &member->made_leg, &why)) &&
       create (c, member->log, timeout, &log_size, &member->made_log, &why))
@@ -209,11 +206,11 @@ cluster_abandon (struct cluster *c, const struct cluster_member *member)
   g_autofree char *why = NULL;
 
   if (member->made_leg != 0)
-    machine_discard (member->leg, member->made_leg, c->options.timeout, &why);
+    machine_discard (member->leg, member->made_leg, c->v->params.timeout, &why);
   if (member->made_log != 0)
-    machine_discard (member->log, member->made_log, c->options.timeout, &why);
+    machine_discard (member->log, member->made_log, c->v->params.timeout, &why);
   if (why != NULL)
-    owner_message (c->options.owner, "%s", why);
+    owner_message (&c->v->owner, "%s", why);
 }
 
 bool
@@ -224,12 +221,12 @@ cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct c
     return true;
   if (cluster_has_vote (c, to))
     to = NULL;
-  if (from != NULL && to == NULL && dm_log_voters (c->options.log) <= DM_LOG_LEAST_VOTERS) {
-    remark (c->options.owner, cmd, G_LOG_LEVEL_MESSAGE,
+  if (from != NULL && to == NULL && dm_log_voters (c->v->log) <= DM_LOG_LEAST_VOTERS) {
+    remark (&c->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
             "%s keeps its vote, as a witness, since of fewer than %d voters none could fail; "
             "'dmioctl replace' with its address gives that to another machine",
             from, DM_LOG_LEAST_VOTERS);
     return true;
   }
-  return (from == NULL && to == NULL) || log_files_change (c->options.files, from, to, cmd, error);
+  return (from == NULL && to == NULL) || log_files_change (c->v->files, from, to, cmd, error);
 }

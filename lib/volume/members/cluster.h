@@ -10,22 +10,13 @@
 #ifndef DMIO_VOLUME_MEMBERS_CLUSTER_H
 #define DMIO_VOLUME_MEMBERS_CLUSTER_H
 
-#include "volume/members/log-files.h"
 #include "cluster/machine.h"
 
 struct cluster;
-
-struct cluster_options {
-  struct dm_mirror *mirror;
-  struct dm_log *log;
-  struct log_files *files;
-  const struct volume_owner *owner;
-  unsigned int timeout; /* seconds; 0: the default */
-};
+struct volume;
 
 /* NULL unless the log has a majority, and a copy on a machine.  C may be NULL everywhere. */
-extern struct cluster *cluster_new (const struct cluster_options *options,
-                                    struct scheduler *scheduler);
+extern struct cluster *cluster_new (struct volume *v);
 extern void cluster_stop (struct cluster *c);
 extern void cluster_free (struct cluster *c);
 
@@ -42,7 +33,7 @@ extern void cluster_member_clear (struct cluster_member *member);
 #define AUTO_MEMBER __attribute__ ((cleanup (cluster_member_clear))) struct cluster_member
 
 /* True if the copy of the log at PLACE, which may be NULL, is a voter.  C must not be NULL. */
-extern bool cluster_has_vote (const struct cluster *c, const char *place);
+extern bool cluster_has_vote (const struct cluster *c, const char *location);
 
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);

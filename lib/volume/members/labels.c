@@ -38,26 +38,22 @@ labels_new (struct dm_mirror *mirror, struct dm_log *log, struct devices *device
 void
 labels_free (struct labels *l)
 {
-  if (l == NULL)
-    return;
   pthread_mutex_destroy (&l->lock);
   g_free (l);
 }
 
-/* For devices_let_go_all. */
+/* The labelled disks whose copies of the log are in use, held until the array is released. */
 static GPtrArray *
 hold_disks (const struct labels *l)
 {
-  GPtrArray *held = g_ptr_array_new ();
+  GPtrArray *held = g_ptr_array_new_with_free_func ((GDestroyNotify)device_let_go);
   struct dm_log_copy_status copy;
 
-  for (unsigned int i = 0; dm_log_get_copy (l->log, i, &copy); i++) {
-    struct device *d = copy.in_use && copy.reachable ? devices_hold (l->devices, copy.bdev) : NULL;
+  for (unsigned int i = 0; l != NULL && dm_log_get_copy (l->log, i, &copy); i++) {
+    AUTO_HELD *d = copy.in_use && copy.reachable ? devices_hold (l->devices, copy.bdev) : NULL;
 
     if (d != NULL && write_gate_admitted (copy.bdev).identity.kind == IDENTITY_LABEL)
-      g_ptr_array_add (held, d);
-    else if (d != NULL)
-      devices_let_go (l->devices, d);
+      g_ptr_array_add (held, g_steal_pointer (&d));
   }
   return held;
 }
@@ -87,7 +83,8 @@ labels_verify (struct labels *l, bool is_expected)
     const struct device *d = disks->pdata[i];
     const struct admitted disk = write_gate_admitted (d->region.bdev);
     /* It was away at the upgrade, or a spare. */
-    const bool is_late = is_complete && labelling_is_incomplete (d->region.bdev, &disk.label);
+    const bool is_late = is_complete && disk.label.flags == 0 &&
+                         inspect_is_as_labelled (d->region.bdev, &disk.label, false);
     const sector_t size = dm_bdev_sectors (d->region.bdev);
     const char *wrong;
 
@@ -110,7 +107,7 @@ labels_verify (struct labels *l, bool is_expected)
       notice (&l->owner->notices, NOTICE_LABEL_REPAIRED, -1, d->spec->absolute,
               "the label of %s was damaged (%s), and has been repaired", d->spec->absolute, wrong);
   }
-  devices_let_go_all (l->devices, disks);
+  g_ptr_array_unref (disks);
   dm_mirror_set_concern (l->mirror, DM_MIRROR_LABEL_DAMAGED,
                          damaged->len > 0 ? damaged->str : NULL);
   pthread_mutex_unlock (&l->lock);
@@ -129,9 +126,9 @@ GPtrArray *
 labels_read_scrub (struct labels *l)
 {
   GPtrArray *texts = g_ptr_array_new_with_free_func (g_free);
-  GPtrArray *disks = l != NULL ? hold_disks (l) : NULL;
+  g_autoptr (GPtrArray) disks = hold_disks (l);
 
-  for (guint i = 0; disks != NULL && i < disks->len; i++) {
+  for (guint i = 0; i < disks->len; i++) {
     char *text = g_malloc0 (SCRUB_BYTES + 1);
 
     for (size_t at = 0; at < SCRUB_BYTES && strlen (text) == at; at += SCRUB_STEP)
@@ -139,22 +136,17 @@ labels_read_scrub (struct labels *l)
         *text = '\0';
     g_ptr_array_add (texts, text);
   }
-  if (disks != NULL)
-    devices_let_go_all (l->devices, disks);
   return texts;
 }
 
 bool
 labels_write_scrub (struct labels *l, const char *text)
 {
-  GPtrArray *disks = l != NULL ? hold_disks (l) : NULL;
+  g_autoptr (GPtrArray) disks = hold_disks (l);
   g_autofree char *fitting = g_strndup (text, SCRUB_BYTES - 1);
   bool ok = true;
 
-  for (guint i = 0; disks != NULL && i < disks->len; i++)
-    ok =
-      labelling_write_text (((const struct device *)disks->pdata[i])->region.bdev, fitting) && ok;
-  if (disks != NULL)
-    devices_let_go_all (l->devices, disks);
+  for (guint i = 0; i < disks->len; i++)
+    ok &= labelling_write_text (((const struct device *)disks->pdata[i])->region.bdev, fitting);
   return ok;
 }

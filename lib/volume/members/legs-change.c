@@ -16,7 +16,6 @@
 #include <string.h>
 
 #include "devices/labelling.h"
-#include "base/clock.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/members/legs-private.h"
@@ -33,34 +32,38 @@ free_closed (struct legs *legs)
     }
 }
 
-static void
+static struct legs *
 begin_change (struct legs *legs)
 {
   pthread_mutex_lock (&legs->change_lock);
   free_closed (legs);
+  return legs;
 }
 
 static void
-end_change (struct legs *legs)
+end_change (struct legs *const *legs)
 {
-  free_closed (legs);
-  pthread_mutex_unlock (&legs->change_lock);
+  free_closed (*legs);
+  pthread_mutex_unlock (&(*legs)->change_lock);
 }
+
+/* Hold change_lock until the end of the scope. */
+#define LOCK_CHANGES(legs)                                                                         \
+  __attribute__ ((cleanup (end_change), unused)) struct legs *const locked = begin_change (legs)
 
 int
 legs_free_slot (struct legs *legs)
 {
   unsigned long kept = 0;
 
-  begin_change (legs);
+  LOCK_CHANGES (legs);
   FOR_EACH (row, legs)
     kept |= row->removed ? 1UL << row->slot : 0;
   closing_suspend (legs->closing);
   const int slot = dm_mirror_free_slot (legs->mirror, kept);
   closing_resume (legs->closing);
-  if (slot >= 0 && legs->retired[slot] != NULL)
-    devices_let_go (legs->devices, g_steal_pointer (&legs->retired[slot]));
-  end_change (legs);
+  if (slot >= 0)
+    device_let_go (g_steal_pointer (&legs->retired[slot]));
   return slot;
 }
 
@@ -160,14 +163,11 @@ legs_fail (struct legs *legs, unsigned int slot, char **error)
 bool
 legs_remove (struct legs *legs, unsigned int slot, char **error)
 {
-  bool ok;
-
-  begin_change (legs);
-  ok = dm_mirror_remove (legs->mirror, slot, error) == 0;
-  if (ok)
-    set_removed (legs, row_of (legs, slot), slot);
-  end_change (legs);
-  return ok;
+  LOCK_CHANGES (legs);
+  if (dm_mirror_remove (legs->mirror, slot, error) != 0)
+    return false;
+  set_removed (legs, row_of (legs, slot), slot);
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -178,7 +178,7 @@ legs_remove (struct legs *legs, unsigned int slot, char **error)
  * got another device name is not at its place, though a link has followed it: it has to move.
  */
 static struct leg_row *
-find_place (struct legs *legs, const struct spec *spec)
+find_by_location (struct legs *legs, const struct spec *spec)
 {
   g_autofree char *id = spec_id (spec), *path = spec_canonical_path (spec);
   struct leg_row *found = legs_find_id (legs, id);
@@ -211,7 +211,7 @@ find_or_append (struct legs *legs, const char *text, bool *is_new, char **error)
   spec = spec_parse_region (slot >= 0 ? dm_mirror_leg_id (legs->mirror, slot) : text, error);
   if (spec == NULL || !spec_is_absolute (spec, error))
     return NULL;
-  row = find_place (legs, spec);
+  row = find_by_location (legs, spec);
   *is_new = row == NULL;
   if (row != NULL && row->removed)
     refuse (error, "region '%s' was removed, and requests to it are still under way; try again",
@@ -243,7 +243,7 @@ announce (struct legs *legs, struct leg_row *row, uint64_t replica)
   pthread_mutex_lock (&legs->lock);
   row->announced = true;
   row->judged_replica = replica;
-  row->stranger = identity_parse (NULL); /* its recovery may need a second try */
+  row->foreign = identity_parse (NULL); /* its recovery may need a second try */
   pthread_mutex_unlock (&legs->lock);
 }
 
@@ -258,7 +258,7 @@ is_other_way (struct legs *legs, const struct block_device *old, const struct bl
   const struct term_report *server = new->leg_server;
 
   if (old == NULL || server == NULL)
-    return old != NULL && new->file != NULL &&new->file == old->file;
+    return old != NULL && old->file != NULL && old->file == new->file;
   return server->in_use && strcmp (server->term.owner, claim_term (legs->claim)->owner) == 0 &&
          server->term.count == __atomic_load_n (&old->term_count, __ATOMIC_RELAXED);
 }
@@ -339,12 +339,11 @@ move_to (struct legs *legs, struct inspections *all, struct leg_row *row, unsign
 int
 legs_move (struct legs *legs, unsigned int slot, const char *text, char **error)
 {
-  struct leg_row *row;
+  LOCK_CHANGES (legs);
   bool is_new = false;
+  struct leg_row *row = find_or_append (legs, text, &is_new, error);
   int new = -1;
 
-  begin_change (legs);
-  row = find_or_append (legs, text, &is_new, error);
   if (row != NULL && !is_new)
     refuse (error, "region '%s' is a leg already", row->dev.spec->text);
   else if (row != NULL && !legs_set (legs, &row->held, true)) {
@@ -353,7 +352,6 @@ legs_move (struct legs *legs, unsigned int slot, const char *text, char **error)
     new = move_to (legs, all, row, slot, error);
     release (legs, row, new, false, true);
   }
-  end_change (legs);
   return new;
 }
 
@@ -603,20 +601,18 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
 
   if (s.was_open)
     dm_bdev_close (s.target.region.bdev);
-  if (s.source != NULL)
-    devices_let_go (legs->devices, s.source);
+  device_let_go (s.source);
   return slot;
 }
 
 int
 legs_add (struct legs *legs, const struct legs_addition *a, char **error)
 {
-  struct leg_row *row;
+  LOCK_CHANGES (legs);
   bool is_new = false;
+  struct leg_row *row = find_or_append (legs, a->text, &is_new, error);
   int slot = -1;
 
-  begin_change (legs);
-  row = find_or_append (legs, a->text, &is_new, error);
   if (row != NULL && !legs_await_row (legs, row))
     spec_refuse (error, row->dev.spec, "is just being opened; try again");
   else if (row != NULL) {
@@ -625,7 +621,6 @@ legs_add (struct legs *legs, const struct legs_addition *a, char **error)
     slot = add_or_move (legs, row, a, error);
     release (legs, row, slot, was_open, is_new);
   }
-  end_change (legs);
   return slot;
 }
 
@@ -672,10 +667,11 @@ find_sizes (struct legs *legs, sector_t *sectors, char **error)
 /* The sizes of the regions are recorded also if the volume keeps its own, as the next start
  * compares them.
  */
-static bool
-grow (struct legs *legs, legs_make_room *make_room, void *context, struct command_context *cmd,
-      char **error)
+bool
+legs_grow (struct legs *legs, legs_make_room *make_room, void *context, struct command_context *cmd,
+           char **error)
 {
+  LOCK_CHANGES (legs);
   const sector_t unit = dm_mirror_block_size (legs->mirror) / DM_IO_SECTOR_SIZE;
   const sector_t before = dm_mirror_sectors (legs->mirror);
   sector_t sectors[DM_IO_MAX_REGIONS] = { 0 }, volume;
@@ -717,16 +713,4 @@ grow (struct legs *legs, legs_make_room *make_room, void *context, struct comman
                    "grow=yes, as an NBD server tells its new size only to new connections" :
                  smallest->spec->has_count ? ", and start the server with a larger count= for it" :
                                              "");
-}
-
-bool
-legs_grow (struct legs *legs, legs_make_room *make_room, void *context, struct command_context *cmd,
-           char **error)
-{
-  bool ok;
-
-  begin_change (legs);
-  ok = grow (legs, make_room, context, cmd, error);
-  end_change (legs);
-  return ok;
 }

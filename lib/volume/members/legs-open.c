@@ -61,15 +61,13 @@ legs_append (struct legs *legs, struct spec *spec)
 void
 legs_forget (struct legs *legs, struct leg_row *row)
 {
-  struct device *held = devices_hold (legs->devices, row->dev.region.bdev);
+  AUTO_HELD *held = devices_hold (legs->devices, row->dev.region.bdev);
 
   if (held == NULL)
     device_close (legs->devices, &row->dev);
   pthread_mutex_lock (&legs->lock);
   devices_drop (legs->devices, &row->dev);
   pthread_mutex_unlock (&legs->lock);
-  if (held != NULL)
-    devices_let_go (legs->devices, held);
 }
 
 bool
@@ -127,8 +125,6 @@ legs_new (const struct params *params, const struct volume_owner *owner, struct 
 void
 legs_free (struct legs *legs)
 {
-  if (legs == NULL)
-    return;
   pthread_mutex_destroy (&legs->lock);
   pthread_mutex_destroy (&legs->change_lock);
   g_free (legs);
@@ -177,16 +173,15 @@ struct device *
 legs_hold_source (struct legs *legs)
 {
   const unsigned long in_sync = dm_mirror_get_slots (legs->mirror).in_sync;
-  struct device *source = NULL;
 
-  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && source == NULL; i++) {
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
     const char *id = in_sync & 1UL << i ? dm_mirror_leg_id (legs->mirror, i) : NULL;
+    AUTO_HELD *source = id != NULL ? devices_hold_id (legs->devices, DEVICE_LEG, id) : NULL;
 
-    source = id != NULL ? devices_hold_id (legs->devices, DEVICE_LEG, id) : NULL;
-    if (source != NULL && bdev_is_away (source->region.bdev))
-      devices_let_go (legs->devices, g_steal_pointer (&source));
+    if (source != NULL && !bdev_is_away (source->region.bdev))
+      return g_steal_pointer (&source);
   }
-  return source;
+  return NULL;
 }
 
 char *

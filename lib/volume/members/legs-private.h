@@ -38,10 +38,10 @@ struct leg_row {
   bool held;
   bool discarding; /* see legs_is_discarding */
   bool announced;  /* it has been judged, and what its next recovery overwrites has been named */
-  uint64_t judged_replica;  /* which it had then: see bdev_replica */
-  char *refusal;            /* the last report that it is foreign, which is not repeated; or NULL */
-  struct identity stranger; /* what samples have shown to be foreign */
-  bool removed;             /* from the mirror, which has not closed it yet; it was in this slot: */
+  uint64_t judged_replica; /* which it had then: see bdev_replica */
+  char *refusal;           /* the last report that it is foreign, which is not repeated; or NULL */
+  struct identity foreign; /* what samples have shown to be foreign */
+  bool removed;            /* from the mirror, which has not closed it yet; it was in this slot: */
   unsigned int slot;
 };
 

@@ -34,7 +34,7 @@ is_judged (struct legs *legs, const char *id, const struct identity *identity, u
   if (row != NULL && row->announced && (replica == 0 || replica == row->judged_replica))
     *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
   else if (row == NULL || (identity != NULL && identity->kind != IDENTITY_NONE &&
-                           strcmp (row->stranger.text, identity->text) == 0))
+                           strcmp (row->foreign.text, identity->text) == 0))
     *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_FOREIGN };
   else
     is = false;
@@ -43,14 +43,14 @@ is_judged (struct legs *legs, const char *id, const struct identity *identity, u
 }
 
 static void
-set_stranger (struct legs *legs, const char *id, const struct identity *identity)
+remember_foreign (struct legs *legs, const char *id, const struct identity *identity)
 {
   pthread_mutex_lock (&legs->lock);
 
   struct leg_row *row = legs_find_id (legs, id);
 
   if (row != NULL)
-    row->stranger = identity != NULL ? *identity : identity_parse (NULL);
+    row->foreign = identity != NULL ? *identity : identity_parse (NULL);
   pthread_mutex_unlock (&legs->lock);
 }
 
@@ -74,9 +74,9 @@ judge (struct legs *legs, struct inspections *all, const char *id, const struct 
       is_judged (legs, id, identity, bdev != NULL ? bdev_replica (bdev) : 0, &j.verdict))
     return j;
   j = legs_judge (legs, all, c, bdev, "add");
-  set_stranger (legs, id,
-                j.foreign != NULL && !j.is_claimed && identity->kind != IDENTITY_LABEL ? identity :
-                                                                                         NULL);
+  remember_foreign (
+    legs, id,
+    j.foreign != NULL && !j.is_claimed && identity->kind != IDENTITY_LABEL ? identity : NULL);
 
   /* No leg in sync can be read now; or what is open is not what has been judged. */
   if (bdev != NULL && (j.needs_samples || bdev_place (bdev) != BDEV_IN_PLACE))
@@ -208,12 +208,10 @@ open_missing (struct legs *legs, struct leg_row *row, unsigned int slot, char **
     return false;
   legs_identify (legs, row, all);
 
-  struct device *source = legs_hold_source (legs);
-  const bool is_leg = !is_foreign (legs, row, slot, all, source != NULL ? &source->region : NULL);
+  AUTO_HELD *source = legs_hold_source (legs);
 
-  if (source != NULL)
-    devices_let_go (legs->devices, source);
-  return is_leg || refuse (error, "region '%s': is foreign", row->dev.spec->text);
+  return !is_foreign (legs, row, slot, all, source != NULL ? &source->region : NULL) ||
+         refuse (error, "region '%s': is foreign", row->dev.spec->text);
 }
 
 static void

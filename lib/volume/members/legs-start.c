@@ -191,14 +191,11 @@ find_source (const struct adoption *a)
 static bool
 has_log_too (const struct adoption *a, const struct leg_row *row)
 {
-  for (guint i = 0; i < a->plan->copies->len; i++) {
-    const struct planned_copy *copy = PLANNED_COPY (a->plan, i);
-
+  FOR_EACH_PLANNED (copy, a->plan->copies)
     if (copy->kind == COPY_NAMED && copy->left == NULL && !copy->spec->is_uri &&
         inspect (a->seen, copy->spec)->identity.kind != IDENTITY_LABEL &&
         inspect (a->seen, copy->spec)->medium == inspect (a->seen, row->dev.spec)->medium)
       return true;
-  }
   return false;
 }
 
@@ -225,7 +222,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
                                .in_sidecars = a->plan->in_sidecars,
                                .is_upgrade =
                                  a->plan->log != NULL && a->plan->log->log.record == NULL,
-                               .is_at_old_place = leg->has_returned,
+                               .is_at_old_location = leg->has_returned,
                                .region = is_file || !is_open ? NULL : &row->dev.region,
                                .source = source };
   AUTO_JUDGEMENT j = judge_region (a->log, a->seen, &c, "add");
@@ -243,7 +240,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   else if (j.foreign != NULL && !a->log->log.super.legs[leg->slot].foreign) {
     legs_report_foreign (legs, row, known->number, j.foreign);
     if (!j.is_claimed)
-      row->stranger = row->identity;
+      row->foreign = row->identity;
     device_close (legs->devices, &row->dev);
   }
   else if (is_open && bdev_has_shrunk (&row->dev.region, known->sectors) &&
@@ -380,13 +377,10 @@ match (const struct adoption *a, struct plan *plan)
 
   for (guint i = 0; i < refusals->len; i++)
     refuse_also (a->legs->owner, a->error, "%s", (const char *)refusals->pdata[i]);
-  for (guint i = 0; i < plan->legs->len; i++) {
-    const struct planned_leg *leg = PLANNED_LEG (plan, i);
-
+  FOR_EACH_PLANNED (leg, plan->legs)
     if (leg->moved != NULL)
       notice (dm_log_sink (a->legs->log), NOTICE_LEG_MOVED, (int)a->log->log.legs[leg->slot].number,
               leg->spec->text, "%s", leg->moved);
-  }
 }
 
 bool

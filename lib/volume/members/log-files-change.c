@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
@@ -165,8 +165,8 @@ add (struct log_files *f, struct spec *spec, char **error)
 struct removal {
   struct log_files *files;
   struct copy *copy;
-  const struct copy *heir; /* to which links are to lead; NULL: any */
-  bool leg_goes;           /* it is the sidecar of a leg that is removed, too */
+  const struct copy *successor; /* to which links are to lead; NULL: any */
+  bool leg_goes;                /* it is the sidecar of a leg that is removed, too */
   char **error;
   bool may_erase; /* what is at its place */
 };
@@ -230,19 +230,19 @@ find_occupant (const struct log_files *f, const struct copy *c)
 static bool
 make_link (const struct removal *r, const char *path)
 {
-  const struct copy *heir = can_be_linked (r, r->heir) ? r->heir : NULL;
+  const struct copy *successor = can_be_linked (r, r->successor) ? r->successor : NULL;
   g_autofree char *target = NULL;
   int err;
 
   FOR_EACH_COPY (c, r->files)
-    if (heir == NULL && can_be_linked (r, c))
-      heir = c;
-  if (heir == NULL)
+    if (successor == NULL && can_be_linked (r, c))
+      successor = c;
+  if (successor == NULL)
     return spec_refuse (r->error, r->copy->dev.spec,
                         "the next start would not find the log: there is no other copy to which a "
                         "link beside the region can lead; add one on a file with 'dmioctl log "
                         "add', or start the server with log=");
-  target = spec_canonical_path (heir->dev.spec);
+  target = spec_canonical_path (successor->dev.spec);
 
   struct stat st = { 0 };
 
@@ -262,7 +262,7 @@ make_link (const struct removal *r, const char *path)
 }
 
 static bool
-is_label (const struct copy *c)
+is_on_leg_disk (const struct copy *c)
 {
   return c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
 }
@@ -276,7 +276,7 @@ detach (void *arg)
   g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
   g_autoptr (Inspections) all = inspections_new ();
 
-  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_label (r->copy))
+  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_on_leg_disk (r->copy))
     return true;
   for (unsigned int i = 0; i < regions->len; i++) {
     const struct inspection *seen = inspect (all, regions->pdata[i]);
@@ -349,7 +349,7 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
   }
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
-  if (!may_erase || (is_label (c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
+  if (!may_erase || (is_on_leg_disk (c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
     return;
   sum_store_remove (&c->dev);
   if (sums != NULL && access (sums, F_OK) == 0)
@@ -361,12 +361,12 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
 
 /* HEIR, LEG_GOES: see struct removal.  The last copy of the log is refused for its own sake. */
 static bool
-remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool leg_goes,
+remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, bool leg_goes,
              char **error)
 {
   unsigned int all;
 
-  if (is_label (c) && !leg_goes)
+  if (is_on_leg_disk (c) && !leg_goes)
     return spec_refuse (error, c->dev.spec, "is the label of its leg, and goes only with that");
   dm_log_copies (f->log, &all);
   if (!dm_sum_hand_over (f->sums, c->dev.id) && all > 1)
@@ -381,7 +381,8 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
   const bool may_erase =
     occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL);
 
-  if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error, may_erase }))
+  if (IS_OPEN (c) &&
+      !remove_from_log (&(struct removal){ f, c, successor, leg_goes, error, may_erase }))
     return false;
   if (occupant == OCCUPANT_HISTORY && !may_erase)
     owner_message (f->owner,
@@ -418,8 +419,7 @@ find (struct log_files *f, const char *text)
 }
 
 static bool
-copies_change_voters (struct log_files *f, const char *from, const char *to, bool only_check,
-                      char **error)
+change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
 {
   const int r = dm_log_change_voters (f->log, from, to, only_check);
 
@@ -451,15 +451,15 @@ copies_change_voters (struct log_files *f, const char *from, const char *to, boo
 bool
 log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
 {
-  return copies_change_voters (f, from, to, true, error);
+  return change_voters (f, from, to, true, error);
 }
 
 static bool
 has_vote (const struct log_files *f, const struct copy *c)
 {
-  g_auto (GStrv) places = dm_log_voter_places (f->log);
+  g_auto (GStrv) locations = dm_log_voter_places (f->log);
 
-  return g_strv_contains ((const char *const *)places, c->dev.id);
+  return g_strv_contains ((const char *const *)locations, c->dev.id);
 }
 
 /* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
@@ -477,9 +477,9 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
   if (c != NULL)
     c->mode = S_IRUSR | S_IWUSR;
 
-  const bool changed = copies_change_voters (f, from, to, true, error) &&
+  const bool changed = change_voters (f, from, to, true, error) &&
                        (c == NULL || prepare (f, c, error)) &&
-                       copies_change_voters (f, from, to, false, error);
+                       change_voters (f, from, to, false, error);
   /* A change that could not be committed takes effect when the log is back. */
   const bool is_kept = changed || (c != NULL && IS_OPEN (c) && has_vote (f, c));
 
@@ -511,19 +511,20 @@ is_retired (const struct log_files *f, const struct copy *c)
 void
 log_files_remove_retired (struct log_files *f)
 {
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
     if (is_retired (f, c) && !remove_copy (f, c, NULL, false, &why))
       owner_debug (f->owner, "%s", why);
   }
-  copies_unlock (f);
 }
 
-static bool
-change (struct log_files *f, const char *from, const char *to, char **error)
+bool
+log_files_change (struct log_files *f, const char *from, const char *to,
+                  struct command_context *cmd, char **error)
 {
+  LOCK_COPIES (f, cmd);
   struct copy *old = from != NULL ? find (f, from) : NULL, *added;
   g_autofree char *ignored = NULL;
   AUTO_SPEC *spec = NULL;
@@ -558,18 +559,6 @@ change (struct log_files *f, const char *from, const char *to, char **error)
   return false;
 }
 
-bool
-log_files_change (struct log_files *f, const char *from, const char *to,
-                  struct command_context *cmd, char **error)
-{
-  bool ok;
-
-  copies_lock (f, cmd);
-  ok = change (f, from, to, error);
-  copies_unlock (f);
-  return ok;
-}
-
 /*----------------------------------------------------------------------
  * Sidecars of legs that are removed, or are elsewhere now
  */
@@ -584,7 +573,7 @@ remove_sidecar (struct log_files *f, const char *id, char **error)
   if (!f->in_sidecars)
     return true;
 
-  AUTO_OWN_PLACE o = own_place_of (f, id);
+  AUTO_OWN_LOCATION o = own_location_of (f, id);
   struct stat st;
 
   if (o.seen->link != NULL && lstat (o.seen->own_log->absolute, &st) == 0 && S_ISLNK (st.st_mode))
@@ -596,12 +585,8 @@ bool
 log_files_remove_sidecar (struct log_files *f, const char *id, struct command_context *cmd,
                           char **error)
 {
-  bool ok;
-
-  copies_lock (f, cmd);
-  ok = remove_sidecar (f, id, error);
-  copies_unlock (f);
-  return ok;
+  LOCK_COPIES (f, cmd);
+  return remove_sidecar (f, id, error);
 }
 
 static bool
@@ -618,14 +603,13 @@ is_leg (struct dm_log *log, const char *id)
 void
 log_files_remove_orphans (struct log_files *f, struct command_context *cmd)
 {
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   FOR_EACH_COPY (c, f) {
     g_autofree char *id = g_strdup (c->leg), *why = NULL;
 
     if (id != NULL && !is_leg (f->log, id) && !remove_sidecar (f, id, &why))
       owner_error (f->owner, "%s", why);
   }
-  copies_unlock (f);
 }
 
 bool
@@ -633,7 +617,7 @@ log_files_remove_left (struct log_files *f, const char *id, struct command_conte
 {
   bool found = false;
 
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
@@ -643,6 +627,5 @@ log_files_remove_left (struct log_files *f, const char *id, struct command_conte
     if (!status_of (f, c).in_use && !remove_copy (f, c, NULL, true, &why))
       owner_error (f->owner, "%s", why);
   }
-  copies_unlock (f);
   return found;
 }

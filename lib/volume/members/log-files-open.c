@@ -12,12 +12,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/record.h"
 #include "assemble/judge.h"
 #include "base/clock.h"
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "cluster/machine.h"
+#include "config/record.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
@@ -63,10 +63,10 @@ copies_find (struct log_files *f, const struct spec *spec)
   return NULL;
 }
 
-struct own_place
-own_place_of (struct log_files *f, const char *id)
+struct own_location
+own_location_of (struct log_files *f, const char *id)
 {
-  struct own_place o = { inspections_new (), .region = legs_find_spec (f->legs, id) };
+  struct own_location o = { inspections_new (), .region = legs_find_spec (f->legs, id) };
 
   if (o.region == NULL)
     o.region = spec_parse_region (id, NULL);
@@ -75,7 +75,7 @@ own_place_of (struct log_files *f, const char *id)
 }
 
 void
-own_place_clear (struct own_place *o)
+own_location_clear (struct own_location *o)
 {
   spec_unref (o->region);
   inspections_free (o->all);
@@ -220,9 +220,9 @@ log_files_pair (struct dm_log *log)
   struct dm_log_leg leg;
 
   for (unsigned int i = 0; dm_log_voters (log) != 0 && dm_log_next_leg (log, &i, &leg); i++) {
-    g_autofree char *place = machine_log_of (leg.id);
+    g_autofree char *location = machine_log_of (leg.id);
 
-    dm_log_pair (log, i, place);
+    dm_log_pair (log, i, location);
   }
 }
 
@@ -240,24 +240,12 @@ copy_is_left_behind (struct log_files *f, const struct copy *c)
  * Copies that were not open when the mirror started
  */
 
-/* What the gate has admitted as the leg with this ID, which may be NULL. */
-static struct admitted
-admitted_leg (const struct log_files *f, const char *id)
-{
-  struct device *leg = id != NULL ? devices_hold_id (f->devices, DEVICE_LEG, id) : NULL;
-  const struct admitted disk = write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
-
-  if (leg != NULL)
-    devices_let_go (f->devices, leg);
-  return disk;
-}
-
 /* The copy of a leg has to be on the disk that is open as that leg; any other on the recorded one.
  */
 static bool
 find_permit (struct log_files *f, struct copy *c, char **error)
 {
-  const struct admitted disk = admitted_leg (f, c->leg);
+  const struct admitted disk = devices_admitted_leg (f->devices, c->leg);
 
   c->dev.permit = (struct permit){ .recorded = disk.identity,
                                    .hardware = disk.hardware,
@@ -351,7 +339,7 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
   FOR_EACH_COPY (c, f)
     if (is_missed (f, c))
       g_string_append_printf (names, "%s%s", names->len > 0 ? "; " : "", c->dev.spec->text);
-  copies_unlock (f);
+  copies_unlock (&f);
   if (mirror != NULL) {
     dm_mirror_set_concern (mirror, DM_MIRROR_COPIES_UNOPENED, n > 0 ? names->str : NULL);
     dm_mirror_set_unopened_copies (mirror, n);
@@ -363,14 +351,14 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
 static void
 relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *id)
 {
-  g_autofree char *place = strcmp (spec->absolute, c->dev.spec->absolute) != 0 ?
-                             spec_absolute_text (spec) :
-                             g_strdup (c->dev.id);
+  g_autofree char *location = strcmp (spec->absolute, c->dev.spec->absolute) != 0 ?
+                                spec_absolute_text (spec) :
+                                g_strdup (c->dev.id);
   char *leg = g_strdup (id);
 
   if (IS_OPEN (c))
-    dm_log_move_copy (f->log, &(struct dm_log_copy){ c->dev.region, spec->text, place, id });
-  device_relocate (f->devices, &c->dev, spec, place);
+    dm_log_move_copy (f->log, &(struct dm_log_copy){ c->dev.region, spec->text, location, id });
+  device_relocate (f->devices, &c->dev, spec, location);
   g_free (c->leg);
   c->leg = leg;
 }
@@ -384,14 +372,14 @@ is_away (const struct copy *c)
 
 /* The labelled DISK has got the name of another, with a copy at PLACE. */
 static void
-vacate (struct log_files *f, const struct spec *place, const struct identity *disk)
+vacate (struct log_files *f, const struct spec *location, const struct identity *disk)
 {
   FOR_EACH_COPY (c, f) {
     const struct identity known =
       IS_OPEN (c) ? write_gate_admitted (c->dev.region.bdev).identity : c->dev.known;
 
     if (is_away (c) && disk->kind == IDENTITY_LABEL && identity_differs (&known, disk) &&
-        c->dev.spec->sector == place->sector && spec_is_same_path (c->dev.spec, place)) {
+        c->dev.spec->sector == location->sector && spec_is_same_path (c->dev.spec, location)) {
       AUTO_SPEC *nowhere = spec_nowhere (c->dev.spec);
 
       relocate (f, c, nowhere, c->leg);
@@ -410,8 +398,8 @@ find_sidecar (struct log_files *f, const char *id)
       return c;
 
   /* A disk is asked for its label only if it is not open: it may be unreadable for a moment. */
-  AUTO_OWN_PLACE o = own_place_of (f, id);
-  const struct admitted disk = admitted_leg (f, id);
+  AUTO_OWN_LOCATION o = own_location_of (f, id);
+  const struct admitted disk = devices_admitted_leg (f->devices, id);
   const bool is_open = disk.identity.kind == IDENTITY_LABEL;
   const struct identity *identity = is_open ? &disk.identity : &o.seen->identity;
   const bool has_own = identity->kind == IDENTITY_LABEL ?
@@ -420,17 +408,20 @@ find_sidecar (struct log_files *f, const char *id)
   AUTO_SPEC *on_disk =
     is_open && o.region != NULL ? inspect_log_on_disk (o.region, &disk.label) : NULL;
   struct spec *link = f->in_sidecars ? o.seen->link : NULL;
-  struct spec *place = link != NULL ? link : !has_own ? NULL : is_open ? on_disk : o.seen->own_log;
+  struct spec *location = link != NULL ? link :
+                          !has_own     ? NULL :
+                          is_open      ? on_disk :
+                                         o.seen->own_log;
 
-  if (place != NULL)
-    vacate (f, place, identity);
+  if (location != NULL)
+    vacate (f, location, identity);
 
-  struct copy *c = place != NULL ? copies_find (f, place) : NULL;
+  struct copy *c = location != NULL ? copies_find (f, location) : NULL;
 
   /* The start may have found it by its recorded place, while a link did not lead there. */
-  if (place == NULL || (c != NULL && (link != NULL || c->leg == NULL)))
+  if (location == NULL || (c != NULL && (link != NULL || c->leg == NULL)))
     return c;
-  return copies_append (f, place, link != NULL ? NULL : id);
+  return copies_append (f, location, link != NULL ? NULL : id);
 }
 
 /* A link may lead the leg to one of another mirror now, which must not be overwritten.  Its sidecar
@@ -466,13 +457,14 @@ may_have_seen_more (const struct log_files *f)
 static int
 open_votes (struct log_files *f, const char *id)
 {
-  g_autofree char *place = machine_log_of (id);
+  g_autofree char *location = machine_log_of (id);
   int r = 0;
 
   FOR_EACH_COPY (c, f)
-    if (!IS_OPEN (c) && c->leg == NULL && (place == NULL || g_strcmp0 (c->dev.id, place) == 0)) {
+    if (!IS_OPEN (c) && c->leg == NULL &&
+        (location == NULL || g_strcmp0 (c->dev.id, location) == 0)) {
       retry_named (f, c);
-      r = place != NULL && !IS_OPEN (c) ? -EAGAIN : r;
+      r = location != NULL && !IS_OPEN (c) ? -EAGAIN : r;
     }
   return r;
 }
@@ -481,16 +473,15 @@ open_votes (struct log_files *f, const char *id)
 int
 log_files_open_for_leg (struct log_files *f, const char *id, char **error)
 {
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
 
-  int r = open_sidecar (f, id, error);
+  const int r = open_sidecar (f, id, error);
 
-  if (r == 0 && !f->in_sidecars && !legs_is_unclaimed (f->legs, id, error))
-    r = -EEXIST;
-  else if (r == 0 && !f->in_sidecars)
-    r = !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
-  copies_unlock (f);
-  return r;
+  if (r != 0 || f->in_sidecars)
+    return r;
+  if (!legs_is_unclaimed (f->legs, id, error))
+    return -EEXIST;
+  return !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
 }
 
 /* Nobody has named this file, so it is taken as at a start.  It gets the permissions of its leg. */
@@ -507,12 +498,12 @@ make_sidecar (struct log_files *f, struct copy *c)
       overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
     overwrite_report (f->owner, f->cmd, c->dev.spec, lost);
     copy_give_to_log (f, c);
-    c->told = 0;
+    c->reported = 0;
   }
   else {
-    if (f->cmd != NULL || g_str_hash (why) != c->told)
+    if (f->cmd != NULL || g_str_hash (why) != c->reported)
       shortfall (f, "%s", why);
-    c->told = g_str_hash (why);
+    c->reported = g_str_hash (why);
     device_close (f->devices, &c->dev);
   }
   copy_settle (c, IS_OPEN (c));
@@ -525,7 +516,7 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct command_conte
   g_autofree char *why = NULL;
   struct copy *c;
 
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   c = region != NULL ? find_sidecar (f, id) : NULL;
   if (c != NULL && !IS_OPEN (c) && c->leg != NULL)
     make_sidecar (f, c);
@@ -533,17 +524,15 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct command_conte
     owner_error (f->owner, "%s" SIDECAR_LOG " leads to the %s", region->device, why);
   if (c != NULL && IS_OPEN (c))
     dm_log_restore_copy (f->log, c->dev.region.bdev);
-  copies_unlock (f);
 }
 
 void
 log_files_heal_sidecar (struct log_files *f, const char *id)
 {
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
       make_sidecar (f, c);
-  copies_unlock (f);
 }
 
 /*----------------------------------------------------------------------
@@ -569,7 +558,7 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
 {
   struct log_files *f = context;
 
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f) {
     if (g_strcmp0 (c->leg, old_id) != 0)
       continue;
@@ -583,15 +572,14 @@ log_files_follow_leg (void *context, const char *old_id, const char *id,
       vacate (f, spec, &seen->identity);
     relocate (f, c, spec, id);
   }
-  copies_unlock (f);
 }
 
-static void
-reopen_own (struct log_files *f, const char *id, bool only_if_away)
+void
+log_files_reopen_own (struct log_files *f, const char *id, bool only_if_away)
 {
-  const struct admitted leg = admitted_leg (f, id);
+  const struct admitted leg = devices_admitted_leg (f->devices, id);
 
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev) &&
         (is_away (c) || !only_if_away)) {
@@ -602,19 +590,6 @@ reopen_own (struct log_files *f, const char *id, bool only_if_away)
           !identity_differs (&leg.hardware, &seen->medium->hardware))
         reopen (f, c, seen);
     }
-  copies_unlock (f);
-}
-
-void
-log_files_reopen_own (struct log_files *f, const char *id)
-{
-  reopen_own (f, id, false);
-}
-
-void
-log_files_retry_own (struct log_files *f, const char *id)
-{
-  reopen_own (f, id, true);
 }
 
 /* A start that could not find a disk may have expected it under two of its names. */
@@ -673,9 +648,8 @@ log_files_follow_disks (struct log_files *f, struct inspections *all)
 {
   bool any = false;
 
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f)
     any |= follow_disk (f, c, all);
-  copies_unlock (f);
   return any;
 }

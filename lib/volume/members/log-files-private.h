@@ -23,15 +23,15 @@
 struct copy {
   struct device dev; /* first; its id is its place */
   enum planned_copy_kind kind;
-  bool is_tried;       /* by log_files_open */
-  bool is_closed_here; /* and not by the log, which would open it again */
-  bool is_other;       /* it is not the file that the log has recorded there */
-  char *leg;           /* id of the leg whose sidecar it is, or NULL */
-  mode_t mode;         /* permissions to create it with; 0: do not */
-  bool created;        /* by the start, or by the change that is under way */
-  unsigned int told;   /* a hash of the last reason that was told why it cannot be made; or 0 */
-  struct stat made;    /* that file */
-  off_t cut_at;        /* if it was created from remains: their size; else -1 */
+  bool is_tried;         /* by log_files_open */
+  bool is_closed_here;   /* and not by the log, which would open it again */
+  bool is_other;         /* it is not the file that the log has recorded there */
+  char *leg;             /* id of the leg whose sidecar it is, or NULL */
+  mode_t mode;           /* permissions to create it with; 0: do not */
+  bool created;          /* by the start, or by the change that is under way */
+  unsigned int reported; /* a hash of the last reason that was told why it cannot be made; or 0 */
+  struct stat made;      /* that file */
+  off_t cut_at;          /* if it was created from remains: their size; else -1 */
   enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
   char *lost;                                    /* what the start overwrites there, or NULL */
 };
@@ -59,19 +59,25 @@ struct log_files {
 /* Tell the user of something that was not done as asked. */
 #define shortfall(f, ...) remark ((f)->owner, (f)->cmd, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
 
-static inline void
+static inline struct log_files *
 copies_lock (struct log_files *f, struct command_context *cmd)
 {
   pthread_mutex_lock (&f->lock);
   f->cmd = cmd;
+  return f;
 }
 
 static inline void
-copies_unlock (struct log_files *f)
+copies_unlock (struct log_files *const *f)
 {
-  f->cmd = NULL;
-  pthread_mutex_unlock (&f->lock);
+  (*f)->cmd = NULL;
+  pthread_mutex_unlock (&(*f)->lock);
 }
+
+/* Hold the lock until the end of the scope. */
+#define LOCK_COPIES(f, cmd)                                                                        \
+  __attribute__ ((cleanup (copies_unlock), unused)) struct log_files *const locked =               \
+    copies_lock (f, cmd)
 
 /* Append a copy, NULL if the list is full; and close one and take it out. */
 extern struct copy *copies_append (struct log_files *f, struct spec *spec, const char *leg);
@@ -79,16 +85,16 @@ extern void copies_drop (struct log_files *f, struct copy *c);
 /* The copy at the path or URI, and sector, of SPEC; or NULL. */
 extern struct copy *copies_find (struct log_files *f, const struct spec *spec);
 /* What is at the leg with this ID now, which need not be a leg any more. */
-struct own_place {
+struct own_location {
   struct inspections *all;
   struct spec *region;
   const struct inspection *seen;
 };
 
-extern struct own_place own_place_of (struct log_files *f, const char *id);
-extern void own_place_clear (struct own_place *o);
+extern struct own_location own_location_of (struct log_files *f, const char *id);
+extern void own_location_clear (struct own_location *o);
 
-#define AUTO_OWN_PLACE __attribute__ ((cleanup (own_place_clear))) struct own_place
+#define AUTO_OWN_LOCATION __attribute__ ((cleanup (own_location_clear))) struct own_location
 
 /* False if a new copy at SPEC would have the name of a sidecar of a leg or another copy, or the
  * other way round.

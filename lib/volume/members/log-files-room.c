@@ -11,29 +11,19 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "dm-log/log-describe.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
 
-/* Of an open copy. */
-static bool
-is_file (const struct copy *c)
-{
-  const struct open_file *file = c->dev.region.bdev->file;
-
-  return file != NULL && S_ISREG (file->st.st_mode);
-}
-
 static bool
 is_whole_file (const struct copy *c)
 {
-  return is_file (c) && !c->dev.spec->has_sector && !c->dev.spec->has_count;
+  return device_is_file (&c->dev) && !c->dev.spec->has_sector && !c->dev.spec->has_count;
 }
 
 /* The size of the volume; before the log is loaded, as its copies or else the regions have it. */
@@ -133,7 +123,7 @@ measure (struct log_files *f, struct copy *c)
 {
   g_autofree char *why = NULL;
 
-  if (!is_file (c) && !device_resize (f->devices, &c->dev, &why))
+  if (!device_is_file (&c->dev) && !device_resize (f->devices, &c->dev, &why))
     owner_error (f->owner, "%s", why);
 }
 
@@ -218,7 +208,7 @@ static char *
 why_no_sums (struct log_files *f, struct copy *c, sector_t volume, sector_t wanted)
 {
   const sector_t needed = sidecar_area_sectors (wanted);
-  const sector_t room = is_file (c) ? needed : room_for_sums (f, c, volume);
+  const sector_t room = device_is_file (&c->dev) ? needed : room_for_sums (f, c, volume);
   g_autofree char *how = room < needed ? explain (c, room, needed) : NULL;
 
   return how == NULL ?
@@ -230,7 +220,7 @@ why_no_sums (struct log_files *f, struct copy *c, sector_t volume, sector_t want
 void
 copy_offer_to_sums (struct log_files *f, struct copy *c)
 {
-  if (!is_file (c))
+  if (!device_is_file (&c->dev))
     device_offer (f->devices, &c->dev, room_for_sums (f, c, dm_log_volume (f->log)));
 }
 
@@ -247,11 +237,10 @@ copy_report_no_sums (struct log_files *f, struct copy *c)
 void
 log_files_report_no_sums (struct log_files *f, struct command_context *cmd)
 {
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   FOR_EACH_COPY (c, f)
     if (IS_OPEN (c))
       copy_report_no_sums (f, c);
-  copies_unlock (f);
 }
 
 /* NULL if a copy can have the checksums of so many sectors, or will; else as why_no_sums. */
@@ -286,7 +275,7 @@ static bool
 has_file (const struct log_files *f)
 {
   FOR_EACH_COPY (c, f)
-    if (IS_OPEN (c) ? is_file (c) : c->mode != 0)
+    if (IS_OPEN (c) ? device_is_file (&c->dev) : c->mode != 0)
       return true;
   return false;
 }
@@ -294,7 +283,7 @@ has_file (const struct log_files *f)
 bool
 log_files_check_sums (struct log_files *f, char **error)
 {
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   if (f->log != NULL)
     measure_all (f);
   if (!has_file (f)) {
@@ -302,7 +291,6 @@ log_files_check_sums (struct log_files *f, char **error)
 
     *error = why_no_copy_has_sums (f, volume, volume);
   }
-  copies_unlock (f);
   return *error == NULL;
 }
 
@@ -391,13 +379,13 @@ log_files_make_room (void *context, sector_t wanted, struct command_context *cmd
 {
   struct log_files *f = context;
   const sector_t volume = dm_log_volume (f->log);
-  sector_t most;
 
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   measure_all (f);
-  most = make_room_for_log (f, volume, wanted, limit);
+
+  const sector_t most = make_room_for_log (f, volume, wanted, limit);
+
   if (most > volume && dm_sum_is_on (f->sums) && !have_room_for_sums (f, volume, most, limit))
-    most = largest_with_sums (f, volume, most);
-  copies_unlock (f);
+    return largest_with_sums (f, volume, most);
   return most;
 }

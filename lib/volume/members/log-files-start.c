@@ -14,7 +14,6 @@
 #include <sys/stat.h>
 
 #include "config/record.h"
-#include "assemble/judge.h"
 #include "devices/overwrite.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
@@ -55,8 +54,6 @@ log_files_attach (struct log_files *f, struct dm_log *log, uint64_t cache)
 void
 log_files_free (struct log_files *f)
 {
-  if (f == NULL)
-    return;
   pthread_mutex_destroy (&f->lock);
   g_free (f);
 }
@@ -161,8 +158,7 @@ find_open_leg (const struct log_files *f, const char *id)
 {
   struct device *leg = devices_hold_id (f->devices, DEVICE_LEG, id);
 
-  if (leg != NULL)
-    devices_let_go (f->devices, leg);
+  device_let_go (leg);
   return leg;
 }
 

@@ -81,11 +81,11 @@ extern unsigned int log_files_unopened (struct log_files *f, struct dm_mirror *m
 /* For legs_follow_disk, with F as CONTEXT: the copy on that disk follows, too. */
 extern legs_follower log_files_follow_leg;
 
-/* Open the copy on the disk of this leg again, if it is closed, on the disk that the leg is now. */
-extern void log_files_reopen_own (struct log_files *f, const char *id);
-
-/* The same, if that copy has stayed away although its leg is back: opening it may have failed. */
-extern void log_files_retry_own (struct log_files *f, const char *id);
+/* If the copy on the disk of this leg is closed, open it again, on the disk that is the leg now.
+ * ONLY_IF_AWAY: only if the copy has stayed away although its leg is back, as opening it has
+ * failed.
+ */
+extern void log_files_reopen_own (struct log_files *f, const char *id, bool only_if_away);
 
 /* The same for those on other disks that were missing or pulled, wherever these are among the disks
  * that ALL finds.  Without ALL it only returns whether there are any.

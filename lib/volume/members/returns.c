@@ -9,11 +9,11 @@
 
 #include <config.h>
 
-#include <string.h>
-
 #include "assemble/judge.h"
 #include "base/clock.h"
 #include "volume/members/returns.h"
+#include "volume/registry.h"
+#include "volume/volume-private.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 #define DISKS_NSEC (2 * NSEC_PER_SEC)
@@ -26,7 +26,8 @@
 #define MOST_DOUBLINGS 11
 
 struct returns {
-  struct returns_options options;
+  struct volume *v;
+  returns_remove *remove_replaced;
   struct job *reopen, *remove, *disks;
   uint64_t remove_at; /* that job's: a removal that fails may change the log, which wakes it */
 
@@ -36,37 +37,35 @@ struct returns {
   char *announcements;
   unsigned int searches;
   uint64_t search_at, verify_at;
-  GHashTable *told;
+  GHashTable *reported;
 };
 
 static bool
-has_open_disk (const struct returns_options *o)
+has_open_disk (const struct volume *v)
 {
-  GPtrArray *disks = devices_hold_disks (o->devices);
-  const bool any = disks->len > 0;
+  g_autoptr (GPtrArray) disks = devices_hold_disks (v->devices);
 
-  devices_let_go_all (o->devices, disks);
-  return any;
+  return disks->len > 0;
 }
 
 static uint64_t
 reopen_job (void *context)
 {
   const struct returns *r = context;
-  const struct returns_options *o = &r->options;
-  const bool had_disk = has_open_disk (o), lacks_legs = legs_reopen (o->legs);
+  struct volume *v = r->v;
+  const bool had_disk = has_open_disk (v), lacks_legs = legs_reopen (v->legs);
 
-  if (dm_log_voters (o->log) != 0)
-    log_files_remove_retired (o->files);
+  if (dm_log_voters (v->log) != 0)
+    log_files_remove_retired (v->files);
 
-  const unsigned int unopened = log_files_unopened (o->files, o->mirror, true);
+  const unsigned int unopened = log_files_unopened (v->files, v->mirror, true);
   unsigned int all;
 
-  if (!had_disk && has_open_disk (o))
+  if (!had_disk && has_open_disk (v))
     job_schedule (r->disks, JOB_NOW);
-  dm_log_copies (o->log, &all);
+  dm_log_copies (v->log, &all);
   return lacks_legs || unopened > 0 ||
-             (dm_log_voters (o->log) != 0 && all > dm_log_voters (o->log)) ?
+             (dm_log_voters (v->log) != 0 && all > dm_log_voters (v->log)) ?
            clock_now () + ROUND_NSEC :
            JOB_NEVER;
 }
@@ -86,8 +85,8 @@ static uint64_t
 remove_job (void *context)
 {
   struct returns *r = context;
-  const struct returns_options *o = &r->options;
-  const unsigned long replaced = dm_mirror_replaced (o->mirror);
+  struct volume *v = r->v;
+  const unsigned long replaced = dm_mirror_replaced (v->mirror);
 
   if (clock_now () < r->remove_at)
     return r->remove_at;
@@ -97,10 +96,10 @@ remove_job (void *context)
     g_autofree char *why = NULL;
 
     if (replaced & 1UL << slot)
-      dm_mirror_note_not_replaced (o->mirror, slot,
-                                   o->remove (o->context, slot, &why) ? NULL : why);
+      dm_mirror_note_not_replaced (v->mirror, slot,
+                                   r->remove_replaced (v, slot, &why) ? NULL : why);
   }
-  return replaced != 0 || has_successor (o->log) ? clock_now () + ROUND_NSEC : JOB_NEVER;
+  return replaced != 0 || has_successor (v->log) ? clock_now () + ROUND_NSEC : JOB_NEVER;
 }
 
 /*----------------------------------------------------------------------
@@ -110,12 +109,9 @@ remove_job (void *context)
 static bool
 is_pulled (const struct returns *r, const char *id)
 {
-  struct device *d = devices_hold_id (r->options.devices, DEVICE_LEG, id);
-  const bool is = d != NULL && bdev_is_pulled (d->region.bdev);
+  AUTO_HELD *d = devices_hold_id (r->v->devices, DEVICE_LEG, id);
 
-  if (d != NULL)
-    devices_let_go (r->options.devices, d);
-  return is;
+  return d != NULL && bdev_is_pulled (d->region.bdev);
 }
 
 /* True if the disk that is SEEN is not on the hardware of the leg in SLOT.  The log may have been
@@ -125,11 +121,8 @@ static bool
 is_clone_of (const struct returns *r, const struct membership *log, unsigned int slot,
              const struct inspection *seen)
 {
-  struct device *d = devices_hold_id (r->options.devices, DEVICE_LEG, log->log.legs[slot].names.id);
-  const struct admitted disk = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
+  const struct admitted disk = devices_admitted_leg (r->v->devices, log->log.legs[slot].names.id);
 
-  if (d != NULL)
-    devices_let_go (r->options.devices, d);
   return disk.identity.kind == IDENTITY_LABEL ?
            identity_differs (&disk.hardware, &seen->medium->hardware) :
            judge_is_clone (log->log.record, seen);
@@ -141,24 +134,24 @@ is_clone_of (const struct returns *r, const struct membership *log, unsigned int
 static unsigned long
 find_away (const struct returns *r)
 {
-  const struct dm_mirror_slots slots = dm_mirror_get_slots (r->options.mirror);
+  const struct dm_mirror_slots slots = dm_mirror_get_slots (r->v->mirror);
   struct dm_log_leg leg;
   unsigned long away = 0;
 
-  for (unsigned int slot = 0; dm_log_next_leg (r->options.log, &slot, &leg); slot++) {
+  for (unsigned int slot = 0; dm_log_next_leg (r->v->log, &slot, &leg); slot++) {
     const enum identity_kind kind = identity_parse (leg.identity).kind;
 
     if ((kind == IDENTITY_LABEL && !(slots.used & 1UL << slot)) ||
         (kind != IDENTITY_FILE && kind != IDENTITY_EXPORT && is_pulled (r, leg.id)))
       away |= 1UL << slot;
   }
-  return dm_log_copies (r->options.log, &(unsigned int){ 0 }) > 0 ? away & ~slots.by_user : away;
+  return dm_log_copies (r->v->log, &(unsigned int){ 0 }) > 0 ? away & ~slots.by_user : away;
 }
 
 /* Does OWN name another leg that has the identity of that in SLOT, as one was cloned from the other
  * (L1)? */
 static bool
-is_of_twin (const struct membership *log, unsigned int slot, const struct membership *own)
+is_of_duplicate (const struct membership *log, unsigned int slot, const struct membership *own)
 {
   return own != NULL && own->log.leg >= 0 && own->log.leg != (int)slot &&
          membership_slots_of (log, &log->legs[slot].identity) & 1UL << own->log.leg;
@@ -184,10 +177,10 @@ region_on (struct inspections *all, const struct membership *log, unsigned int s
 }
 
 static void
-tell_once (struct returns *r, unsigned int number, const struct spec *disk, char *why)
+report_once (struct returns *r, unsigned int number, const struct spec *disk, char *why)
 {
-  if (g_hash_table_add (r->told, why))
-    notice (&r->options.owner->notices, NOTICE_LEG_STUCK, (int)number, disk->text, "%s", why);
+  if (g_hash_table_add (r->reported, why))
+    notice (&r->v->owner.notices, NOTICE_LEG_STUCK, (int)number, disk->text, "%s", why);
 }
 
 /* A disk that another program has written can only come back by a copy from another leg. */
@@ -195,7 +188,7 @@ static bool
 is_unverifiable (const struct returns *r, const struct inspection *seen)
 {
   return seen->medium->is_suspect &&
-         (dm_mirror_get_slots (r->options.mirror).in_sync & ~find_away (r)) == 0;
+         (dm_mirror_get_slots (r->v->mirror).in_sync & ~find_away (r)) == 0;
 }
 
 /* The only disk that is the leg in SLOT, to be released; or NULL.  An old image or a clone of it is
@@ -203,7 +196,7 @@ is_unverifiable (const struct returns *r, const struct inspection *seen)
  */
 static struct spec *
 find_disk (struct returns *r, struct inspections *all, const struct membership *log,
-           unsigned int slot, bool tells)
+           unsigned int slot, bool reports)
 {
   const GPtrArray *disks = inspect_disks (all);
   AUTO_SPEC *found = NULL;
@@ -215,34 +208,36 @@ find_disk (struct returns *r, struct inspections *all, const struct membership *
     const struct membership *own = inspect (all, seen->own_log)->log;
     const bool is_clone = is_clone_of (r, log, slot, seen);
 
-    if (region == NULL || is_of_twin (log, slot, own))
+    if (region == NULL || is_of_duplicate (log, slot, own))
       continue;
     if (log->log.legs[slot].state == DM_LOG_IN_SYNC && judge_was_served_since (log, own))
-      tell_once (r, log->log.legs[slot].number, region,
-                 g_strdup_printf ("%s has been served on host %s since it was pulled, and is left "
-                                  "as it is; stop this server, and "
-                                  "start it again",
-                                  seen->medium->path, term_host (&own->log.term)));
+      report_once (
+        r, log->log.legs[slot].number, region,
+        g_strdup_printf ("%s has been served on host %s since it was pulled, and is left "
+                         "as it is; stop this server, and "
+                         "start it again",
+                         seen->medium->path, term_host (&own->log.term)));
     else if (is_unverifiable (r, seen))
-      tell_once (r, log->log.legs[slot].number, region,
-                 g_strdup_printf ("%s has been written by another program, and no leg is there to "
-                                  "compare it with; bring back another, or stop this server and "
-                                  "start it again",
-                                  seen->medium->path));
+      report_once (
+        r, log->log.legs[slot].number, region,
+        g_strdup_printf ("%s has been written by another program, and no leg is there to "
+                         "compare it with; bring back another, or stop this server and "
+                         "start it again",
+                         seen->medium->path));
     else if (!is_clone && judge_disk (log, seen, own) == DISK_IS_LEG) {
       if (found != NULL)
         return NULL;
       found = g_steal_pointer (&region);
     }
-    else if (tells) {
+    else if (reports) {
       g_free (left);
       left = judge_why_left (log, (int)slot, seen, own, is_clone);
       if (!inspections_meet (inspect (all, log->legs[slot].place), seen))
-        tell_once (r, log->log.legs[slot].number, region, g_strdup (left));
+        report_once (r, log->log.legs[slot].number, region, g_strdup (left));
     }
   }
   if (found == NULL && left != NULL)
-    dm_mirror_note_left (r->options.mirror, slot, left, false);
+    dm_mirror_note_left (r->v->mirror, slot, left, false);
   return g_steal_pointer (&found);
 }
 
@@ -251,21 +246,21 @@ static void
 follow (const struct returns *r, struct inspections *all, const struct membership *log,
         unsigned int slot, struct spec *region, bool is_command)
 {
-  const struct returns_options *o = &r->options;
-  AUTO_SPEC *old = legs_find_spec (o->legs, log->log.legs[slot].names.id);
+  struct volume *v = r->v;
+  AUTO_SPEC *old = legs_find_spec (v->legs, log->log.legs[slot].names.id);
   struct spec *spec = old != NULL && log->legs[slot].place != NULL &&
                           inspections_meet (inspect (all, old), inspect (all, region)) ?
                         old :
                         region;
 
-  if (legs_follow_disk (o->legs, slot, spec, inspect (all, spec), is_command, log_files_follow_leg,
-                        o->files) &&
+  if (legs_follow_disk (v->legs, slot, spec, inspect (all, spec), is_command, log_files_follow_leg,
+                        v->files) &&
       !is_command) {
-    log_files_reopen_own (o->files, dm_mirror_leg_id (o->mirror, slot));
-    dm_mirror_rouse (o->mirror);
+    log_files_reopen_own (v->files, dm_mirror_leg_id (v->mirror, slot), false);
+    dm_mirror_rouse (v->mirror);
     job_schedule (r->reopen, JOB_NOW);
   }
-  registry_update (o->registry);
+  registry_update (v->registry);
 }
 
 static void
@@ -274,24 +269,24 @@ search (struct returns *r, unsigned long away)
   g_autoptr (Inspections) all = inspections_new ();
 
   for (unsigned int slot = 0; slot < DM_IO_MAX_REGIONS; slot++) {
-    g_autoptr (Membership) log = away & 1UL << slot ? membership_of_log (r->options.log) : NULL;
+    g_autoptr (Membership) log = away & 1UL << slot ? membership_of_log (r->v->log) : NULL;
     AUTO_SPEC *region = log != NULL ? find_disk (r, all, log, slot, true) : NULL;
 
     if (region != NULL)
       follow (r, all, log, slot, region, false);
   }
-  if (r->copies_away && !log_files_follow_disks (r->options.files, all))
-    registry_update (r->options.registry);
+  if (r->copies_away && !log_files_follow_disks (r->v->files, all))
+    registry_update (r->v->registry);
 }
 
 bool
 returns_find_last (struct returns *r, const struct spec *disk)
 {
-  devices_release_pulled (r->options.devices);
+  devices_release_pulled (r->v->devices);
 
   g_autoptr (Inspections) all = inspections_new ();
-  g_autoptr (Membership) log = membership_of_log (r->options.log);
-  const unsigned long last = find_away (r) & dm_mirror_get_slots (r->options.mirror).in_sync;
+  g_autoptr (Membership) log = membership_of_log (r->v->log);
+  const unsigned long last = find_away (r) & dm_mirror_get_slots (r->v->mirror).in_sync;
 
   FOR_EACH_SLOT (i, log) {
     AUTO_SPEC *region = last & 1UL << i ? region_on (all, log, i, disk) : NULL;
@@ -301,7 +296,7 @@ returns_find_last (struct returns *r, const struct spec *disk)
     if (region != NULL && judge_disk (log, seen, own) == DISK_IS_LEG &&
         !is_unverifiable (r, seen) && !judge_was_served_since (log, own)) {
       follow (r, all, log, i, region, false);
-      return !is_pulled (r, dm_mirror_leg_id (r->options.mirror, i));
+      return !is_pulled (r, dm_mirror_leg_id (r->v->mirror, i));
     }
   }
   return false;
@@ -311,10 +306,10 @@ void
 returns_find (struct returns *r, int slot, const struct spec *spec)
 {
   g_autoptr (Inspections) all = inspections_new ();
-  g_autoptr (Membership) log = membership_of_log (r->options.log);
-  const unsigned long used = dm_mirror_get_slots (r->options.mirror).used;
+  g_autoptr (Membership) log = membership_of_log (r->v->log);
+  const unsigned long used = dm_mirror_get_slots (r->v->mirror).used;
 
-  devices_release_pulled (r->options.devices);
+  devices_release_pulled (r->v->devices);
   FOR_EACH_SLOT (i, log) {
     if (log->legs[i].identity.kind != IDENTITY_LABEL || used & 1UL << i ||
         (slot >= 0 && (int)i != slot))
@@ -324,7 +319,7 @@ returns_find (struct returns *r, int slot, const struct spec *spec)
       spec != NULL ? region_on (all, log, i, spec) : find_disk (r, all, log, i, false);
 
     if (region != NULL &&
-        !is_of_twin (log, i, inspect (all, inspect (all, region)->own_log)->log)) {
+        !is_of_duplicate (log, i, inspect (all, inspect (all, region)->own_log)->log)) {
       follow (r, all, log, i, region, true);
       return;
     }
@@ -358,13 +353,13 @@ is_time_to_search (struct returns *r, unsigned long away, bool copies_away)
 }
 
 static void
-retry_own_logs (const struct returns_options *o, unsigned long slots)
+retry_own_logs (const struct volume *v, unsigned long slots)
 {
   struct dm_log_leg leg;
 
-  for (unsigned int slot = 0; dm_log_next_leg (o->log, &slot, &leg); slot++)
+  for (unsigned int slot = 0; dm_log_next_leg (v->log, &slot, &leg); slot++)
     if (slots & 1UL << slot)
-      log_files_retry_own (o->files, leg.id);
+      log_files_reopen_own (v->files, leg.id, true);
 }
 
 /* Labels are verified at the start, when a disk is back, and once a day. */
@@ -372,20 +367,20 @@ static uint64_t
 disks_job (void *context)
 {
   struct returns *r = context;
-  const struct returns_options *o = &r->options;
-  const unsigned long in_sync = dm_mirror_get_slots (o->mirror).in_sync;
+  struct volume *v = r->v;
+  const unsigned long in_sync = dm_mirror_get_slots (v->mirror).in_sync;
 
-  if (devices_release_pulled (o->devices))
-    dm_mirror_rouse (o->mirror);
-  if (is_time_to_search (r, find_away (r), log_files_follow_disks (o->files, NULL)))
+  if (devices_release_pulled (v->devices))
+    dm_mirror_rouse (v->mirror);
+  if (is_time_to_search (r, find_away (r), log_files_follow_disks (v->files, NULL)))
     search (r, r->away);
-  retry_own_logs (o, in_sync & ~r->away);
+  retry_own_logs (v, in_sync & ~r->away);
   if ((in_sync & ~r->in_sync) != 0 || clock_now () >= r->verify_at) {
-    labels_verify (o->labels, false);
+    labels_verify (v->labels, false);
     r->verify_at = clock_now () + LABELS_NSEC;
   }
   if (r->away == 0)
-    g_hash_table_remove_all (r->told);
+    g_hash_table_remove_all (r->reported);
   r->in_sync = in_sync;
   return clock_now () + DISKS_NSEC;
 }
@@ -395,15 +390,16 @@ disks_job (void *context)
  */
 
 struct returns *
-returns_new (const struct returns_options *options, struct scheduler *scheduler)
+returns_new (struct volume *v, returns_remove *remove_replaced)
 {
   struct returns *r = g_new0 (struct returns, 1);
 
-  r->options = *options;
-  r->told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
-  r->reopen = job_new (scheduler, reopen_job, r);
-  r->remove = job_new (scheduler, remove_job, r);
-  r->disks = job_new (scheduler, disks_job, r);
+  r->v = v;
+  r->remove_replaced = remove_replaced;
+  r->reported = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  r->reopen = job_new (v->scheduler, reopen_job, r);
+  r->remove = job_new (v->scheduler, remove_job, r);
+  r->disks = job_new (v->scheduler, disks_job, r);
   returns_review (r);
   return r;
 }
@@ -418,8 +414,7 @@ returns_wake (struct returns *r)
 void
 returns_review (struct returns *r)
 {
-  if (has_open_disk (&r->options) || find_away (r) != 0 ||
-      log_files_follow_disks (r->options.files, NULL))
+  if (has_open_disk (r->v) || find_away (r) != 0 || log_files_follow_disks (r->v->files, NULL))
     job_schedule (r->disks, JOB_NOW);
   returns_wake (r);
 }
@@ -434,22 +429,20 @@ returns_stop (struct returns *r)
   job_stop (r->remove);
 
   /* A disk that has just been resynchronised must not stay marked as suspect. */
-  const unsigned long in_sync = dm_mirror_get_slots (r->options.mirror).in_sync;
+  const unsigned long in_sync = dm_mirror_get_slots (r->v->mirror).in_sync;
 
   if (r->verify_at != 0 && (in_sync & ~r->in_sync) != 0)
-    labels_verify (r->options.labels, false);
+    labels_verify (r->v->labels, false);
   r->in_sync = in_sync;
 }
 
 void
 returns_free (struct returns *r)
 {
-  if (r == NULL)
-    return;
   job_free (r->disks);
   job_free (r->reopen);
   job_free (r->remove);
-  g_hash_table_destroy (r->told);
+  g_hash_table_destroy (r->reported);
   g_free (r->announcements);
   g_free (r);
 }

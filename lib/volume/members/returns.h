@@ -12,30 +12,15 @@
 #ifndef DMIO_VOLUME_MEMBERS_RETURNS_H
 #define DMIO_VOLUME_MEMBERS_RETURNS_H
 
-#include "base/scheduler.h"
-#include "volume/members/labels.h"
-#include "volume/members/log-files.h"
-#include "volume/registry.h"
+#include "config/spec.h"
 
 struct returns;
+struct volume;
 
-struct returns_options {
-  struct dm_mirror *mirror;
-  struct dm_log *log;
-  struct devices *devices;
-  struct legs *legs;
-  struct log_files *files;
-  struct labels *labels;
-  struct registry *registry;
-  const struct volume_owner *owner;
+/* Called by a job, perhaps repeatedly, to remove the leg in SLOT, whose successor is in sync. */
+typedef bool returns_remove (struct volume *v, unsigned int slot, char **error);
 
-  /* Called by a job, perhaps again and again, for a leg whose successor is in sync. */
-  bool (*remove) (void *context, unsigned int slot, char **error);
-  void *context;
-};
-
-extern struct returns *returns_new (const struct returns_options *options,
-                                    struct scheduler *scheduler);
+extern struct returns *returns_new (struct volume *v, returns_remove *remove_replaced);
 
 /* A member has joined, which may be on a disk. */
 extern void returns_review (struct returns *r);

@@ -14,14 +14,19 @@
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "volume/members/spares.h"
+#include "volume/registry.h"
+#include "volume/volume-private.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
+#define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)
 /* Between two attempts, if no spare can be used. */
 #define RETRY_NSEC (60 * NSEC_PER_SEC)
 #define CHECK_NSEC (86400 * NSEC_PER_SEC)
 
 struct spares {
-  struct spares_options options;
+  struct volume *v;
+  spares_replace *replace;
+  uint64_t delay; /* nsec for which a leg has to be failed or missing */
   struct job *job, *check;
   pthread_mutex_t opening; /* held while a spare is tried or used; taken before all other locks */
   bool any, fresh;         /* atomic: there may be a spare; one was added since the job ran */
@@ -29,7 +34,7 @@ struct spares {
   /* The job's. */
   uint64_t down_since[DM_IO_MAX_REGIONS]; /* by number of the leg; 0: it is in sync */
   uint64_t not_before;
-  GHashTable *told; /* why spares could not be used */
+  GHashTable *reported; /* why spares could not be used */
 };
 
 static struct identity
@@ -103,7 +108,7 @@ find (const char *record, const struct spec *spec)
 static bool
 has_room (const struct spares *s, const struct device *d, char **error)
 {
-  const sector_t needed = dm_log_volume (s->options.log);
+  const sector_t needed = dm_log_volume (s->v->log);
   const unsigned int block = dm_bdev_block_size (d->region.bdev);
 
   if (d->region.count < needed)
@@ -111,27 +116,27 @@ has_room (const struct spares *s, const struct device *d, char **error)
                         "has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
                         "; make it larger, or name another",
                         d->region.count * DM_IO_SECTOR_SIZE, needed * DM_IO_SECTOR_SIZE);
-  return block <= dm_mirror_block_size (s->options.mirror) ||
+  return block <= dm_mirror_block_size (s->v->mirror) ||
          spec_refuse (error, d->spec, "has sectors of %u bytes, and the volume of %u; name another",
-                      block, dm_mirror_block_size (s->options.mirror));
+                      block, dm_mirror_block_size (s->v->mirror));
 }
 
 /* With s->opening. */
 static bool
 is_fit (const struct spares *s, struct spec *spec, struct permit permit, char **error)
 {
-  struct device *d = devices_try (s->options.devices, spec, permit, error);
+  struct device *d = devices_try (s->v->devices, spec, permit, error);
   struct command_context cmd = { .ask = true };
   g_autofree char *lost = NULL;
 
   if (d == NULL)
     return false;
-  if (has_room (s, d, error) &&
-      !overwrite_may_add_leg (d, NULL, s->options.log, &cmd, &lost, error) && cmd.asked)
+  if (has_room (s, d, error) && !overwrite_may_add_leg (d, NULL, s->v->log, &cmd, &lost, error) &&
+      cmd.asked)
     refuse (error, "%s, and a spare is overwritten unasked; empty it first, or name another",
             *error);
-  devices_drop (s->options.devices, d);
-  return *error == NULL && legs_is_free (s->options.legs, spec, error);
+  devices_drop (s->v->devices, d);
+  return *error == NULL && legs_is_free (s->v->legs, spec, error);
 }
 
 static bool
@@ -139,8 +144,7 @@ is_leg (const struct spares *s, const struct spec *spec)
 {
   g_autofree char *id = spec_id (spec);
 
-  return dm_mirror_find_leg (s->options.mirror, id) >= 0 &&
-         legs_find_displaced (s->options.legs, spec) < 0;
+  return dm_mirror_find_leg (s->v->mirror, id) >= 0 && legs_find_displaced (s->v->legs, spec) < 0;
 }
 
 static void
@@ -153,23 +157,25 @@ remove_from (char **record, const char *spare)
 static bool
 forget (struct spares *s, const char *spare, char **error)
 {
-  char *record = registry_begin (s->options.registry);
+  char *record = registry_begin (s->v->registry);
 
   remove_from (&record, spare);
   job_schedule (s->check, clock_now () + ROUND_NSEC);
-  return registry_end (s->options.registry, record, error);
+  return registry_end (s->v->registry, record, error);
 }
 
-/* Returns whether there are any.  One that the user has made a leg is forgotten. */
-static bool
-check (struct spares *s, struct command_context *cmd, bool *are_fit)
+/* Check all spares, and forget any that the user has made a leg.  Returns when the next check is
+ * due: soon if a spare is unfit, as its disk may be plugged in again.
+ */
+static uint64_t
+check (struct spares *s, struct command_context *cmd)
 {
   g_autoptr (Inspections) all = inspections_new ();
   g_autoptr (GString) text = g_string_new (NULL);
 
   pthread_mutex_lock (&s->opening);
 
-  g_autofree char *record = dm_log_record (s->options.log);
+  g_autofree char *record = dm_log_record (s->v->log);
   g_auto (GStrv) spares = record_spares (record);
 
   for (char **spare = spares; *spare != NULL; spare++) {
@@ -182,33 +188,30 @@ check (struct spares *s, struct command_context *cmd, bool *are_fit)
           spec == NULL || !is_fit (s, spec, permit_of_log (&known, inspect (all, spec)), &why))
       g_string_append_printf (text, "%sa spare cannot be used: %s", text->len > 0 ? "; " : "", why);
   }
-  *are_fit = text->len == 0;
-  if (!*are_fit)
+
+  const bool are_fit = text->len == 0;
+  if (!are_fit)
     g_string_append (text, " ('dmioctl spare remove' forgets it)");
-  dm_mirror_set_concern (s->options.mirror, DM_MIRROR_SPARE_UNUSABLE, *are_fit ? NULL : text->str);
+  dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SPARE_UNUSABLE, are_fit ? NULL : text->str);
   pthread_mutex_unlock (&s->opening);
-  if (!*are_fit && cmd != NULL && cmd->remarks != NULL)
+  if (!are_fit && cmd != NULL && cmd->remarks != NULL)
     g_ptr_array_add (cmd->remarks, g_strdup (text->str));
-  return spares[0] != NULL;
+  return spares[0] != NULL ? clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC) : JOB_NEVER;
 }
 
-/* One that is unfit may soon be plugged in again. */
 static uint64_t
 check_job (void *context)
 {
-  bool are_fit;
-
-  return check (context, NULL, &are_fit) ? clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC) :
-                                           JOB_NEVER;
+  return check (context, NULL);
 }
 
 void
 spares_check (struct spares *s, struct command_context *cmd)
 {
-  bool are_fit;
+  const uint64_t next = check (s, cmd);
 
-  if (check (s, cmd, &are_fit))
-    job_schedule (s->check, clock_now () + (are_fit ? CHECK_NSEC : RETRY_NSEC));
+  if (next != JOB_NEVER)
+    job_schedule (s->check, next);
 }
 
 void
@@ -233,7 +236,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   if (*error != NULL)
     return false;
 
-  record = registry_begin (s->options.registry);
+  record = registry_begin (s->v->registry);
   same = find (record, spec);
   if (same != NULL)
     remove_from (&record, same);
@@ -241,7 +244,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
   if (seen->identity.kind == IDENTITY_LABEL)
     record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
-  if (!registry_end (s->options.registry, record, error))
+  if (!registry_end (s->v->registry, record, error))
     return false;
   __atomic_store_n (&s->fresh, true, __ATOMIC_RELAXED);
   __atomic_store_n (&s->any, true, __ATOMIC_RELAXED);
@@ -253,7 +256,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
 bool
 spares_remove (struct spares *s, const char *text, char **error)
 {
-  g_autofree char *record = dm_log_record (s->options.log);
+  g_autofree char *record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = spec_parse_region (text, error);
   g_autofree char *spare = spec != NULL ? find (record, spec) : NULL;
 
@@ -268,7 +271,7 @@ spares_remove (struct spares *s, const char *text, char **error)
 bool
 spares_allow_log (struct spares *s, const char *text, char **error)
 {
-  g_autofree char *record = dm_log_record (s->options.log);
+  g_autofree char *record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = spec_parse_log (text, NULL);
   g_autofree char *spare = spec != NULL && !spec->has_count ? find (record, spec) : NULL;
 
@@ -281,10 +284,10 @@ spares_allow_log (struct spares *s, const char *text, char **error)
  */
 
 static void
-tell_once (struct spares *s, const char *spare, unsigned int number, char *why)
+report_once (struct spares *s, const char *spare, unsigned int number, char *why)
 {
-  if (g_hash_table_add (s->told, why))
-    notice (&s->options.owner->notices, NOTICE_LEG_STUCK, (int)number, spare,
+  if (g_hash_table_add (s->reported, why))
+    notice (&s->v->owner.notices, NOTICE_LEG_STUCK, (int)number, spare,
             "spare '%s' cannot replace region %u: %s", spare, number, why);
 }
 
@@ -300,18 +303,18 @@ use_spare (struct spares *s, const char *record, const char *spare, unsigned int
 
   pthread_mutex_lock (&s->opening);
   if (spec != NULL && !was_leg)
-    s->options.replace (s->options.context, number, spec, &known, &why);
+    s->replace (s->v, number, spec, &known, &why);
   pthread_mutex_unlock (&s->opening);
   if (why != NULL) {
     job_schedule (s->check, JOB_NOW);
-    tell_once (s, spare, number, g_steal_pointer (&why));
+    report_once (s, spare, number, g_steal_pointer (&why));
     return false;
   }
   if (!was_leg)
-    notice (&s->options.owner->notices, NOTICE_SPARE_USED, (int)number, spec->text,
+    notice (&s->v->owner.notices, NOTICE_SPARE_USED, (int)number, spec->text,
             "spare '%s' replaces region %u, which has stayed failed", spec->text, number);
   if (!forget (s, spare, &why))
-    owner_error (s->options.owner, "spare '%s' is a leg now, but is still listed: %s", spare, why);
+    owner_error (&s->v->owner, "spare '%s' is a leg now, but is still listed: %s", spare, why);
   return !was_leg;
 }
 
@@ -340,17 +343,17 @@ find_due (struct spares *s, bool *is_degraded)
   uint64_t since[DM_IO_MAX_REGIONS] = { 0 };
   int due = -1;
 
-  dm_mirror_get_status (s->options.mirror, status);
+  dm_mirror_get_status (s->v->mirror, status);
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++) {
     const bool is_down = needs_spare (status, leg);
-    const bool is_for_user = is_down && legs_has_own_history (s->options.legs, leg->slot);
+    const bool is_for_user = is_down && legs_has_own_history (s->v->legs, leg->slot);
 
     if (is_down || leg->state == DM_MIRROR_RECOVERING || leg->state == DM_MIRROR_OUT_OF_SYNC)
       since[leg->number] = s->down_since[leg->number];
     if (is_down && (since[leg->number] == 0 || is_for_user))
       since[leg->number] = clock_now ();
-    if (is_down && !is_for_user && due < 0 && clock_now () - since[leg->number] >= s->options.delay)
+    if (is_down && !is_for_user && due < 0 && clock_now () - since[leg->number] >= s->delay)
       due = (int)leg->number;
   }
   memcpy (s->down_since, since, sizeof since);
@@ -364,7 +367,7 @@ static uint64_t
 spares_job (void *context)
 {
   struct spares *s = context;
-  g_autofree char *record = dm_log_record (s->options.log);
+  g_autofree char *record = dm_log_record (s->v->log);
   g_auto (GStrv) spares = record_spares (record);
   bool is_degraded, used = false;
   const int due = find_due (s, &is_degraded);
@@ -374,23 +377,24 @@ spares_job (void *context)
   if (due >= 0 && clock_now () >= s->not_before) {
     for (char **spare = spares; *spare != NULL && !used; spare++)
       used = use_spare (s, record, *spare, due);
-    s->not_before = used ? 0 : clock_now () + MIN (RETRY_NSEC, MAX (s->options.delay, ROUND_NSEC));
+    s->not_before = used ? 0 : clock_now () + MIN (RETRY_NSEC, MAX (s->delay, ROUND_NSEC));
   }
   return is_degraded && spares[0] != NULL ? clock_now () + ROUND_NSEC : JOB_NEVER;
 }
 
 struct spares *
-spares_new (const struct spares_options *options, struct scheduler *scheduler)
+spares_new (struct volume *v, spares_replace *replace)
 {
-  g_autofree char *record = dm_log_record (options->log),
-                  *first = record_get (record, RECORD_SPARE);
+  g_autofree char *record = dm_log_record (v->log), *first = record_get (record, RECORD_SPARE);
   struct spares *s = g_new0 (struct spares, 1);
 
-  s->options = *options;
+  s->v = v;
+  s->replace = replace;
+  s->delay = v->params.spare_after != 0 ? v->params.spare_after : SPARE_AFTER_NSEC;
   s->any = first != NULL;
-  s->told = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
-  s->job = job_new (scheduler, spares_job, s);
-  s->check = job_new (scheduler, check_job, s);
+  s->reported = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  s->job = job_new (v->scheduler, spares_job, s);
+  s->check = job_new (v->scheduler, check_job, s);
   pthread_mutex_init (&s->opening, NULL);
   if (s->any)
     job_schedule (s->check, JOB_NOW);
@@ -417,11 +421,9 @@ spares_stop (struct spares *s)
 void
 spares_free (struct spares *s)
 {
-  if (s == NULL)
-    return;
   job_free (s->job);
   job_free (s->check);
   pthread_mutex_destroy (&s->opening);
-  g_hash_table_destroy (s->told);
+  g_hash_table_destroy (s->reported);
   g_free (s);
 }

@@ -11,28 +11,17 @@
 #ifndef DMIO_VOLUME_MEMBERS_SPARES_H
 #define DMIO_VOLUME_MEMBERS_SPARES_H
 
-#include "base/scheduler.h"
-#include "volume/members/legs.h"
-#include "volume/registry.h"
+#include "config/spec.h"
+#include "inspect/identity.h"
 
 struct spares;
+struct volume;
 
-struct spares_options {
-  struct dm_mirror *mirror;
-  struct dm_log *log;
-  struct registry *registry;
-  struct devices *devices;
-  struct legs *legs;
-  const struct volume_owner *owner;
-  uint64_t delay; /* nsec for which a leg has to be failed or missing */
-  /* Called by a job: 'dmioctl replace', where nobody can be asked. */
-  bool (*replace) (void *context, unsigned int number, const struct spec *spare,
-                   const struct identity *recorded, char **error);
-  void *context;
-};
+/* Called by a job: does 'dmioctl replace' for the leg with this NUMBER, without asking anybody. */
+typedef bool spares_replace (struct volume *v, unsigned int number, const struct spec *spare,
+                             const struct identity *recorded, char **error);
 
-extern struct spares *spares_new (const struct spares_options *options,
-                                  struct scheduler *scheduler);
+extern struct spares *spares_new (struct volume *v, spares_replace *replace);
 
 /* A leg may have failed.  Never waits. */
 extern void spares_wake (struct spares *s);

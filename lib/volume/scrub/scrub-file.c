@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "block-device/file/timeout/timeout.h"
-#include "volume/scrub/scrub-record.h"
 #include "inspect/sidecar.h"
+#include "volume/scrub/scrub-record.h"
 
 struct scrub_files {
   struct dm_log *log;
@@ -98,13 +98,12 @@ scrub_files_open (struct dm_log *log, struct labels *labels, const struct volume
 {
   struct scrub_files *files = g_new (struct scrub_files, 1);
 
-  *files = (struct scrub_files){ .log = log, .owner = owner, .paths = find_paths (log) };
+  *files = (struct scrub_files){ log, labels, owner, .paths = find_paths (log) };
   for (guint i = 0; i < files->paths->len; i++)
     load (files, files->paths->pdata[i], record);
 
   g_autoptr (GPtrArray) texts = labels_read_scrub (labels);
 
-  files->labels = labels;
   for (guint i = 0; i < texts->len; i++)
     take (files, texts->pdata[i], strlen (texts->pdata[i]), record);
   return files;
@@ -165,9 +164,8 @@ write_file (void *data)
 
 /* Of a place that hangs, the mirror tells. */
 static void
-write_one (struct scrub_files *files, const char *path, const struct scrub_record *record)
+write_one (struct scrub_files *files, const char *path, const char *text)
 {
-  g_autofree char *text = scrub_record_compose (record, dm_log_uuid (files->log), NULL);
   const size_t size = sizeof (struct writing) + strlen (path) + strlen (text) + 2;
   struct writing *w = g_malloc0 (size);
 
@@ -184,23 +182,21 @@ write_one (struct scrub_files *files, const char *path, const struct scrub_recor
 void
 scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
 {
+  if (files->log == NULL)
+    return;
+
+  g_autofree char *text = scrub_record_compose (record, dm_log_uuid (files->log), NULL);
   g_autoptr (GPtrArray) old = files->paths;
+  struct stat st = { 0 };
 
   files->paths = find_paths (files->log);
   for (guint i = 0; i < files->paths->len; i++)
-    write_one (files, files->paths->pdata[i], record);
-
-  struct stat st = { 0 };
-
+    write_one (files, files->paths->pdata[i], text);
   for (guint i = 0; i < old->len; i++)
     if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
         !timeout_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i], &st))
       write_gate_remove (old->pdata[i], &st);
-
-  g_autofree char *text =
-    files->labels != NULL ? scrub_record_compose (record, dm_log_uuid (files->log), NULL) : NULL;
-
-  if (text != NULL && !labels_write_scrub (files->labels, text) && !files->warned) {
+  if (!labels_write_scrub (files->labels, text) && !files->warned) {
     remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
             "what scrub finds cannot be written to all disks");
     files->warned = true;

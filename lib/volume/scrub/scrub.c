@@ -134,7 +134,7 @@ end_scrub (struct scrub *s, const char *how)
  * The job
  */
 
-struct piece {
+struct step {
   struct dm_mirror *mirror;
   GArray *found; /* struct scrub_difference */
 };
@@ -152,22 +152,22 @@ numbers_of (struct dm_mirror *mirror, unsigned long slots)
 static void
 on_difference (void *context, const struct dm_mirror_difference *d)
 {
-  const struct piece *piece = context;
+  const struct step *step = context;
   const struct scrub_difference difference = {
     .offset = d->sector * DM_IO_SECTOR_SIZE,
     .length = d->count * DM_IO_SECTOR_SIZE,
-    .legs = numbers_of (piece->mirror, d->legs),
-    .wrong = numbers_of (piece->mirror, d->wrong),
+    .legs = numbers_of (step->mirror, d->legs),
+    .wrong = numbers_of (step->mirror, d->wrong),
     .by_sum = d->by_sum,
     .repaired = d->repaired,
   };
 
-  g_array_append_val (piece->found, difference);
+  g_array_append_val (step->found, difference);
 }
 
 /* Called with the lock.  R is the result of dm_mirror_scrub. */
 static void
-count_piece (struct scrub *s, int r, uint64_t bytes, const GArray *found)
+count_step (struct scrub *s, int r, uint64_t bytes, const GArray *found)
 {
   const uint64_t now = clock_now ();
 
@@ -194,14 +194,14 @@ count_piece (struct scrub *s, int r, uint64_t bytes, const GArray *found)
  * does not count.
  */
 static void
-compare_piece (struct scrub *s)
+compare_step (struct scrub *s)
 {
   g_autoptr (GArray) found = g_array_new (FALSE, FALSE, sizeof (struct scrub_difference));
   g_autofree char *from = s->record.from < 0 ? NULL : g_strdup_printf ("%d", s->record.from);
-  struct piece piece = { s->mirror, found };
+  struct step step = { s->mirror, found };
   struct dm_mirror_scrub how = { .repair = s->record.repair,
                                  .found = on_difference,
-                                 .context = &piece };
+                                 .context = &step };
   const sector_t sector = s->record.now.done / DM_IO_SECTOR_SIZE;
   const unsigned int generation = s->generation;
   sector_t count = 0;
@@ -211,7 +211,7 @@ compare_piece (struct scrub *s)
   const int r = dm_mirror_scrub (s->mirror, &how, sector, &count);
   pthread_mutex_lock (&s->lock);
   if (generation == s->generation && s->record.state == SCRUB_RUNNING)
-    count_piece (s, r, count * DM_IO_SECTOR_SIZE, found);
+    count_step (s, r, count * DM_IO_SECTOR_SIZE, found);
 }
 
 /* Called with the lock, which it drops.  What the log should hold is known, so it is repaired in
@@ -245,7 +245,7 @@ save (struct scrub *s)
 }
 
 static uint64_t
-next_piece_at (const struct scrub *s)
+next_step_at (const struct scrub *s)
 {
   return s->enabled && s->record.state == SCRUB_RUNNING ? s->compare_at : JOB_NEVER;
 }
@@ -258,15 +258,15 @@ scrub_job (void *context)
   pthread_mutex_lock (&s->lock);
   if (clock_now () >= s->save_at)
     save (s);
-  else if (clock_now () >= next_piece_at (s)) {
+  else if (clock_now () >= next_step_at (s)) {
     if (!s->log_verified)
       verify_log (s);
     else if (s->record.now.done < volume_bytes (s))
-      compare_piece (s);
+      compare_step (s);
     else
       end_scrub (s, "has ended");
   }
-  const uint64_t next = MIN (next_piece_at (s), s->save_at);
+  const uint64_t next = MIN (next_step_at (s), s->save_at);
   pthread_mutex_unlock (&s->lock);
   return next;
 }
@@ -429,7 +429,7 @@ scrub_continue (struct scrub *s)
 {
   pthread_mutex_lock (&s->lock);
   s->enabled = true;
-  job_schedule (s->job, next_piece_at (s));
+  job_schedule (s->job, next_step_at (s));
   pthread_mutex_unlock (&s->lock);
 }
 
