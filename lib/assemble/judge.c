@@ -16,10 +16,9 @@ struct facts {
   const struct membership *log;
   struct inspections *all;
   const struct candidate *c;
-  const struct inspection *seen,
-    *own_seen;                  /* the region; its own copy of the log, if that exists */
-  const struct membership *own; /* what is there, if it is valid */
-  bool needs_own_log;           /* it is meant to have one */
+  const struct inspection *seen, *own_seen; /* the region; its own log copy, if any */
+  const struct membership *own;             /* that copy, if it is valid */
+  bool needs_own_log;                       /* the region is meant to have such a copy */
 
   /* Of the leg; all zero for a new one. */
   struct log_leg_description known;
@@ -44,7 +43,7 @@ legs_with_identity (const struct facts *f)
   return membership_slots_of (f->log, &f->seen->identity);
 }
 
-/* A server that has no label for it is not the one that had. */
+/* An export without a replica label differs from a recorded one that had such a label. */
 static bool
 has_other_identity (const struct facts *f)
 {
@@ -53,7 +52,7 @@ has_other_identity (const struct facts *f)
           !identity_is_replica (&f->seen->identity));
 }
 
-/* Is it a leg of the log that its label is a copy of, and none of ours? */
+/* Does the region's own log copy know it as a leg, while our log does not? */
 static bool
 is_known_only_there (const struct facts *f)
 {
@@ -61,8 +60,8 @@ is_known_only_there (const struct facts *f)
          legs_with_identity (f) == 0;
 }
 
-/* A file that was renamed may have left its sidecar behind.  One with a link in place of a sidecar
- * has no label, as the user wishes.
+/* A renamed file may have left its sidecar at the old location.  If a link has replaced the
+ * sidecar, the user wants no own log copy.
  */
 static bool
 lacks_own_log (const struct facts *f)
@@ -80,7 +79,9 @@ lacks_own_log (const struct facts *f)
  * Labelled disks, and copies of the log
  */
 
-/* A label is erased before it comes into use again, and a crash may leave its older superblock. */
+/* A leg's own log copy is erased before it is used again, and a crash may leave only its older
+ * superblock.
+ */
 static bool
 may_be_torn (const struct membership *own, uint64_t recorded)
 {
@@ -187,7 +188,7 @@ judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disk
   return g_steal_pointer (&found);
 }
 
-/* A file that has taken the place of one is checked for its contents when it is open. */
+/* A file that has replaced a copy is checked by its contents later, when it is open. */
 char *
 judge_copy (const struct membership *log, const struct spec *location, const struct identity *known,
             const struct inspection *seen, bool is_clone, bool is_named)
@@ -210,11 +211,12 @@ judge_copy (const struct membership *log, const struct spec *location, const str
 }
 
 /*----------------------------------------------------------------------
- * Foreign.  These return what shows it, or NULL.
+ * Foreign devices.  These functions return the evidence, or NULL.
  */
 
-/* Where the log is elsewhere, a sidecar may be left over from a file that had this name.  For a
- * split brain of one of our legs, the mirror looks at all copies that may have been used with it.
+/* If the log is not in sidecars, a sidecar may be left over from an earlier file of this name.  A
+ * split brain of one of our own legs is found by the mirror, which reads all copies that may have
+ * been used with the leg.
  */
 static char *
 claim_of_own_log (const struct facts *f)
@@ -260,7 +262,7 @@ claim_of_replica (const struct facts *f)
   return g_strconcat ("is ", what, NULL);
 }
 
-/* With its label may have gone all that showed a split brain. */
+/* A leg that has lost its own log copy may have lost all evidence of a split brain with it. */
 static bool
 was_written_without_own_log (const struct facts *f)
 {
@@ -276,7 +278,7 @@ is_ahead (const struct facts *f)
          membership_is_ahead (f->own, inspection_mtime (f->seen), f->log);
 }
 
-/* A copy that has kept its times has the stamp that its label records. */
+/* A copied file that has kept its mtime has the size and mtime that its own log copy records. */
 static bool
 is_copied_with_own_log (const struct facts *f)
 {
@@ -294,8 +296,9 @@ is_always (void *context, sector_t sector, sector_t count)
   return true;
 }
 
-/* A blank file has nothing to lose; nor has a leg on a leg server at the address of another, whose
- * label shows that only the mirror has written there (Q1).  But the name of a disk says nothing.
+/* A blank file has nothing to lose.  Nor has one of our replicas at the address of another leg,
+ * since its replica label shows that only the mirror has written it (Q1).  But a disk's device name
+ * proves nothing.
  */
 static bool
 is_foreign_device (const struct facts *f, bool *needs_samples)
@@ -361,7 +364,7 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
  * Unverified
  */
 
-/* Is it a file without a label that may be a leg which has left, with the identity of this one? */
+/* Could this file, which has no own log copy, be a former leg with the same identity? */
 static bool
 may_have_left (const struct facts *f)
 {
@@ -373,8 +376,8 @@ may_have_left (const struct facts *f)
           record_has_location (f->log->log.record, location));
 }
 
-/* Legs that have one identity are told apart by their labels, or by the user's name=.  Which is
- * which does not matter while all are in sync.
+/* Legs with a duplicate id are distinguished by their own log copies, or by the user's name=.
+ * Which is which does not matter while all are in sync.
  */
 static bool
 is_ambiguous (const struct facts *f)
@@ -403,15 +406,14 @@ is_set_back (const struct facts *f)
                      f->own != NULL && f->own->log.sequence < f->known.label;
 }
 
-/* Another file where the leg was may be anything, whatever the lease says of its time. */
+/* Another file at the leg's location may hold anything, whatever the mtime window says. */
 static bool
 has_replaced_leg (const struct facts *f)
 {
   return has_other_identity (f) && inspections_meet (inspect (f->all, f->leg.place), f->seen);
 }
 
-/* Is it, or a copy of it, another leg, or one that has left?  Their times may be alike by chance.
- */
+/* Is this another leg, a former leg, or a copy of either?  Their mtimes may match by chance. */
 static bool
 is_other_leg (const struct facts *f)
 {
@@ -460,7 +462,9 @@ gather (const struct membership *log, struct inspections *all, const struct cand
   return f;
 }
 
-/* A file shows by its stamp if it is a copy; of an export the user has said so with name=. */
+/* A file's size and mtime show whether it is a copy of the leg.  For an export, the user says so
+ * with name=.
+ */
 struct judgement
 judge_region (const struct membership *log, struct inspections *all, const struct candidate *c,
               const char *command)

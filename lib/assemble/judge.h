@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one place that decides whether a region is a leg (L3): at a start, when a leg returns, and
- * for add, move and replace.  Times and samples can only take trust away, which the mirror does
- * after this (examine.h).  Only reads, and any thread can call it.
+/* Decides whether a region is a verified leg, an unverified one or a foreign device (L3): at a
+ * start, when a leg returns, and for add, move and replace.  The mirror then checks mtimes and
+ * samples, which can only lower the trust (examine.h).  These functions only read, and any thread
+ * can call them.
  */
 
 #ifndef DMIO_ASSEMBLE_JUDGE_H
@@ -21,8 +22,8 @@ struct candidate {
   bool is_accepted;        /* the user or the plan has taken it, on whatever hardware it is */
   bool is_moving;          /* the user says that the leg is there now */
   bool in_sidecars;        /* files have their own copies of the log */
-  bool is_upgrade;         /* the log is of a release to which a file at its place was the leg */
-  bool is_at_old_location; /* which a leg has left: that may have had the same identity */
+  bool is_upgrade;         /* the release that wrote the log took any file at a leg's location */
+  bool is_at_old_location; /* a leg with the same identity may have left this location */
 
   /* If both are given, samples are compared: the region, open; and a leg in sync. */
   const struct io_region *region, *source;
@@ -30,15 +31,15 @@ struct candidate {
 
 struct judgement {
   struct dm_mirror_verdict verdict;
-  bool is_claimed;    /* foreign by a label or the log, and not only by its data */
-  bool needs_samples; /* it may be foreign: that could not be decided */
-  bool is_ahead;      /* claimed by a label that the log takes for outdated, and would overwrite */
-  bool is_copy;       /* another file, but its label shows that it is a copy of the leg */
-  enum dm_mirror_add consent; /* with which a command may overwrite it */
+  bool is_claimed;            /* foreign by a log or replica label, not only by its data */
+  bool needs_samples;         /* it may be foreign: that could not be decided */
+  bool is_ahead;              /* its own log copy is ahead, but looks outdated to the log */
+  bool is_copy;               /* another file, whose own log copy shows it as a copy of the leg */
+  enum dm_mirror_add consent; /* what a command needs to overwrite it */
   char *foreign;              /* a message with the remedy, or NULL */
 };
 
-/* COMMAND is that of dmioctl which the message advises.  The result is to be cleared. */
+/* COMMAND is the dmioctl command that the message advises.  The result is to be cleared. */
 extern struct judgement judge_region (const struct membership *log, struct inspections *all,
                                       const struct candidate *c, const char *command);
 
@@ -54,7 +55,9 @@ judgement_clear (struct judgement *j)
  * These do no I/O.  OWN is the copy of the log on the disk that is SEEN, or NULL.
  */
 
-/* Whether a disk that has the label of a leg may be written unasked (L8); anything else IS_LEG. */
+/* Whether a disk with the disk label of a leg may be written without asking (L8).  Any other device
+ * gets DISK_IS_LEG.
+ */
 enum disk_verdict {
   DISK_IS_LEG,
   DISK_IS_OLD_IMAGE, /* older than the leg was when it left */
@@ -70,28 +73,29 @@ extern enum disk_verdict judge_disk (const struct membership *log, const struct 
 extern char *judge_why_left (const struct membership *log, int slot, const struct inspection *seen,
                              const struct membership *own, bool is_clone);
 
-/* The identity that LOG records for a copy at PLACE that is no leg's own. */
+/* The identity that LOG records for a copy at LOCATION that is no leg's own. */
 extern struct identity judge_recorded_copy (const struct membership *log,
                                             const struct spec *location);
 
-/* True if the disk that is SEEN has a label, and RECORD, which may be NULL, has other hardware for
- * it. */
+/* True if the disk that is SEEN has a disk label for which RECORD, which may be NULL, lists other
+ * hardware.
+ */
 extern bool judge_is_clone (const char *record, const struct inspection *seen);
 
-/* The copy or spare that was at PLACE, on the only one of DISKS that is KNOWN, and is no clone by
- * RECORD; to be released, or NULL.
+/* Find the copy or spare that was at LOCATION: it is on the only one of DISKS that has the identity
+ * KNOWN and is no clone according to RECORD.  To be released; or NULL.
  */
 extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
                                      const GPtrArray *disks, const struct spec *location,
                                      const struct identity *known, const char *record);
 
-/* True if another server has had the copy OWN since that of LOG, which is running, has started. */
+/* True if another server has used the copy OWN since the running server of LOG has started. */
 extern bool judge_was_served_since (const struct membership *log, const struct membership *own);
 
-/* NULL if what is SEEN may be written as the copy at PLACE, which is KNOWN (L7); else why not, to
- * be freed with g_free.
-  Unless it IS_NAMED by the user, a disk of which nothing
- * is recorded has to have the log. */
+/* NULL if what is SEEN may be written as the copy at LOCATION, whose recorded identity is KNOWN
+ * (L7).  Otherwise the reason, to be freed with g_free.  A disk without a recorded identity must
+ * hold the log, unless it IS_NAMED by the user.
+ */
 extern char *judge_copy (const struct membership *log, const struct spec *location,
                          const struct identity *known, const struct inspection *seen, bool is_clone,
                          bool is_named);

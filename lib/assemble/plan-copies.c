@@ -6,8 +6,8 @@
 /* The copies of the log that a start opens.
  *
  * Without log= a copy need not be a sidecar: 'dmioctl log add' and 'log move' put them elsewhere.
- * The other copies record the place of one that was added.  Where one was moved away or removed, a
- * symbolic link to another copy is left, so a start finds a copy even if no sidecar is left.  And
+ * The other copies record the location of one that was added.  Where one was moved away or removed,
+ * a symbolic link to another copy is left, so a start finds a copy even if no sidecar is left.  And
  * if somebody has moved a region without its sidecar, that is still where the region was.
  *
  * Once voters have been changed while the mirror ran, the log names them, and log= only has to lead
@@ -32,7 +32,7 @@ is_planned (const struct planner *p, const struct spec *location)
   return false;
 }
 
-/* It is at PLACE, and the log knows it by RECORDED, which may be NULL. */
+/* Append the copy at LOCATION, which the log knows as RECORDED; that may be NULL. */
 static struct planned_copy *
 append (struct planner *p, struct spec *location, const struct spec *recorded,
         enum planned_copy_kind kind, struct spec *leg)
@@ -53,7 +53,7 @@ append (struct planner *p, struct spec *location, const struct spec *recorded,
   return PLANNED_COPY (p->plan, p->plan->copies->len - 1);
 }
 
-/* The same, but it is left alone unless it is the disk that was RECORDED (L7). */
+/* The same, but the copy is not opened unless it is on the disk that was RECORDED (L7). */
 static void
 append_judged (struct planner *p, struct spec *location, const struct spec *recorded,
                enum planned_copy_kind kind)
@@ -78,7 +78,7 @@ add (struct planner *p, struct spec *location, enum planned_copy_kind kind, stru
     append (p, location, location, kind, leg);
 }
 
-/* An export may have one until it has been asked. */
+/* An export that has not been connected to yet may have the log. */
 static bool
 may_have_log (const struct planner *p, const struct spec *location)
 {
@@ -87,7 +87,7 @@ may_have_log (const struct planner *p, const struct spec *location)
   return g_strcmp0 (seen->uuid, p->uuid) == 0 || (location->is_uri && !seen->export.is_connected);
 }
 
-/* The leg whose own copy the log has at PLACE; or -1. */
+/* The leg whose own copy the log has at LOCATION; or -1. */
 static int
 owner_of (const struct planner *p, const struct spec *location)
 {
@@ -113,7 +113,7 @@ follow_disk (struct planner *p, struct spec *location)
   return found != NULL ? plan_keep (p, found) : location;
 }
 
-/* That copy goes with its leg, whichever had this name before. */
+/* A copy on a leg's disk belongs to that leg, whichever disk had this device name before. */
 static bool
 is_on_disk_of_leg (const struct planner *p, const struct spec *location)
 {
@@ -166,7 +166,7 @@ copies_consider (struct planner *p)
  * Copies of legs
  */
 
-/* That of a region which is not there is worth reading, if it is a file's. */
+/* The sidecar of a missing file is still worth reading. */
 static void
 add_own (struct planner *p, const struct planned_leg *leg)
 {
@@ -174,7 +174,7 @@ add_own (struct planner *p, const struct planned_leg *leg)
   const enum identity_kind kind =
     leg->slot >= 0 ? p->plan->log->legs[leg->slot].identity.kind : IDENTITY_NONE;
 
-  /* Beside another file than the leg, one that cannot be read may be anybody's (L7). */
+  /* If the file is not the leg, an unreadable sidecar may be anybody's (L7). */
   if (kind == IDENTITY_FILE && plan_see (p, seen->own_log)->is_unreadable &&
       identity_differs (&seen->identity, &p->plan->log->legs[leg->slot].identity))
     return;
@@ -185,7 +185,7 @@ add_own (struct planner *p, const struct planned_leg *leg)
     append (p, seen->own_log, NULL, COPY_OWN, leg->spec);
 }
 
-/* Is the leg in SLOT planned at another place? */
+/* Is the leg in SLOT planned at another location? */
 static bool
 has_moved (const struct planner *p, int slot)
 {
@@ -198,7 +198,7 @@ has_moved (const struct planner *p, int slot)
   return false;
 }
 
-/* A sidecar belongs to its leg: it is left out unless that is planned, at another place. */
+/* A sidecar belongs to its leg: it is left out unless that is planned, at another location. */
 static void
 add_recorded (struct planner *p, unsigned int number)
 {
@@ -210,7 +210,7 @@ add_recorded (struct planner *p, unsigned int number)
 
   struct spec *location = find_recorded (p, number);
 
-  /* Why one is not there is told when it is tried. */
+  /* A missing copy is planned, too, so that the attempt to open it reports the cause. */
   if (location != NULL &&
       (may_have_log (p, location) || !(location->is_uri || plan_exists (p, location))))
     add (p, location, COPY_RECORDED, slot >= 0 ? log->legs[slot].place : NULL);
@@ -295,7 +295,7 @@ add_unnamed (struct planner *p)
   }
 }
 
-/* The seat that the planned copy I has by its label, as a set. */
+/* The voter that the planned copy I says it is, as a set. */
 static uint64_t
 voter_of (const struct planner *p, guint i)
 {
@@ -343,7 +343,7 @@ drop_retired (struct planner *p, char *const *locations)
   }
 }
 
-/* A voter whose place another has taken is expected where that one was. */
+/* If a voter is found at another voter's location, the two are assumed to have swapped. */
 static void
 follow_voters (struct planner *p)
 {
@@ -373,7 +373,7 @@ awaits_disk (const struct planner *p, const struct identity *disk)
   return false;
 }
 
-/* One that is away stays in the plan, so that it is told of, and is taken back. */
+/* An absent log disk stays in the plan, so that it is reported, and can be taken back. */
 static void
 add_log_disks (struct planner *p)
 {

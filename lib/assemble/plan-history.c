@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which volume and which history the seeds mean, and which copy of its log is the newest. */
+/* Which volume and history the named members mean, and which copy of its log is the newest. */
 
 #include <config.h>
 
@@ -142,7 +142,8 @@ is_named (const struct planner *p, const struct inspection *seen)
   return false;
 }
 
-/* Is a disk of the volume there on its own hardware?  With LIKE, only one with that label counts.
+/* Is any disk of the volume present on its recorded hardware?  With LIKE, only a disk with that
+ * disk label counts.
  */
 static bool
 has_original (struct planner *p, const struct identity *like)
@@ -174,7 +175,7 @@ has_same_term (const struct membership *a, const struct membership *b)
   return strcmp (a->log.term.owner, b->log.term.owner) == 0;
 }
 
-/* Snapshots of a running mirror are taken one after the other. */
+/* A running mirror's disks are cloned one by one, so their logs can differ by a commit. */
 static bool
 is_fellow_clone (const struct planner *p, const struct inspection *seen)
 {
@@ -185,8 +186,9 @@ is_fellow_clone (const struct planner *p, const struct inspection *seen)
          (hardware == HARDWARE_OTHER || log->log.sequence <= p->side->log.sequence + 1);
 }
 
-/* If all disks are on other hardware, the machine has moved.  A name in a configuration with state=
- * is no word of the user, as it may have got to any disk since.
+/* If all disks are on other hardware, the machine has moved, and no disk is wrong.  A device name
+ * in a configuration with state= is no consent by the user, as any disk may have got that name
+ * since.
  */
 static bool
 is_wrong_disk (struct planner *p, const struct inspection *seen)
@@ -213,7 +215,7 @@ history_is_wrong_disk (struct planner *p, const struct spec *region)
 
 typedef bool relation (struct planner *p, const struct find *a, const struct membership *b);
 
-/* Does that hold for B and any copy that was last in use together with A? */
+/* Does the relation hold between B and any copy that was last in use together with A? */
 static bool
 holds_in_epoch (struct planner *p, relation *holds, const struct membership *a,
                 const struct membership *b)
@@ -224,7 +226,7 @@ holds_in_epoch (struct planner *p, relation *holds, const struct membership *a,
   return false;
 }
 
-/* What a clone has been written says nothing of the disks of the mirror. */
+/* Writes to a clone say nothing about the disks of the mirror. */
 static bool
 is_ahead (struct planner *p, const struct find *own, const struct membership *log)
 {
@@ -239,9 +241,9 @@ is_original (struct planner *p, const struct find *f, const struct membership *c
          f->log->log.sequence + 1 >= p->own->log.sequence && has_same_term (f->log, p->own);
 }
 
-/* The log of F has gone on from OWN.  So does a leg that was used elsewhere and is back.  But a
- * copy forgets the legs of its original (M3); and of two disks that are one leg, ours has stayed as
- * it was.
+/* The log of F continues OWN: is F on a clone, or on our own leg that was used elsewhere?  A copied
+ * mirror forgets the identities of the original's legs (M3).  And if two disks are the same leg,
+ * the unchanged one is ours.
  */
 static bool
 is_of_clone (struct planner *p, const struct find *f, const struct membership *own)
@@ -260,8 +262,9 @@ is_of_clone (struct planner *p, const struct find *f, const struct membership *o
   return holds_in_epoch (p, is_original, own, f->log);
 }
 
-/* Clones of all disks miss none when they are used together, so their epoch stays.  Only the terms
- * show them: of two servers, the later one has both the higher term and the higher sequence.
+/* If clones of all disks are used together, no member is missing, so the epoch stays.  Only the
+ * terms reveal the fork: within one history, a later server has both a higher term and a higher
+ * sequence.
  */
 static bool
 has_forked (struct planner *p, const struct find *f)
@@ -355,7 +358,7 @@ has_leg_at (const struct planner *p, const struct membership *log, const struct 
   return false;
 }
 
-/* A labelled disk is remembered by its plain name, too: another disk may have that now. */
+/* A labelled disk's plain device name is recorded, too: another disk may have that name now. */
 bool
 history_knows_location (const struct planner *p, const struct membership *log,
                         const struct spec *region)
@@ -367,7 +370,7 @@ history_knows_location (const struct planner *p, const struct membership *log,
           record_has_location (log->log.record, device));
 }
 
-/* The first sectors of a bare disk are the volume's, and a client may have put a label there. */
+/* A bare disk begins with the volume's data, where a client may have put a disk label. */
 static bool
 is_bare_leg (const struct planner *p, const struct spec *disk)
 {
@@ -398,8 +401,8 @@ count_copies (const struct planner *p, const char *uuid)
   return n;
 }
 
-/* Of several mirrors, the only one that has or had a leg wherever the command line names one.  With
- * a majority, the one that has most copies.
+/* If logs of several mirrors are found, choose the only one that has or had a leg at every named
+ * location.  With a majority log, choose the mirror with the most copies.
  */
 static const char *
 choose_volume (struct planner *p)
@@ -436,7 +439,7 @@ read_logs (struct planner *p)
   for (guint i = 0; i < s->state.logs->len; i++)
     history_log_at (p, s->state.logs->pdata[i]);
 
-  /* A sidecar that is named alone with log= only stands for its mirror. */
+  /* If log= names only a sidecar, and no region is named, it just identifies the mirror. */
   p->plan->in_sidecars =
     s->logs->len == 0 || (s->logs->len == 1 && s->regions->len == 0 && first != NULL &&
                           first->log.leg >= 0 && !((const struct spec *)p->logs->pdata[0])->is_uri);
@@ -477,7 +480,7 @@ history_read_named (struct planner *p)
 }
 
 /* A copy of the log as the last server with this state= has left it, or NULL.  Unless EXACTLY,
- * others may have gone on from there in the same epoch.  Disks on other hardware come last.
+ * other servers may have continued it in the same epoch.  Disks on other hardware come last.
  */
 static const struct membership *
 find_own (const struct planner *p, bool exactly)
@@ -516,7 +519,7 @@ is_on_other_hardware (const struct planner *p, const struct membership *log)
   return false;
 }
 
-/* The newest on the hardware that this host knows, or NULL. */
+/* The newest copy on hardware that this host has recorded, or NULL. */
 static const struct membership *
 find_on_own_hardware (const struct planner *p)
 {

@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Where the legs that a log records are now, given where its seeds are.  They may be at home, have
- * moved with their directory, or be copies, for which nothing of the original is opened (M3).
+/* Where the legs that a log records are now, given the named members.  A leg may be at its recorded
+ * location, may have moved with its directory, or may be a copy.  For a copy, nothing of the
+ * original is opened (M3).
  */
 
 #include <config.h>
@@ -24,7 +25,9 @@ is_same_file (const struct planner *p, const struct spec *a, const struct spec *
  * Directories that have moved
  */
 
-/* What was at WAS is at IS.  As much as both have in common at their ends has moved as a whole. */
+/* A member has moved from WAS to IS.  The directories that both paths have in common at their ends
+ * have moved with it.
+ */
 static void
 relocate (struct planner *p, const struct spec *was, const struct spec *is)
 {
@@ -40,7 +43,9 @@ relocate (struct planner *p, const struct spec *was, const struct spec *is)
   p->to = g_strconcat (to, to[1] != '\0' ? "/" : "", NULL);
 }
 
-/* Where RECORDED has got to; NULL if it was elsewhere, or a link leads from there back to it. */
+/* The new location of RECORDED; NULL if it was outside the moved directory, or if a link leads back
+ * to it.
+ */
 static struct spec *
 follow (const struct planner *p, const struct spec *recorded)
 {
@@ -104,7 +109,9 @@ is_current (struct planner *p, int slot, const struct spec *region)
          own->log.sequence >= p->plan->log->log.legs[slot].label && !is_other_side (p, region);
 }
 
-/* The other disks are read only if there is a reason.  A file's clone is a snapshot. */
+/* The other disks are read only if REGION is an outdated labelled disk.  For a file, a clone is a
+ * snapshot.
+ */
 const struct spec *
 locate_cloned (struct planner *p, const struct spec *region)
 {
@@ -134,7 +141,9 @@ locate_is_unusable (struct planner *p, const struct spec *region)
          judge_disk (p->plan->log, seen, own_log_of (p, region)) != DISK_IS_LEG;
 }
 
-/* Does REGION have the identity of the leg in this SLOT of LOG, and is not its twin or clone? */
+/* Does REGION have the identity of the leg in this SLOT of LOG, without being a clone or another
+ * leg with a duplicate id?
+ */
 static bool
 is_leg (struct planner *p, const struct membership *log, unsigned int slot,
         const struct spec *region)
@@ -148,7 +157,9 @@ is_leg (struct planner *p, const struct membership *log, unsigned int slot,
   return own == NULL || own->log.leg < 0 || own->log.leg == (int)slot;
 }
 
-/* Is the leg still at its place, where REGION is not?  A bare disk can have several paths. */
+/* Is the leg still at its recorded location, and is that not REGION?  A bare disk can have several
+ * paths.
+ */
 static bool
 has_stayed (struct planner *p, const struct membership *log, unsigned int slot,
             const struct spec *region)
@@ -165,12 +176,12 @@ has_stayed (struct planner *p, const struct membership *log, unsigned int slot,
 
 enum standing {
   FOREIGN,
-  AT_HOME,   /* at the place of a leg, or said to be one with name= */
-  MOVED,     /* the leg itself, at another place */
-  DISPLACED, /* not the leg itself, but it has its label or its identity */
+  AT_HOME,   /* at the location of a leg, or said to be one with name= */
+  MOVED,     /* the leg itself, at another location */
+  DISPLACED, /* not the leg itself, but it has the leg's own log copy or identity */
 };
 
-/* Also if neither is known. */
+/* Also true if neither log has an identity for the leg. */
 static bool
 has_same_leg (const struct membership *a, const struct membership *b, int slot)
 {
@@ -207,17 +218,17 @@ standing_of (struct planner *p, const struct membership *log, const struct spec 
 }
 
 /*----------------------------------------------------------------------
- * The seeds
+ * The named members
  */
 
-/* Where LOG says that it is, or NULL. */
+/* The location that the copy LOG records for itself, or NULL. */
 static const struct spec *
 home_of (const struct membership *log)
 {
   return log != NULL && log->log.copy >= 0 ? log->copies[log->log.copy] : NULL;
 }
 
-/* Returns true if the copy at PLACE is a copy of one that is still where it says that it is. */
+/* Returns true if the log at LOCATION is a copy of one that is still at its own location. */
 static bool
 anchor_log (struct planner *p, const struct spec *location)
 {
@@ -240,8 +251,7 @@ check_own_log (struct planner *p, const struct spec *location)
                  "changed; copy the log, too, and put that in its place");
 }
 
-/* A region is judged by its own label first: a newer copy of the log may be that of the original.
- */
+/* A region is judged by its own log copy first: a newer copy may belong to the original. */
 void
 locate_anchor (struct planner *p)
 {
@@ -315,7 +325,7 @@ locate_moved_slot (struct planner *p, const struct spec *region)
  * The other legs
  */
 
-/* Returns REGION, unless the plan has it and IF_FREE. */
+/* Returns REGION; but with IF_FREE, NULL if it is in the plan already. */
 static struct spec *
 take (const struct planner *p, struct spec *region, bool if_free)
 {
@@ -326,7 +336,7 @@ take (const struct planner *p, struct spec *region, bool if_free)
   return region;
 }
 
-/* If nothing tells a disk from its clone, neither is taken. */
+/* If nothing distinguishes a disk from its clone, neither is taken. */
 static struct spec *
 find_disk (struct planner *p, unsigned int slot)
 {
@@ -356,8 +366,8 @@ is_any_original (const struct planner *p, const struct spec *region)
   return false;
 }
 
-/* REGION is at the place of leg OWNER.  If that is a twin, it stays there.  In a copy, only its
- * label says which leg a region is.
+/* Is REGION, at the location of leg OWNER, the leg in SLOT?  If both legs have one identity, it
+ * stays OWNER.  In a copied mirror only a region's own log copy says which leg it is.
  */
 static bool
 is_leg_at (struct planner *p, unsigned int slot, unsigned int owner, const struct spec *region)
@@ -373,7 +383,7 @@ is_leg_at (struct planner *p, unsigned int slot, unsigned int owner, const struc
          !locate_is_unusable (p, region);
 }
 
-/* Its own place comes first.  It may have changed places with another leg. */
+/* The leg's own location is tried first.  It may have swapped locations with another leg. */
 static struct spec *
 find_leg (struct planner *p, unsigned int slot, bool if_free)
 {
@@ -411,7 +421,7 @@ locate_expected (struct planner *p, unsigned int slot)
   return take (p, location, true);
 }
 
-/* Is the leg itself among the named regions, or at a place where it is looked for? */
+/* Is the leg itself among the named regions, or at a location where it is looked for? */
 static bool
 is_around (struct planner *p, unsigned int slot)
 {
@@ -421,7 +431,7 @@ is_around (struct planner *p, unsigned int slot)
   return find_leg (p, slot, false) != NULL;
 }
 
-/* What is not the leg itself stands for it only if that cannot be found. */
+/* A region that is not the leg itself may stand in for the leg only if that cannot be found. */
 int
 locate_claim (struct planner *p, const struct spec *region)
 {
@@ -438,7 +448,7 @@ locate_claim (struct planner *p, const struct spec *region)
       (p->is_copied || !(has_stayed (p, log, slot, region) || is_around (p, slot))))
     return slot;
   slot = standing != AT_HOME ? locate_moved_slot (p, region) : -1;
-  if (standing == MOVED) /* of twins, the one whose place this is */
+  if (standing == MOVED) /* with a duplicate id, the location decides */
     return slot >= 0 && is_leg (p, log, slot, region) ? slot : -1;
   return slot >= 0 && (p->is_copied || !is_around (p, slot)) ? slot : -1;
 }

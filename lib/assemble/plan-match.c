@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which region is which leg of a log: recognise.h, for specs and what was seen at them. */
+/* Which region is which leg of a log: calls recognise for specs and their inspections. */
 
 #include <config.h>
 
@@ -53,7 +53,7 @@ matching_free (struct matching *m)
   g_free (m);
 }
 
-/* The slot whose recorded place is that of REGION, also by another path to the same file; or -1. */
+/* The slot whose recorded location is REGION, perhaps by another path; or -1. */
 static int
 slot_at (const struct matching *m, const struct spec *region, const char *id)
 {
@@ -67,7 +67,8 @@ slot_at (const struct matching *m, const struct spec *region, const char *id)
   return -1;
 }
 
-/* CLAIM is a slot, or -1.  Unless LOOSELY, its place counts only if it is that leg by its identity.
+/* CLAIM is a slot, or -1. Unless LOOSELY, the region's location counts only if its identity
+ * matches, too.
  */
 static struct given_region *
 matching_add (struct matching *m, const struct spec *region, int claim, bool loosely)
@@ -109,8 +110,8 @@ match_legs (struct planner *p, bool loosely)
   matching_free (m);
 }
 
-/* Releases up to 0.2.0 wrote some places in another way.  A leg with an identity really was at its
- * recorded place; another file is not that leg.
+/* Releases up to 0.2.0 wrote some locations in another way.  A leg with an identity really was at
+ * its recorded location; another file is not that leg.
  */
 static void
 try_former_id (const struct matching *m, const struct spec *region, struct given_region *given)
@@ -123,7 +124,7 @@ try_former_id (const struct matching *m, const struct spec *region, struct given
       given->place = m->log->log.legs[i].names.id;
 }
 
-/* A copy on an NBD server may know better than the plan did; and so does the label of an export. */
+/* A copy on an NBD server, or a replica label, may reveal more than the plan knew. */
 GPtrArray *
 plan_match (struct plan *plan, struct inspections *seen, const struct membership *log,
             unsigned long missing)

@@ -5,11 +5,13 @@
 
 /* For the files of plan_make.  Each calls only those before it:
  *
- * - plan-history.c: which volume and which history the seeds mean, and its newest log.
- * - plan-locate.c: where its legs are now.
+ * - plan-history.c: which volume and which history the named members mean, and its newest log.
+ * - plan-locate.c: where the legs of that history are now.
  * - plan-match.c: which region is which leg.
  * - plan-copies.c: the copies of the log.
- * - plan.c: the legs, and the order of all that.
+ * - plan.c: the legs, and the order of these steps.
+ *
+ * A side is one history of the volume; after a split brain or cloning there are several.
  */
 
 #ifndef DMIO_ASSEMBLE_PLAN_PRIVATE_H
@@ -23,7 +25,7 @@
 struct find {
   const struct membership *log;
   const struct spec *location;
-  const struct inspection *leg; /* whose own copy it is, or its labelled disk; or NULL */
+  const struct inspection *leg; /* the leg or labelled disk that it belongs to; or NULL */
 };
 
 struct planner {
@@ -31,7 +33,7 @@ struct planner {
   struct inspections *seen;
   struct plan *plan;
   GPtrArray *kept;  /* specs that have to outlive their uses */
-  GPtrArray *named; /* the regions of the seeds; for a labelled disk, the leg on it */
+  GPtrArray *named; /* the named regions; for a labelled disk, the leg on it */
   GPtrArray *logs;  /* likewise those of log= */
   GArray *finds;    /* struct find */
   GPtrArray *disks; /* the legs on all labelled disks; NULL until they are needed */
@@ -39,14 +41,14 @@ struct planner {
 
   const char *uuid; /* NULL: no log was found, or logs of several mirrors and none fits */
   const struct membership *side; /* stands for the history that is started */
-  const struct membership *own;  /* is in the epoch in which this host has left the log; or NULL */
-  bool is_exact;                 /* no other server has written that since */
-  bool has_both_sides; /* the seeds are of two histories, and nothing says which is meant */
+  const struct membership *own;  /* a copy in the epoch in which this host left the log; or NULL */
+  bool is_exact;                 /* no other server has written OWN since */
+  bool has_both_sides;           /* two histories are named, and nothing says which is meant */
 
-  /* What was below FROM is below TO now; both are NULL if no seed shows that. */
+  /* The directory FROM has moved to TO.  Both are NULL if no named member shows such a move. */
   char *from, *to;
-  bool is_copied;  /* no seed is the file that it has the label of */
-  bool are_clones; /* the seeds are clones of disks, and only their like belong to them */
+  bool is_copied;  /* the named files are copies of the legs that their logs record */
+  bool are_clones; /* the named disks are clones, and only other clones belong with them */
 };
 
 static inline const struct inspection *
@@ -82,11 +84,13 @@ plan_keep (const struct planner *p, struct spec *spec)
  * plan-history.c
  */
 
-/* Sets named, logs, in_sidecars and uuid; and then side and all that goes with it. */
+/* The first sets named, logs, in_sidecars and uuid; the second sets side and what follows. */
 extern void history_read_named (struct planner *p);
 extern void history_choose_side (struct planner *p);
 
-/* The copy of any log at PLACE, and the own copy of REGION; or NULL.  These count from now on. */
+/* The copy of any log at LOCATION, and the own log copy of REGION; or NULL.  Both add the copy to
+ * the finds.
+ */
 extern const struct membership *history_log_at (struct planner *p, const struct spec *location);
 extern const struct membership *history_own_log (struct planner *p, const struct spec *region);
 
@@ -95,29 +99,30 @@ extern bool history_has_own_log (const struct planner *p, const struct inspectio
 
 extern const GPtrArray *history_disks (struct planner *p);
 
-/* True if LOG, of our volume, is of another history than the side: after a split brain, or as it is
- * of a clone.
- */
+/* True if LOG is of our volume but not of the chosen side, after a split brain or cloning. */
 extern bool history_is_other_side (struct planner *p, const struct membership *log);
 
-/* True if the member with this LOG, which may be NULL, is left to another mirror or history. */
+/* True if the member with this LOG, which may be NULL, belongs to another mirror or history, and
+ * must be left alone.
+ */
 extern bool history_is_foreign (struct planner *p, const struct membership *log, bool is_named);
 
-/* True if REGION is a labelled disk, but by its hardware not the one that is meant (L8). */
+/* True if REGION has the right disk label, but its hardware shows that it is not the disk that is
+ * meant (L8).
+ */
 extern bool history_is_wrong_disk (struct planner *p, const struct spec *region);
 
-/* What the hardware of the disk that is SEEN says, by what this host or else the side has recorded.
- */
+/* Compare the hardware of the disk that is SEEN with the state file, or else with the side. */
 extern enum record_hardware history_hardware (const struct planner *p,
                                               const struct inspection *seen);
 
-/* The record that tells clones from the disks of the volume; NULL if none of these is there. */
+/* The record that distinguishes clones from our disks; NULL if no original disk is present. */
 extern const char *history_hardware_record (struct planner *p);
 
-/* The newest of those that count and are of the side, and where it was found. */
+/* The newest find of the chosen side. */
 extern const struct find *history_ruling (struct planner *p);
 
-/* True if LOG says that a leg is or was at the place of REGION. */
+/* True if LOG says that a leg is or was at the location of REGION. */
 extern bool history_knows_location (const struct planner *p, const struct membership *log,
                                     const struct spec *region);
 
@@ -128,13 +133,13 @@ extern bool history_knows_location (const struct planner *p, const struct member
 /* Sets from, to and is_copied.  Refuses a copy that has the log of its original. */
 extern void locate_anchor (struct planner *p);
 
-/* The slot of the leg that REGION says it is, where its identity does not tell that; or -1. */
+/* The slot of the leg that REGION claims to be, where its identity does not decide; or -1. */
 extern int locate_claim (struct planner *p, const struct spec *region);
 
-/* The slot of the leg whose place has moved to REGION with its directory; or -1. */
+/* The slot of the leg whose location has moved to REGION with its directory; or -1. */
 extern int locate_moved_slot (struct planner *p, const struct spec *region);
 
-/* The slot of the leg of which REGION is a copy, and which is still at its place; or -1. */
+/* The slot of the leg of which REGION is a copy, and which is still at its location; or -1. */
 extern int locate_original (struct planner *p, const struct spec *region);
 
 /* If REGION is a clone of a leg that is there, that leg; else NULL. */
@@ -143,16 +148,17 @@ extern const struct spec *locate_cloned (struct planner *p, const struct spec *r
 /* REGION is where a leg once was, and none is recorded now.  True if one has come back there. */
 extern bool locate_has_returned (struct planner *p, const struct spec *region);
 
-/* True if the disk REGION has the label of a leg, but must be left as it is. */
+/* True if REGION has a leg's disk label, but is a clone, an old image or overwritten. */
 extern bool locate_is_unusable (struct planner *p, const struct spec *region);
 
-/* These return a region that the plan does not have yet, or NULL: the one that is the leg in SLOT;
- * and the place where it belongs, whatever is there.
+/* Both return a region that is not in the plan yet, or NULL. locate_leg finds the leg in SLOT
+ * itself; locate_expected gives its expected location, whatever is there.
  */
 extern struct spec *locate_leg (struct planner *p, unsigned int slot);
 extern struct spec *locate_expected (struct planner *p, unsigned int slot);
 
-/* Where the copy of the log is that was RECORDED, which may be NULL; NULL if it must not be used.
+/* The present location of the copy that was at RECORDED, which may be NULL; NULL if it must not be
+ * used.
  */
 extern struct spec *locate_log (struct planner *p, struct spec *recorded);
 
@@ -160,16 +166,17 @@ extern struct spec *locate_log (struct planner *p, struct spec *recorded);
  * The rest
  */
 
-/* Set the slots by recognise.h, for which those so far are claims.  Unless LOOSELY, not by place.
+/* Set the slots with recognise, taking the present slots as claims.  A location alone matches only
+ * if LOOSELY.
  */
 extern void match_legs (struct planner *p, bool loosely);
 
-/* Let the copies count that the log records.  With a majority, those that have votes. */
+/* Add the copies that the log records to the finds.  With a majority log, add the voters. */
 extern void copies_consider (struct planner *p);
 extern void copies_plan (struct planner *p);
 
-/* recognise.c: Which region is which leg of the mirror: by what its label says, then by what it is,
- * then by its name, then by its place.  These functions do no I/O, and any thread can call them.
+/* recognise.c: Matches regions with the legs of the mirror: first by their own log copies, then by
+ * identity, then by name, then by location.  No I/O is done, and any thread can call this.
  */
 
 /* A leg that the log knows. */
@@ -187,19 +194,15 @@ struct given_region {
   const char *place; /* spec_id */
   const struct identity *identity;
   bool missing; /* it is not open */
-  bool is_told; /* its label or its directory says that it is the leg with this number: */
+  bool is_told; /* its own log copy or its directory says that it is this leg: */
   unsigned int told;
 };
 
 struct recognised {
   int leg;       /* its number, or -1: the region is no leg, or must not be used */
   bool moved;    /* the leg is not where the log says */
-  bool ignored;  /* the region is missing, and the leg that was there has been found
-                  * elsewhere: so another leg is missing, perhaps, but no name is
-                  * wrong */
-  char *message; /* one line that has to be reported: that the leg has moved; or why
-                  * the region must not be used; NULL: nothing.  To be freed with
-                  * g_free */
+  bool ignored;  /* the region is missing, but its leg was found elsewhere: no name is wrong */
+  char *message; /* to be reported and freed: the leg has moved, or why it is unusable; or NULL */
 };
 
 /* Set RESULTS, one for each region.  No two regions are the same leg.  The order of legs and

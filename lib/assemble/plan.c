@@ -87,7 +87,9 @@ is_at_old_location (const struct planner *p, const struct spec *region)
   return !p->is_copied && !p->are_clones && history_knows_location (p, p->plan->log, region);
 }
 
-/* At a place that its leg has left, a region is not that leg, whatever its name= and its label. */
+/* At a location that a leg has left, a region is not that leg, whatever its name= and its own log
+ * copy say.
+ */
 static bool
 is_outdated_name (struct planner *p, const struct spec *region)
 {
@@ -95,7 +97,7 @@ is_outdated_name (struct planner *p, const struct spec *region)
          locate_cloned (p, region) != NULL;
 }
 
-/* The plain name of a labelled disk that is missing: that is reported of its leg. */
+/* Is REGION the plain device name of a missing labelled disk?  Its leg is reported instead. */
 static bool
 is_disk_of_leg (const struct planner *p, const struct spec *region)
 {
@@ -147,7 +149,9 @@ take_named (struct planner *p)
   }
 }
 
-/* Is it where a leg once was?  With degraded=yes, which needs no other, a label will do. */
+/* Is REGION where a leg once was?  With degraded=yes, which needs no other member, its own log copy
+ * is proof enough.
+ */
 static bool
 has_belonged (struct planner *p, const struct spec *region)
 {
@@ -221,8 +225,8 @@ add_other_addresses (struct planner *p)
   }
 }
 
-/* The leg itself, wherever it is, comes before what is at its place.  The members may have a newer
- * copy of the log, which knows others.
+/* The leg itself, wherever it is, takes precedence over whatever is at its recorded location.  The
+ * members that are found may have a newer log, which lists other members, so this repeats.
  */
 static void
 find_members (struct planner *p)
@@ -305,11 +309,11 @@ is_planned (const struct planner *p, const struct spec *region)
   return false;
 }
 
-/* Tell of the disks that a search has come across, and that could stand in for a missing leg. */
+/* Report the disks that a search has found, and that could stand in for a missing leg. */
 static void
 remark_on_disks (struct planner *p)
 {
-  bool has_any = false; /* else the start is refused before the legs are told of */
+  bool has_any = false; /* without one, the start is refused before the legs are reported */
 
   FOR_EACH_SLOT (i, p->plan->log)
     has_any |= is_there (p, i, false) && p->plan->log->log.legs[i].state == DM_LOG_IN_SYNC;
@@ -374,7 +378,7 @@ refuse_old_image (struct planner *p)
     history_ruling (p)->location->absolute);
 }
 
-/* Somebody else has served what is there since this host has. */
+/* Refuse a disk that another host has served since this host did, as it may be a clone. */
 static void
 check_not_ahead (struct planner *p)
 {
@@ -442,7 +446,7 @@ check_state_is_ours (struct planner *p)
   }
 }
 
-/* What this host has served may be there, and have no writes that the newest log lacks (S2). */
+/* Refuse members that lack writes which, by the state file, this host has served (S2). */
 static void
 check_not_outdated (struct planner *p)
 {
@@ -529,7 +533,7 @@ plan_with_log (struct planner *p)
   check_state_is_ours (p);
 }
 
-/* Returns NULL if the seeds turn out to be clones. */
+/* Returns NULL if the named members turn out to be clones. */
 static struct plan *
 try_plan (const struct named_members *given, struct inspections *seen, bool are_clones)
 {

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a start is to do with each member (L6): a pure function of what the command line names, and
- * of what has been seen at these and at the locations that their logs record (M1 to M3).
+/* What a start is to do with each member (L6).  The plan is a pure function of the named members,
+ * and of the inspections of their locations and of all locations that their logs record (M1 to M3).
  */
 
 #ifndef DMIO_ASSEMBLE_PLAN_H
@@ -16,10 +16,10 @@
 
 /* What the user has given, before a log has added to it. */
 struct named_members {
-  const struct params *params; /* but for its regions and copies of the log */
+  const struct params *params; /* its regions and log copies are not used */
   GPtrArray *regions, *logs;   /* struct spec */
   struct state_file state;
-  const char *host; /* the name of this one */
+  const char *host; /* the name of this host */
 };
 
 struct planned_leg {
@@ -27,7 +27,7 @@ struct planned_leg {
   int slot;          /* -1: it is no leg, which the mirror refuses; or there is no log yet */
   bool is_named;     /* else a search has found it, or it is where the log expects the leg */
   bool is_left;      /* it is not opened, as it belongs to something else (L8) */
-  bool has_returned; /* to a place that a leg had left */
+  bool has_returned; /* to a location that a leg had left */
   bool is_ignored;   /* after plan_match: it is missing, and its leg is elsewhere */
   char *moved;       /* after plan_match: the report that its leg has moved, or NULL */
 };
@@ -63,23 +63,22 @@ struct plan {
 #define PLANNED_LEG(plan, i) (&g_array_index ((plan)->legs, struct planned_leg, (i)))
 #define PLANNED_COPY(plan, i) (&g_array_index ((plan)->copies, struct planned_copy, (i)))
 
-/* FOR_EACH_PLANNED (leg, plan->legs), or (copy, plan->copies).  The array must not grow meanwhile.
- */
+/* FOR_EACH_PLANNED (leg, plan->legs), or (copy, plan->copies).  The array must not grow. */
 #define FOR_EACH_PLANNED(item, array)                                                              \
   for (struct planned_##item *item = (void *)(array)->data;                                        \
        item < (struct planned_##item *)(void *)(array)->data + (array)->len; item++)
 
-/* Does no I/O: see inspected.  The plan refers to SEEN. */
+/* Does no I/O: see inspected() in inspect.h.  The plan points into SEEN. */
 extern struct plan *plan_make (const struct named_members *given, struct inspections *seen);
 extern void plan_free (struct plan *plan);
 
-/* The log has been loaded, and is LOG: set the slots by that.  MISSING has a bit for each leg of
- * the plan that is not open.  Returns the reasons for a refusal.
+/* Set the slots again by the loaded LOG.  MISSING has a bit for each leg of the plan that is not
+ * open.  Returns the reasons for a refusal.
  */
 extern GPtrArray *plan_match (struct plan *plan, struct inspections *seen,
                               const struct membership *log, unsigned long missing);
 
-/* The one of SLOTS of LOG that the region SPEC is, though it may not be at its place; or -1. */
+/* Which of these SLOTS of LOG has the leg that is at SPEC now, even if it has moved? -1: none. */
 extern int plan_recognise (struct inspections *seen, const struct membership *log,
                            unsigned long slots, const struct spec *spec);
 

@@ -5,7 +5,7 @@
 
 /* Finds the legs by one rule after another, from the surest on.  A rule finds a leg only if that is
  * the only one left for the region, and the region the only one left for it.  So two disks with the
- * same serial number are told apart by name or place, or not at all; and the order in which
+ * same serial number are distinguished by name or location, or not at all; and the order in which
  * regions are named makes no difference.
  */
 
@@ -109,7 +109,7 @@ regions_for (const struct search *s, rule *fits, unsigned int leg)
 
 /*----------------------------------------------------------------------*/
 
-/* Though their URIs may be written in two ways. */
+/* True for the same export, even if its URI is written in two ways. */
 static bool
 is_same_export (const struct identity *a, const struct identity *b)
 {
@@ -148,7 +148,7 @@ apply (struct search *s, rule *fits, unsigned int region)
   s->legs_left &= ~(1UL << leg);
 }
 
-/* The rules have found no leg for this region.  If it is one all the same, nothing says which. */
+/* No rule has found a leg for this region.  If it has the identity of one, that is ambiguous. */
 static void
 give_up (const struct search *s, unsigned int region)
 {

@@ -53,7 +53,7 @@ scan (const struct named_members *given, struct inspections *seen)
 {
   struct plan *plan = NULL;
 
-  /* That only saves rounds. */
+  /* Inspecting the named regions first only saves rounds of planning. */
   for (guint i = 0; i < given->regions->len; i++)
     if (given->logs->len == 0)
       inspect_with_log (seen, given->regions->pdata[i]);
@@ -79,7 +79,9 @@ find_timeout (const struct params *params, const struct plan *plan)
                                                                              DM_BDEV_TIMEOUT;
 }
 
-/* A member that hangs is missing (P2).  Only the others can tell how long to wait for it. */
+/* A member that hangs counts as missing (P2).  The timeout may be recorded in the other members, so
+ * a first scan with a short timeout reads those.
+ */
 static struct plan *
 scan_past_hangs (const struct named_members *given, struct inspections *seen)
 {

@@ -12,7 +12,7 @@
 
 #include "assemble/plan.h"
 
-/* Reads the file of state=.  *SEEDS is to be cleared in any case. */
+/* Reads the file of state=.  *GIVEN is to be cleared in any case. */
 extern bool scan_read_named (struct named_members *given, const struct params *params,
                              char **error);
 extern void scan_clear_named (struct named_members *given);

@@ -4,8 +4,9 @@
  */
 
 /* An owner may end the process when it hears of a takeover, so that clients lose their connections
- * and send their requests to the new server.  No client must get an error before that: so whoever
- * learns of the takeover waits for the lock, which is held while the owner is told, and only then.
+ * and send their requests to the new server.  No client may get an error before that.  So the lock
+ * is held while the owner is notified, and only then, and every thread that learns of the takeover
+ * waits for it.
  */
 
 #include <config.h>
@@ -58,7 +59,7 @@ lose_to (struct claim *c, const char *name, const struct term *term)
   claim_lose (c, text);
 }
 
-/* A server that is still starting gives way to whoever has a voter, as both may be starting. */
+/* A starting server gives way to any rival that has a voter, as both may be starting. */
 static void
 meet_rival (struct claim *c, const char *name, const struct term *term, bool is_voter)
 {

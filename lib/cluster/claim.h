@@ -19,7 +19,7 @@ struct claim;
 extern struct claim *claim_new (const struct volume_owner *owner);
 extern void claim_free (struct claim *claim);
 
-/* At the start: what it has open. */
+/* The devices that a start has open. */
 struct claim_devices {
   unsigned int num_copies, num_legs;
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
@@ -30,7 +30,9 @@ struct claim_devices {
 extern const struct dm_log_outlook *claim_look (struct claim *claim,
                                                 const struct dm_log_rules *rules,
                                                 const struct claim_devices *devices, char **error);
-/* Before anything is written: see dm_log_claim.  A new mirror takes what others have had. */
+/* To be called before anything is written: see dm_log_claim.  A new mirror also takes replicas that
+ * other mirrors have used.
+ */
 extern bool claim_take (struct claim *claim, const struct claim_devices *devices, char **error);
 
 /* A new mirror without leg servers gets its UUID later, and may get such a leg later, too. */
@@ -47,22 +49,24 @@ extern void claim_stop (struct claim *claim);
 extern const struct term *claim_term (const struct claim *claim);
 extern uint64_t claim_number (const struct claim *claim);
 
-/* Claim a device that was opened later.  IS_OURS: it was named at the start, so a higher term there
- * is a rival's; else the user is adding it, and it is refused if it is another's.  OVERWRITE:
- * not if that other is idle, and the user gives it up.
+/* Claim a device that was opened after the start.  If it IS_OURS, it was named at the start, so a
+ * higher term there belongs to a rival.  Otherwise the user is adding it, and it is refused if it
+ * belongs to another mirror, unless that mirror is idle and the user says OVERWRITE.
  */
 extern bool claim_device (struct claim *claim, const struct spec *spec, struct block_device *bdev,
                           bool is_ours, bool overwrite, char **error);
 
-/* Another server has taken over: tell the owner TEXT, unless it has been told. */
+/* Another server has taken over: notify the owner with TEXT, once. */
 extern void claim_lose (struct claim *claim, const char *text);
 
-/* A request has failed: if that was for a takeover, the owner hears of it first.  With no lock. */
+/* A request has failed: if a takeover was the cause, notify the owner first.  Hold no lock. */
 extern void claim_review (struct claim *claim);
 
-/* True if another server has taken over.  Then it waits until the owner has been told. */
+/* True if another server has taken over.  Then it waits until the owner has been notified. */
 extern bool claim_is_lost (struct claim *claim);
-/* True if it is lost to one who may have no majority either.  A new start finds out.  No lock. */
+/* True if the claim is lost to a rival that may have no majority either; a new start finds out.
+ * Takes no lock.
+ */
 extern bool claim_is_undecided (const struct claim *claim);
 
 #endif /* DMIO_VOLUME_CLAIM_H */

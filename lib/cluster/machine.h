@@ -35,7 +35,7 @@ extern char *machine_spec (const struct machine *m, const char *name, const char
 /* The name of the volume, if the SPEC TEXT is such an export with that ROLE; else NULL. */
 extern char *machine_volume_of (const char *text, const char *role);
 
-/* The SPEC of the copy of the log that is beside the leg TEXT, if that is on a machine; or NULL. */
+/* The SPEC of the copy of the log that is on the machine of the leg TEXT; or NULL. */
 extern char *machine_log_of (const char *text);
 
 /* The size in bytes of a copy of the log for a volume of SIZE: with checksums, and room to grow. */
@@ -68,12 +68,13 @@ machine_error_clear (struct machine_error *e)
 extern char **machine_list (const struct machine *m, unsigned int timeout,
                             struct machine_error *error);
 
-/* See to it that there is the export that the SPEC TEXT means.  A new one gets *SIZE bytes, and
- * a *TOKEN that is not 0; else *SIZE is set. */
+/* Create the export that the SPEC TEXT means, unless it exists.  A new export gets *SIZE bytes, and
+ * *TOKEN is not 0. For an existing one, *SIZE is set.
+ */
 extern bool machine_create (const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
                             struct machine_error *error);
 
-/* Take that back. */
+/* Remove the export that machine_create has made with this TOKEN. */
 extern bool machine_discard (const char *text, uint32_t token, unsigned int timeout, char **error);
 
 /* Give the export of a backup SIZE bytes, which is at least TAIL more than it has.  Its last TAIL
@@ -81,8 +82,9 @@ extern bool machine_discard (const char *text, uint32_t token, unsigned int time
 extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
                           char **error);
 
-/* The SPEC TEXT could not be opened, with the errno ERR.  If that is since it names a machine, what
- * to name instead; else NULL. */
+/* The SPEC TEXT could not be opened, with the errno ERR.  If the cause is that it names a machine,
+ * returns advice on what to name instead; else NULL.
+ */
 extern char *machine_advise (const char *text, int err);
 
 #endif /* DMIO_VOLUME_MACHINE_H */

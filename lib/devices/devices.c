@@ -23,7 +23,7 @@
 /* A larger sidecar is something else: no log needs more than 70 MB. */
 #define MAX_SIDECAR_BYTES (UINT64_C (1) << 30)
 
-/* A read-only volume gives up a leg of which more has to be corrected. */
+/* A read-only volume drops a leg that needs more corrections than this in memory. */
 #define MAX_CORRECTED_BYTES (UINT64_C (256) << 20)
 
 struct devices {
@@ -81,15 +81,10 @@ devices_free (struct devices *all)
 }
 
 void
-devices_set_timeouts (struct devices *all)
+devices_configure (struct devices *all, bool have_timeouts, bool is_dry_run)
 {
-  all->have_timeouts = true;
-}
-
-void
-devices_dry_run (struct devices *all)
-{
-  all->is_dry_run = true;
+  all->have_timeouts = have_timeouts;
+  all->is_dry_run = is_dry_run;
 }
 
 bool
@@ -415,7 +410,7 @@ could_be_written (const struct device *d)
   return file == NULL || (!is_read_only && access (d->spec->absolute, W_OK) == 0);
 }
 
-/* The region of D is its whole device.  Returns 0 or an errno. */
+/* The region of D is still its whole device.  Returns 0 or an errno. */
 static int
 check (const struct devices *all, struct device *d, unsigned int flags, char **error)
 {
@@ -467,8 +462,10 @@ is_same_file (const struct device *a, const struct device *b)
          a->region.bdev->file == b->region.bdev->file;
 }
 
-/* A leg server gives each export that it opens a random id.  As two members it would count twice,
- * and each would shut out the other (T2).  Returns the other, or NULL. */
+/* Returns another open device that is the same export as D, or NULL.  A leg server gives each open
+ * export a random id.  As two members the export would count twice, and each would shut out the
+ * other (T2).
+ */
 static struct block_device *
 find_alias (struct devices *all, const struct device *d, const struct block_device *instead,
             char **error)
@@ -489,8 +486,8 @@ find_alias (struct devices *all, const struct device *d, const struct block_devi
 }
 
 /* An export can have several URIs, and can be a disk of this machine.  So unless count= says where
- * the copy ends, a leg counts as being on its device if one of them is on a server, and it would
- * fit. Another copy does if both are.
+ * the copy ends, a leg is assumed to share the copy's device if either is on a server and the leg
+ * would fit there.  Another copy is assumed to share it if both are on servers.
  */
 sector_t
 device_room_before (const struct device *d, const struct spec *other, sector_t count)

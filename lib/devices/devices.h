@@ -4,8 +4,8 @@
  */
 
 /* The table of the members of a volume: its legs, and the copies of its log with their checksums.
- * It opens them through the gate, and knows which sectors each has: one part of a device can be a
- * leg, and others can hold copies of the log.  Any thread can call these functions, one at a time
+ * It opens them through the write gate, and knows which sectors each uses, since one device can
+ * hold a leg and copies of the log.  Any thread can call these functions, but only one at a time
  * for each struct device.
  */
 
@@ -22,16 +22,16 @@ enum device_role {
   DEVICE_TRIAL, /* it is only open to be tried or labelled */
 };
 
-/* What is in a file of its own that is too short for a log.  Anything else may be the user's. */
+/* What a file holds that is too short for a log.  REMAINS_NONE: it may be the user's data. */
 enum device_remains { REMAINS_NONE, REMAINS_BLANK, REMAINS_OF_LOG };
 
-/* The module that adds it can keep more behind it, and sets the fields up to the empty line. */
+/* The module that adds a device sets the first group of fields, and may embed the struct. */
 struct device {
   struct permit permit;
   unsigned int direct;   /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
   bool is_own;           /* a leg's own copy of the log (L1) */
-  bool is_sidecar;       /* one of those in a file, which nobody has named */
-  struct identity known; /* what another copy has to be, if the start could not open it */
+  bool is_sidecar;       /* an own copy in a file, which nobody has named */
+  struct identity known; /* what any other copy must be, if the start could not open it */
 
   enum device_role role;
   struct spec *spec; /* atomic, as is the next: see device_relocate */
@@ -40,7 +40,7 @@ struct device {
   bool behind_leg;             /* a leg has the first sector of the same device */
   enum device_remains remains; /* device_end has found these, and has returned ENOENT */
   bool has_changed;            /* it could not be opened, since the gate found something else */
-  struct block_device *alias;  /* it could not be opened, since that is the same export; or NULL */
+  struct block_device *alias; /* if it could not be opened because this device is the same export */
 
   unsigned int windows; /* atomic, for sum-store.c: its checksums are open */
 
@@ -51,19 +51,19 @@ struct device {
   unsigned int holds;
   int refs;
   bool is_taken, is_in_use; /* it has its sectors; see device_set_in_use */
-  bool is_dropped;          /* it is only still held */
+  bool is_dropped;          /* it stays in the list only until its holds end */
   GPtrArray *old_specs, *old_ids;
   void (*clear) (struct device *d);
 };
 
-/* TIMEOUT: of NBD servers, in seconds.  READ_ONLY: each device is opened so, and its user gets an
- * overlay on it (M4).  devices_free closes all.
+/* TIMEOUT is for NBD servers, in seconds.  With READ_ONLY each device is opened read-only, under an
+ * overlay that keeps writes in memory (M4). devices_free closes all devices.
  */
 extern struct devices *devices_new (unsigned int timeout, bool read_only);
-/* Before any is opened: requests to files and disks can be left behind (P2). */
-extern void devices_set_timeouts (struct devices *all);
-/* Likewise: those that could not be opened for writing are refused, though none is. */
-extern void devices_dry_run (struct devices *all);
+/* Before any device is opened.  HAVE_TIMEOUTS: requests to files and disks that hang are abandoned
+ * (P2).  IS_DRY_RUN: devices that are not writable are refused, although they are only read.
+ */
+extern void devices_configure (struct devices *all, bool have_timeouts, bool is_dry_run);
 extern bool devices_are_read_only (const struct devices *all);
 extern void devices_free (struct devices *all);
 
@@ -74,23 +74,23 @@ extern void devices_quiesce (struct devices *all);
  * The table
  */
 
-/* Append a device that begins a struct of SIZE bytes, which is zero otherwise.  CLEAR, which may be
- * NULL, frees what that has.  NULL if there are DM_IO_MAX_REGIONS with that role.
+/* Append a device as the first member of a zeroed struct of SIZE bytes.  CLEAR, which may be NULL,
+ * frees the other members.  NULL if DM_IO_MAX_REGIONS devices have that role already.
  */
 extern void *devices_add (struct devices *all, enum device_role role, struct spec *spec,
                           size_t size, void (*clear) (struct device *d));
 
-/* Take D out and close it; if it is held, then when that ends. */
+/* Take D out of the table and close it, as soon as nobody holds it. */
 extern void devices_drop (struct devices *all, struct device *d);
 
 /* Put D behind all others. */
 extern void devices_put_last (struct devices *all, struct device *d);
 
-/* Those with ROLE, in order.  Their memory stays until the array is released. */
+/* The devices with ROLE, in order.  Their memory stays valid until the array is released. */
 extern GPtrArray *devices_list (struct devices *all, enum device_role role);
 extern unsigned int devices_count (struct devices *all, enum device_role role);
 
-/* D, a pointer to TYPE, is each of them that has not been dropped meanwhile. */
+/* Set D, a pointer to TYPE, to each device with ROLE that has not been dropped meanwhile. */
 #define FOR_EACH_DEVICE(type, d, all, role)                                                        \
   for (struct device_walk walk_##d                                                                 \
        __attribute__ ((cleanup (device_walk_end))) = { devices_list (all, role), 0, false };       \
@@ -106,8 +106,8 @@ struct device_walk {
 extern void *device_walk_next (struct device_walk *walk);
 extern void device_walk_end (struct device_walk *walk);
 
-/* Keep a device open, also after devices_drop: that with this BDEV, which may be NULL; or that with
- * this ROLE and ID.  NULL if none such is open.
+/* Hold a device, which keeps it open even after devices_drop.  It is found by its BDEV, which may
+ * be NULL, or by its ROLE and ID.  NULL if no such device is open.
  */
 extern struct device *devices_hold (struct devices *all, const struct block_device *bdev);
 extern struct device *devices_hold_id (struct devices *all, enum device_role role, const char *id);
@@ -126,8 +126,8 @@ device_end_hold (struct device **d)
 /* What the write gate has admitted as the open leg with this ID; all zero if there is none. */
 extern struct admitted devices_admitted_leg (struct devices *all, const char *id);
 
-/* The mirror or the log has D now, so that only devices_drop closes it.  The next holds all such
- * that are on disks.
+/* The mirror or the log uses D now, so that only devices_drop closes it. devices_hold_disks holds
+ * all such devices that are on disks, until the array is released.
  */
 extern void device_set_in_use (struct devices *all, struct device *d);
 extern GPtrArray *devices_hold_disks (struct devices *all);
@@ -136,8 +136,7 @@ extern GPtrArray *devices_hold_disks (struct devices *all);
 extern void device_relocate (struct devices *all, struct device *d, struct spec *spec,
                              const char *id);
 
-/* Close the disks that have been taken out, so that they can return (bdev_release).  True if any
- * is. */
+/* Close pulled disks, so that they can return (bdev_release).  True if there is any. */
 extern bool devices_release_pulled (struct devices *all);
 
 /*----------------------------------------------------------------------
@@ -150,16 +149,17 @@ enum {
   OPEN_AT_START = 1 << 2,  /* the user can still change the parameters */
 };
 
-/* Open D in two steps, so that NBD servers can be connected to at the same time.  device_end checks
- * that D is fit for its purpose, and takes its sectors, also if INSTEAD, which may be NULL, has
- * them.  It returns 0, or a positive errno and a message.  A leg server has not heard a term yet.
+/* Open D in two steps, so that several NBD servers can be connected to at once. device_end checks
+ * that D is fit for its purpose, and takes its sectors, even if INSTEAD, which may be NULL, has
+ * them.  It returns 0, or a positive errno and a message.  A leg server has not seen our term yet.
  */
 extern void device_begin (struct devices *all, struct device *d, unsigned int flags);
 extern int device_end (struct devices *all, struct device *d, unsigned int flags,
                        const struct block_device *instead, char **error);
 
-/* Close D if it is open, and give back its sectors.  Nobody may hold a copy; for who holds a leg,
- * this waits. */
+/* Close D if it is open, and give back its sectors.  A copy of the log must not be held.  For a
+ * leg, this waits until all holds have ended.
+ */
 extern void device_close (struct devices *all, struct device *d);
 
 /* A device with the role DEVICE_TRIAL that is open, or NULL; to be ended with devices_drop. */
@@ -187,8 +187,8 @@ extern bool device_is_raw (const struct device *d, char **error);
 /* Take all sectors that the spec of D means now, as its device may have grown. */
 extern bool device_resize (struct devices *all, struct device *d, char **error);
 
-/* How many sectors of the open copy of the log D come before a region of at least COUNT sectors at
- * OTHER.  With an NBD server nothing else keeps them apart, and the log uses only the beginning of
+/* The number of sectors of the open log copy D that lie before a region of at least COUNT sectors
+ * at OTHER.  On an NBD server nothing else keeps the two apart.  The log uses only the beginning of
  * its region.
  */
 extern sector_t device_room_before (const struct device *d, const struct spec *other,
@@ -197,13 +197,11 @@ extern sector_t device_room_before (const struct device *d, const struct spec *o
 /* False if D, a copy of the log, is open and has fewer SECTORS. */
 extern bool device_has_room (const struct device *d, sector_t sectors, char **error);
 
-/* The copy D is no regular file, and so many SECTORS of it may be written, for the log and the
- * checksums.
- */
+/* The copy D is not a regular file: allow the log and the checksums to use its first SECTORS. */
 extern void device_offer (struct devices *all, struct device *d, sector_t sectors);
 
-/* It is to write so many.  False if they were not offered, or another region may begin there; else
- * none can from now on.
+/* Reserve the first SECTORS of D, so that no other region can begin there.  False if they were not
+ * offered, or if another region may begin there already.
  */
 extern bool device_reserve (struct devices *all, struct device *d, sector_t sectors);
 

@@ -15,7 +15,7 @@
 #include "inspect/sidecar.h"
 
 #define MIB ((sector_t)2048)
-/* So much of a disk is overwritten at its start when it gets a label. */
+/* Labelling overwrites so much at the start of a disk. */
 #define HEAD_SECTORS (4 * MIB)
 
 /* What a disk had at its ends. */
@@ -93,7 +93,7 @@ labelling_has_room (struct block_device *bdev, const struct disk_label *label, s
                                      disk_label_tail (label);
 }
 
-/* The first copy comes last: with it, the disk is labelled. */
+/* The first copy of the disk label is written last, since it makes the disk a labelled one. */
 bool
 labelling_repair (struct block_device *bdev, const struct disk_label *label, bool is_complete,
                   const char **wrong)
@@ -172,7 +172,7 @@ choose_label (const struct device *d, sector_t volume, bool is_complete)
                            (d->spec->is_log ? DISK_LABEL_NO_LEG : 0));
 }
 
-/* D is the whole disk.  Returns the part of it that is meant. */
+/* D is the whole disk.  Returns the leg or the copy of the log on it. */
 static struct spec *
 write_label (struct labelling *l, const struct device *d, const struct disk_label *label,
              bool is_complete, char **error)
@@ -201,7 +201,7 @@ write_label (struct labelling *l, const struct device *d, const struct disk_labe
   return NULL;
 }
 
-/* Only a disk that has the new label gets its ends back. */
+/* Restore both ends of the disk, but only if it has the new disk label. */
 static bool
 undo (const struct undo *u, char **error)
 {
@@ -237,7 +237,7 @@ labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner)
  * New members
  */
 
-/* The leg will begin behind the label, so what the disk holds now cannot become the volume. */
+/* The leg will begin after the disk label, so the disk's contents cannot become the volume. */
 static bool
 is_empty (const struct device *d, char **error)
 {
@@ -286,8 +286,8 @@ labelling_first (struct labelling *l, struct devices *devices, struct spec **spe
   return *error == NULL;
 }
 
-/* True if PART, on a labelled disk, is a leg of LOG; or is large enough, and has no log that could
- * belong to another.
+/* True if the disk of PART can keep its disk label: PART is a leg of LOG, or it is large enough and
+ * has no log that could belong to another mirror.
  */
 static bool
 keeps_label (struct inspections *all, struct dm_log *log, const struct spec *part)

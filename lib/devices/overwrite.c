@@ -25,7 +25,7 @@
 /* What was found of a target that is not in use. */
 typedef struct {
   char *holds; /* NULL: nothing known */
-  bool is_log; /* that is a log, or a label */
+  bool is_log; /* it holds a log or a disk label */
   struct foreign foreign;
 } findings;
 
@@ -38,8 +38,8 @@ findings_clear (findings *f)
 
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC (findings, findings_clear)
 
-/* A new leg or log may begin in the midst of something, other than the volume.  A log is small
- * enough for the free blocks of a file system, so its place counts also if it is blank.
+/* A new leg or log may begin in the middle of other data on its device.  A log is small enough to
+ * fit into the free blocks of a file system, so its location is reported even if it is blank.
  */
 static void
 look_around (const struct device *t, findings *f)
@@ -97,7 +97,7 @@ look (const struct device *t, const char *own, findings *f, char **error)
   return true;
 }
 
-/* At a start nobody can say --overwrite, so a log that is left beside a new file is no obstacle. */
+/* Nobody can say --overwrite at a start, so a leftover sidecar does not block a new, blank file. */
 static bool
 is_foreign_at_start (const struct device *t, const findings *f)
 {
@@ -151,7 +151,7 @@ overwrite_may_sync (const struct device *source, const struct device *t, char **
   return true;
 }
 
-/* False if the user has to say more than they have. */
+/* False if the user has not given enough consent. */
 static bool
 check_consent (const struct device *t, const findings *f, struct command_context *cmd, char **error)
 {
@@ -167,7 +167,7 @@ check_consent (const struct device *t, const findings *f, struct command_context
   return !cmd->asked;
 }
 
-/* What the volume holds, too, is the leg's own. */
+/* Content that the volume has, too, is the leg's own, and needs no consent. */
 static void
 forget_own (findings *f, const struct device *volume, const char *own)
 {
@@ -198,7 +198,7 @@ overwrite_may_add_leg (const struct device *t, const struct device *volume, stru
   return true;
 }
 
-/* True if the copy of the log at PLACE has legs that are not those of LOG, though its id is. */
+/* True if the log at LOCATION has the UUID of LOG but other legs, as in a copied mirror. */
 static bool
 is_log_of_copy (const struct spec *location, struct dm_log *log)
 {
@@ -224,7 +224,7 @@ is_log_of_copy (const struct spec *location, struct dm_log *log)
   return false;
 }
 
-/* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
+/* Unlike a leg, a location for the log is expected to be blank: data of any kind needs consent. */
 bool
 overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct command_context *cmd,
                         char **lost, char **error)
@@ -293,8 +293,8 @@ is_whole_file (const struct device *t)
   return !t->spec->has_count && device_is_file (t);
 }
 
-/* Data of no known kind may be a copy that was destroyed, which is written anew; but dmio makes no
- * file that ends within a sector.
+/* Unrecognised data may be a destroyed copy, which is written again.  But dmio creates no file that
+ * ends within a sector.
  */
 bool
 overwrite_may_start_copy (const struct device *t, bool is_other, char **lost, char **error)

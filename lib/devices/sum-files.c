@@ -3,7 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The files of the checksums.  Writes may wait for this, so it can be left behind (P2). */
+/* The sidecar files of the checksums.  Client writes may wait while one is opened, so an open that
+ * hangs is abandoned (P2).
+ */
 
 #include <config.h>
 
@@ -19,8 +21,9 @@
 #include "dm-sum/sum-format.h"
 #include "inspect/sidecar.h"
 
-/* Why the regular file FD must not be overwritten by a copy of so many SECTORS, or NULL.  With only
- * the sectors of a header the size of the volume is not known yet, and nothing is overwritten.
+/* Why the regular file FD must not be overwritten by a copy of so many SECTORS, or NULL.  If
+ * SECTORS covers only the header, the size of the volume is not known yet, and nothing is
+ * overwritten.
  */
 static const char *
 why_not_sums (int fd, sector_t sectors)
@@ -68,8 +71,9 @@ create_sums (const char *path, const char *location, uint64_t size, char **error
   return check_sized (path, r, error);
 }
 
-/* They belong to a copy of the log that has passed the gate.  Their header is checked when they are
- * open. */
+/* The checksums belong to a copy of the log that has passed the write gate.  Their header is
+ * checked once they are open.
+ */
 static bool
 open_locked (const char *path, unsigned int flags, struct io_region *region, char **error)
 {
@@ -91,7 +95,9 @@ is_absent (const char *path)
                                    S_ISREG (st.st_mode) && st.st_size < DM_IO_SECTOR_SIZE;
 }
 
-/* A copy of the log whose file system is away for now is still to have checksums beside it. */
+/* A copy of the log whose file system is absent for now should still get a sidecar for checksums
+ * later.
+ */
 static int
 why_no_path (const char *location, char **error)
 {
@@ -104,8 +110,8 @@ why_no_path (const char *location, char **error)
   return -EIO;
 }
 
-/* The file is changed only when it is open, and so locked: it may be something else that somebody
- * uses.  One that is open may be in a directory that this process cannot search any more.
+/* The file is changed only when it is open and thus locked: it may be somebody else's.  An open
+ * file may be in a directory that this process cannot search any more.
  */
 static int
 open_now (const char *location, sector_t sectors, struct io_region *region, char **error)
@@ -235,7 +241,7 @@ close_sums_to_read (void *context, struct io_region *region, bool remove)
 const struct dm_sum_store sum_files_to_read = { .open = open_sums_to_read,
                                                 .close = close_sums_to_read };
 
-/* Only a file that has checksums, and that nobody uses. */
+/* Removes the file only if it holds checksums, and nobody uses it. */
 void
 sum_files_remove (const char *location)
 {

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Opens the checksums behind a copy of the log, as a window on its device, which that holds.  With
- * one device for both, an NBD server needs no second connection, and its term (T1) and its doubts
- * (S5) hold for the checksums as for the log.
+/* Opens the checksums that follow a copy of the log, as a window that holds the copy's device.
+ * With one device for both, an NBD server needs no second connection.  Its term (T1) and the wait
+ * for late writes (S5) then cover the checksums as well as the log.
  */
 
 #include <config.h>
@@ -25,8 +25,8 @@ is_area (const struct device *d)
   return d->region.bdev != NULL && !device_is_file (d);
 }
 
-/* The copy of the log, held, on which OPEN is a window or, if that is NULL, at PLACE.  NULL for a
- * file.
+/* Hold the copy of the log under the window OPEN or, if OPEN is NULL, the copy at LOCATION.  NULL
+ * if the copy is a file.
  */
 static struct device *
 hold_area (const struct sum_store *s, const struct block_device *open, const char *location)
@@ -47,7 +47,7 @@ is_ready (const struct sum_store *s, struct block_device *bdev, char **error)
          refuse (error, "old writes may still land there");
 }
 
-/* A place that is too small is no fault: the log may have been given it for itself alone. */
+/* A location that is too small is no fault: the log may have been given it for itself alone. */
 static int
 open_behind (struct sum_store *s, struct device *d, sector_t sectors, struct io_region *region,
              char **error)
@@ -83,7 +83,9 @@ files_of (const struct sum_store *s)
   return devices_are_read_only (s->devices) ? &sum_files_to_read : &sum_files;
 }
 
-/* Beside another file under the name of the copy, the checksums are somebody else's, too (L7). */
+/* If another file has taken the name of the copy, the sidecar with the checksums is not ours either
+ * (L7).
+ */
 static bool
 is_in_place (const struct sum_store *s, const char *location, char **error)
 {
@@ -107,8 +109,8 @@ open_sums (void *context, const char *location, sector_t sectors, struct io_regi
   return files_of (s)->open (NULL, location, sectors, region, error);
 }
 
-/* Without their first page they are no checksums any more.  If that fails, the log has still not
- * their token.
+/* Zeroing the first page invalidates the checksums.  If that fails they still do not count, as the
+ * log lacks their token.
  */
 static void
 erase (struct block_device *bdev, sector_t sector)
@@ -138,7 +140,7 @@ close_sums (void *context, struct io_region *region, bool remove)
   device_let_go (d); /* the hold of the window */
 }
 
-/* NULL unless they are those of the very replica that LOG is. */
+/* The export with the digests of LOG; NULL unless it belongs to that very replica. */
 static struct block_device *
 open_digests (struct block_device *log)
 {

@@ -32,7 +32,9 @@ extern const struct dm_sum_store sum_files;
 /* With overlays on the files that exist (M4). */
 extern const struct dm_sum_store sum_files_to_read;
 
-/* Remove the checksums of the copy of the log at PLACE, where a symbolic link may be now. */
+/* Remove the checksums of the copy of the log at LOCATION, even if a symbolic link has replaced
+ * that copy.
+ */
 extern void sum_files_remove (const char *location);
 
 #endif /* DMIO_DEVICES_SUM_STORE_H */

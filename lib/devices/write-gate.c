@@ -66,7 +66,7 @@ permit_of_log (const struct identity *recorded, const struct inspection *seen)
 }
 
 /*----------------------------------------------------------------------
- * Disks that are opened anew
+ * Disks that are reopened
  */
 
 static bool
@@ -197,7 +197,7 @@ check (struct block_device *bdev, const struct spec *spec, const struct permit *
     return changed;
   if (permit->is_overlaid)
     return "has got something else over its label, and is left as it is";
-  /* The kernel knows less of a disk in a container, but a label is the same everywhere. */
+  /* A container hides some of a disk's ids, but a disk label is the same everywhere. */
   if (!permit->is_named && (permit->recorded.kind == IDENTITY_LABEL ?
                               !is_still (&permit->recorded, &now.identity) :
                               identity_differs (&permit->recorded, &now.identity)))
@@ -255,7 +255,7 @@ write_gate_create (const char *path, uint64_t size, const struct stat *like)
   return -open_file_create (path, size, like);
 }
 
-/* It may outlive its caller. */
+/* A change that hangs is abandoned, so this may outlive its caller. */
 struct change {
   enum { RESIZE, REMOVE, LINK } what;
   char path[PATH_MAX], target[PATH_MAX];
@@ -349,7 +349,7 @@ has_mark (const char *path, const char *mark)
   struct stat st;
 
   if (fd == -1)
-    return true; /* the write tells what is wrong */
+    return true; /* the write will report what is wrong */
 
   const bool is_read =
     fstat (fd, &st) == 0 && S_ISREG (st.st_mode) && read (fd, head, sizeof head - 1) != -1;

@@ -3,10 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one way to open a member of a volume for writing, and to make, change or delete one by its
- * name (L7).  A name can lead to something else at any moment.  So the gate looks at what it has
- * opened, before anything is written, and again whenever a disk is opened anew.  Any thread can
- * call these functions.  tests/plugin/layers.py sees to it that there is no other way.
+/* The only way to open a member of a volume for writing, and to create, change or delete one by its
+ * name (L7).  A name can lead to something else at any moment.  So the gate checks what it has
+ * opened before anything is written, and again whenever a disk is reopened.  Any thread can call
+ * these functions. tests/plugin/layers.py checks that there is no other way.
  */
 
 #ifndef DMIO_DEVICES_WRITE_GATE_H
@@ -15,22 +15,21 @@
 #include "dm-io/open-bdev.h"
 #include "inspect/inspect.h"
 
-/* Why something may be written.  A file or an export is taken at its place (L3); a leg server
- * checks its own label (Q1).
+/* Why a device may be written.  A file or an export is accepted by its location (L3); a leg server
+ * checks its replica label itself (Q1).
  */
 struct permit {
   bool is_named;            /* by the user, in this very command */
-  struct identity recorded; /* else a disk has to be this, unless none was ever recorded (L5) */
+  struct identity recorded; /* otherwise a disk must have this identity, if one is recorded (L5) */
 
-  /* What was seen when that was decided, unless KIND is LOCATION_ABSENT: it has to be that still.
-   */
+  /* What was seen, which must not have changed since, unless KIND is LOCATION_ABSENT. */
   enum location_kind kind;
   dev_t device;
   ino_t inode;
   struct identity seen, hardware;
   bool was_missing; /* then nothing may be there now */
   bool is_overlaid; /* see struct medium */
-  bool is_no_disk;  /* at least none whose label could be read; then none may be there now */
+  bool is_no_disk;  /* no readable disk was seen, so none may be there now */
 };
 
 /* SEEN may be NULL. */
@@ -38,7 +37,7 @@ extern struct permit permit_of_user (const struct inspection *seen);
 extern struct permit permit_of_log (const struct identity *recorded, const struct inspection *seen);
 
 /* As bdev_open_begin and bdev_open_end, for NAME, which is the device of SPEC.  errno is EXDEV if
- * the warrant does not cover what is there.  *ERROR is to be freed with g_free.
+ * the permit does not cover what is there.  *ERROR is to be freed with g_free.
  */
 extern struct bdev_opening *write_gate_begin (const char *name,
                                               const struct dm_bdev_options *options);
@@ -55,7 +54,9 @@ struct admitted {
 
 extern struct admitted write_gate_admitted (const struct block_device *bdev);
 
-/* The disk BDEV is closed (bdev_release).  From now on it is opened as SPEC, and has to be SEEN. */
+/* The disk BDEV is closed (bdev_release).  From now on it is reopened as SPEC, and must be the disk
+ * that was SEEN.
+ */
 extern void write_gate_redirect (struct block_device *bdev, struct spec *spec,
                                  const struct inspection *seen);
 
@@ -66,16 +67,17 @@ extern void write_gate_redirect (struct block_device *bdev, struct spec *spec,
 /* As open_file_create, which replaces nothing. */
 extern int write_gate_create (const char *path, uint64_t size, const struct stat *like);
 
-/* The rest acts only on the file that SEEN describes; else it gives EXDEV.  That is a symbolic link
- * itself, and not its target, except for write_gate_resize.  ETIMEDOUT: the place hangs, and it may
- * still be done later.
+/* The other functions act only on the file that SEEN describes, and otherwise return EXDEV.  Only
+ * write_gate_resize follows a symbolic link.  ETIMEDOUT: the file system hangs, and the change may
+ * still happen later.
  */
 extern int write_gate_resize (const char *path, const struct stat *seen, uint64_t size);
 extern int write_gate_remove (const char *path, const struct stat *seen);
-/* Put the file FROM in the place of TO, durably.  SEEN is TO; NULL: a sidecar of ours, or nothing.
+/* Rename FROM to TO, durably.  SEEN describes TO; NULL means that TO is a sidecar of ours, or is
+ * absent.
  */
 extern int write_gate_rename (const char *from, const char *to, const struct stat *seen);
-/* Put a symbolic link in its place, at once but not durably. */
+/* Replace PATH by a symbolic link to TARGET, atomically but not durably. */
 extern int write_gate_link (const char *path, const struct stat *seen, const char *target);
 
 /* Replace the small file at PATH by TEXT, durably, unless it holds something that does not begin

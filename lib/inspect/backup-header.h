@@ -3,9 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The header of the label of a backup (dmio-backup(5)), by which a server knows one, too.  It is
- * the first block of a sidecar, or the last of any other region.  Any thread can call these
- * functions.
+/* The backup header (dmio-backup(5)), by which a server, too, recognises a backup.  It is the first
+ * block of a sidecar, or the last block of any other region.  Any thread can call these functions.
  */
 
 #ifndef DMIO_BACKUP_HEADER_H
@@ -30,8 +29,8 @@ enum backup_state {
 struct backup_header {
   enum backup_state state;
   struct extents extents;
-  uint64_t instant; /* of the last whole image, in nsec since 1970; or 0 */
-  uint64_t mtime;   /* of a whole image with a sidecar */
+  uint64_t instant; /* snapshot time of the last consistent image, in nsec since 1970; or 0 */
+  uint64_t mtime;   /* of a consistent image with a sidecar */
   uint64_t writer;  /* random, for each backup */
   uint64_t table_hash;
   char uuid[40], name[184]; /* of the volume */
@@ -46,10 +45,12 @@ extern void backup_header_encode (const struct backup_header *h, char block[BACK
 
 /* True if the file at the canonical PATH has the sidecar of a backup, and none of a leg. */
 extern bool backup_header_beside (const char *path, struct backup_header *h);
-/* True if REGION is a backup with the label at its end, or has data of one on its device. */
+/* True if REGION ends with a backup header, or holds data of a backup whose header is at the end of
+ * the device.
+ */
 extern bool backup_header_behind (const struct io_region *region, struct backup_header *h);
 
-/* True if the file SIDECAR is such a label. */
+/* True if the file SIDECAR has a backup header. */
 extern bool backup_header_in_file (const char *sidecar, struct backup_header *h);
 
 #endif /* DMIO_BACKUP_HEADER_H */

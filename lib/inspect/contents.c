@@ -76,7 +76,7 @@ zero_extent (const struct io_region *region, sector_t at, sector_t count)
   return MIN (extent.length / DM_IO_SECTOR_SIZE, count);
 }
 
-/* In pieces, so that a slow server answers each within its timeout. */
+/* Reads 1 MiB at a time, so that a slow server answers each request within its timeout. */
 enum contents_read
 contents_read (const struct io_region *region, sector_t at, sector_t count, void *buffer)
 {
@@ -231,8 +231,8 @@ describe_found (blkid_probe probe)
   return g_string_free (text, FALSE);
 }
 
-/* Partitioning tools keep the id of a table, or change nothing else: so only its partitions tell.
- * One that lacks its GPT has none.
+/* Partitioning tools may keep the id of a table, or change nothing but that id.  So our table is
+ * recognised only by its partitions.  A protective MBR without its GPT has none.
  */
 static bool
 is_our_table (blkid_probe probe)
@@ -261,7 +261,7 @@ has_vhd_footer (int fd, sector_t sectors)
          memcmp (cookie, VHD_COOKIE, sizeof cookie) == 0;
 }
 
-/* The first signature counts: a region that has several holds something all the more. */
+/* The first signature is enough: a region with several holds something in any case. */
 char *
 contents_besides_label (const struct io_region *region, bool is_labelled)
 {

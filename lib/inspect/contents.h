@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a region holds, as far as signatures tell.  These functions only read, through the device,
- * so they work for every kind of region.  Any thread can call them.
+/* What a region holds, going by signatures.  These functions only read, through the device, so they
+ * work for every kind of region.  Any thread can call them.
  */
 
 #ifndef DMIO_CONTENTS_H
@@ -22,11 +22,12 @@
  */
 extern char *contents_describe (const struct io_region *region);
 
-/* True if a log or the label of a disk begins there. */
+/* True if a log or a disk label begins there. */
 extern bool contents_are_of_mirror (const struct io_region *region);
 
-/* As contents_describe; but not that, nor the partition table that goes with the label if it
- * IS_LABELLED. */
+/* As contents_describe, but ignores a log or disk label; and if the region IS_LABELLED, the
+ * partition table that goes with the disk label.
+ */
 extern char *contents_besides_label (const struct io_region *region, bool is_labelled);
 
 /* If a disk image that is not raw begins at SECTOR: its format, as qemu calls it.  Else NULL. */

@@ -130,8 +130,9 @@ encode (const struct disk_label *label, const char *magic, void *block)
   memcpy (block, &stored, sizeof stored);
 }
 
-/* Each copy lies where a partition table leaves room for boot code.  The table with the second one
- * keeps mkfs and its kin from taking the partition for empty; the kernel does not read it.
+/* Each copy of the disk label lies in the boot code area of a partition table.  The table with the
+ * second copy keeps mkfs and similar tools from taking the partition for empty; the kernel does not
+ * read it.
  */
 struct disk_label_part *
 disk_label_encode (const struct disk_label *label, bool is_complete, sector_t sectors,

@@ -3,10 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The label of a disk, as it is stored: see dmio-log(5).  It tells the disk from all others under
- * any name, and says where the copy of the log and the leg are.  A disk has it twice, with a
- * partition table (L10); one of a volume without the feature disk-labels has only the first copy.
- * These functions do no I/O.
+/* The stored format of a disk label: see dmio-log(5).  The disk label identifies a disk under any
+ * device name, and says where its copy of the log and its leg are.  A disk has two copies of it,
+ * and a partition table (L10).  Without the feature disk-labels it has only the first copy.  These
+ * functions do no I/O.
  */
 
 #ifndef DMIO_INSPECT_DISK_LABEL_H
@@ -21,14 +21,16 @@
 #define DISK_LABEL_SECOND_MAGIC "DMIO LG2"
 #define DISK_LABEL_BYTES 4096
 
-/* Sectors.  Nobody would choose that of the log for a log= of their own. */
+/* In sectors.  The log's sector is one that no user would choose for a log= of their own. */
 #define DISK_LABEL_SCRUB_SECTOR 1024
 #define DISK_LABEL_SECOND_SECTOR 2048
 #define DISK_LABEL_LOG_SECTOR 2056
 
-/* This text is in the place of the last scrub until 'dmioctl create' has finished. */
+/* This text replaces the scrub record until 'dmioctl create' has finished. */
 #define DISK_LABEL_UNFINISHED "dmio: create has not finished\n"
-/* And this one from 'dmioctl label repair --overwrite' until its leg is in sync again. */
+/* This text replaces it from 'dmioctl label repair --overwrite' until the disk's leg is in sync
+ * again.
+ */
 #define DISK_LABEL_SUSPECT "dmio: another program has written to this disk\n"
 
 enum disk_label_flags {
@@ -37,13 +39,13 @@ enum disk_label_flags {
 };
 
 struct disk_label {
-  char id[37];          /* a random UUID; empty: there is no label */
+  char id[37];          /* a random UUID; empty: there is no disk label */
   sector_t data_sector; /* where the leg begins; the log and the checksums end there */
   unsigned int flags;
 };
 
-/* A new label for a disk of so many SECTORS.  Its leg has room for a VOLUME of that size if that is
- * possible; then the checksums have less room to grow.
+/* A new disk label for a disk of so many SECTORS.  If possible the leg has room for a VOLUME of
+ * that size, even if that leaves the checksums less room to grow.
  */
 extern struct disk_label disk_label_new (sector_t sectors, sector_t volume, unsigned int flags);
 
@@ -56,7 +58,7 @@ extern sector_t disk_label_tail (const struct disk_label *label);
 extern sector_t disk_label_leg_sectors (const struct disk_label *label, sector_t sectors);
 extern sector_t disk_label_volume_sectors (sector_t leg);
 
-/* False if BLOCK is not that copy of a label. */
+/* False if BLOCK is not the first copy of a disk label, or with IS_SECOND the second. */
 extern bool disk_label_decode (const void *block, bool is_second, struct disk_label *label);
 
 /* What a disk has to hold, in whole blocks. */

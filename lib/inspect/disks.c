@@ -42,8 +42,8 @@ has_waiting_slave (struct udev_device *device, unsigned int depth) /* NOLINT(mis
   return has;
 }
 
-/* What 'dmioctl attach' has made, and what lies on that, waits for a server that may be this one.
- * So may a device that is suspended.
+/* A device of 'dmioctl attach', and anything stacked on it, may wait for this very server.  So may
+ * a suspended device.
  */
 static bool
 may_wait_for_us (struct udev_device *device, unsigned int depth) /* NOLINT(misc-no-recursion) */

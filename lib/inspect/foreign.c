@@ -4,7 +4,7 @@
  */
 
 /* Searches for logs of other mirrors.  A log can be at any sector of a device, and a search of all
- * would take hours: so it covers the places that people choose.
+ * would take hours: so it covers the locations that people choose.
  */
 
 #include <config.h>
@@ -22,10 +22,10 @@
 #include "inspect/mounted.h"
 #include "inspect/sidecar.h"
 
-/* Each sector is looked at so near to the start and the end of a device, */
+/* Every sector is searched within these distances of the start and the end of a device, */
 #define HEAD_SECTORS (2 * MIB)
 #define TAIL_SECTORS (10 * MIB)
-/* and the start of each MiB so near to its end. */
+/* and the first sectors of each MiB within this distance of its end. */
 #define SPARSE_SECTORS (128 * MIB)
 
 struct search {
@@ -75,7 +75,7 @@ overlaps (const struct io_region *region, sector_t sector, sector_t count)
   return sector < region->sector + region->count && region->sector < sector + count;
 }
 
-/* Does the log have a leg in the region?  PLACE is where the log says that it is, or NULL. */
+/* Does the log have a leg in the region?  LOCATION is what the log records for itself, or NULL. */
 static bool
 has_leg_there (const struct search *s, const struct log_description *d, const struct spec *location)
 {

@@ -14,10 +14,9 @@
 #include "config/spec.h"
 
 struct foreign {
-  char *uuid; /* of the mirror; NULL: none was found */
-  char
-    *evidence;  /* such as "a.img.dmlog is the log of mirror UUID, so this may be a leg of that" */
-  bool is_sure; /* false: the log may be left over from a file that had this name */
+  char *uuid;     /* of the mirror; NULL: none was found */
+  char *evidence; /* such as "is the log of mirror UUID" */
+  bool is_sure;   /* false: the log may be left over from a file that had this name */
 };
 extern void foreign_clear (struct foreign *foreign);
 

@@ -30,11 +30,11 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "inspect/identity.h"
 
-/* With these begins the text of an identity; all others are of block devices. */
+/* The text of an identity begins with one of these, unless it is that of a block device. */
 #define FILE_PREFIX "file:"
 #define EXPORT_PREFIX "nbd:"
 #define LABEL_PREFIX "label:"
-/* And with these its tail. */
+/* The tail of an identity begins with one of these. */
 #define FILE_SYSTEM ",fs="
 #define REPLICA ",replica="
 
@@ -51,7 +51,7 @@ struct xfs_geometry {
 };
 #define XFS_GET_GEOMETRY _IOR ('X', 124, struct xfs_geometry)
 
-/* The attributes in sysfs that tell disks apart, from the best on. */
+/* The attributes in sysfs that identify a disk, best first. */
 static const struct {
   const char *kind, *attribute;
 } attributes[] = {
@@ -128,8 +128,8 @@ disk_identity (struct udev_device *disk)
   return value != NULL ? make ("udev:", value) : NULL;
 }
 
-/* The place on its disk, or its UUID if nothing is known of the disk.  A disk that was copied to
- * another has the same UUIDs.
+/* A partition is identified by its disk and offset, or by its UUID if nothing is known of the disk.
+ * The UUID is second best, since a copied disk has the same UUIDs.
  */
 static char *
 partition_identity (struct udev_device *partition)
@@ -187,7 +187,7 @@ file_identity (const char *path)
                           (uint32_t)st.stx_btime.tv_nsec);
 }
 
-/* The file is opened for this alone, and not if another program has a lease on it. */
+/* The file is opened for this alone, and not if another program holds a file lease on it. */
 static char *
 ask_xfs (const char *path)
 {
@@ -204,8 +204,8 @@ ask_xfs (const char *path)
   return uuid != NULL ? g_string_free (uuid, FALSE) : NULL;
 }
 
-/* The end of an identity, or NULL.  Other types than these make f_fsid of the number of their
- * device, which a reboot can change.
+/* The tail of a file's identity, or NULL.  Other types of file system derive f_fsid from their
+ * device number, which a reboot can change.
  */
 static char *
 file_system_of (const char *path, dev_t number_of_device)
@@ -246,7 +246,7 @@ identity_of_path (const char *path, const struct stat *st, sector_t sector)
   return take (file != NULL ? g_strconcat (file, uuid, NULL) : NULL);
 }
 
-/* Of a URI that GLib does not understand, it is not known what in it is secret. */
+/* A URI that GLib cannot parse gets no identity, since its secret parts could not be removed. */
 struct identity
 identity_of_export (const char *uri, sector_t sector, uint64_t replica)
 {

@@ -53,14 +53,14 @@ identity_is_replica (const struct identity *identity)
   return identity->kind == IDENTITY_EXPORT && identity->tail != 0;
 }
 
-/* Of the region from SECTOR on of the file or block device at PATH, which ST describes; whatever
- * label it has.
+/* The identity of the region from SECTOR on of the file or block device at PATH, which ST
+ * describes.  Any disk label is ignored.
  */
 extern struct identity identity_of_path (const char *path, const struct stat *st, sector_t sector);
-/* REPLICA is the id in the label of its leg server, or 0. */
+/* REPLICA is the id in the replica label of its leg server, or 0. */
 extern struct identity identity_of_export (const char *uri, sector_t sector, uint64_t replica);
 extern struct identity identity_of_label (const char *id);
-/* The id of that label, or NULL. */
+/* The id in the disk label, or NULL for other kinds of identity. */
 extern const char *identity_label (const struct identity *identity);
 
 #endif /* DMIO_INSPECT_IDENTITY_H */

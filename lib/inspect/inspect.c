@@ -118,7 +118,7 @@ inspections_renew (struct inspections *all)
 }
 
 /*----------------------------------------------------------------------
- * Copies of the log, and labels
+ * Copies of the log, and disk labels
  */
 
 static bool
@@ -130,7 +130,7 @@ read_block (struct block_device *bdev, sector_t sector, void *block)
          dm_io_sync_vm (1, &where, READ, block, NULL) == 0;
 }
 
-/* Only a partition is read for this. */
+/* Only partitions are read for this check. */
 struct block_device *
 inspect_refuse_partition (struct block_device *bdev, const char *name, char **error)
 {
@@ -241,7 +241,7 @@ find_label_in_log (struct block_device *bdev, struct medium *m)
   return true;
 }
 
-/* One bad sector does not hide whether a disk has a label: its other traces can be read. */
+/* One bad sector does not hide a disk label: its second copy and the log show it, too. */
 static bool
 read_label (struct block_device *bdev, struct medium *m)
 {
@@ -290,7 +290,8 @@ inspect_is_as_labelled (struct block_device *bdev, const struct disk_label *labe
   return is;
 }
 
-/* Partitioning tools keep the first copy, as they do boot code, and mkfs on a partition leaves it.
+/* Partitioning tools keep the first copy of the disk label, as they keep boot code, and mkfs on a
+ * partition does not reach it.  So a labelled disk may hold something else by now.
  */
 static char *
 find_overlay (const struct io_region *disk, const struct medium *m, bool has_log)
@@ -305,7 +306,7 @@ find_overlay (const struct io_region *disk, const struct medium *m, bool has_log
            contents_besides_label (&(struct io_region){ disk->bdev, at, disk->count - at }, true);
 }
 
-/* What is left of a label may be on a disk that has been given to something else. */
+/* A disk that has been reused for something else may still have parts of its disk label. */
 static void
 look_at_disk (struct known_medium *m)
 {

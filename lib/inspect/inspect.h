@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The one way to find out what is at a location (L6).  An inspection only reads, takes no lock, and
- * asks no NBD server: what those say is added by whoever has connected to them.  A set of
- * inspections looks at each file or disk once, under whatever names.  It is for one thread, and
+/* The only way to find out what is at a location (L6).  An inspection only reads, takes no lock,
+ * and asks no NBD server; the caller that connects to a server adds its answers.  A set of
+ * inspections reads each file or disk once, whatever names it has.  The set is for one thread, and
  * owns all that these functions return.
  */
 
@@ -30,13 +30,13 @@ struct medium {
   enum location_kind kind;
   char *path;               /* with symbolic links resolved; or the URI */
   struct stat st;           /* of a file or disk */
-  struct identity hardware; /* of a disk: what the kernel knows, whatever its label says */
+  struct identity hardware; /* of a disk: the kernel's ids, whatever its disk label says */
   sector_t sectors;         /* of a labelled disk */
   struct disk_label label;
-  bool is_unreadable;    /* a disk, which may have a label */
+  bool is_unreadable;    /* a disk, which may be labelled */
   bool is_label_damaged; /* it is known only from its second copy, or from the log */
   bool is_suspect;       /* see DISK_LABEL_SUSPECT */
-  char *overlay;         /* NULL, or what somebody has put over that label since, such as "a ..." */
+  char *overlay;         /* NULL, or a description of what was put over the disk label */
 };
 
 /* What an NBD server has said. */
@@ -88,16 +88,17 @@ extern void inspect_export (struct inspections *all, const struct spec *spec,
 /* Files and disks are looked at again from now on.  What was returned stays valid. */
 extern void inspections_renew (struct inspections *all);
 
-/* For pure functions, which must not wait.  These return what has been inspected.  Anything else is
- * absent for now, and the first such is noted; inspections_catch_up looks at that, and returns
- * false if there was none.  So the caller is repeated until it has seen all that it has asked for.
+/* For pure functions, which must not wait.  These return only what has been inspected already.  Any
+ * other location counts as absent for now, and the first such location is noted.
+ * inspections_catch_up inspects it, or returns false if none was noted.  So the pure function is
+ * repeated until it has seen all that it asks for.
  */
 extern const struct inspection *inspected (struct inspections *all, const struct spec *spec);
 extern const GPtrArray *inspected_disks (struct inspections *all);
 extern bool inspections_catch_up (struct inspections *all);
 
-/* For tests of those: take MEDIUM, which is copied, for what is at its path; and LOG, which may be
- * NULL, for the copy at SECTOR of that.  From then on all other paths are absent.
+/* For tests of such functions: pretend that MEDIUM, which is copied, is at its path, with the copy
+ * LOG at SECTOR.  LOG may be NULL.  From then on all other paths are absent.
  */
 extern void inspections_assume (struct inspections *all, const struct medium *medium,
                                 const struct identity *identity, sector_t sector,
@@ -140,8 +141,9 @@ extern struct spec *inspect_log_on_disk (const struct spec *spec, const struct d
 
 #define OF_COPY "is a leg of a copy of this mirror, or of the one that this is a copy of"
 
-/* True if the region SEEN, with its OWN log, is of a copy of the mirror of LOG, or of its original.
- * A copy is marked; a labelled disk of the original has served among other disks than LOG knows.
+/* True if the region SEEN, with its OWN log copy, belongs to a copy of LOG's mirror, or to the
+ * original of that mirror.  A copied mirror is marked in its record.  A labelled disk of the
+ * original has served together with other disks than those that LOG knows.
  */
 extern bool inspection_is_of_copy (const struct inspection *seen, const struct membership *own,
                                    const struct membership *log);
@@ -149,11 +151,11 @@ extern bool inspection_is_of_copy (const struct inspection *seen, const struct m
 /* The next two ask for further inspections, by inspect or inspected. */
 typedef const struct inspection *inspector (struct inspections *all, const struct spec *spec);
 
-/* True if COPY is the place of the own log of the leg at LEG, whatever is there now. */
+/* True if COPY is the location of the own log copy of the leg at LEG, whatever is there now. */
 extern bool inspection_is_log_of (inspector *look, struct inspections *all, const struct spec *copy,
                                   const struct spec *leg);
 
-/* The slot of the leg whose own copy OWN is, or -1.  Logs before version 4 tell that by places. */
+/* The slot of the leg whose own copy OWN is, or -1. Before version 4, locations show that. */
 extern int inspection_own_slot (inspector *look, struct inspections *all,
                                 const struct membership *own);
 
@@ -171,19 +173,19 @@ extern struct block_device *inspect_open_with (const char *name, struct dm_bdev_
                                                char **error);
 
 /* Returns BDEV, which has just been opened as NAME, or is NULL.  But the partition of a labelled
- * disk is nothing of its own (L10): that is closed, and fails as in dm_bdev_open.
+ * disk only shows that the disk is in use (L10): it is closed, and this fails like dm_bdev_open.
  */
 extern struct block_device *inspect_refuse_partition (struct block_device *bdev, const char *name,
                                                       char **error);
 
-/* True if the disk BDEV has this TEXT in the place of its last scrub. */
+/* True if the disk BDEV has this TEXT where it keeps its scrub record. */
 extern bool inspect_has_text (struct block_device *bdev, const char *text);
 
 /* True if the disk BDEV has all that disk_label_encode makes of LABEL and IS_COMPLETE. */
 extern bool inspect_is_as_labelled (struct block_device *bdev, const struct disk_label *label,
                                     bool is_complete);
 
-/* The label of the disk that BDEV has open; false if it has none, or cannot be read. */
+/* The disk label of BDEV; false if it has none, or cannot be read. */
 extern bool inspect_label (struct block_device *bdev, struct disk_label *label);
 
 #endif /* DMIO_INSPECT_INSPECT_H */

@@ -9,7 +9,9 @@
 
 #include "inspect/membership.h"
 
-/* So many superblocks can be written before the next one records that a label has them. */
+/* A leg's own log copy can be this many superblocks ahead of the sequence that the log records for
+ * it.
+ */
 #define MOST_AHEAD 3
 
 struct membership *
@@ -61,8 +63,9 @@ membership_free (struct membership *r)
   g_free (r);
 }
 
-/* B is as new but for a commit, and has the names of the legs and the record, of which A lacks
- * some. */
+/* Prefer B to A if B is at most one commit older, and has the names of the legs and the record,
+ * some of which A lacks.
+ */
 static bool
 stands_in (const struct membership *b, const struct membership *a)
 {
@@ -119,6 +122,6 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
     return known->label != 0 && own->log.sequence > known->label + MOST_AHEAD &&
            (own->log.term.number == 0 || /* else one server has written both */
             strcmp (own->log.term.owner, log->log.term.owner) != 0);
-  /* Not by its label alone: the time of a file that has lost its cache goes back. */
+  /* The file's own mtime counts, too: it goes back if the file has lost its cache. */
   return stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until);
 }

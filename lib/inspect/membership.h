@@ -14,7 +14,7 @@
 #include "dm-log/log-describe.h"
 #include "inspect/identity.h"
 
-/* With this ends the id of a leg that has no location. */
+/* The id of a leg without a location ends with this. */
 #define MEMBERSHIP_NOWHERE ", not found)"
 
 struct membership {
@@ -30,7 +30,8 @@ struct membership {
   for (unsigned int (i) = 0; (i) < (membership)->log.num_legs; (i)++)                              \
     if ((membership)->log.legs[i].names.id != NULL)
 
-/* Of *D, which it takes; of the copy in REGION, or NULL if that is not valid; of a log in memory.
+/* Make a membership from *D, which it takes over; from the copy in REGION, or NULL if that is not
+ * valid; and from a log in memory.
  */
 extern struct membership *membership_new (struct log_description *d);
 extern struct membership *membership_read (const struct io_region *region);
@@ -40,8 +41,8 @@ extern void membership_free (struct membership *r);
 typedef struct membership Membership;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Membership, membership_free)
 
-/* Of two copies, either of which may be NULL, the one that a start believes (S2).  This is the only
- * place that chooses, apart from dm_log_load.
+/* Of two copies, either of which may be NULL, the one that a start believes (S2).  Only this
+ * function and dm_log_load make that choice.
  */
 extern const struct membership *membership_newer (const struct membership *a,
                                                   const struct membership *b);

@@ -150,7 +150,9 @@ any_matches (const char *directory, const char *pattern)
   return any;
 }
 
-/* By a file system, swap, device-mapper, md or a program: it, or one of its partitions. */
+/* Is the device, or one of its partitions, claimed by a file system, swap, device-mapper, md or a
+ * program?
+ */
 static bool
 is_claimed (const char *device, const char *directory)
 {
@@ -251,7 +253,7 @@ mounted_how (const struct spec *spec, sector_t count, char **idle)
 
 #define FUSE_SUFFIX ".dmio-device"
 
-/* Of the mirror of root whose name is NAME without SUFFIX. */
+/* Add the socket of root's mirror whose name is NAME without SUFFIX. */
 static void
 add_socket (GPtrArray *sockets, const char *name, const char *suffix)
 {

@@ -21,7 +21,7 @@ sidecar_file_mode (const char *path)
            0;
 }
 
-/* Those of a log called x.dmlog are x.dmsum and x.dmscrub. */
+/* The sidecars of a log called x.dmlog are x.dmsum and x.dmscrub. */
 char *
 sidecar_name (const struct spec *owner, const char *suffix)
 {

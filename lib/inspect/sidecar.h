@@ -36,7 +36,7 @@ sidecar_area_sectors (sector_t volume)
 /* The name of the sidecar with SUFFIX of OWNER, a region or a copy of the log; NULL for a URI. */
 extern char *sidecar_name (const struct spec *owner, const char *suffix);
 
-/* The same for the copy of the log at PLACE; NULL if PLACE is NULL or no regular file. */
+/* The same for the copy of the log at LOCATION; NULL if LOCATION is NULL or no regular file. */
 extern char *sidecar_path (const char *location, const char *suffix);
 
 /* True if FILE has the name of the checksums, the scrub or the term of OWNER.  Neither need exist.

@@ -3,10 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which mirrors a region lies on: by their NBD servers, or by the devices of 'dmioctl attach'.  A
- * mirror that lay on itself would wait for itself.  Its server describes an export whose name ends
- * with STACK_QUESTION and a digit by the UUIDs of its volume and of those below, as deep as that
- * digit says.  Any thread can call this.
+/* Which mirrors a region is stacked on, through their NBD servers or through devices of 'dmioctl
+ * attach'. A mirror that was stacked on itself would wait for itself.  A server is asked with an
+ * export name that ends with STACK_QUESTION and a digit.  The export's description has the UUIDs of
+ * that volume and of the volumes below it, down to the depth of the digit.  Any thread can call
+ * this.
  */
 
 #ifndef DMIO_INSPECT_STACK_H
@@ -17,7 +18,7 @@
 #define STACK_QUESTION ".dmio-stack"
 #define STACK_MOST_DEPTH 8
 
-/* Append them for the region SPEC, which is open as BDEV, each after a blank. */
+/* Append the UUIDs of the mirrors below SPEC, which is open as BDEV, each after a blank. */
 extern void stack_append (GString *uuids, const struct spec *spec, struct block_device *bdev,
                           unsigned int depth);
 

@@ -16,7 +16,7 @@
 #define SEQUENCE "sequence "
 #define OWNER "owner "
 #define LOG "log "
-/* Far more than the places of all members take. */
+/* Far more than the locations of all members take. */
 #define MAX_BYTES (2 << 20)
 
 static void
@@ -47,7 +47,7 @@ take_line (struct state_file *state, const char *line)
     add_spec (state->regions, spec_parse_region (text, NULL));
 }
 
-/* What is no state file must not be overwritten. */
+/* A file that holds anything else is refused, so that it is not overwritten. */
 bool
 state_file_read (const char *path, struct state_file *state, char **error)
 {

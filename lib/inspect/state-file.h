@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The file that state= names: where the members of a volume were last, and how far its log had
- * come. It lets a start find them after all that it names were replaced, and shows if those that
- * are there are outdated.  Any thread can call these functions.
+/* The file that state= names records where the members of a volume were last, and how far its log
+ * had come.  With it a start finds the members even if all named ones were replaced, and sees if
+ * those present are outdated.  Any thread can call these functions.
  */
 
 #ifndef DMIO_VOLUME_STATE_FILE_H
@@ -31,7 +31,7 @@ extern bool state_file_is_reached (const struct state_file *state,
 /* The text for the members that LOG has now, to be freed with g_free. */
 extern char *state_file_compose (struct dm_log *log, struct dm_log_progress progress);
 
-/* With this begins the file, followed by the UUID. */
+/* The file begins with this, followed by the UUID. */
 #define STATE_FILE_VOLUME "volume "
 
 #endif /* DMIO_VOLUME_STATE_FILE_H */

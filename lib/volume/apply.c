@@ -23,10 +23,10 @@
     FOR_EACH_DEVICE (struct device, d, (v)->devices, role)
 
 /*----------------------------------------------------------------------
- * What the open members tell
+ * What the open members report
  */
 
-/* Does the log have the export that OTHER has open at the address of D? */
+/* Does the log record the address of D for the export that OTHER has open? */
 static bool
 is_recorded_address (const struct application *a, const struct device *d,
                      const struct device *other)
@@ -47,7 +47,7 @@ is_recorded_address (const struct application *a, const struct device *d,
   return false;
 }
 
-/* Of two addresses that lead to one export, that of the log is used.  True if D is open now. */
+/* If two addresses lead to one export, the recorded one is used.  True if D was opened again. */
 static bool
 prefer_recorded_address (const struct application *a, struct volume *v, struct device *d)
 {
@@ -81,8 +81,8 @@ ask_exports (const struct application *a, struct volume *v)
   return is_news;
 }
 
-/* Is a member not what was seen; was a copy of the log written between the look at it and the lock;
- * or has the newest gone?
+/* True if a member is not what was inspected, if a copy of the log was written between its
+ * inspection and its locking, or if the newest copy has gone.
  */
 static bool
 has_changed (const struct application *a, struct volume *v)
@@ -178,13 +178,10 @@ apply_open (struct application *a, struct volume *v, char **error)
     params_inherit (p, a->plan->log->log.record, NULL);
   a->start_watchdog = timeout_watchdog_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
   v->devices = devices_new (p->timeout, p->readonly);
-  if (v->owner.is_dry_run)
-    devices_dry_run (v->devices);
+  devices_configure (v->devices, !p->log_none, v->owner.is_dry_run);
   v->legs = legs_new (p, &v->owner, v->devices, v->claim);
-  if (!p->log_none) {
-    devices_set_timeouts (v->devices);
+  if (!p->log_none)
     v->files = log_files_new (p, &v->owner, v->devices, v->claim, v->legs);
-  }
   if (!has_named || (p->label_disks && p->init != INIT_NOT_SAID && !label_disks (a, v, error)))
     return false;
 
@@ -253,7 +250,7 @@ check_members (const struct plan *plan, struct volume *v, char **error)
   return true;
 }
 
-/* Is there a leg in sync, as far as names, labels and sizes tell? */
+/* Is there a leg in sync, going by names, replica labels and sizes? */
 static bool
 has_source (const struct application *a, struct volume *v)
 {
@@ -272,7 +269,7 @@ has_source (const struct application *a, struct volume *v)
   return false;
 }
 
-/* If no server can be running, there is none to spare, and the mirror has the better messages. */
+/* If no other server is running, the mirror's own checks suffice, and have better messages. */
 bool
 apply_precheck (const struct application *a, struct volume *v, char **error)
 {

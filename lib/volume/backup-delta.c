@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The invariant: a piece without a mark has, in the volume, the digest that is in the table. */
+/* The invariant: an extent of the volume that is not marked has the digest that is in the table. */
 
 #include <config.h>
 
@@ -15,7 +15,7 @@
 struct delta {
   struct volume *v;
 
-  struct tracker *tracker; /* NULL, or it holds for the next four */
+  struct tracker *tracker; /* if not NULL, its marks are valid for the next four values */
   struct extents extents;
   uint64_t table_hash;
   uint64_t repairs;
@@ -41,7 +41,7 @@ delta_free (struct delta *d)
   g_free (d);
 }
 
-/* After these a read may return other data than before, though no client has written. */
+/* After one of these events a read may return different data, although no client has written. */
 static uint64_t
 count_repairs (const struct delta *d)
 {
@@ -89,7 +89,9 @@ is_hole (const struct delta *d, sector_t sector, sector_t count)
          status.length >= count * DM_IO_SECTOR_SIZE;
 }
 
-/* The piece with its digest; with its data if that differs from the target's, and is to be SENT. */
+/* The extent with its digest.  It has its data, too, if that differs from the target's and is to be
+ * SENT.
+ */
 static struct extent *
 examine_extent (const struct delta *d, uint64_t index, bool sent, char **error)
 {
@@ -102,7 +104,7 @@ examine_extent (const struct delta *d, uint64_t index, bool sent, char **error)
                                       extent_read (d->v->mirror, d->extents, index, error);
 }
 
-/* PIECE if the target lacks it, else NULL. */
+/* Returns EXTENT if the target lacks it, and enters it in the table; else NULL. */
 static const struct extent *
 send_if_changed (struct delta *d, const struct extent *extent)
 {
@@ -166,7 +168,7 @@ delta_drain (struct delta *d, delta_sink *sink, void *context, char **error)
 void
 delta_end (struct delta *d)
 {
-  if (d->table != NULL) /* marks are gone whose pieces were not handed out */
+  if (d->table != NULL) /* some extents were unmarked, but not sent */
     g_clear_pointer (&d->tracker, tracker_free);
   g_clear_pointer (&d->table, g_free);
 }

@@ -61,7 +61,7 @@ discard (struct backup *b)
   g_free (b);
 }
 
-/* All lines of a target have one length, so the record has room for the next if it has one. */
+/* All lines of one target have the same length, so an update never needs more room. */
 static char *
 line_of (const struct backup_status *s)
 {
@@ -215,7 +215,9 @@ release (struct backup *b, const char *failure)
   pthread_mutex_unlock (&all->lock);
 }
 
-/* A timer repeats a failure every few minutes, and each warning may be a mail. */
+/* A repeated failure is reported once: a timer may retry every few minutes, and each warning may be
+ * a mail.
+ */
 void
 backup_end (struct backup *b, const char *failure)
 {

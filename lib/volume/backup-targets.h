@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The backup targets of a volume: what the record in the log says of each, and which are being
- * brought up to date.  A target is only a name here, and is never opened (B1).  Any thread can call
+/* The backup targets of a volume: what the log's record says about each, and which backups are
+ * running.  The server knows a target only by name, and never opens it (B1).  Any thread can call
  * these functions.  False or NULL comes with a message in *ERROR.
  */
 
@@ -15,31 +15,32 @@
 #include "volume/events.h"
 #include "volume/registry.h"
 
-/* backup-delta.c: Finds the pieces in which a backup target differs from the volume (B1).  Digests
- * decide that. From one backup to the next, a tracker saves comparing the pieces that were not
- * written.
+/* backup-delta.c: Compares digests to find the extents in which a backup target differs from the
+ * volume (B1).  A tracker marks what is written between two backups, so other extents need no
+ * comparison.
  *
- * One thread at a time.  A backup is delta_begin, any number of sweeps, delta_freeze, delta_drain
- * and delta_end; the last may come at any time.  False comes with a message in *ERROR.
+ * For one thread at a time.  A backup is delta_begin, any number of sweeps, delta_freeze,
+ * delta_drain and delta_end; delta_end may come at any time.  False comes with a message in *ERROR.
  */
 struct delta;
 struct volume;
 
-/* Gets each piece that differs, which the target is then taken to have; and NULL for others that
- * were looked at.  Returns false, with a message, to stop. */
+/* Called with each extent that differs, which then counts as sent; and with NULL for any other
+ * extent that was examined.  Returns false, with a message, to stop.
+ */
 typedef bool delta_sink (void *context, const struct extent *extent, char **error);
 
 extern struct delta *delta_new (struct volume *v);
 extern void delta_free (struct delta *d);
 
-/* DIGESTS are those of the target, and belong to D.  True if the marks of the last backup hold. */
+/* D takes over the target's DIGESTS.  True if the marks of the last backup are still valid. */
 extern bool delta_begin (struct delta *d, struct extents extents, uint64_t *digests);
 
-/* Compare the marked pieces as they are now.  Those that differ are SENT, or else stay marked. */
+/* Compare the marked extents.  Any that differ go to SINK if SENT is true, or else stay marked. */
 extern bool delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char **error);
 extern uint64_t delta_marked_bytes (const struct delta *d);
 
-/* The instant; and all that the target lacks of it. */
+/* Take the snapshot; and pass to SINK every extent of the snapshot that the target lacks. */
 extern bool delta_freeze (struct delta *d, char **error);
 extern bool delta_drain (struct delta *d, delta_sink *sink, void *context, char **error);
 
@@ -49,14 +50,14 @@ struct backups;
 struct backup;
 
 extern struct backups *backups_new (struct volume *v);
-/* None may be running.  ALL may be NULL. */
+/* No backup may be running. */
 extern void backups_free (struct backups *all);
 
 struct backup_status {
   char *target;
-  uint64_t instant; /* of its last whole image, in nsec since 1970; 0: there was none */
-  uint64_t age;     /* of that, in seconds */
-  bool is_whole;    /* it still has that image */
+  uint64_t instant; /* snapshot time of the last consistent image, in nsec since 1970; or 0 */
+  uint64_t age;     /* of that image, in seconds */
+  bool is_whole;    /* the target still has that image */
   bool is_running;
   char *failure; /* of the last attempt with this server, or NULL */
 };
@@ -66,12 +67,14 @@ extern GArray *backups_list (struct backups *all);
 
 extern bool backups_forget (struct backups *all, const char *target, char **error);
 
-/* One backup.  Its thread has the delta until backup_end; FAILURE is NULL if it has succeeded. */
+/* The caller owns the delta until backup_end.  FAILURE is NULL if the backup has succeeded. */
 extern struct backup *backup_begin (struct backups *all, const char *target, char **error);
 extern struct delta *backup_delta (const struct backup *b);
 extern void backup_end (struct backup *b, const char *failure);
 
-/* Record, durably, that the target has a whole image of INSTANT; 0: that it has none any more. */
+/* Record durably that the target has a consistent image with the snapshot time INSTANT; or with 0,
+ * that it has none.
+ */
 extern bool backup_record (struct backup *b, uint64_t instant, char **error);
 
 #endif /* DMIO_VOLUME_BACKUP_TARGETS_H */

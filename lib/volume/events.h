@@ -31,7 +31,7 @@ extern struct events *events_new (struct notice_sink log);
 extern void events_free (struct events *events);
 extern struct notice_sink events_sink (struct events *events);
 
-/* From now on, call WAKE after each new event; NULL: no longer. */
+/* Call WAKE after each new event; NULL ends that. */
 extern void events_listen (struct events *events, void (*wake) (void *context), void *context);
 
 extern uint64_t events_count (struct events *events, enum notice_kind kind);
@@ -39,7 +39,7 @@ extern uint64_t events_count (struct events *events, enum notice_kind kind);
 extern uint64_t events_last (struct events *events);
 
 /* Call VISIT for at most MOST events after number SINCE, as far as they are still kept.  Returns
- * how many that were, and sets *LAST to the number after which the next call can continue.
+ * how many were visited, and sets *LAST to the SINCE for the next call.
  */
 extern unsigned int events_visit (struct events *events, uint64_t since, unsigned int most,
                                   void (*visit) (void *context, const struct event *event),

@@ -16,7 +16,7 @@
 enum reporter {
   HERE,          /* nobody else reports it */
   HERE_UNLOGGED, /* the same, but the log has a line about the cause */
-  LIBRARY, /* reports when it happens; so only what was there at the start is left to report */
+  LIBRARY,       /* the library reports it, unless it was there at the start */
 };
 
 static const struct {
@@ -124,7 +124,7 @@ is_back (const struct dm_mirror_status *status, const struct health_problem *pro
   return false;
 }
 
-/* To be freed with g_free; NULL if its end is nothing to tell. */
+/* To be freed with g_free; NULL if the end of PROBLEM needs no report. */
 static char *
 describe_end (const struct dm_mirror_status *status, const struct health_problem *problem)
 {

@@ -19,8 +19,8 @@ existing_log (struct inspections *all, const struct spec *region)
            NULL;
 }
 
-/* Why, according to LOG, REGION must not be used without a log; or NULL.  ALONE: it is the only
- * one, so there is none from which it could differ.
+/* Why, according to LOG, REGION must not be used without a log; or NULL.  If it is ALONE, there is
+ * no other leg from which it could differ.
  */
 static const char *
 objection (struct dm_log *log, struct inspections *seen, const struct spec *region, bool alone)

@@ -33,7 +33,7 @@ read_supers (struct io_region where, unsigned char *supers)
   return !bdev_is_away (where.bdev) && dm_io_sync_vm (1, &where, READ, supers, NULL) == 0;
 }
 
-/* A leg server has said which term it obeys when it was connected to, which may be a while ago. */
+/* A leg server reports its term only when it is connected to.  A writer may have started since. */
 static bool
 check_term (const struct dm_log_copy *copy, char **error)
 {

@@ -17,7 +17,7 @@
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
-/* A file or disk of this host would be missing on every other. */
+/* Other hosts could not reach a copy in a local file or disk. */
 static bool
 may_be_log (struct volume *v, const char *text, char **error)
 {
@@ -29,7 +29,8 @@ may_be_log (struct volume *v, const char *text, char **error)
   return spares_allow_log (v->spares, text, error);
 }
 
-/* As log_files_change.  A whole disk gets a label, unless only this release could read that (U1).
+/* As log_files_change.  A whole disk gets a disk label only if the volume has that feature, since
+ * older releases could not read it (U1).
  */
 static bool
 change_log (struct volume *v, const char *from, const char *to, struct command_context *cmd,
@@ -54,7 +55,7 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
   return ok;
 }
 
-/* Another copy can be named also if none can be written. */
+/* A copy can be added even if no existing copy can be written. */
 bool
 volume_log_add (struct volume *v, struct volume_change *c, char **error)
 {
@@ -84,8 +85,8 @@ keep_sums_failure (void *context, const struct event *event)
     g_string_printf (context, " (last report: %s)", event->message);
 }
 
-/* Checksums protect nothing without a copy.  The mirror tells of each place only once, so the cause
- * may be in an event of before this command.
+/* Checksums protect nothing without a copy.  The mirror reports each location only once, so the
+ * cause may be in an event from before this command.
  */
 static bool
 check_sums_have_copy (struct volume *v, bool were_on, char **error)

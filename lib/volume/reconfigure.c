@@ -98,7 +98,7 @@ volume_leg_fail (struct volume *v, struct volume_change *c, char **error)
   return volume_end_change (v, slot >= 0 && legs_fail (v->legs, slot, error));
 }
 
-/* False if the leg or the region that TEXT means hangs: a look at it might never end (P2). */
+/* False if the leg or region that TEXT means hangs: inspecting it might never end (P2). */
 static bool
 answers (struct volume *v, const char *text, char **error)
 {
@@ -117,8 +117,9 @@ free_slots (struct volume *v)
     stats_forget (v->stats, slot);
 }
 
-/* A leg has come to SLOT, unless that is -1.  Its sidecar comes into use before one that it had
- * elsewhere goes; or else after that, as both may be the same sectors under different names.
+/* A leg has arrived in SLOT, unless that is -1. Its new sidecar is brought into use before the old
+ * one is removed.  If that fails it is tried again afterwards, as both may be the same sectors
+ * under different names.
  */
 static bool
 follow_leg (struct volume *v, int slot, struct command_context *cmd)
@@ -134,7 +135,7 @@ follow_leg (struct volume *v, int slot, struct command_context *cmd)
   return true;
 }
 
-/* If a link has led the leg to another file, its sidecar follows. */
+/* If a symbolic link now leads the leg to another file, the sidecar follows. */
 int
 volume_open_copies (struct volume *v, const char *id, char **error)
 {
@@ -160,8 +161,8 @@ prepare_return (void *context, const char *id, char **error)
   return *error == NULL;
 }
 
-/* A sidecar that the leg has left behind goes first: it may be gone with its disk, and the mirror
- * would not take the leg without it.
+/* The sidecar at the leg's old location is removed first: it may have gone with its disk, and the
+ * mirror would not take the leg back without it.
  */
 static bool
 add_region (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
@@ -198,8 +199,9 @@ volume_labels_disk (const struct volume *v, const struct spec *spec)
          (v->params.label_disks || (v->in_sidecars && seen->medium->label.id[0] != '\0'));
 }
 
-/* The whole disk that TEXT means, if it has or is to get a label; else NULL.  By its number, the
- * leg on a labelled disk means that disk wherever it is; or else the one that is at its place now.
+/* The whole disk that TEXT means, if it has a disk label or is to get one; else NULL.  The number
+ * of a leg on a labelled disk means that disk under any name or, if it is absent, the disk that is
+ * at the leg's location now.
  */
 static struct spec *
 find_disk (struct volume *v, const char *text, const struct volume_change *c)
@@ -225,8 +227,8 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
   return c->recorded == NULL && volume_labels_disk (v, spec) ? g_steal_pointer (&spec) : NULL;
 }
 
-/* A new disk may have the place of the leg that it replaces.  The user has been asked about all of
- * it.
+/* A new disk may be at the location of the leg that it replaces. labelling_add asks the user about
+ * the whole disk, so add_region does not ask again.
  */
 static bool
 add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
@@ -268,8 +270,9 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   return ok;
 }
 
-/* Add what TEXT means; the leg with the number REPLACES, or the voter at INSTEAD, goes for it.  A
- * machine that replaces a leg gets the vote when that is removed. */
+/* Add what TEXT means, to replace the leg with the number REPLACES or the voter at INSTEAD, if
+ * either is given.  A machine that replaces a leg gets its vote when that leg is removed.
+ */
 static bool
 add_member (struct volume *v, const char *text, const char *replaces, const char *instead,
             struct volume_change *c, char **error)
@@ -301,7 +304,7 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
   return false;
 }
 
-/* The place of its copy of the log, if TEXT is a machine that has a vote and no leg; else NULL. */
+/* If TEXT is a machine with a vote and no leg: the location of its copy of the log.  Else NULL. */
 static char *
 find_witness (struct volume *v, const char *text)
 {
@@ -325,8 +328,7 @@ pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, cha
   return cluster_pass_vote (v->cluster, from, to, cmd != NULL ? cmd : &nobody, error);
 }
 
-/* How many legs there are when all replaces have ended, and the one in SLOT, which may be -1, is
- * gone. */
+/* The number of legs after all replaces have ended, not counting SLOT, which may be -1. */
 static unsigned int
 count_lasting_legs (struct volume *v, int slot)
 {
@@ -349,7 +351,7 @@ quorum_in (const char *record)
   return quorum != NULL ? g_ascii_strtoull (quorum, NULL, 10) : 0;
 }
 
-/* Else writes would wait, now or from the next start on. */
+/* False if writes would wait without the leg in SLOT, now or after the next start. */
 static bool
 leaves_quorum (struct volume *v, unsigned int slot, char **error)
 {
@@ -370,7 +372,7 @@ leaves_quorum (struct volume *v, unsigned int slot, char **error)
                  dm_mirror_leg_id (v->mirror, slot), quorum_in (record), left);
 }
 
-/* Q2: a command that gives less than the default says so. */
+/* Report if a command has lowered the quorum to one leg (Q2). */
 static void
 remark_on_quorum (struct volume *v, unsigned int before, struct command_context *cmd)
 {
@@ -404,14 +406,14 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
 
   const bool ok = legs_remove (v->legs, slot, error);
 
-  if (ok) /* its recovery may have begun in between, and made the sidecar again */
+  if (ok) /* a resync may have begun meanwhile, and created the sidecar again */
     log_files_remove_orphans (v->files, cmd);
   else
     log_files_add_sidecar (v->files, id, cmd);
   return ok;
 }
 
-/* Legs that the user is just changing may take long; then the job tries again. */
+/* This does not wait for a command that is changing the legs: the job tries again. */
 bool
 volume_remove_replaced (struct volume *v, unsigned int slot, char **error)
 {
@@ -452,8 +454,8 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
   return volume_end_change (v, true);
 }
 
-/* The leg keeps its place, and the region that was to take it is removed.  Not while the leg is
- * being removed, as each would then lose its copy of the log.
+/* Keep the leg, and remove its successor.  That is refused while the leg itself is being removed,
+ * as both would lose their copies of the log.
  */
 static bool
 cancel_replace (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
@@ -493,7 +495,7 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   return volume_end_change (v, cancel_replace (v, slot, &c->cmd, error));
 }
 
-/* For commands that would not take its vote along. */
+/* For commands that would move a machine's leg without its vote. */
 static bool
 is_no_machine (const struct volume *v, const char *text, char **error)
 {
@@ -533,7 +535,7 @@ volume_leg_rename (struct volume *v, struct volume_change *c, char **error)
                                  dm_mirror_rename (v->mirror, slot, c->to, error) == 0);
 }
 
-/* Also if it cannot grow, disks may have a new size. */
+/* Disks may have a new size even if the volume cannot grow. */
 bool
 volume_grow (struct volume *v, struct volume_change *c, char **error)
 {
@@ -561,7 +563,7 @@ volume_use_spare (struct volume *v, unsigned int number, const struct spec *spar
   return volume_leg_replace (v, &change, error);
 }
 
-/* A disk gets its label now, by which it is found under any name. */
+/* A disk gets its disk label now, so that it can be found under any name. */
 bool
 volume_spare_add (struct volume *v, struct volume_change *c, char **error)
 {
@@ -617,7 +619,7 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
     return false;
   g_autofree char *key = g_ascii_strdown (c->what, (gssize)strcspn (c->what, "="));
   g_autofree char *given = record_get (v->params.settings, key);
-  if (given == NULL && strcmp (key, "owner") != 0) /* that holds at once */
+  if (given == NULL && strcmp (key, "owner") != 0) /* owner= applies at once */
     remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s holds from the next start on", c->what);
   else if (given != NULL)
     remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,

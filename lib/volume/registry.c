@@ -18,15 +18,15 @@
 #include "volume/volume-private.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
-/* The file is not written more often only because the log has a new sequence number. */
+/* A new sequence number alone causes at most one write of the state file in this time. */
 #define SEQUENCE_NSEC (30 * NSEC_PER_SEC)
 
 struct registry {
   struct dm_log *log;
   const struct volume_owner *owner;
   const char *path;           /* of the state file, or NULL */
-  struct job *job, *watchdog; /* if there is one */
-  uint64_t timeout;           /* for a write of it */
+  struct job *job, *watchdog; /* if there is a state file */
+  uint64_t timeout;           /* nsec for one write of the file */
   bool is_log_elsewhere;
   struct devices *devices;
   GPtrArray *named_logs; /* struct spec, as they were given */
@@ -35,10 +35,10 @@ struct registry {
   pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
   pthread_mutex_t file_lock;      /* owns the next; held while the file is written */
   char *written;                  /* its text, or NULL */
-  uint64_t sequence, sequence_at; /* in it; and when that may change next */
+  uint64_t sequence, sequence_at; /* the sequence in the file; when it may change next */
 
   pthread_mutex_t watch_lock; /* after file_lock; owns the rest */
-  struct dm_mirror *mirror;   /* whose health shows that; or NULL */
+  struct dm_mirror *mirror;   /* whose health shows a failure; or NULL */
   uint64_t overdue_at;        /* of the write that is under way, or 0 */
   bool is_stuck, failing;
 };
@@ -70,7 +70,7 @@ add_locations (const struct registry *r, char **record, const struct membership 
   }
 }
 
-/* A file that has been renamed to where it is SEEN has left no twin behind. */
+/* If a file was renamed to where it is SEEN, forget its identity at the old location. */
 static void
 forget_former_location (char **record, const struct membership *log, struct inspections *all,
                         const struct inspection *seen)
@@ -92,7 +92,7 @@ forget_former_location (char **record, const struct membership *log, struct insp
  * What the members are (L7, L10)
  */
 
-/* LABEL may be NULL, or another identity. */
+/* Copy the hardware that OLD records for LABEL, which may be NULL or any other identity. */
 static void
 keep_hardware (char **record, const char *old, const char *label)
 {
@@ -102,7 +102,7 @@ keep_hardware (char **record, const char *old, const char *label)
     record_set_identity (record, RECORD_DISK, label, known);
 }
 
-/* Those of legs that are away stay as they were. */
+/* Record the hardware of labelled legs, and the sector size.  Absent legs keep their entries. */
 static void
 add_hardware (const struct registry *r, char **record, const char *old,
               const struct membership *log)
@@ -133,7 +133,7 @@ add_hardware (const struct registry *r, char **record, const char *old,
   }
 }
 
-/* IDENTITY NULL: as it was. */
+/* With IDENTITY NULL the copy keeps its entry from OLD. */
 static void
 add_copy (char **record, const char *old, const char *path, sector_t sector, const char *identity)
 {
@@ -146,7 +146,8 @@ add_copy (char **record, const char *old, const char *path, sector_t sector, con
     keep_hardware (record, old, known);
 }
 
-/* A configuration goes on naming a copy where it was at first; a labelled disk by its plain name.
+/* A configuration keeps naming a copy by its first location, and a labelled disk by its plain
+ * device name.  So these entries are kept, too.
  */
 static void
 add_copies (const struct registry *r, char **record, const char *old)
@@ -178,7 +179,9 @@ add_copies (const struct registry *r, char **record, const char *old)
   }
 }
 
-/* The log itself forgets a copy that is not there at a start. */
+/* Record the disks that hold only a copy of the log, since the log forgets a copy that is absent at
+ * a start.
+ */
 static void
 add_log_disks (const struct registry *r, char **record, const char *old)
 {
@@ -345,7 +348,9 @@ end_write (struct registry *r, const char *why)
   pthread_mutex_unlock (&r->watch_lock);
 }
 
-/* Returns when it is due again.  A failure is reported once.  EXACTLY: with the latest sequence. */
+/* Returns when the next write is due.  A failure is reported once.  EXACTLY: write the latest
+ * sequence number.
+ */
 static uint64_t
 write_file (struct registry *r, bool exactly)
 {

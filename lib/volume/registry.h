@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Keeps what is recorded of a running volume up to date: the record in its log (record.h), and the
- * file of state= (state-file.h), which a job writes.  Any thread can call these functions, but for
- * the first and the last two.
+/* Keeps the record in the log (record.h) and the state file (state-file.h) of a running volume up
+ * to date.  A job writes the state file.  Any thread can call these functions, except for
+ * registry_new, registry_stop and registry_free.
  */
 
 #ifndef DMIO_VOLUME_REGISTRY_H
@@ -19,27 +19,27 @@ struct dm_mirror;
 struct registry;
 struct volume;
 
-/* Before legs_adopt and the start of the log, which makes it durable: record the places of the
- * legs, and the settings if none were ever recorded.
+/* Records the locations of the legs, and the settings if none were ever recorded.  To be called
+ * before legs_adopt, and before the start of the log, which makes the record durable.
  */
 extern struct registry *registry_new (struct volume *v, const struct application *a);
 
-/* A state file that cannot be written is a concern of MIRROR, or with NULL of none.  R may be NULL.
- */
+/* MIRROR's health shows if the state file cannot be written.  R and MIRROR may be NULL. */
 extern void registry_report_to (struct registry *r, struct dm_mirror *mirror);
 
-/* The members may have changed: record that now, and report if that fails; or soon, without
- * waiting.
+/* The members may have changed. registry_update records them now, and reports a failure;
+ * registry_wake has the job write the state file soon, and never waits.
  */
 extern void registry_update (struct registry *r);
 extern void registry_wake (struct registry *r);
 
-/* After legs_adopt: record what the open members are.  Returns the sector size of the volume, or 0.
+/* After legs_adopt: record the identities of the open members.  Returns the volume's sector size,
+ * or 0.
  */
 extern unsigned int registry_note_members (struct registry *r);
 
-/* Change the record, which is the caller's in between.  registry_end stores and frees it; it is
- * durable if that returns true.  RECORD NULL: no change.
+/* registry_begin locks the record and returns a copy to edit. registry_end stores and frees the
+ * copy, and returns true if it is durable.  With RECORD NULL it only unlocks.
  */
 extern char *registry_begin (struct registry *r);
 extern bool registry_end (struct registry *r, char *record, char **error);
@@ -48,8 +48,9 @@ extern bool registry_end (struct registry *r, char *record, char **error);
 extern void registry_stop (struct registry *r);
 extern void registry_free (struct registry *r);
 
-/* The places of log= that have a copy now, as a set.  Those of that set BEFORE a command that have
- * none after it are left out by later starts, as a configuration with state= needs no edit.
+/* registry_named_copies returns the set of log= locations that have a copy now.  After a command,
+ * registry_retire_copies records which locations of the set BEFORE have lost their copy.  Later
+ * starts skip those, so that a configuration with state= needs no edit.
  */
 extern uint64_t registry_named_copies (struct registry *r);
 extern void registry_retire_copies (struct registry *r, uint64_t before);

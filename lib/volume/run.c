@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The record says "ID PLACE FIRST HOST".  HOST is that of the last term.  A server of an earlier
- * release does not keep the record: its term shows that, and so does the host of the next.
+/* The record says "ID LOCATION FIRST HOST", where HOST is the host of the last term.  A server of
+ * an earlier release does not update the record.  Its term shows that, and later so does the host
+ * of the next term.
  */
 
 #include <config.h>
@@ -25,7 +26,7 @@ struct run {
   char *id;
   uint64_t first_term;
   char *text;      /* for the record */
-  bool is_pending; /* atomic: the record still has the run of another place */
+  bool is_pending; /* atomic: the record still has the run of another location */
 };
 
 struct run *

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The id of an unbroken run of the volume at one place (D1).  It stays the same over restarts of a
- * server, and changes when clients of another may have written, or a start may serve older data.
- * The record of the log has it.
+/* The run id shows an attached device that nobody else has written to its volume (D1).  It stays
+ * the same over restarts of a server.  It changes when clients of another server may have written,
+ * or when a start may serve older data.  It is kept in the log's record.
  */
 
 #ifndef DMIO_VOLUME_RUN_H
@@ -16,14 +16,14 @@
 struct run;
 struct volume;
 
-/* LAST is the term of the last server; NULL if there was none, or nothing shows that these members
- * have all that it has written.  The other arguments have to outlive the result.
+/* LAST is the term of the last server.  It is NULL if there was none, or if these members may lack
+ * some of that server's writes.
  */
 extern struct run *run_new (struct volume *v, const struct term *last);
 extern void run_free (struct run *run);
 
-/* Before clients come.  PLACE is a word that is the same for all servers of one device, and for no
- * others.  TERM is this server's.
+/* To be called before clients connect.  LOCATION is a word that all servers of one device share,
+ * and no other server has.  TERM is this server's.
  */
 extern void run_begin (struct run *run, const char *location, const struct term *term);
 
@@ -31,8 +31,8 @@ extern void run_begin (struct run *run, const char *location, const struct term 
 extern const char *run_id (const struct run *run);
 extern uint64_t run_first_term (const struct run *run);
 
-/* Before a write, and for a device: only this ends the run of another place.  False if that cannot
- * be recorded, so that nothing may be written.
+/* To be called before a write, and when a device attaches: only this ends the run of another
+ * location.  False if that cannot be recorded; then nothing may be written.
  */
 extern bool run_use (struct run *run);
 

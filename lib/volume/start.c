@@ -3,11 +3,11 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Starts a volume.  The order of the steps sees to it that a start that is refused changes nothing:
- * find the members; open the regions; open and read the copies of the log that exist; and only when
- * all of that fits, create missing copies and write.  Only leg servers learn the new term before
- * the log is loaded, as an old server could change it until then: but after all checks that can do
- * with a glance at it (Q5).
+/* Starts a volume.  The order of the steps ensures that a refused start changes nothing: find the
+ * members; open the legs; open and read the existing copies of the log; and only when all of that
+ * fits, create missing copies and write.  Leg servers learn the new term before the log is loaded,
+ * since an old server could change the log until then.  But all checks that can use an unlocked
+ * read of the log come before that (Q5).
  *
  * The start has one thread; jobs of the mirror call its callbacks later.
  */
@@ -87,7 +87,9 @@ take_term (struct volume *v, const struct findings *found, char **error)
   return true;
 }
 
-/* Only the user's word stands for these members being the newest. */
+/* True if a copy of the log is missing, and only the user's word says that these members are the
+ * newest.
+ */
 static bool
 may_be_older (const struct volume *v, const struct findings *found)
 {
@@ -223,7 +225,7 @@ check_alike (const struct volume *v, sector_t sectors, char **error)
   return true;
 }
 
-/* Without chunk=, chunks are as large as the smallest place for the log needs them. */
+/* Without chunk=, chunks are as large as the smallest location for the log needs them. */
 static bool
 choose_chunk (const struct volume *v, sector_t sectors, sector_t *chunk, char **error)
 {
@@ -336,8 +338,8 @@ check_params (const struct volume *v, const char *first_copy, const char *uuid, 
                  v->params.chunk, chunk);
 }
 
-/* Create the copies that do not exist, and add them to the log.  Of those that exist only the size
- * is checked here: dm_log_load has reported what else is wrong.
+/* Create the missing copies, and add them to the log.  For existing copies only the size is checked
+ * here: dm_log_load has reported any other fault.
  */
 static bool
 add_copies (struct volume *v, char **error)
@@ -365,7 +367,7 @@ precheck (struct volume *v, const struct findings *found, char **error)
                                  apply_precheck (&found->members, v, error));
 }
 
-/* The state file was held against the newest copy that was found, which may have gone since. */
+/* The plan has checked the state file against the newest copy, which may have gone since. */
 static bool
 lacks_newest_copy (struct volume *v, const struct application *a)
 {
@@ -601,7 +603,7 @@ follow_log (struct volume *v)
   registry_update (v->registry);
 }
 
-/* Then its partition table is outdated. */
+/* A disk that has grown has an outdated partition table. */
 static bool
 has_larger_disk (const struct volume *v, const struct plan *plan)
 {
@@ -675,7 +677,7 @@ open_members (struct volume *v, struct findings *found, char **error)
          choose_term (v, found, error) && take_term (v, found, error);
 }
 
-/* The connections of this host's last server seem open for a while after a power cut. */
+/* After a power cut, the connections of this host's last server seem open for a while. */
 static bool
 may_start_later (struct volume *v)
 {

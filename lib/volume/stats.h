@@ -49,7 +49,7 @@ extern struct stats_counters stats_total (const struct stats *stats, unsigned in
                                           enum stats_op op);
 extern struct stats_recent stats_recent (struct stats *stats, unsigned int slot, enum stats_op op);
 
-/* The slot has no leg, and the next one begins with zero. */
+/* Reset the counters of an empty SLOT for its next leg. */
 extern void stats_forget (struct stats *stats, unsigned int slot);
 
 #endif /* DMIO_VOLUME_STATS_H */

@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What the files of struct volume share: volume.c (life and requests), start.c (the start,
- * with apply.c) and reconfigure.c (the commands).  Each calls only those named after it.  The
- * fields do not change after volume_assemble; each module behind them has its own locks.
+/* What the files of struct volume share: volume.c (life cycle and requests), start.c and apply.c
+ * (the start), and reconfigure*.c (the commands).  Each calls only the files named after it.  The
+ * volume's jobs read these fields, too.  The fields do not change after volume_assemble, and each
+ * module behind them has its own locks.
  */
 
 #ifndef DMIO_VOLUME_PRIVATE_H
@@ -30,7 +31,7 @@ struct volume {
   struct stats *stats;
   struct trackers *trackers;
   struct claim *claim;
-  uint64_t claimed_at;   /* when it had its term, in nsec of CLOCK_BOOTTIME */
+  uint64_t claimed_at;   /* when the term was claimed, in nsec of CLOCK_BOOTTIME */
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
@@ -47,7 +48,7 @@ struct volume {
   struct dm_mirror *mirror;
   bool in_sidecars;     /* see struct plan */
   bool may_start_later; /* see volume_may_start_later */
-  bool ends_replace;    /* atomic: a thread is completing one, or cancelling it */
+  bool ends_replace;    /* atomic: a thread is completing or cancelling a replace */
   struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
   struct backups *backups; /* likewise, if there is a log */
@@ -57,26 +58,26 @@ struct volume {
   "a write is acknowledged when one leg has it, so the loss of that machine can lose it; three "   \
   "legs or quorum=2 prevent that"
 
-/* May a command begin?  NEEDS_COPY: only if a copy of the log can record it. */
+/* False if no command may begin.  With NEEDS_COPY, a copy of the log must be writable. */
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
 extern bool volume_is_writable (const struct volume *v, char **error);
-/* End a command: the jobs of an idle mirror have to follow it.  Returns OK. */
+/* End a command: wake the jobs of an idle mirror, so that they see the change.  Returns OK. */
 extern bool volume_end_change (struct volume *v, bool ok);
-/* True if SPEC is all of a disk that has or is to get a label. */
+/* True if SPEC is a whole disk that has a disk label, or is to get one. */
 extern bool volume_labels_disk (const struct volume *v, const struct spec *spec);
 /* The slot of the leg that the user calls TEXT, or -1. */
 extern int volume_find_leg (struct volume *v, const char *text, char **error);
 /* See log_files_open_for_leg. */
 extern int volume_open_copies (struct volume *v, const char *id, char **error);
 
-/* For struct spares_options and returns_options, with V as CONTEXT. */
+/* The callbacks of spares_new and returns_new. */
 extern bool volume_use_spare (struct volume *v, unsigned int number, const struct spec *spare,
                               const struct identity *recorded, char **error);
 extern bool volume_remove_replaced (struct volume *v, unsigned int slot, char **error);
 
-/* apply.c: The first half of a start (L6): the members are looked for, and opened as the plan says.
- * What NBD servers then tell, or a log that has changed before it was locked, leads to a new plan.
- * Nothing is written, except labels on the empty disks of a new mirror.
+/* apply.c: The first half of a start: find the members, and open them as the plan says (L6).  The
+ * plan is made again if NBD servers report something new, or if a log has changed before it was
+ * locked.  Nothing is written, except disk labels on the empty disks of a new mirror.
  */
 
 /* All zero at first. */
@@ -91,15 +92,15 @@ struct application {
 /* Sets the devices, legs and files of V.  *A is to be cleared in any case. */
 extern bool apply_open (struct application *a, struct volume *v, char **error);
 
-/* Q5: a term that is raised on leg servers ends the old server.  So what would refuse a start
- * because of its regions is looked for before that, by a log that the old server may still change.
+/* Raising the term on leg servers ends the old server.  So this first looks for faults of the legs
+ * that would refuse the start (Q5).  It goes by a log that the old server may still change.
  */
 extern bool apply_precheck (const struct application *a, struct volume *v, char **error);
 
-/* The term has been taken: what is on leg servers that have not taken it is missing. */
+/* After the claim: a member whose leg server has not accepted the term is closed as missing. */
 extern void apply_close_unclaimed (const struct application *a, struct volume *v);
 
-/* Unless it HAS_STARTED, new files and labels are taken back, and all is closed for that. */
+/* Unless the volume HAS_STARTED, remove new files, and close the disks to undo disk labels. */
 extern void apply_end (struct application *a, struct volume *v, bool has_started);
 
 /* health-events.c: Turns changes of the mirror's health into events (H1), and has the scrub save a
@@ -112,32 +113,33 @@ extern struct health_events *health_events_new (struct volume *v, unsigned int t
 /* After dm_mirror_free. */
 extern void health_events_free (struct health_events *h);
 
-/* no-log.c: A start with log=none must not serve regions of which a log says that they differ. */
+/* no-log.c: A start with log=none must not serve legs that differ according to a log. */
 
-/* True if the N REGIONS have no log beside them, or it says that they are alike. */
+/* True if the N REGIONS have no sidecar log, or if that log says that they are identical. */
 extern bool no_log_is_allowed (struct inspections *all, struct spec *const *regions, unsigned int n,
                                const struct volume_owner *owner, char **error);
 
-/* reader.c: What a volume with readonly=yes needs besides overlays (M4).  It holds no term, and
- * servers have no locks, so nothing keeps a writer away from a log that is on NBD servers.  But a
- * writer records its start there before it writes a leg: a read is right if the superblocks are
+/* reader.c: What a volume with readonly=yes needs besides overlays (M4).  It holds no term, and NBD
+ * servers have no locks, so nothing keeps a writer away from a log on such servers.  But a writer
+ * records its start in the log before it writes a leg.  So a read is valid if the superblocks are
  * unchanged after it.
  */
 struct reader;
 
-/* Before the log is loaded from these copies, which are overlays.  NULL if a writer has started
- * since they were opened.  After that any thread can call the other functions.
+/* To be called before the log is loaded from these COPIES, which are overlays.  The result is to be
+ * freed with g_free; NULL if a writer has started since the copies were opened.  Any thread can
+ * call the other functions.
  */
 extern struct reader *reader_new (const struct volume_owner *owner, struct claim *claim,
                                   unsigned int num_copies, const struct dm_log_copy *copies,
                                   char **error);
 
-/* After a read.  False if that cannot be found out, or a writer has started: then the claim is
- * lost.  True for NULL.
+/* To be called after a read.  False if the superblocks cannot be read, or if a writer has started,
+ * in which case the claim is lost.  True if READER is NULL.
  */
 extern bool reader_is_alone (struct reader *reader);
 
-/* The owner's sink, where notices of repairs say that nothing was written. */
+/* The owner's sink, except that notices of repairs add that nothing was written. */
 extern struct notice_sink reader_sink (struct reader *reader);
 
 #endif /* DMIO_VOLUME_PRIVATE_H */

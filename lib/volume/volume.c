@@ -108,7 +108,7 @@ volume_start_jobs (struct volume *v, char **error)
   return r == 0 || refuse (error, "cannot start a thread: %s", strerror (-r));
 }
 
-/* The disks come first: one that has its mark is taken by the next 'dmioctl create'. */
+/* The disks come first: 'dmioctl create' may reuse a disk that is marked as unfinished. */
 bool
 volume_filled (struct volume *v, char **error)
 {
@@ -124,7 +124,7 @@ volume_filled (struct volume *v, char **error)
   return registry_end (v->registry, record, error);
 }
 
-/* The block gets a checksum that its data lacks.  The read puts it into the list of damage. */
+/* The block gets a checksum that does not match its data.  The read then lists it as damaged. */
 bool
 volume_spoil (struct volume *v, sector_t sector)
 {
@@ -266,7 +266,7 @@ volume_log (const struct volume *v)
 uint64_t
 volume_term (const struct volume *v)
 {
-  /* No leg and no copy of the log has heard of the term of a reader. */
+  /* A read-only server never writes its term to a leg or to the log. */
   return claim_number (v->claim) - v->params.readonly;
 }
 
@@ -289,8 +289,8 @@ volume_scrub (const struct volume *v)
 }
 
 /*----------------------------------------------------------------------
- * Requests.  One that was under way at a takeover fails, too: the mirror may have gone on without
- * the leg that refused it (T3).
+ * Requests.  A request that was under way at a takeover fails, too: the mirror may have gone on
+ * without the leg that refused it (T3).
  */
 
 /* Legs may be added during the request, so they are counted before it. */

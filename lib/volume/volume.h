@@ -36,8 +36,9 @@ extern bool volume_configure_complete (struct volume *v, char **error);
  */
 extern bool volume_assemble (struct volume *v, char **error);
 
-/* After a refusal or a takeover, with retry=yes: true if its cause may pass, as a member is away,
- * and no other host is known to serve the volume. */
+/* After a refusal or a takeover, with retry=yes: true if a later start may succeed, because a
+ * member is absent and no other host is known to serve the volume.
+ */
 extern bool volume_may_start_later (const struct volume *v);
 
 /* All of the above for ARGS, which end with NULL.  Each is KEY=VALUE, or else a region. */
@@ -53,8 +54,9 @@ extern void volume_quiesce (struct volume *v);
 /* Start the background jobs.  Requests and commands can follow. */
 extern bool volume_start_jobs (struct volume *v, char **error);
 
-/* For an owner that fills: all is written and flushed.  And before that, if there are checksums:
- * reads of the block of these at SECTOR are to fail until it is written again.
+/* For an owner that fills a new volume. volume_filled: all data is written and flushed.  Before
+ * that, volume_spoil makes reads of the checksum block at SECTOR fail until it is written again; it
+ * needs checksums.
  */
 extern bool volume_filled (struct volume *v, char **error);
 extern bool volume_spoil (struct volume *v, sector_t sector);
@@ -70,7 +72,8 @@ extern void volume_free (struct volume *v);
 extern const char *volume_control_path (const struct volume *v);
 extern bool volume_takes_over (const struct volume *v);
 
-/* After volume_assemble: the name of the volume, or NULL; and whether the leg in SLOT has a label.
+/* After volume_assemble: the name of the volume, or NULL; and whether the leg in SLOT has its own
+ * log copy or a replica label.
  */
 extern const char *volume_name (const struct volume *v);
 extern bool volume_is_labelled (const struct volume *v, unsigned int slot);
@@ -99,7 +102,7 @@ extern struct stats *volume_stats (const struct volume *v);
 extern struct scrub *volume_scrub (const struct volume *v);
 
 /*----------------------------------------------------------------------
- * Requests: by any thread.  They are those of dm-mirror.h, but fail after a takeover.
+ * Requests: by any thread.  They work like those of dm-mirror.h, but fail after a takeover.
  */
 
 /* The result of a request on each slot of the mirror. */
@@ -127,7 +130,7 @@ extern int volume_io_prefetch (struct volume *v, sector_t sector, sector_t count
 /* The arguments of a command; what it does not have is zero. */
 struct volume_change {
   char *what;    /* a leg: its number, name or SPEC; a copy of the log: its number or SPEC */
-  char *to;      /* its new place or name, or what replaces it */
+  char *to;      /* its new location or name, or what replaces it */
   char *from;    /* scrub: the leg that is right */
   uint64_t rate; /* bytes per second; 0: no limit */
   bool full;     /* copy everything to the leg */
@@ -138,20 +141,20 @@ struct volume_change {
 typedef bool volume_command (struct volume *v, struct volume_change *change, char **error);
 
 extern volume_command volume_leg_fail;      /* what */
-extern volume_command volume_leg_add;       /* what, full, dialogue */
+extern volume_command volume_leg_add;       /* what, full, cmd */
 extern volume_command volume_leg_remove;    /* what */
-extern volume_command volume_leg_replace;   /* what, to (NULL: cancel), full, dialogue */
+extern volume_command volume_leg_replace;   /* what, to (NULL: cancel), full, cmd */
 extern volume_command volume_leg_move;      /* what, to */
 extern volume_command volume_leg_rename;    /* what, to */
-extern volume_command volume_spare_add;     /* what, dialogue */
+extern volume_command volume_spare_add;     /* what, cmd */
 extern volume_command volume_spare_remove;  /* what */
 extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
 extern volume_command volume_confirm;       /* no arguments: a majority still obeys this server */
 extern volume_command volume_grow;          /* no arguments */
 extern volume_command volume_upgrade;       /* no arguments */
-extern volume_command volume_log_add;       /* what, dialogue */
+extern volume_command volume_log_add;       /* what, cmd */
 extern volume_command volume_log_remove;    /* what */
-extern volume_command volume_log_move;      /* what, to, dialogue */
+extern volume_command volume_log_move;      /* what, to, cmd */
 extern volume_command volume_integrity_on;  /* no arguments */
 extern volume_command volume_integrity_off; /* no arguments */
 extern volume_command volume_scrub_start;   /* rate, repair, from */

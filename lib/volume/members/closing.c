@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The struct block_device stays, since requests that chose the leg before it was dropped may still
- * come; they fail.  Requests that are under way are waited for first: else the file system stays in
- * use, and the log would record the leg's stamp before their writes change it.
+/* The struct block_device of a closed leg stays, since requests that chose the leg before it was
+ * dropped may still arrive; they fail.  Requests under way are waited for first.  Otherwise the
+ * file system would stay in use, and the log would record the leg's size and mtime before their
+ * writes change them.
  */
 
 #include <config.h>
@@ -51,7 +52,7 @@ struct closing {
   struct dm_log *log;
   struct dm_sum *sums;
   const struct volume_owner *owner;
-  struct job *job; /* its own, since the disk of such a leg may hang */
+  struct job *job; /* a job of its own, since the disk of such a leg may hang */
 
   pthread_mutex_t lock; /* held while a leg is closed or opened; owns the rest, atomic to read */
   bool is_suspended;
@@ -95,7 +96,7 @@ is_of_leg (const struct closing *c, const struct dm_log_copy_status *copy, unsig
   return g_strcmp0 (copy->leg, dm_mirror_leg_id (c->mirror, slot)) == 0;
 }
 
-/* True if the copy of the log beside the leg, or that of the checksums, could not be closed. */
+/* True if the leg's own log copy, or the checksums that go with it, could not be closed. */
 static bool
 are_sidecars_held (const struct closing *c, unsigned int slot)
 {
@@ -108,7 +109,7 @@ are_sidecars_held (const struct closing *c, unsigned int slot)
   return false;
 }
 
-/* E5.  False if the checksums beside the leg are the only ones that are up to date, and stay so. */
+/* False if the leg has the only current checksums, and no other copy can take over (E5). */
 static bool
 hand_over_sums (const struct closing *c, unsigned int slot)
 {
@@ -122,7 +123,7 @@ hand_over_sums (const struct closing *c, unsigned int slot)
   return true;
 }
 
-/* No request is under way on it. */
+/* No request is under way on BDEV. */
 static enum holdup
 close_device (const struct closing *c, unsigned int slot, struct block_device *bdev)
 {
@@ -133,7 +134,7 @@ close_device (const struct closing *c, unsigned int slot, struct block_device *b
   return r == 0 ? NONE : r > 0 ? DEVICE_SHARED : r == -ETIMEDOUT ? BUSY : NAME_UNSTABLE;
 }
 
-/* The copies beside a leg that was removed are removed by the user, too. */
+/* The copies of a removed leg are not closed here: the command removes them, too. */
 static enum holdup
 try_to_close (const struct closing *c, unsigned int slot, const struct dm_mirror_use *leg)
 {
@@ -144,7 +145,7 @@ try_to_close (const struct closing *c, unsigned int slot, const struct dm_mirror
 
   if (may_return && !hand_over_sums (c, slot))
     return ONLY_SUMS;
-  /* That ends the requests to a server that hangs. */
+  /* Closing the connection ends the requests to a server that hangs. */
   if (bdev_is_on_server (leg->bdev) &&
       request_age_sample (&leg->bdev->age, clock_now ()) >= SOON_NSEC / 4 &&
       !(may_return && bdev_is_locked_out (leg->bdev)))
@@ -286,7 +287,7 @@ reopen (struct closing *c, unsigned int slot, bool *was_closed, char **error)
   if (leg.hangs)
     return refuse (error, "region '%s': " BDEV_HANGS, leg.name);
   if (c->holdup[slot] >= LEG_LOCKED_OUT)
-    close_leg (c, slot); /* another file may have taken its place since the last look */
+    close_leg (c, slot); /* another file may have replaced it since the last check */
   *was_closed = leg.bdev != NULL && bdev_is_released (leg.bdev);
   /* No job may have seen yet that it was pulled, and has lost its cache. */
   if (leg.bdev != NULL && bdev_is_pulled (leg.bdev) &&

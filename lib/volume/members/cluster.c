@@ -20,9 +20,9 @@ struct cluster {
   struct volume *v;
   char *name; /* of the volume on the machines */
   struct job *job;
-  pthread_mutex_t asking; /* held over a question, and no other lock under it */
+  pthread_mutex_t asking; /* held during a request to a machine; no lock is taken under it */
   bool stopping;          /* atomic */
-  char *last_refusal;     /* the job's: why it could not make a replica, last */
+  char *last_refusal;     /* the job's: the last reason why a replica could not be made */
 };
 
 static uint64_t
@@ -31,7 +31,7 @@ size_of_volume (const struct cluster *c)
   return dm_mirror_sectors (c->v->mirror) * DM_IO_SECTOR_SIZE;
 }
 
-/* A question is an export, which the job and a command cannot have open at the same time. */
+/* A machine is asked by opening a special export, which only one thread can have open at a time. */
 static bool
 create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *size, uint32_t *token,
         struct machine_error *error)
@@ -46,8 +46,9 @@ create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *siz
  * Machines that are back without their replica
  */
 
-/* What is made has no label, so it passes for nothing (Q1, Q4).  A machine that cannot be reached
- * is reported by the mirror. */
+/* A new replica has no replica label, so it cannot pass for a leg or a voter (Q1, Q4).  The mirror
+ * reports a machine that cannot be reached.
+ */
 static void
 renew (struct cluster *c, const char *text, const char *role, uint64_t size)
 {
@@ -66,7 +67,7 @@ renew (struct cluster *c, const char *text, const char *role, uint64_t size)
   }
 }
 
-/* An idle mirror has no commit by which a copy that is gone would go out of use. */
+/* A copy that has gone stays in use until the next commit, which an idle mirror never makes. */
 static bool
 is_working (const struct dm_mirror_status *status, const char *location)
 {
@@ -76,7 +77,9 @@ is_working (const struct dm_mirror_status *status, const char *location)
   return false;
 }
 
-/* Only with a majority: this server may have been taken over, and the volume destroyed since. */
+/* Acts only while this server has a majority: another may have taken over, and destroyed the volume
+ * since.
+ */
 static uint64_t
 renew_job (void *context)
 {

@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A volume on machines (machine.h): a machine is added, removed and replaced as one, and one that
- * has lost its replica gets a blank one.  For reconfigure.c; any thread can call these functions,
- * but for the first three.  They do nothing for other volumes. */
+/* A volume on machines (machine.h).  The leg and the voter of a machine are added, removed and
+ * replaced together, and a machine that has lost its replica gets a blank one.  Any thread can call
+ * these functions, except for the first three.  They do nothing for other volumes.
+ */
 
 #ifndef DMIO_VOLUME_MEMBERS_CLUSTER_H
 #define DMIO_VOLUME_MEMBERS_CLUSTER_H
@@ -15,13 +16,16 @@
 struct cluster;
 struct volume;
 
-/* NULL unless the log has a majority, and a copy on a machine.  C may be NULL everywhere. */
+/* NULL unless the log commits by majority, and has a copy on a machine.  C may be NULL in
+ * cluster_stop, cluster_parse, cluster_vote_of and cluster_pass_vote.
+ */
 extern struct cluster *cluster_new (struct volume *v);
 extern void cluster_stop (struct cluster *c);
 extern void cluster_free (struct cluster *c);
 
-/* What the user has named, if that is a machine: the SPECs of its exports.  LEG is NULL for a
- * witness, and both if TEXT is something else. */
+/* The SPECs of the exports of a machine that the user has named.  LEG is NULL for a witness; both
+ * are NULL if TEXT is no machine.
+ */
 struct cluster_member {
   char *leg, *log;
   uint32_t made_leg, made_log; /* by cluster_prepare: the tokens of machine_create */
@@ -32,20 +36,22 @@ extern void cluster_member_clear (struct cluster_member *member);
 
 #define AUTO_MEMBER __attribute__ ((cleanup (cluster_member_clear))) struct cluster_member
 
-/* True if the copy of the log at PLACE, which may be NULL, is a voter.  C must not be NULL. */
+/* True if the copy of the log at LOCATION, which may be NULL, is a voter.  C must not be NULL. */
 extern bool cluster_has_vote (const struct cluster *c, const char *location);
 
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);
 
-/* MEMBER is to join, instead of the voter at the place INSTEAD, which may be NULL: check that it
- * can get a vote, and make what it lacks of its exports.  cluster_abandon removes those again. */
+/* MEMBER is to join, replacing the voter at the location INSTEAD unless that is NULL.  Check that
+ * MEMBER can get a vote, and create its missing exports. cluster_abandon removes those again.
+ */
 extern bool cluster_prepare (struct cluster *c, struct cluster_member *member, const char *instead,
                              char **error);
 extern void cluster_abandon (struct cluster *c, const struct cluster_member *member);
 
-/* Give the copy of the log at the SPEC TO a vote, unless it has one; and take that of the voter
- * FROM, unless too few would be left.  Either may be NULL. */
+/* Give a vote to the copy of the log at the SPEC TO, unless it has one.  Take the vote from the
+ * voter FROM, unless too few voters would be left.  Either may be NULL.
+ */
 extern bool cluster_pass_vote (struct cluster *c, const char *from, const char *to,
                                struct command_context *cmd, char **error);
 

@@ -82,15 +82,15 @@ labels_verify (struct labels *l, bool is_expected)
   for (guint i = 0; i < disks->len; i++) {
     const struct device *d = disks->pdata[i];
     const struct admitted disk = write_gate_admitted (d->region.bdev);
-    /* It was away at the upgrade, or a spare. */
+    /* A disk that missed the upgrade, or was a spare, has the short form of the disk label. */
     const bool is_late = is_complete && disk.label.flags == 0 &&
                          inspect_is_as_labelled (d->region.bdev, &disk.label, false);
     const sector_t size = dm_bdev_sectors (d->region.bdev);
     const char *wrong;
 
-    bdev_grown (d->region.bdev); /* where it has ended before, the volume may be now */
+    bdev_grown (d->region.bdev); /* the volume may now cover the old end of the disk */
     if (!labelling_has_room (d->region.bdev, &disk.label, dm_log_volume (l->log)))
-      continue; /* that is told of its leg */
+      continue; /* that is reported for its leg */
     if (inspect_has_text (d->region.bdev, DISK_LABEL_SUSPECT) && is_in_sync (l, &disk.identity))
       labelling_write_text (d->region.bdev, "");
 

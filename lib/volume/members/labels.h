@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The labels of the disks of a running volume (L10): they are verified and repaired, and have the
- * record of the last scrub beside them.  Only disks whose copies of the log are in use are touched.
- * Any thread can call these functions, but for the first and the last.
+/* Verifies and repairs the disk labels of a running volume, and stores the record of the last scrub
+ * next to them (L10).  Only disks whose copies of the log are in use are touched.  Any thread can
+ * call these functions, except for labels_new and labels_free.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_LABELS_H
@@ -21,13 +21,13 @@ extern struct labels *labels_new (struct dm_mirror *mirror, struct dm_log *log,
                                   struct devices *devices, const struct volume_owner *owner);
 extern void labels_free (struct labels *l);
 
-/* Read them back, and write again what is wrong.  That is reported, unless a change IS_EXPECTED, as
- * after an upgrade or when disks have grown.  L may be NULL here and below.
+/* Read the disk labels back, and rewrite any wrong part.  A repair is reported unless a change
+ * IS_EXPECTED, as after an upgrade or when disks have grown.  L may be NULL here and below.
  */
 extern void labels_verify (struct labels *l, bool is_expected);
 
-/* The texts that the disks have, in an array that frees them; and store TEXT on all.  False if that
- * fails on one.
+/* Read the scrub record of each disk, into an array that frees its strings; and store TEXT as the
+ * record on all disks.  False if that fails on any disk.
  */
 extern GPtrArray *labels_read_scrub (struct labels *l);
 extern bool labels_write_scrub (struct labels *l, const char *text);

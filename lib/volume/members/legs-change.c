@@ -94,7 +94,7 @@ set_removed (struct legs *legs, struct leg_row *row, unsigned int slot)
   legs_set (legs, &row->removed, true);
 }
 
-/* Is the leg in SLOT on a labelled disk that is, or was, the whole device DISK? */
+/* Is the leg in SLOT on a labelled disk whose recorded device is DISK? */
 static bool
 is_on_labelled (struct legs *legs, unsigned int slot, const struct spec *disk)
 {
@@ -174,8 +174,8 @@ legs_remove (struct legs *legs, unsigned int slot, char **error)
  * The row that a user names
  */
 
-/* The row of SPEC, or else of a region that is at the same place by another path.  A disk that has
- * got another device name is not at its place, though a link has followed it: it has to move.
+/* The row of SPEC, or else of a leg at the same location under another path.  A disk with a new
+ * device name counts as moved, even if a symbolic link has followed it.
  */
 static struct leg_row *
 find_by_location (struct legs *legs, const struct spec *spec)
@@ -221,7 +221,7 @@ find_or_append (struct legs *legs, const char *text, bool *is_new, char **error)
   return *error == NULL ? row : NULL;
 }
 
-/* Release ROW.  Unless it is a leg now (SLOT), the table becomes what it was before. */
+/* Release ROW.  Unless it has become the leg in SLOT, restore the table to what it was. */
 static void
 release (struct legs *legs, struct leg_row *row, int slot, bool was_open, bool is_new)
 {
@@ -243,7 +243,7 @@ announce (struct legs *legs, struct leg_row *row, uint64_t replica)
   pthread_mutex_lock (&legs->lock);
   row->announced = true;
   row->judged_replica = replica;
-  row->foreign = identity_parse (NULL); /* its recovery may need a second try */
+  row->foreign = identity_parse (NULL); /* its resync may need a second try */
   pthread_mutex_unlock (&legs->lock);
 }
 
@@ -263,8 +263,8 @@ is_other_way (struct legs *legs, const struct block_device *old, const struct bl
          server->term.count == __atomic_load_n (&old->term_count, __ATOMIC_RELAXED);
 }
 
-/* Open ROW, and check all that can refuse its taking the place of the leg in SLOT, whose device is
- * OLD or NULL.  Neither the leg nor the region is changed.
+/* Open ROW, and make all checks for moving the leg in SLOT there.  OLD is the leg's device, or
+ * NULL.  Nothing is written.
  */
 static bool
 may_move (struct legs *legs, struct inspections *all, struct leg_row *row, unsigned int slot,
@@ -290,9 +290,9 @@ may_move (struct legs *legs, struct inspections *all, struct leg_row *row, unsig
   return dm_mirror_may_move (legs->mirror, slot, &leg, error);
 }
 
-/* ROW, which is held, is where the leg in SLOT is now.  If it is another way to what the leg has
- * open, it is opened anew when that is closed: so the stamp of a file is valid, and a leg server is
- * free.  Returns the new slot, or -1.
+/* Move the leg in SLOT to the held ROW.  If ROW is another path to what the leg has open, it is
+ * opened again after the leg is closed, so that a file's size and mtime are valid and a leg server
+ * is free.  Returns the new slot, or -1.
  */
 static int
 move_to (struct legs *legs, struct inspections *all, struct leg_row *row, unsigned int slot,
@@ -368,7 +368,7 @@ struct adding {
   int slot;              /* of the leg that it is already, or -1 */
   bool was_open;         /* by the mirror, which may have closed it, or cannot use it */
   struct device *source; /* a leg in sync, held; or NULL */
-  struct device target;  /* the row's, to be read; bdev NULL: it is a server that the mirror has */
+  struct device target;  /* the row's device, for reading; bdev NULL: an export that is open */
 };
 
 static bool
@@ -377,8 +377,8 @@ is_used (const struct adding *s)
   return s->slot >= 0 && dm_mirror_get_slots (s->legs->mirror).used & 1UL << s->slot;
 }
 
-/* The region is open and locked, so no other mirror can begin to use it now.  Nobody is asked about
- * one that the mirror will refuse.
+/* The region is open and locked, so no other mirror can begin to use it now.  The user is not asked
+ * about a region that the mirror will refuse anyway.
  */
 static bool
 may_overwrite (const struct adding *s, char **lost, char **error)
@@ -405,8 +405,9 @@ may_be_leg (const struct adding *s, struct judgement *j, char **error)
   return s->a->add >= j->consent || refuse (error, "%s", j->foreign);
 }
 
-/* A replica that a leg has which is not open may only replace that very leg.  And a disk that was
- * pulled stays in sync if it was the last: as a new leg it would be overwritten.
+/* False if the device has the identity of a known leg.  The replica of a leg that is not open may
+ * only replace that very leg.  A pulled disk stays in sync if it was the last leg, and must not be
+ * overwritten as a new one.
  */
 static bool
 is_new (const struct adding *s, char **error)
@@ -438,8 +439,8 @@ is_new (const struct adding *s, char **error)
   return true;
 }
 
-/* REGION has become a leg, though it was foreign: remove its sidecar, if that is still a log that
- * knows what ours does not, and nobody has it open.
+/* REGION was foreign, and has become a leg.  Remove its sidecar, if that is still the log of
+ * another mirror or history, and nobody has it open.
  */
 static void
 discard_sidecar (const struct legs *legs, const struct spec *region)
@@ -468,9 +469,9 @@ discard_sidecar (const struct legs *legs, const struct spec *region)
   dm_bdev_close (bdev);
 }
 
-/* The mirror examines a leg as soon as it has it, and may begin to recover it.  It must not find a
- * sidecar that the user gives up: that would be a split brain.  That of a leg that it knows it
- * overwrites itself, unless it is the log of another mirror.
+/* The mirror examines a leg as soon as it has it, and may begin a resync.  It must not find a
+ * sidecar that the user has given up, which would look like a split brain.  The mirror itself
+ * overwrites the sidecar of a known leg, unless that is the log of another mirror.
  */
 static int
 give_to_mirror (const struct adding *s, const struct dm_mirror_leg *leg, bool is_claimed,
@@ -580,7 +581,7 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
       a->recorded != NULL ? permit_of_log (a->recorded, seen) : permit_of_user (seen);
 
   g_autofree char *record = dm_log_record (legs->log);
-  /* The number of a leg does not name what has got its place (L8). */
+  /* A leg's number is no consent to overwrite another device at that leg's location (L8). */
   const bool is_named =
     a->recorded == NULL && (g_path_is_absolute (a->text) || a->add != DM_MIRROR_ADD);
 
@@ -588,7 +589,7 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
       (!is_named && judge_is_clone (record, seen)))
     spec_refuse (error, spec, "something else is in its place");
   else if (s.slot < 0 && a->recorded == NULL && legs->params->label_disks &&
-           labelling_is_whole_disk (seen, spec)) /* it would have got a label */
+           labelling_is_whole_disk (seen, spec)) /* else it would have a disk label */
     spec_refuse (error, spec, "has only just appeared; try again");
   if (*error != NULL || !legs_open_row (legs, row, NULL, error))
     return -1;
@@ -664,7 +665,7 @@ find_sizes (struct legs *legs, sector_t *sectors, char **error)
   return smallest;
 }
 
-/* The sizes of the regions are recorded also if the volume keeps its own, as the next start
+/* The sizes of the legs are recorded even if the volume does not grow, since the next start
  * compares them.
  */
 bool

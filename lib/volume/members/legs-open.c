@@ -236,7 +236,7 @@ struct judgement
 legs_judge (const struct legs *legs, struct inspections *all, struct candidate c,
             struct block_device *bdev, const char *command)
 {
-  /* The region comes first: its own copy of the log must not be newer than the roster. */
+  /* Inspect the leg first, so that its own log copy is not newer than the membership below. */
   const struct inspection *seen = legs_inspect (all, c.spec, bdev);
 
   inspect (all, seen->own_log);
@@ -262,8 +262,9 @@ legs_report_foreign (struct legs *legs, struct leg_row *row, unsigned int number
             foreign);
 }
 
-/* The leg in SLOT, which was FORMER, is IDENTITY now.  If that replica was another leg, the two
- * trade: so the log has none twice, and still knows the former one if it returns (Q1).
+/* The leg in SLOT had the identity FORMER, and has IDENTITY now.  If that replica belonged to
+ * another leg, the two legs swap identities.  So the log has no identity twice, and recognises the
+ * former replica if it returns (Q1).
  */
 static int
 set_identity (struct legs *legs, unsigned int slot, struct identity former,

@@ -3,13 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The legs in the table of devices, for legs-open.c, legs-start.c, legs-return.c and legs-change.c.
- * Each calls only those named before it.
+/* The legs in the table of devices, one row each, for legs-open.c, legs-start.c, legs-return.c and
+ * legs-change.c.  Each file calls only those named before it.
  *
- * change_lock is held by the one thread that adds, moves or removes a leg, over its I/O; nothing
- * but another change waits for it.  lock is a leaf, and is never held over I/O.  Rows come and go
- * only with change_lock.  A job reopens missing legs without that: so whoever opens or closes the
- * device of a row holds the row first.
+ * The one thread that adds, moves or removes a leg holds change_lock, also over I/O; only another
+ * change waits for it.  The other lock is a leaf, and is never held over I/O.  Rows are added and
+ * dropped only with change_lock.  A job reopens missing legs without change_lock, so any thread
+ * that opens or closes the device of a row must hold that row first.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_LEGS_PRIVATE_H
@@ -28,7 +28,7 @@ struct leg_row {
   bool is_left_out;  /* of a command line that lists the legs */
   bool is_tried;     /* by legs_open */
 
-  /* Owned by who holds the row. */
+  /* Owned by the thread that holds the row. */
   struct identity identity;         /* when it was opened; changed under the lock, too */
   bool is_copy;                     /* at the start: see struct judgement */
   struct dm_mirror_verdict verdict; /* for the mirror, from the start or a command */
@@ -36,12 +36,12 @@ struct leg_row {
 
   /* Owned by lock. */
   bool held;
-  bool discarding; /* see legs_is_discarding */
-  bool announced;  /* it has been judged, and what its next recovery overwrites has been named */
-  uint64_t judged_replica; /* which it had then: see bdev_replica */
+  bool discarding;         /* see legs_is_discarding */
+  bool announced;          /* it was judged, and what its next resync overwrites was reported */
+  uint64_t judged_replica; /* its replica id at that time: see bdev_replica */
   char *refusal;           /* the last report that it is foreign, which is not repeated; or NULL */
-  struct identity foreign; /* what samples have shown to be foreign */
-  bool removed;            /* from the mirror, which has not closed it yet; it was in this slot: */
+  struct identity foreign; /* of a device that samples have shown to be foreign */
+  bool removed;            /* from the mirror, which has not yet closed it in SLOT */
   unsigned int slot;
 };
 
@@ -61,7 +61,7 @@ struct legs {
 
 #define FOR_EACH(row, legs) FOR_EACH_DEVICE (struct leg_row, row, (legs)->devices, DEVICE_LEG)
 
-/* The row with this id; and the one with this text of its SPEC, or id.  It stays while either lock
+/* The row with this id; and the row whose SPEC or id is NAME.  A row stays valid while either lock
  * is held.
  */
 extern struct leg_row *legs_find_id (struct legs *legs, const char *id);
@@ -71,24 +71,25 @@ extern struct leg_row *legs_find_name (struct legs *legs, const char *name);
 extern struct leg_row *legs_append (struct legs *legs, struct spec *spec);
 extern void legs_forget (struct legs *legs, struct leg_row *row);
 
-/* Set a FLAG of a row under the lock.  Returns what it was. */
+/* Set a FLAG of a row under the lock.  Returns the old value. */
 extern bool legs_set (struct legs *legs, bool *flag, bool value);
 
-/* Hold ROW.  The job that opens missing legs mostly has it for a moment only. */
+/* Hold ROW, waiting briefly: the job that opens missing legs seldom holds a row for long. */
 extern bool legs_await_row (struct legs *legs, struct leg_row *row);
 
-/* For a row that is held: open it, as device_end does, unless it is open; and then claim it, which
- * closes it if it fails.  In between it can be read, and a leg server has not heard our term.
+/* For a held row. legs_open_row opens it as device_end does, unless it is open. legs_claim_row
+ * claims it, and closes it on failure.  In between the device can be read, but a leg server has not
+ * seen our term.
  */
 extern bool legs_open_row (struct legs *legs, struct leg_row *row,
                            const struct block_device *instead, char **error);
 extern bool legs_claim_row (struct legs *legs, struct leg_row *row, bool overwrite, char **error);
 
-/* What is at SPEC.  If that is an export, BDEV has it open, or is NULL. */
+/* Inspect SPEC.  For an export, BDEV is the open connection, or NULL. */
 extern const struct inspection *legs_inspect (struct inspections *all, const struct spec *spec,
                                               struct block_device *bdev);
 
-/* Set its identity from what it has open, as that was SEEN. */
+/* Set the identity of ROW to that of its open device, according to SEEN. */
 extern void legs_identify (struct legs *legs, struct leg_row *row, struct inspections *seen);
 
 /* judge_region by the log as it is now.  BDEV is as for legs_inspect. */
@@ -96,11 +97,15 @@ extern struct judgement legs_judge (const struct legs *legs, struct inspections 
                                     struct candidate c, struct block_device *bdev,
                                     const char *command);
 
-/* Report once that the leg of ROW, which has this NUMBER, is foreign; with NULL, that it is not. */
+/* Report the message FOREIGN for the leg of ROW, which has this NUMBER, unless it was the last one
+ * reported.  NULL only forgets the last message.
+ */
 extern void legs_report_foreign (struct legs *legs, struct leg_row *row, unsigned int number,
                                  const char *foreign);
 
-/* Record IDENTITY, of what BDEV has open, for the leg in SLOT, whose bitmap is true for that. */
+/* Record IDENTITY, that of the open BDEV, for the leg in SLOT.  The leg's bitmap must be true for
+ * that device.
+ */
 extern void legs_record_identity (struct legs *legs, const struct spec *spec,
                                   struct block_device *bdev, const struct identity *identity,
                                   unsigned int slot);
@@ -108,7 +113,7 @@ extern void legs_record_identity (struct legs *legs, const struct spec *spec,
 /* A leg in sync that can be read now, held (devices_hold); or NULL. */
 extern struct device *legs_hold_source (struct legs *legs);
 
-/* The id of a leg, which has had this ID and has this NUMBER, once its place is another's. */
+/* The id that the leg with this ID and NUMBER gets when another leg takes its location. */
 extern char *legs_id_nowhere (const char *id, unsigned int number);
 
 /* For the mirror; strings belong to the row. */

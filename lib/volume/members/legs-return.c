@@ -15,11 +15,11 @@
 #include "devices/overwrite.h"
 #include "volume/members/legs-private.h"
 
-/* After the mirror has refused a leg that was missing. */
+/* The back-off after the mirror has refused a leg that was missing. */
 #define REFUSED_NSEC (60 * NSEC_PER_SEC)
 
-/* Set *KNOWN to the verdict if a command has just judged the region, or it is the same stranger as
- * before, which is then not opened or read again.  IDENTITY may be NULL.
+/* True, with the verdict in *KNOWN, if a command has just judged the leg, or if it is the same
+ * foreign device as before, which is then not opened or read again.  IDENTITY may be NULL.
  */
 static bool
 is_judged (struct legs *legs, const char *id, const struct identity *identity, uint64_t replica,
@@ -54,7 +54,9 @@ remember_foreign (struct legs *legs, const char *id, const struct identity *iden
   pthread_mutex_unlock (&legs->lock);
 }
 
-/* REGION is NULL if it is not open yet.  Only what samples have shown is remembered. */
+/* REGION is NULL if the leg is not open yet.  A foreign device is remembered only if samples have
+ * shown it.
+ */
 static struct judgement
 judge (struct legs *legs, struct inspections *all, const char *id, const struct io_region *region,
        const struct io_region *source)
@@ -137,7 +139,7 @@ legs_has_own_history (struct legs *legs, unsigned int slot)
           membership_is_ahead (own, inspection_mtime (seen), log));
 }
 
-/* Name what is overwritten in a file or disk, unless init=sync or a command has done so. */
+/* Report what is overwritten in a file or disk, unless init=sync or a command has done so. */
 void
 legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
                       const struct io_region *source)
@@ -187,8 +189,7 @@ is_foreign (struct legs *legs, struct leg_row *row, unsigned int slot, struct in
   return j.verdict.kind == DM_MIRROR_FOREIGN;
 }
 
-/* What is foreign by its label is not even opened: the mirror that it belongs to may be starting.
- */
+/* A device with the log of another mirror is not even opened: that mirror may be starting. */
 static bool
 open_missing (struct legs *legs, struct leg_row *row, unsigned int slot, char **error)
 {
@@ -290,7 +291,9 @@ change_id (const struct following *f, unsigned int slot, struct leg_row *row, co
   return true;
 }
 
-/* Another leg, which is away, too, may have had the place ID.  The last one stays in use. */
+/* Take the location ID from another absent leg that still has it.  The last leg in sync stays in
+ * use.
+ */
 static bool
 vacate (const struct following *f, const char *id)
 {

@@ -44,7 +44,7 @@ legs_get (const struct legs *legs, unsigned int i)
  * Opening
  */
 
-/* The plan has left alone what the user has not named in this very command. */
+/* The plan has excluded any unexpected device that the user has not named in this command. */
 static struct permit
 permit_for (const struct plan *plan, const struct planned_leg *leg, const struct inspection *seen)
 {
@@ -173,7 +173,7 @@ rename_slot (const struct adoption *a, unsigned int slot, const struct dm_log_le
                       g_strerror (-r));
 }
 
-/* A leg in sync that is vouched, or NULL. */
+/* A verified leg in sync, or NULL. */
 static const struct io_region *
 find_source (const struct adoption *a)
 {
@@ -199,8 +199,8 @@ has_log_too (const struct adoption *a, const struct leg_row *row)
   return false;
 }
 
-/* The mirror has a file in the place of a leg sampled before it writes there; a disk at once, as
- * somebody else may want it.  A leg that the log has failed as foreign stays so in any case.
+/* A file at a leg's location is sampled later, before the mirror writes there.  A disk is sampled
+ * at once, as somebody else may want it.  A leg that the log has marked as foreign stays foreign.
  */
 static void
 judge_row (const struct adoption *a, guint i, const struct io_region *source)
@@ -251,8 +251,9 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   }
 }
 
-/* L10: a disk in a bridge with larger sectors does not change those of the volume, unless no other
- * is left. */
+/* A disk that has moved to an enclosure with larger sectors must not change the sector size of the
+ * volume, unless no other leg is left (L10).
+ */
 static void
 keep_sector_size (const struct adoption *a)
 {
@@ -296,7 +297,7 @@ judge_rows (const struct adoption *a)
     row->verdict.is_suspect = inspect (a->seen, row->dev.spec)->medium->is_suspect;
 }
 
-/* Of spec_recorded_options; 0 if there is none. */
+/* The count= in a result of spec_recorded_options, or 0. */
 static uint64_t
 count_in (const char *options)
 {
@@ -305,9 +306,9 @@ count_in (const char *options)
            0;
 }
 
-/* ROW is the leg in SLOT: record what differs, but for options that are only for this run.  That of
- * another file is recorded only when samples have shown that it is not foreign.  A copy of a mirror
- * forgets those of the original.
+/* ROW is the leg in SLOT: record what has changed, except for options that apply to this run only.
+ * The identity of another file is recorded only after samples have shown that it is not foreign.  A
+ * copy of a mirror forgets the identities of the original's legs.
  */
 static bool
 adopt (const struct adoption *a, struct leg_row *row, unsigned int slot)
@@ -337,8 +338,8 @@ adopt (const struct adoption *a, struct leg_row *row, unsigned int slot)
          rename_slot (a, slot, &names, row->dev.spec);
 }
 
-/* The leg in SLOT has not been found.  If its place is another's now, or the original's (M3), it is
- * called something else.
+/* The leg in SLOT has not been found.  It gets an id that leads nowhere if its location now belongs
+ * to another leg, or to the original of a copied mirror (M3).
  */
 static bool
 set_aside (const struct adoption *a, unsigned int slot)

@@ -6,8 +6,8 @@
 /* Copies of the log that are added, removed or moved while the mirror runs.
  *
  * Without log=, the next start looks for sidecars of the regions.  So when a sidecar is out of use,
- * a symbolic link to another copy takes its place, and links that lead to a copy which is removed
- * are changed.  At each step a start finds a copy that is in use.
+ * a symbolic link to another copy takes its location, and links that lead to a copy which is
+ * removed are changed.  At each step a start finds a copy that is in use.
  */
 
 #include <config.h>
@@ -29,7 +29,7 @@
 /* How long the removal of a copy waits for requests to its checksums. */
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)
 
-/* What the log says of a copy; its number is UINT_MAX if it does not know it. */
+/* The log's status of a copy.  The number is UINT_MAX if the log does not know the copy. */
 static struct dm_log_copy_status
 status_of (const struct log_files *f, const struct copy *c)
 {
@@ -81,7 +81,7 @@ may_add (struct log_files *f, const struct spec *spec, char **error)
   return copies_check_name (f, spec, error);
 }
 
-/* The log takes only a place that begins with zeroes. */
+/* The log accepts only a location that begins with zeroes. */
 static bool
 zero_start (const struct device *d, char **error)
 {
@@ -168,7 +168,7 @@ struct removal {
   const struct copy *successor; /* to which links are to lead; NULL: any */
   bool leg_goes;                /* it is the sidecar of a leg that is removed, too */
   char **error;
-  bool may_erase; /* what is at its place */
+  bool may_erase; /* the file or sectors at its location */
 };
 
 static bool
@@ -177,7 +177,7 @@ can_be_linked (const struct removal *r, const struct copy *c)
   return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
 }
 
-/* What is at the place of the copy C now.  It may have been closed, and anything put there. */
+/* What is at the location of a copy now: anything may have replaced it while it was closed. */
 enum occupant {
   OCCUPANT_NONE,
   OCCUPANT_COPY,    /* this copy, or what is left of it */
@@ -185,7 +185,8 @@ enum occupant {
   OCCUPANT_OTHER,
 };
 
-/* Another copy of this log is there when a disk has got a second name.  A link only leads to one.
+/* The occupant is another copy of this log if a disk has got a second name.  A symbolic link to
+ * another copy does not count as one.
  */
 static enum occupant
 find_occupant (const struct log_files *f, const struct copy *c)
@@ -246,7 +247,7 @@ make_link (const struct removal *r, const char *path)
 
   struct stat st = { 0 };
 
-  /* A file gives way only if it is the copy. */
+  /* A file is replaced only if it is the copy. */
   if (timeout_path_hangs (path, NULL) || lstat (path, &st) == -1 ||
       (!S_ISLNK (st.st_mode) && !r->may_erase))
     st = (struct stat){ 0 };
@@ -329,8 +330,8 @@ remove_path (struct log_files *f, const char *path, const struct stat *seen)
                g_strerror (err));
 }
 
-/* The checksums can be removed only when the requests to them have ended; a file that hangs is
- * left. So is that of the copy if it may hold something else, or is a link now.
+/* The checksums can be removed only after all requests to them have ended.  A file that hangs is
+ * left.  So is the file of the copy, if it may hold something else or has become a link.
  */
 static void
 remove_files (struct log_files *f, struct copy *c, bool may_erase)
@@ -359,7 +360,9 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
     remove_path (f, path, &c->dev.region.bdev->file->st);
 }
 
-/* HEIR, LEG_GOES: see struct removal.  The last copy of the log is refused for its own sake. */
+/* See struct removal for SUCCESSOR and LEG_GOES.  The last copy is refused by the log, with a
+ * better message than the check of the checksums would give.
+ */
 static bool
 remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, bool leg_goes,
              char **error)
@@ -376,7 +379,7 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, 
                         " sectors, or say 'dmioctl integrity off'",
                         sidecar_area_sectors (dm_log_volume (f->log)));
 
-  /* Only the user gives up what another history has written (L8). */
+  /* A copy with the changes of another history is erased only by a user's command (L8). */
   const enum occupant occupant = find_occupant (f, c);
   const bool may_erase =
     occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL);
@@ -397,7 +400,7 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, 
  * The user's commands
  */
 
-/* The copy with this number, place or SPEC; or NULL. */
+/* The copy with this number, location or SPEC; or NULL. */
 static struct copy *
 find (struct log_files *f, const char *text)
 {
@@ -462,8 +465,9 @@ has_vote (const struct log_files *f, const struct copy *c)
   return g_strv_contains ((const char *const *)locations, c->dev.id);
 }
 
-/* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
- * voters have changed, what is left to do does not take that back. */
+/* The voters are changed first, and the new copy is brought into use after that.  OLD or SPEC may
+ * be NULL.  A failure after the change of voters does not undo it.
+ */
 static bool
 change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
 {
@@ -497,7 +501,7 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
   return changed;
 }
 
-/* While copies in use have all votes, one that is not in use has none. */
+/* If the copies in use hold all votes, an unused copy has none. */
 static bool
 is_retired (const struct log_files *f, const struct copy *c)
 {

@@ -108,8 +108,8 @@ copies_check_name (struct log_files *f, const struct spec *spec, char **error)
  * One copy
  */
 
-/* A device is direct in all of its parts or in none.  So a copy on the device of a region is opened
- * as the region is, also if the region is opened later.
+/* O_DIRECT applies to a whole device.  So a copy on the device of a leg is opened in the same way
+ * as that leg, even if the leg is opened later.
  */
 bool
 copy_begin (struct log_files *f, struct copy *c, unsigned int flags)
@@ -133,12 +133,13 @@ copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error
   const int err = device_end (f->devices, &c->dev, flags, NULL, error);
   const struct open_file *file = err == 0 && c->leg == NULL ? c->dev.region.bdev->file : NULL;
 
-  if (file != NULL && c->dev.permit.seen.kind == IDENTITY_NONE) /* for the record, of a new one */
+  if (file != NULL &&
+      c->dev.permit.seen.kind == IDENTITY_NONE) /* a new file has no identity in its permit yet */
     c->dev.permit.seen = identity_of_path (c->dev.spec->absolute, &file->st, c->dev.spec->sector);
   return err;
 }
 
-/* Remains are only made longer, so that a start that is refused can leave them as they were. */
+/* A file that was cut short is only extended, so that a refused start can restore it. */
 static int
 extend_remains (struct copy *c, uint64_t size)
 {
@@ -240,8 +241,7 @@ copy_is_left_behind (struct log_files *f, const struct copy *c)
  * Copies that were not open when the mirror started
  */
 
-/* The copy of a leg has to be on the disk that is open as that leg; any other on the recorded one.
- */
+/* A leg's own copy must be on that leg's open disk; any other copy on the recorded disk. */
 static bool
 find_permit (struct log_files *f, struct copy *c, char **error)
 {
@@ -291,7 +291,8 @@ retry_named (struct log_files *f, struct copy *c)
   sector_t least, whole;
 
   dm_log_copy_sizes (f->log, &least, &whole);
-  if (c->is_other && c->dev.known.kind == IDENTITY_FILE) /* when that has gone, and none is back */
+  if (c->is_other &&
+      c->dev.known.kind == IDENTITY_FILE) /* create it again once the other file has gone */
     c->mode = S_IRUSR | S_IWUSR;
   if (c->mode != 0 && !timeout_path_hangs (c->dev.spec->absolute, NULL) &&
       (c->dev.remains != REMAINS_NONE || access (c->dev.spec->absolute, F_OK) == -1) &&
@@ -370,7 +371,7 @@ is_away (const struct copy *c)
   return !IS_OPEN (c) || bdev_is_pulled (c->dev.region.bdev) || c->is_closed_here;
 }
 
-/* The labelled DISK has got the name of another, with a copy at PLACE. */
+/* The labelled DISK has got the device name of an absent disk, whose copy must give up LOCATION. */
 static void
 vacate (struct log_files *f, const struct spec *location, const struct identity *disk)
 {
@@ -397,7 +398,7 @@ find_sidecar (struct log_files *f, const char *id)
     if (g_strcmp0 (c->leg, id) == 0 && !copy_is_left_behind (f, c))
       return c;
 
-  /* A disk is asked for its label only if it is not open: it may be unreadable for a moment. */
+  /* The disk label is read only if the disk is not open: it may be unreadable for a moment. */
   AUTO_OWN_LOCATION o = own_location_of (f, id);
   const struct admitted disk = devices_admitted_leg (f->devices, id);
   const bool is_open = disk.identity.kind == IDENTITY_LABEL;
@@ -418,14 +419,14 @@ find_sidecar (struct log_files *f, const char *id)
 
   struct copy *c = location != NULL ? copies_find (f, location) : NULL;
 
-  /* The start may have found it by its recorded place, while a link did not lead there. */
+  /* The start may have found it by its recorded location, while a link did not lead there. */
   if (location == NULL || (c != NULL && (link != NULL || c->leg == NULL)))
     return c;
   return copies_append (f, location, link != NULL ? NULL : id);
 }
 
-/* A link may lead the leg to one of another mirror now, which must not be overwritten.  Its sidecar
- * may have seen more than the log, unless nothing is there, a directory, or something too small.
+/* A link may now lead to a leg of another mirror, which must not be overwritten.  The leg waits for
+ * its sidecar, which may be newer than the log, unless that is absent, a directory or too small.
  */
 static int
 open_sidecar (struct log_files *f, const char *id, char **error)
@@ -444,15 +445,17 @@ open_sidecar (struct log_files *f, const char *id, char **error)
   return 0;
 }
 
-/* With a majority no leg waits for all copies, unless a rival has had the user's word. */
+/* With a majority log a returning leg need not wait for all copies, unless the user has forced the
+ * start of a rival server.
+ */
 static bool
 may_have_seen_more (const struct log_files *f)
 {
   return dm_log_voters (f->log) == 0 || claim_number (f->claim) != claim_term (f->claim)->number;
 }
 
-/* Q7: the voter on the machine of a leg has to be seen before that leg is written.  Where nothing
- * says which that is, all are tried.
+/* The voter on a leg's machine may have newer commits, so it must be read before the leg is written
+ * (Q7).  If that voter is not known, all are tried.
  */
 static int
 open_votes (struct log_files *f, const char *id)
@@ -484,7 +487,7 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
   return !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
 }
 
-/* Nobody has named this file, so it is taken as at a start.  It gets the permissions of its leg. */
+/* Nobody has named this file, so it is checked as at a start.  It gets its leg's permissions. */
 static void
 make_sidecar (struct log_files *f, struct copy *c)
 {

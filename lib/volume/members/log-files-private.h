@@ -3,12 +3,12 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The copies in the table of devices, for log-files-open.c, and for the other log-files-*.c, which
- * call that.
+/* The copies of the log in the table of devices, for log-files-*.c.  The other files call
+ * log-files-open.c.
  *
- * After the start the lock owns the list.  It is held while a copy is opened or changed, so that
- * none is opened twice.  Only commands that change something and the return of a leg take it: never
- * a request, the status or 'fail'.  It is taken after change_lock of the legs.
+ * After the start, the lock owns the list.  It is held while a copy is opened or changed, so that
+ * no copy is opened twice.  Only commands that change something and the return of a leg take it:
+ * never a request, the status or 'fail'. It is taken after change_lock of the legs.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_LOG_FILES_PRIVATE_H
@@ -21,17 +21,17 @@
 #include "volume/members/log-files.h"
 
 struct copy {
-  struct device dev; /* first; its id is its place */
+  struct device dev; /* first; its id is its location */
   enum planned_copy_kind kind;
   bool is_tried;         /* by log_files_open */
-  bool is_closed_here;   /* and not by the log, which would open it again */
+  bool is_closed_here;   /* not closed by the log, which would open it again */
   bool is_other;         /* it is not the file that the log has recorded there */
   char *leg;             /* id of the leg whose sidecar it is, or NULL */
   mode_t mode;           /* permissions to create it with; 0: do not */
   bool created;          /* by the start, or by the change that is under way */
-  unsigned int reported; /* a hash of the last reason that was told why it cannot be made; or 0 */
-  struct stat made;      /* that file */
-  off_t cut_at;          /* if it was created from remains: their size; else -1 */
+  unsigned int reported; /* hash of the last report that it cannot be created; or 0 */
+  struct stat made;      /* of the file that was created */
+  off_t cut_at;          /* the old size if the file was only extended; else -1 */
   enum { GAP_NOT_KNOWN, IN_GAP, IN_NO_GAP } gap; /* see is_in_gap */
   char *lost;                                    /* what the start overwrites there, or NULL */
 };
@@ -49,14 +49,14 @@ struct log_files {
   bool degraded;    /* see struct plan */
 
   pthread_mutex_t lock;
-  struct command_context *cmd; /* of who has the lock, or NULL */
+  struct command_context *cmd; /* of the thread that has the lock, or NULL */
   uint64_t not_before;         /* clock_now: no copy that log= names is tried earlier */
 };
 
 #define FOR_EACH_COPY(c, f) FOR_EACH_DEVICE (struct copy, c, (f)->devices, DEVICE_COPY)
 #define IS_OPEN(c) ((c)->dev.region.bdev != NULL)
 
-/* Tell the user of something that was not done as asked. */
+/* Report to the user that something was not done as asked. */
 #define shortfall(f, ...) remark ((f)->owner, (f)->cmd, G_LOG_LEVEL_CRITICAL, __VA_ARGS__)
 
 static inline struct log_files *
@@ -84,7 +84,7 @@ extern struct copy *copies_append (struct log_files *f, struct spec *spec, const
 extern void copies_drop (struct log_files *f, struct copy *c);
 /* The copy at the path or URI, and sector, of SPEC; or NULL. */
 extern struct copy *copies_find (struct log_files *f, const struct spec *spec);
-/* What is at the leg with this ID now, which need not be a leg any more. */
+/* An inspection of the location of the leg with this ID, which may have been removed. */
 struct own_location {
   struct inspections *all;
   struct spec *region;
@@ -96,14 +96,14 @@ extern void own_location_clear (struct own_location *o);
 
 #define AUTO_OWN_LOCATION __attribute__ ((cleanup (own_location_clear))) struct own_location
 
-/* False if a new copy at SPEC would have the name of a sidecar of a leg or another copy, or the
- * other way round.
+/* False if a new copy at SPEC would have the name of a sidecar of a leg or of another copy, or if
+ * one of its own sidecars would have the name of another copy.
  */
 extern bool copies_check_name (struct log_files *f, const struct spec *spec, char **error);
 
-/* As device_begin; true if the copy is on the device of a region. */
+/* As device_begin.  True if the copy is on the same device as a leg. */
 extern bool copy_begin (struct log_files *f, struct copy *c, unsigned int flags);
-/* That, and device_end. */
+/* copy_begin and device_end. */
 extern int copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error);
 /* Create its file with SECTORS, durably; and remove that again, unless it is to be KEPT. */
 extern bool copy_create (struct copy *c, sector_t sectors, char **error);
@@ -111,19 +111,19 @@ extern void copy_settle (struct copy *c, bool kept);
 /* While the mirror runs: open a copy, which is created if it does not exist and its mode is not 0.
  */
 extern bool copy_open_or_create (struct log_files *f, struct copy *c, char **error);
-/* An open copy, as the log knows it; and tell the log of it. */
+/* Describe an open copy for the log; and add it to the log. */
 extern struct dm_log_copy copy_describe (const struct copy *c);
 extern void copy_give_to_log (struct log_files *f, struct copy *c);
 /* For a sidecar: true if a symbolic link in the name of its leg leads to another file now. */
 extern bool copy_is_left_behind (struct log_files *f, const struct copy *c);
 
-/* The volume may have grown without this open copy of LOG: if its file is too small now, make it
- * larger.  True if it has done so.
+/* Enlarge the file of this open copy of LOG, if the volume has outgrown it while it was absent.
+ * True if the file was enlarged.
  */
 extern bool copy_catch_up (struct log_files *f, struct copy *c, struct dm_log *log);
-/* Let an open copy have checksums in its region, if it is no file. */
+/* If the open copy is not a file, let the checksums use the rest of its region. */
 extern void copy_offer_to_sums (struct log_files *f, struct copy *c);
-/* With checksums: tell the user if it has no room for them. */
+/* With checksums: report if the copy has no room for them. */
 extern void copy_report_no_sums (struct log_files *f, struct copy *c);
 
 static inline bool

@@ -26,7 +26,7 @@ is_whole_file (const struct copy *c)
   return device_is_file (&c->dev) && !c->dev.spec->has_sector && !c->dev.spec->has_count;
 }
 
-/* The size of the volume; before the log is loaded, as its copies or else the regions have it. */
+/* The size of the volume.  Until the log is loaded, it comes from the copies or the legs. */
 static sector_t
 find_volume (struct log_files *f)
 {
@@ -117,16 +117,6 @@ explain (const struct copy *c, sector_t room, sector_t needed)
                           needed);
 }
 
-/* A block device may have become larger.  An NBD server tells that only to a new connection. */
-static void
-measure (struct log_files *f, struct copy *c)
-{
-  g_autofree char *why = NULL;
-
-  if (!device_is_file (&c->dev) && !device_resize (f->devices, &c->dev, &why))
-    owner_error (f->owner, "%s", why);
-}
-
 struct extension {
   int fd, error;
   uint64_t size;
@@ -194,7 +184,7 @@ log_files_catch_up (struct log_files *f, struct dm_log *log)
  * Checksums
  */
 
-/* Only a region that is large enough is looked at. */
+/* A region that is too small anyway is not read. */
 static sector_t
 room_for_sums (struct log_files *f, struct copy *c, sector_t volume)
 {
@@ -261,12 +251,16 @@ why_no_copy_has_sums (struct log_files *f, sector_t volume, sector_t wanted)
                          g_strdup ("no copy of the log is open; make one reachable");
 }
 
+/* A block device may have grown.  An NBD server reports that only to a new connection. */
 static void
 measure_all (struct log_files *f)
 {
   FOR_EACH_COPY (c, f)
     if (IS_OPEN (c)) {
-      measure (f, c);
+      g_autofree char *why = NULL;
+
+      if (!device_is_file (&c->dev) && !device_resize (f->devices, &c->dev, &why))
+        owner_error (f->owner, "%s", why);
       copy_offer_to_sums (f, c);
     }
 }
@@ -338,7 +332,9 @@ make_room_for_log (struct log_files *f, sector_t volume, sector_t wanted, char *
   return CLAMP (most, volume, wanted);
 }
 
-/* The volume does not outgrow its last copy of the checksums.  Of others the user is told. */
+/* The volume must not outgrow its last copy of the checksums.  Outgrowing any other copy is only
+ * reported.
+ */
 static bool
 have_room_for_sums (struct log_files *f, sector_t volume, sector_t wanted, char **limit)
 {

@@ -76,7 +76,7 @@ find_copy (const GPtrArray *copies, const struct planned_copy *planned)
   return NULL;
 }
 
-/* None is created on the file of a region, which is missing and not new; nor for a disk. */
+/* No file is created for a copy on a disk, or in the file of a leg, which is just missing. */
 static void
 begin (struct log_files *f, const struct plan *plan, const struct planned_copy *planned,
        struct copy *c, struct inspections *all)
@@ -86,7 +86,7 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
 
   c->dev.permit = permit_of_log (&seen->identity, seen);
   c->dev.known = known.kind == IDENTITY_NONE && seen->log != NULL ? seen->identity : known;
-  /* A file at a place that the log has never had is no copy that was destroyed. */
+  /* A file at a location that the log has never recorded cannot be a damaged copy. */
   c->is_other = identity_differs (&known, &seen->identity) ||
                 (known.kind == IDENTITY_NONE && planned->kind == COPY_NAMED &&
                  inspection_is (seen, LOCATION_FILE) && plan->log != NULL &&
@@ -98,7 +98,7 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
     c->mode = S_IRUSR | S_IWUSR;
 }
 
-/* The field created marks those that stay. */
+/* Within this function, the field created marks the copies that stay. */
 void
 log_files_begin (struct log_files *f, const struct plan *plan, struct inspections *seen)
 {
@@ -129,8 +129,8 @@ log_files_begin (struct log_files *f, const struct plan *plan, struct inspection
 }
 
 /* A copy that cannot be reached may be newer than the others, so a start without it needs
- * degraded=yes (S2), or a majority of the others.  With a majority, a file that is not here may be
- * on another host, and would have two votes.
+ * degraded=yes (S2), or a majority of the others.  With a majority log a missing file is not
+ * created: it may exist on another host, and would then vote twice.
  */
 static bool
 may_lack_named (struct log_files *f, struct copy *c, int err, const char *why, char **error)
@@ -152,7 +152,7 @@ may_lack_named (struct log_files *f, struct copy *c, int err, const char *why, c
   return true;
 }
 
-/* Nothing is closed by others during the start. */
+/* No other thread closes devices during the start, so the leg need not stay held. */
 static struct device *
 find_open_leg (const struct log_files *f, const char *id)
 {
@@ -162,9 +162,9 @@ find_open_leg (const struct log_files *f, const char *id)
   return leg;
 }
 
-/* The sidecar of a missing region is not created, and may be read-only: it is worth reading, and is
- * not written before the next start.  A copy behind a link that is only missing may be newer than
- * the others: these have recorded that it is in use (S2).
+/* The sidecar of a missing leg is not created, and may be read-only: it is worth reading, but is
+ * not written before the next start.  A missing copy behind a link may be newer than the others,
+ * which have recorded that it is in use (S2).
  */
 static bool
 open_one (struct log_files *f, const struct planned_copy *planned, struct copy *c, char **error)
@@ -277,7 +277,7 @@ log_files_least_room (struct log_files *f)
   return least;
 }
 
-/* A log that is there has to open, whatever its name. */
+/* An existing log must still open, whatever its name. */
 static bool
 check_new_name (struct log_files *f, const struct copy *c, char **error)
 {
@@ -288,7 +288,9 @@ check_new_name (struct log_files *f, const struct copy *c, char **error)
   return (IS_OPEN (c) && contents_are_of_mirror (&c->dev.region)) || refuse (error, "%s", why);
 }
 
-/* The remains of the only copies may show which leg is right, and are no place for a new log. */
+/* If the only copies were cut short, they may still show which leg is right.  No new log may
+ * overwrite them.
+ */
 static bool
 check_remains (struct log_files *f, char **error)
 {

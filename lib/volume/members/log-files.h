@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Where the copies of a volume's log are: files, block devices or exports of NBD servers.  They are
- * those that log= names or, without log=, a sidecar of each region that is a file.  What is in them
- * is the business of dm-log.h.
+/* Where the copies of a volume's log are: in files, on block devices or on NBD exports.  They are
+ * the ones that log= names or, without log=, a sidecar of each leg that is a file. dm-log.h deals
+ * with their contents.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_LOG_FILES_H
@@ -25,29 +25,29 @@ extern struct log_files *log_files_new (const struct params *params,
                                         const struct volume_owner *owner, struct devices *devices,
                                         struct claim *claim, struct legs *legs);
 
-/* After legs_begin: let the table be that of PLAN, and begin to connect to the servers that are new
- * in it.  After legs_open: open all that is new.
+/* After legs_begin: make the table match PLAN, and begin to connect to its new servers.  After
+ * legs_open: open all new copies.
  */
 extern void log_files_begin (struct log_files *f, const struct plan *plan,
                              struct inspections *seen);
 extern bool log_files_open (struct log_files *f, const struct plan *plan, char **error);
 
-/* The plan is final: false if no copy is there, or can be made. */
+/* For the final plan: false if no copy exists or can be created. */
 extern bool log_files_suffice (struct log_files *f, const struct plan *plan, char **error);
 
 /* Set LIST to the open copies that this start has CREATED, or to the others; their strings belong
  * to F.  Returns how many.
  */
 extern unsigned int log_files_get (struct log_files *f, bool created, struct dm_log_copy *list);
-/* Refuse those that must not be overwritten with a log.  If the start goes BY_MAJORITY, it does
- * without such a copy on a server (Q5).
+/* Refuse any copy whose contents must not be overwritten with a log.  A start BY_MAJORITY goes on
+ * without such a copy if that is on a server (Q5).
  */
 extern bool log_files_check (struct log_files *f, bool by_majority, char **error);
 /* The names of all copies, for a message, to be freed with g_free. */
 extern char *log_files_names (struct log_files *f);
-/* The sectors of the smallest place that has a size of its own; UINT64_MAX if none has. */
+/* The sectors of the smallest copy with a fixed size; UINT64_MAX if no copy has one. */
 extern sector_t log_files_least_room (struct log_files *f);
-/* Make those files larger that are copies of LOG from before its volume grew, and tell LOG. */
+/* Enlarge the files of copies that the volume has outgrown, and notify LOG. */
 extern void log_files_catch_up (struct log_files *f, struct dm_log *log);
 /* Check that the copies that exist have at least LEAST sectors, and create the others with SECTORS,
  * durably.  With degraded=yes, one that log= names may be created later.
@@ -62,11 +62,11 @@ extern struct dm_sum *log_files_attach (struct log_files *f, struct dm_log *log,
 /* For integrity=off: remove the checksums. */
 extern void log_files_remove_sums (struct log_files *f);
 
-/* After devices_free.  F may be NULL. */
+/* After devices_free. */
 extern void log_files_free (struct log_files *f);
 
 /*----------------------------------------------------------------------
- * By any thread; one waits for the other, and for I/O.  ID is that of a leg.  DIALOGUE is NULL if
+ * By any thread.  These wait for each other, and for I/O.  ID is the id of a leg.  CMD is NULL if
  * no user has asked.
  */
 
@@ -74,8 +74,8 @@ extern void log_files_free (struct log_files *f);
  * to the log.  Returns what struct dm_mirror_admission has as copies.
  */
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
-/* How many copies that log= names are not open; with RETRY, after another attempt to open them.
- * MIRROR gets that for its status, unless it is NULL.
+/* The number of copies that log= names and that are not open; with RETRY, after another attempt to
+ * open them.  Unless MIRROR is NULL, its status shows the result.
  */
 extern unsigned int log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry);
 /* For legs_follow_disk, with F as CONTEXT: the copy on that disk follows, too. */
@@ -87,32 +87,32 @@ extern legs_follower log_files_follow_leg;
  */
 extern void log_files_reopen_own (struct log_files *f, const char *id, bool only_if_away);
 
-/* The same for those on other disks that were missing or pulled, wherever these are among the disks
- * that ALL finds.  Without ALL it only returns whether there are any.
+/* Reopen the copies on other disks that were missing or pulled, under whatever names ALL finds
+ * these disks.  With ALL NULL, nothing is opened.  True if any such copy is still absent.
  */
 extern bool log_files_follow_disks (struct log_files *f, struct inspections *all);
 
-/* Tell the log which copies are on the machines of which legs. */
+/* Notify the log which copies are on the machines of which legs. */
 extern void log_files_pair (struct dm_log *log);
 
 /* False if no copy can have checksums; the message has the size that one needs.  This can be called
  * after log_files_open, too.
  */
 extern bool log_files_check_sums (struct log_files *f, char **error);
-/* Tell the user of each copy that has no room for checksums. */
+/* Report each copy that has no room for checksums. */
 extern void log_files_report_no_sums (struct log_files *f, struct command_context *cmd);
 /* For legs_grow, with F as CONTEXT: make files larger, and find out what other regions have now. */
 extern legs_make_room log_files_make_room;
 
-/* Without log=: bring the sidecar of a leg into use, and create it if need be.  If that fails it is
- * a remark, and no new file is left.
+/* Without log=: bring the sidecar of a leg into use, creating it if need be.  A failure is only a
+ * remark, and leaves no new file.
  */
 extern void log_files_add_sidecar (struct log_files *f, const char *id,
                                    struct command_context *cmd);
 /* The leg is being removed: remove its sidecar, unless that is the only copy in use. */
 extern bool log_files_remove_sidecar (struct log_files *f, const char *id,
                                       struct command_context *cmd, char **error);
-/* Do so for all that belong to no leg any more, as legs have moved. */
+/* Remove the sidecars that belong to no leg any more, as after a move. */
 extern void log_files_remove_orphans (struct log_files *f, struct command_context *cmd);
 /* A symbolic link in the name of the leg may lead to another file now: remove the sidecar of the
  * old file, unless it is still in use.  True if there was one.
@@ -120,20 +120,20 @@ extern void log_files_remove_orphans (struct log_files *f, struct command_contex
 extern bool log_files_remove_left (struct log_files *f, const char *id,
                                    struct command_context *cmd);
 
-/* The user removes the copy FROM (its number, place or SPEC), adds one at TO (a SPEC), or both:
- * then it moves.  Durable if it returns true; else nothing has changed.
+/* Remove the copy FROM (its number, location or SPEC), add a copy at TO (a SPEC), or with both,
+ * move it.  If this returns true the change is durable; otherwise nothing has changed.
  */
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
                               struct command_context *cmd, char **error);
 
-/* Remove the copies that have lost their votes by that, here or under the last server. */
+/* Remove the copies that have lost their votes, under this server or the last one. */
 extern void log_files_remove_retired (struct log_files *f);
 
-/* With a majority: true if the voters allow that now.  FROM and TO are places. */
+/* With a majority log: true if the vote can pass from the location FROM to TO now. */
 extern bool log_files_may_change_voters (struct log_files *f, const char *from, const char *to,
                                          char **error);
 
-/* Make the sidecar of the leg with this ID, which returns, if it could not be opened. */
+/* The leg with this ID is returning: create its sidecar if that could not be opened. */
 extern void log_files_heal_sidecar (struct log_files *files, const char *id);
 
 #endif /* DMIO_VOLUME_MEMBERS_LOG_FILES_H */

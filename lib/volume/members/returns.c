@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Reading labels wakes sleeping disks.  So they are read when a member has left, and then only for
- * a while after the kernel has announced some change of its devices.
+/* Reading disk labels wakes sleeping disks.  So they are read when a member has left, and after
+ * that only for a while after the kernel has announced a change of its devices.
  */
 
 #include <config.h>
@@ -29,9 +29,9 @@ struct returns {
   struct volume *v;
   returns_remove *remove_replaced;
   struct job *reopen, *remove, *disks;
-  uint64_t remove_at; /* that job's: a removal that fails may change the log, which wakes it */
+  uint64_t remove_at; /* back-off: a failed removal may change the log, which wakes the job */
 
-  /* The job for disks: what it has seen when it last read the labels. */
+  /* What the job for disks saw when it last read the disk labels. */
   unsigned long away, in_sync;
   bool copies_away;
   char *announcements;
@@ -128,8 +128,8 @@ is_clone_of (const struct returns *r, const struct membership *log, unsigned int
            judge_is_clone (log->log.record, seen);
 }
 
-/* The slots of legs on disks that have left.  The last one stays in sync.  One that the user has
- * failed is needed if no copy of the log can be written.
+/* The slots of the legs whose disks are absent, including a last leg that has stayed in sync.  A
+ * leg that the user has failed counts only if no copy of the log can be written.
  */
 static unsigned long
 find_away (const struct returns *r)
@@ -148,8 +148,9 @@ find_away (const struct returns *r)
   return dm_log_copies (r->v->log, &(unsigned int){ 0 }) > 0 ? away & ~slots.by_user : away;
 }
 
-/* Does OWN name another leg that has the identity of that in SLOT, as one was cloned from the other
- * (L1)? */
+/* Is OWN the log copy of another leg with the same identity as the leg in SLOT?  Such duplicate ids
+ * come from cloning (L1).
+ */
 static bool
 is_of_duplicate (const struct membership *log, unsigned int slot, const struct membership *own)
 {
@@ -343,7 +344,7 @@ is_time_to_search (struct returns *r, unsigned long away, bool copies_away)
   if ((away == 0 && !copies_away) || clock_now () < r->search_at)
     return false;
 
-  /* Where the kernel announces nothing, as in some containers, only searches can tell. */
+  /* Where the kernel announces nothing, as in some containers, only searches find a disk. */
   const unsigned int doublings = r->searches - MIN (r->searches, QUICK_SEARCHES);
 
   r->search_at =
@@ -362,7 +363,7 @@ retry_own_logs (const struct volume *v, unsigned long slots)
       log_files_reopen_own (v->files, leg.id, true);
 }
 
-/* Labels are verified at the start, when a disk is back, and once a day. */
+/* Disk labels are verified at the start, when a disk is back, and once a day. */
 static uint64_t
 disks_job (void *context)
 {

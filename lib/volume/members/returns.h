@@ -3,10 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The jobs that look after the members of a running volume: they open legs and copies of the log
- * that are missing, close disks that are pulled and find them again under any name, and remove legs
- * that have been replaced.  Any thread can call these functions, but for the first and the last
- * two.
+/* The jobs that maintain the members of a running volume.  They open missing legs and copies of the
+ * log, close disks that are pulled and find them again under any name, and remove legs that have
+ * been replaced.  Any thread can call these functions, except for returns_new, returns_stop and
+ * returns_free.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_RETURNS_H
@@ -22,24 +22,24 @@ typedef bool returns_remove (struct volume *v, unsigned int slot, char **error);
 
 extern struct returns *returns_new (struct volume *v, returns_remove *remove_replaced);
 
-/* A member has joined, which may be on a disk. */
+/* A member has joined: start the job for disks if it is needed. */
 extern void returns_review (struct returns *r);
 
 /* The log has changed.  Never waits. */
 extern void returns_wake (struct returns *r);
 
-/* For a command.  If the whole disk SPEC has the label of a leg that is not used, that leg is there
- * from now on.  SLOT is the only leg that the command is for, or -1.  With SPEC NULL, the disk of
- * that leg is looked for.
+/* For a command.  If the whole disk SPEC has the disk label of a leg that is not in use, record
+ * SPEC as that leg's location.  Unless SLOT is -1, only that leg is considered.  With SPEC NULL,
+ * all disks are searched for the leg.
  */
 extern void returns_find (struct returns *r, int slot, const struct spec *spec);
 
-/* R may be NULL. */
+/* returns_stop accepts NULL. */
 extern void returns_stop (struct returns *r);
 extern void returns_free (struct returns *r);
 
-/* True if DISK, which the user has named, is a leg that was pulled as the last in sync, and has
- * been taken back.  That needs no log, which may be on that very disk.
+/* True if DISK, which the user has named, was the last leg in sync when it was pulled, and has now
+ * been taken back.  This works without writing the log, which may be on that very disk.
  */
 extern bool returns_find_last (struct returns *r, const struct spec *disk);
 

@@ -77,15 +77,14 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
  * Commands
  */
 
-/* The recorded spare that is or was at the place of SPEC, or on its hardware; to be freed with
- * g_free. */
+/* The recorded spare that is or was at SPEC, or on its hardware; to be freed with g_free. */
 static char *
 find (const char *record, const struct spec *spec)
 {
   g_auto (GStrv) spares = record_spares (record);
   g_autoptr (Inspections) all = inspections_new ();
 
-  for (char **spare = spares; *spare != NULL; spare++) { /* without a look at one that may hang */
+  for (char **spare = spares; *spare != NULL; spare++) { /* no I/O yet, as a spare may hang */
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
 
     if (was != NULL && strcmp (was->absolute, spec->absolute) == 0)
@@ -318,8 +317,8 @@ use_spare (struct spares *s, const char *record, const char *spare, unsigned int
   return !was_leg;
 }
 
-/* A leg that the user has failed is the user's business, and so is one with writes of its own (L8).
- * If a spare fails on its way in, too, the user has to cancel that.
+/* No spare replaces a leg that the user has failed, or one with writes of its own (L8).  If a spare
+ * fails during its resync, the user has to cancel that replace.
  */
 static bool
 needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_status *leg)
@@ -333,8 +332,9 @@ needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_s
   return true;
 }
 
-/* Returns the number of a leg whose time is up, or -1.  One that fails again during each recovery
- * has stayed failed, too.  The time of one with writes of its own begins when they are given up.
+/* Returns the number of a leg that has been down for the delay, or -1. A leg that fails again
+ * during each resync counts as down throughout.  For a leg with writes of its own, the delay begins
+ * when the user gives those up.
  */
 static int
 find_due (struct spares *s, bool *is_degraded)

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Regions that wait to replace a leg which stays failed.  They are in the record of the volume,
- * with their identities, and are not kept open.  Any thread can call these functions, but for the
- * first and the last two.
+/* Spares wait to replace a leg that stays failed.  The volume's record lists them with their
+ * identities; they are not kept open.  Any thread can call these functions, except for spares_new,
+ * spares_stop and spares_free.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_SPARES_H
@@ -26,21 +26,22 @@ extern struct spares *spares_new (struct volume *v, spares_replace *replace);
 /* A leg may have failed.  Never waits. */
 extern void spares_wake (struct spares *s);
 
-/* Durable if they return true.  A spare must hold nothing that is recognised. */
+/* Adding and removing are durable on success.  A spare must hold no recognisable data. */
 extern bool spares_add (struct spares *s, struct spec *spec, char **error);
-/* Find out if all can be used; a job does so once a day.  DIALOGUE, which may be NULL, hears if
- * not. */
+/* Check that all spares are usable, as a job does once a day.  Unless CMD is NULL, it gets a remark
+ * about any that is not.
+ */
 extern void spares_check (struct spares *s, struct command_context *cmd);
 
 /* False if TEXT, the SPEC of a copy of the log, is on a spare. */
 extern bool spares_allow_log (struct spares *s, const char *text, char **error);
 extern bool spares_remove (struct spares *s, const char *text, char **error);
 
-/* S may be NULL. */
+/* spares_stop accepts NULL. */
 extern void spares_stop (struct spares *s);
 extern void spares_free (struct spares *s);
 
-/* Have them checked soon, as legs have changed. */
+/* Have the spares checked soon, as the legs have changed. */
 extern void spares_review (struct spares *s);
 
 #endif /* DMIO_VOLUME_MEMBERS_SPARES_H */

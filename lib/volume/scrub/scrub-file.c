@@ -123,7 +123,7 @@ is_foreign (const char *path, struct stat *st)
   return stat (path, st) == 0 && (!S_ISREG (st->st_mode) || st->st_size > SCRUB_RECORD_MAX);
 }
 
-/* A line, so that a later text can be written over it if the file system is full by then. */
+/* Write one line, which a later record can overwrite even if the file system is full. */
 static void
 reserve_file (void *path)
 {
@@ -144,7 +144,7 @@ scrub_files_reserve (const struct scrub_files *files)
   }
 }
 
-/* It may outlive its caller. */
+/* A write that hangs is abandoned, so this may outlive its caller. */
 struct writing {
   char why[512];  /* it has failed; or empty */
   char strings[]; /* the path and the text */
@@ -162,7 +162,7 @@ write_file (void *data)
     g_strlcpy (w->why, why, sizeof w->why);
 }
 
-/* Of a place that hangs, the mirror tells. */
+/* The mirror reports a location that hangs. */
 static void
 write_one (struct scrub_files *files, const char *path, const char *text)
 {

@@ -36,7 +36,7 @@ struct scrub_result {
   uint64_t began, ended;      /* clock_date; 0: not yet */
   uint64_t done;              /* bytes of the volume that were dealt with, */
   uint64_t size;              /* and all, when it ended */
-  uint64_t differences;       /* how many places */
+  uint64_t differences;       /* how many ranges */
   uint64_t different, unread; /* bytes */
   uint64_t repaired;          /* of those that are different */
 };
@@ -86,8 +86,9 @@ extern struct scrub_files *scrub_files_open (struct dm_log *log, struct labels *
                                              struct scrub_record *record);
 extern void scrub_files_free (struct scrub_files *files);
 
-/* Make those that are missing, with no record: so that one can be saved when there is no room
- * (E10). */
+/* Create the missing files without a record, so that one can be saved when the file system is full
+ * (E10).
+ */
 extern void scrub_files_reserve (const struct scrub_files *files);
 /* Save RECORD durably for the copies that the log has now, and remove the files of former ones. */
 extern void scrub_files_write (struct scrub_files *files, const struct scrub_record *record);

@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Each run of the job verifies the log, compares one piece, or saves the record.  A command changes
- * the record and waits until the job has saved it; by then no piece of before the command is under
- * way.
+/* Each run of the job verifies the log, compares one range, or saves the record.  A command changes
+ * the record, and waits until the job has saved it.  By then no comparison from before the command
+ * is under way.
  */
 
 #include <config.h>
@@ -190,7 +190,7 @@ count_step (struct scrub *s, int r, uint64_t bytes, const GArray *found)
   s->save_at = MIN (s->save_at, now + (found->len > 0 ? SAVE_FOUND : SAVE_PROGRESS));
 }
 
-/* Called with the lock, which it drops.  If the scrub is stopped or paused meanwhile, the piece
+/* Called with the lock, which it drops.  If the scrub is stopped or paused meanwhile, the range
  * does not count.
  */
 static void

@@ -4,7 +4,7 @@
  */
 
 /* 'dmioctl scrub': a job that has the mirror compare its legs, from the first byte to the last. Its
- * progress and findings are saved (scrub-file.h), so that it continues after a restart.
+ * progress and findings are saved (scrub-record.h), so that it continues after a restart.
  */
 
 #ifndef DMIO_VOLUME_SCRUB_H
