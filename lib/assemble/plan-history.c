@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which volume and which history the seeds mean, and which copy of its log is the newest. */
+/* Which volume and history the named members mean, and which copy of its log is the newest. */
 
 #include <config.h>
 
@@ -29,9 +29,9 @@ is_of (const struct membership *log, const char *uuid)
  */
 
 static const struct membership *
-consider (struct planner *p, const struct spec *place, const struct inspection *leg)
+consider (struct planner *p, const struct spec *location, const struct inspection *leg)
 {
-  const struct find find = { plan_see (p, place)->log, place, leg };
+  const struct find find = { plan_see (p, location)->log, location, leg };
 
   for (guint i = 0; i < p->finds->len; i++) {
     struct find *known = &g_array_index (p->finds, struct find, i);
@@ -47,11 +47,11 @@ consider (struct planner *p, const struct spec *place, const struct inspection *
 }
 
 const struct membership *
-history_log_at (struct planner *p, const struct spec *place)
+history_log_at (struct planner *p, const struct spec *location)
 {
-  const struct inspection *seen = plan_see (p, place);
+  const struct inspection *seen = plan_see (p, location);
 
-  return consider (p, place, seen->identity.kind == IDENTITY_LABEL ? seen : NULL);
+  return consider (p, location, seen->identity.kind == IDENTITY_LABEL ? seen : NULL);
 }
 
 static bool
@@ -68,7 +68,7 @@ history_has_own_log (const struct planner *p, const struct inspection *seen)
 {
   if (p->plan->in_sidecars || seen->identity.kind != IDENTITY_LABEL)
     return p->plan->in_sidecars;
-  return p->seeds->params->label_disks ||
+  return p->given->params->label_disks ||
          labels_disks (p->plan->log != NULL ? p->plan->log : plan_see (p, seen->own_log)->log);
 }
 
@@ -114,7 +114,7 @@ history_disks (struct planner *p)
 static const char *
 hardware_record (const struct planner *p)
 {
-  const struct state_file *state = &p->seeds->state;
+  const struct state_file *state = &p->given->state;
 
   return state->hardware->len > 0 ? state->hardware->str :
          p->side != NULL          ? p->side->log.record :
@@ -142,7 +142,8 @@ is_named (const struct planner *p, const struct inspection *seen)
   return false;
 }
 
-/* Is a disk of the volume there on its own hardware?  With LIKE, only one with that label counts.
+/* Is any disk of the volume present on its recorded hardware?  With LIKE, only a disk with that
+ * disk label counts.
  */
 static bool
 has_original (struct planner *p, const struct identity *like)
@@ -174,7 +175,7 @@ has_same_term (const struct membership *a, const struct membership *b)
   return strcmp (a->log.term.owner, b->log.term.owner) == 0;
 }
 
-/* Snapshots of a running mirror are taken one after the other. */
+/* A running mirror's disks are cloned one by one, so their logs can differ by a commit. */
 static bool
 is_fellow_clone (const struct planner *p, const struct inspection *seen)
 {
@@ -185,8 +186,9 @@ is_fellow_clone (const struct planner *p, const struct inspection *seen)
          (hardware == HARDWARE_OTHER || log->log.sequence <= p->side->log.sequence + 1);
 }
 
-/* If all disks are on other hardware, the machine has moved.  A name in a configuration with state=
- * is no word of the user, as it may have got to any disk since.
+/* If all disks are on other hardware, the machine has moved, and no disk is wrong.  A device name
+ * in a configuration with state= is no consent by the user, as any disk may have got that name
+ * since.
  */
 static bool
 is_wrong_disk (struct planner *p, const struct inspection *seen)
@@ -198,7 +200,7 @@ is_wrong_disk (struct planner *p, const struct inspection *seen)
   if (history_hardware (p, seen) != HARDWARE_OTHER)
     return false;
   return has_original (p,
-                       p->seeds->state.uuid == NULL && is_named (p, seen) ? &seen->identity : NULL);
+                       p->given->state.uuid == NULL && is_named (p, seen) ? &seen->identity : NULL);
 }
 
 bool
@@ -213,7 +215,7 @@ history_is_wrong_disk (struct planner *p, const struct spec *region)
 
 typedef bool relation (struct planner *p, const struct find *a, const struct membership *b);
 
-/* Does that hold for B and any copy that was last in use together with A? */
+/* Does the relation hold between B and any copy that was last in use together with A? */
 static bool
 holds_in_epoch (struct planner *p, relation *holds, const struct membership *a,
                 const struct membership *b)
@@ -224,7 +226,7 @@ holds_in_epoch (struct planner *p, relation *holds, const struct membership *a,
   return false;
 }
 
-/* What a clone has been written says nothing of the disks of the mirror. */
+/* Writes to a clone say nothing about the disks of the mirror. */
 static bool
 is_ahead (struct planner *p, const struct find *own, const struct membership *log)
 {
@@ -239,9 +241,9 @@ is_original (struct planner *p, const struct find *f, const struct membership *c
          f->log->log.sequence + 1 >= p->own->log.sequence && has_same_term (f->log, p->own);
 }
 
-/* The log of F has gone on from OWN.  So does a leg that was used elsewhere and is back.  But a
- * copy forgets the legs of its original (M3); and of two disks that are one leg, ours has stayed as
- * it was.
+/* The log of F continues OWN: is F on a clone, or on our own leg that was used elsewhere?  A copied
+ * mirror forgets the identities of the original's legs (M3).  And if two disks are the same leg,
+ * the unchanged one is ours.
  */
 static bool
 is_of_clone (struct planner *p, const struct find *f, const struct membership *own)
@@ -260,8 +262,9 @@ is_of_clone (struct planner *p, const struct find *f, const struct membership *o
   return holds_in_epoch (p, is_original, own, f->log);
 }
 
-/* Clones of all disks miss none when they are used together, so their epoch stays.  Only the terms
- * show them: of two servers, the later one has both the higher term and the higher sequence.
+/* If clones of all disks are used together, no member is missing, so the epoch stays.  Only the
+ * terms reveal the fork: within one history, a later server has both a higher term and a higher
+ * sequence.
  */
 static bool
 has_forked (struct planner *p, const struct find *f)
@@ -308,40 +311,38 @@ history_is_foreign (struct planner *p, const struct membership *log, bool is_nam
   if (log == NULL || !is_of (log, p->uuid))
     return log != NULL;
   if (log_descriptions_conflict (&log->log, &p->side->log))
-    return p->own != NULL || (!is_named && p->seeds->state.uuid == NULL);
+    return p->own != NULL || (!is_named && p->given->state.uuid == NULL);
   return history_is_other_side (p, log);
 }
 
-/* The index of the newest of the mirror UUID, and of the side if there is one; or -1. */
-static int
+/* The newest copy of the mirror UUID, in the chosen history if there is one yet; or NULL. */
+static const struct find *
 find_newest (struct planner *p, const char *uuid)
 {
   const struct membership *newest = NULL;
-  int at = -1;
+  guint at = 0;
 
   FOR_EACH_FIND (f, p)
     if (is_of (f.log, uuid) && membership_newer (newest, f.log) != newest &&
         (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
       newest = f.log;
-      at = (int)f_at;
+      at = f_at;
     }
-  return at;
+  return newest != NULL ? &g_array_index (p->finds, struct find, at) : NULL;
 }
 
 static const struct membership *
 newest_of (struct planner *p, const char *uuid)
 {
-  const int at = find_newest (p, uuid);
+  const struct find *f = find_newest (p, uuid);
 
-  return at >= 0 ? g_array_index (p->finds, struct find, at).log : NULL;
+  return f != NULL ? f->log : NULL;
 }
 
 const struct find *
 history_ruling (struct planner *p)
 {
-  const int at = find_newest (p, p->uuid);
-
-  return &g_array_index (p->finds, struct find, at);
+  return find_newest (p, p->uuid);
 }
 
 /*----------------------------------------------------------------------
@@ -357,10 +358,10 @@ has_leg_at (const struct planner *p, const struct membership *log, const struct 
   return false;
 }
 
-/* A labelled disk is remembered by its plain name, too: another disk may have that now. */
+/* A labelled disk's plain device name is recorded, too: another disk may have that name now. */
 bool
-history_knows_place (const struct planner *p, const struct membership *log,
-                     const struct spec *region)
+history_knows_location (const struct planner *p, const struct membership *log,
+                        const struct spec *region)
 {
   g_autofree char *id = spec_id (region), *device = spec_quote (region->absolute, "");
 
@@ -369,7 +370,7 @@ history_knows_place (const struct planner *p, const struct membership *log,
           record_has_location (log->log.record, device));
 }
 
-/* The first sectors of a bare disk are the volume's, and a client may have put a label there. */
+/* A bare disk begins with the volume's data, where a client may have put a disk label. */
 static bool
 is_bare_leg (const struct planner *p, const struct spec *disk)
 {
@@ -384,7 +385,7 @@ static bool
 knows_all (const struct planner *p, const struct membership *log)
 {
   for (guint i = 0; i < p->named->len; i++)
-    if (!history_knows_place (p, log, p->named->pdata[i]) &&
+    if (!history_knows_location (p, log, p->named->pdata[i]) &&
         membership_slots_of (log, &plan_see (p, p->named->pdata[i])->identity) == 0)
       return false;
   return true;
@@ -400,8 +401,8 @@ count_copies (const struct planner *p, const char *uuid)
   return n;
 }
 
-/* Of several mirrors, the only one that has or had a leg wherever the command line names one.  With
- * a majority, the one that has most copies.
+/* If logs of several mirrors are found, choose the only one that has or had a leg at every named
+ * location.  With a majority log, choose the mirror with the most copies.
  */
 static const char *
 choose_volume (struct planner *p)
@@ -413,7 +414,7 @@ choose_volume (struct planner *p)
     if (most == NULL || count_copies (p, f.log->log.uuid) > count_copies (p, most))
       most = f.log->log.uuid;
   if (count_copies (p, most) == p->finds->len ||
-      p->seeds->params->log_quorum == LOG_QUORUM_MAJORITY)
+      p->given->params->log_quorum == LOG_QUORUM_MAJORITY)
     return most;
   FOR_EACH_FIND (f, p)
     if (f.log == newest_of (p, f.log->log.uuid) && knows_all (p, f.log)) {
@@ -426,7 +427,7 @@ choose_volume (struct planner *p)
 static void
 read_logs (struct planner *p)
 {
-  const struct seeds *s = p->seeds;
+  const struct named_members *s = p->given;
   const struct membership *first = NULL;
 
   for (guint i = 0; i < s->logs->len; i++) {
@@ -438,7 +439,7 @@ read_logs (struct planner *p)
   for (guint i = 0; i < s->state.logs->len; i++)
     history_log_at (p, s->state.logs->pdata[i]);
 
-  /* A sidecar that is named alone with log= only stands for its mirror. */
+  /* If log= names only a sidecar, and no region is named, it just identifies the mirror. */
   p->plan->in_sidecars =
     s->logs->len == 0 || (s->logs->len == 1 && s->regions->len == 0 && first != NULL &&
                           first->log.leg >= 0 && !((const struct spec *)p->logs->pdata[0])->is_uri);
@@ -447,7 +448,7 @@ read_logs (struct planner *p)
 static void
 read_regions (struct planner *p)
 {
-  const struct seeds *s = p->seeds;
+  const struct named_members *s = p->given;
 
   for (guint i = 0; i < s->regions->len; i++)
     history_own_log (p, s->regions->pdata[i]);
@@ -467,7 +468,7 @@ read_regions (struct planner *p)
 void
 history_read_named (struct planner *p)
 {
-  const struct seeds *s = p->seeds;
+  const struct named_members *s = p->given;
   const char *wanted = s->params->volume != NULL ? s->params->volume : s->state.uuid;
 
   read_logs (p);
@@ -479,12 +480,12 @@ history_read_named (struct planner *p)
 }
 
 /* A copy of the log as the last server with this state= has left it, or NULL.  Unless EXACTLY,
- * others may have gone on from there in the same epoch.  Disks on other hardware come last.
+ * other servers may have continued it in the same epoch.  Disks on other hardware come last.
  */
 static const struct membership *
 find_own (const struct planner *p, bool exactly)
 {
-  const struct state_file *state = &p->seeds->state;
+  const struct state_file *state = &p->given->state;
   const struct membership *elsewhere = NULL;
 
   FOR_EACH_FIND (f, p)
@@ -501,7 +502,7 @@ find_own (const struct planner *p, bool exactly)
 static bool
 had_disks (const struct planner *p)
 {
-  const GPtrArray *regions = p->seeds->state.regions;
+  const GPtrArray *regions = p->given->state.regions;
 
   for (guint i = 0; i < regions->len; i++)
     if (((const struct spec *)regions->pdata[i])->has_sector)
@@ -518,7 +519,7 @@ is_on_other_hardware (const struct planner *p, const struct membership *log)
   return false;
 }
 
-/* The newest on the hardware that this host knows, or NULL. */
+/* The newest copy on hardware that this host has recorded, or NULL. */
 static const struct membership *
 find_on_own_hardware (const struct planner *p)
 {

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* What a start is to do with each member (L6): a pure function of what the command line names, and
- * of what has been seen at these and at the locations that their logs record (M1 to M3).
+/* What a start is to do with each member (L6).  The plan is a pure function of the named members,
+ * and of the inspections of their locations and of all locations that their logs record (M1 to M3).
  */
 
 #ifndef DMIO_ASSEMBLE_PLAN_H
@@ -15,11 +15,11 @@
 #include "inspect/state-file.h"
 
 /* What the user has given, before a log has added to it. */
-struct seeds {
-  const struct params *params; /* but for its regions and copies of the log */
+struct named_members {
+  const struct params *params; /* its regions and log copies are not used */
   GPtrArray *regions, *logs;   /* struct spec */
   struct state_file state;
-  const char *host; /* the name of this one */
+  const char *host; /* the name of this host */
 };
 
 struct planned_leg {
@@ -27,7 +27,7 @@ struct planned_leg {
   int slot;          /* -1: it is no leg, which the mirror refuses; or there is no log yet */
   bool is_named;     /* else a search has found it, or it is where the log expects the leg */
   bool is_left;      /* it is not opened, as it belongs to something else (L8) */
-  bool has_returned; /* to a place that a leg had left */
+  bool has_returned; /* to a location that a leg had left */
   bool is_ignored;   /* after plan_match: it is missing, and its leg is elsewhere */
   char *moved;       /* after plan_match: the report that its leg has moved, or NULL */
 };
@@ -50,31 +50,35 @@ struct planned_copy {
 
 struct plan {
   char *refusal; /* NULL, or why there is no start; then the rest may be incomplete */
-  const struct membership
-    *log;                /* the newest of the history that is started; NULL: none was found */
-  GArray *legs, *copies; /* struct planned_leg, planned_copy */
-  GPtrArray *remarks;    /* for the user */
-  bool in_sidecars;      /* files have their own copies of the log */
-  bool is_copy;          /* of another mirror, which is left alone (M3) */
-  bool is_provisional;   /* an NBD server that has not been asked yet may have a newer log */
-  bool is_waiting;       /* for a leg in sync, or any log, that may still appear */
-  bool degraded;         /* by degraded=yes or degraded=auto */
+  const struct membership *log; /* the newest of the history that is started, or NULL */
+  GArray *legs, *copies;        /* struct planned_leg, planned_copy */
+  GPtrArray *remarks;           /* for the user */
+  bool in_sidecars;             /* files have their own copies of the log */
+  bool is_copy;                 /* of another mirror, which is left alone (M3) */
+  bool is_provisional;          /* an NBD server that has not been asked yet may have a newer log */
+  bool is_waiting;              /* for a leg in sync, or any log, that may still appear */
+  bool degraded;                /* by degraded=yes or degraded=auto */
 };
 
 #define PLANNED_LEG(plan, i) (&g_array_index ((plan)->legs, struct planned_leg, (i)))
 #define PLANNED_COPY(plan, i) (&g_array_index ((plan)->copies, struct planned_copy, (i)))
 
-/* Does no I/O: see inspected.  The plan refers to SEEN. */
-extern struct plan *plan_make (const struct seeds *seeds, struct inspections *seen);
+/* FOR_EACH_PLANNED (leg, plan->legs), or (copy, plan->copies).  The array must not grow. */
+#define FOR_EACH_PLANNED(item, array)                                                              \
+  for (struct planned_##item *item = &g_array_index (array, struct planned_##item, 0);             \
+       item < &g_array_index (array, struct planned_##item, (array)->len); item++)
+
+/* Does no I/O: see inspected() in inspect.h.  The plan points into SEEN. */
+extern struct plan *plan_make (const struct named_members *given, struct inspections *seen);
 extern void plan_free (struct plan *plan);
 
-/* The log has been loaded, and is LOG: set the slots by that.  MISSING has a bit for each leg of
- * the plan that is not open.  Returns the reasons for a refusal.
+/* Set the slots again by the loaded LOG.  MISSING has a bit for each leg of the plan that is not
+ * open.  Returns the reasons for a refusal.
  */
 extern GPtrArray *plan_match (struct plan *plan, struct inspections *seen,
                               const struct membership *log, unsigned long missing);
 
-/* The one of SLOTS of LOG that the region SPEC is, though it may not be at its place; or -1. */
+/* Which of these SLOTS of LOG has the leg that is at SPEC now, even if it has moved? -1: none. */
 extern int plan_recognise (struct inspections *seen, const struct membership *log,
                            unsigned long slots, const struct spec *spec);
 

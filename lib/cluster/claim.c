@@ -4,8 +4,9 @@
  */
 
 /* An owner may end the process when it hears of a takeover, so that clients lose their connections
- * and send their requests to the new server.  No client must get an error before that: so whoever
- * learns of the takeover waits for the lock, which is held while the owner is told, and only then.
+ * and send their requests to the new server.  No client may get an error before that.  So the lock
+ * is held while the owner is notified, and only then, and every thread that learns of the takeover
+ * waits for it.
  */
 
 #include <config.h>
@@ -14,8 +15,8 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "dm-log/log-rivals.h"
 #include "cluster/claim.h"
+#include "dm-log/log-rivals.h"
 
 #define ROUND_NSEC (NSEC_PER_SEC / 4)
 
@@ -33,7 +34,7 @@ struct claim {
   /* From claim_defend on, with a majority. */
   struct dm_log *log; /* atomic */
   struct job *job;
-  uint64_t patience; /* nsec */
+  uint64_t timeout; /* nsec */
   struct log_rivals rivals;
   bool is_draw; /* the job's */
 };
@@ -58,7 +59,7 @@ lose_to (struct claim *c, const char *name, const struct term *term)
   claim_lose (c, text);
 }
 
-/* A server that is still starting gives way to whoever has a voter, as both may be starting. */
+/* A starting server gives way to any rival that has a voter, as both may be starting. */
 static void
 meet_rival (struct claim *c, const char *name, const struct term *term, bool is_voter)
 {
@@ -108,7 +109,7 @@ defend_job (void *context)
 
   if (claim_is_lost (c))
     return JOB_NEVER;
-  switch (log_rivals_settle (&c->rivals, c->log, c->patience)) {
+  switch (log_rivals_settle (&c->rivals, c->log, c->timeout)) {
   case LOG_CONTEST_NONE:
     return JOB_NEVER;
   case LOG_CONTEST_OPEN:
@@ -137,7 +138,7 @@ claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
 {
   if (!c->has_majority)
     return;
-  c->patience = timeout * NSEC_PER_SEC;
+  c->timeout = timeout * NSEC_PER_SEC;
   c->job = job_new (scheduler, defend_job, c);
   __atomic_store_n (&c->log, log, __ATOMIC_RELEASE);
   job_schedule (c->job, JOB_NOW);

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -24,7 +23,7 @@
 /* A larger sidecar is something else: no log needs more than 70 MB. */
 #define MAX_SIDECAR_BYTES (UINT64_C (1) << 30)
 
-/* A read-only volume gives up a leg of which more has to be corrected. */
+/* A read-only volume drops a leg that needs more corrections than this in memory. */
 #define MAX_CORRECTED_BYTES (UINT64_C (256) << 20)
 
 struct devices {
@@ -82,15 +81,10 @@ devices_free (struct devices *all)
 }
 
 void
-devices_set_timeouts (struct devices *all)
+devices_configure (struct devices *all, bool have_timeouts, bool is_dry_run)
 {
-  all->have_timeouts = true;
-}
-
-void
-devices_dry_run (struct devices *all)
-{
-  all->is_dry_run = true;
+  all->have_timeouts = have_timeouts;
+  all->is_dry_run = is_dry_run;
 }
 
 bool
@@ -158,6 +152,7 @@ devices_add (struct devices *all, enum device_role role, struct spec *spec, size
 
   *d = (struct device){ .direct = spec->direct,
                         .role = role,
+                        .table = all,
                         .refs = 1,
                         .old_specs = spec_array_new (),
                         .old_ids = g_ptr_array_new_with_free_func (g_free),
@@ -264,7 +259,7 @@ devices_hold_id (struct devices *all, enum device_role role, const char *id)
 GPtrArray *
 devices_hold_disks (struct devices *all)
 {
-  GPtrArray *disks = g_ptr_array_new ();
+  GPtrArray *disks = g_ptr_array_new_with_free_func ((GDestroyNotify)device_let_go);
 
   pthread_mutex_lock (&all->lock);
   EACH (d, all)
@@ -274,14 +269,6 @@ devices_hold_disks (struct devices *all)
     }
   pthread_mutex_unlock (&all->lock);
   return disks;
-}
-
-void
-devices_let_go_all (struct devices *all, GPtrArray *held)
-{
-  for (guint i = 0; i < held->len; i++)
-    devices_let_go (all, held->pdata[i]);
-  g_ptr_array_unref (held);
 }
 
 void
@@ -295,7 +282,7 @@ device_set_in_use (struct devices *all, struct device *d)
 bool
 devices_release_pulled (struct devices *all)
 {
-  GPtrArray *disks = devices_hold_disks (all);
+  g_autoptr (GPtrArray) disks = devices_hold_disks (all);
   bool any = false;
 
   for (guint i = 0; i < disks->len; i++) {
@@ -306,17 +293,26 @@ devices_release_pulled (struct devices *all)
       any = true;
     }
   }
-  devices_let_go_all (all, disks);
   return any;
 }
 
 void
-devices_let_go (struct devices *all, struct device *d)
+device_let_go (struct device *d)
 {
-  pthread_mutex_lock (&all->lock);
+  if (d == NULL)
+    return;
+  pthread_mutex_lock (&d->table->lock);
   d->holds--;
-  pthread_cond_broadcast (&all->let_go);
-  close_if_unused (all, d);
+  pthread_cond_broadcast (&d->table->let_go);
+  close_if_unused (d->table, d);
+}
+
+struct admitted
+devices_admitted_leg (struct devices *all, const char *id)
+{
+  AUTO_HELD *leg = id != NULL ? devices_hold_id (all, DEVICE_LEG, id) : NULL;
+
+  return write_gate_admitted (leg != NULL ? leg->region.bdev : NULL);
 }
 
 /*----------------------------------------------------------------------
@@ -336,14 +332,18 @@ is_blank_file (int fd)
   return n == 0;
 }
 
-/* Only such a copy can be removed or made larger without losing something else. */
+bool
+device_is_file (const struct device *d)
+{
+  return d->region.bdev->file != NULL && S_ISREG (d->region.bdev->file->st.st_mode);
+}
+
+/* Only a copy in a file of its own can be removed or enlarged without losing something else. */
 static bool
 has_own_file (const struct device *d)
 {
-  const struct open_file *file = d->region.bdev->file;
-
-  return !d->spec->has_count && !d->spec->has_sector && file != NULL &&
-         S_ISREG (file->st.st_mode) && __atomic_load_n (&file->users, __ATOMIC_RELAXED) == 1;
+  return !d->spec->has_count && !d->spec->has_sector && device_is_file (d) &&
+         __atomic_load_n (&d->region.bdev->file->users, __ATOMIC_RELAXED) == 1;
 }
 
 enum device_remains
@@ -410,7 +410,7 @@ could_be_written (const struct device *d)
   return file == NULL || (!is_read_only && access (d->spec->absolute, W_OK) == 0);
 }
 
-/* The region of D is its whole device.  Returns 0 or an errno. */
+/* The region of D is still its whole device.  Returns 0 or an errno. */
 static int
 check (const struct devices *all, struct device *d, unsigned int flags, char **error)
 {
@@ -462,8 +462,10 @@ is_same_file (const struct device *a, const struct device *b)
          a->region.bdev->file == b->region.bdev->file;
 }
 
-/* A leg server gives each export that it opens a random id.  As two members it would count twice,
- * and each would shut out the other (T2).  Returns the other, or NULL. */
+/* Returns another open device that is the same export as D, or NULL.  A leg server gives each open
+ * export a random id.  As two members the export would count twice, and each would shut out the
+ * other (T2).
+ */
 static struct block_device *
 find_alias (struct devices *all, const struct device *d, const struct block_device *instead,
             char **error)
@@ -484,8 +486,8 @@ find_alias (struct devices *all, const struct device *d, const struct block_devi
 }
 
 /* An export can have several URIs, and can be a disk of this machine.  So unless count= says where
- * the copy ends, a leg counts as being on its device if one of them is on a server, and it would
- * fit. Another copy does if both are.
+ * the copy ends, a leg is assumed to share the copy's device if either is on a server and the leg
+ * would fit there.  Another copy is assumed to share it if both are on servers.
  */
 sector_t
 device_room_before (const struct device *d, const struct spec *other, sector_t count)

@@ -9,16 +9,15 @@
 
 #include <string.h>
 
-#include "block-device/file/open-file.h"
 #include "config/record.h"
+#include "devices/overwrite.h"
 #include "dm-log/log-format.h"
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
-#include "inspect/sidecar.h"
 #include "inspect/foreign.h"
 #include "inspect/mounted.h"
+#include "inspect/sidecar.h"
 #include "inspect/stack.h"
-#include "devices/overwrite.h"
 
 /* A whole file of this size is a disk image: no log needs more than 70 MB. */
 #define IMAGE_SECTORS (UINT64_C (1) << 31)
@@ -26,7 +25,7 @@
 /* What was found of a target that is not in use. */
 typedef struct {
   char *holds; /* NULL: nothing known */
-  bool is_log; /* that is a log, or a label */
+  bool is_log; /* it holds a log or a disk label */
   struct foreign foreign;
 } findings;
 
@@ -39,8 +38,8 @@ findings_clear (findings *f)
 
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC (findings, findings_clear)
 
-/* A new leg or log may begin in the midst of something, other than the volume.  A log is small
- * enough for the free blocks of a file system, so its place counts also if it is blank.
+/* A new leg or log may begin in the middle of other data on its device.  A log is small enough to
+ * fit into the free blocks of a file system, so its location is reported even if it is blank.
  */
 static void
 look_around (const struct device *t, findings *f)
@@ -98,7 +97,7 @@ look (const struct device *t, const char *own, findings *f, char **error)
   return true;
 }
 
-/* At a start nobody can say --overwrite, so a log that is left beside a new file is no obstacle. */
+/* Nobody can say --overwrite at a start, so a leftover sidecar does not block a new, blank file. */
 static bool
 is_foreign_at_start (const struct device *t, const findings *f)
 {
@@ -152,7 +151,7 @@ overwrite_may_sync (const struct device *source, const struct device *t, char **
   return true;
 }
 
-/* False if the user has to say more than they have. */
+/* False if the user has not given enough consent. */
 static bool
 check_consent (const struct device *t, const findings *f, struct command_context *cmd, char **error)
 {
@@ -168,7 +167,7 @@ check_consent (const struct device *t, const findings *f, struct command_context
   return !cmd->asked;
 }
 
-/* What the volume holds, too, is the leg's own. */
+/* Content that the volume has, too, is the leg's own, and needs no consent. */
 static void
 forget_own (findings *f, const struct device *volume, const char *own)
 {
@@ -199,13 +198,13 @@ overwrite_may_add_leg (const struct device *t, const struct device *volume, stru
   return true;
 }
 
-/* True if the copy of the log at PLACE has legs that are not those of LOG, though its id is. */
+/* True if the log at LOCATION has the UUID of LOG but other legs, as in a copied mirror. */
 static bool
-is_log_of_copy (const struct spec *place, struct dm_log *log)
+is_log_of_copy (const struct spec *location, struct dm_log *log)
 {
   g_autoptr (Inspections) all = inspections_new ();
   g_autoptr (Membership) ours = membership_of_log (log);
-  const struct membership *theirs = inspect (all, place)->log;
+  const struct membership *theirs = inspect (all, location)->log;
 
   if (theirs == NULL)
     return false;
@@ -225,7 +224,7 @@ is_log_of_copy (const struct spec *place, struct dm_log *log)
   return false;
 }
 
-/* Unlike a leg, a place for the log is expected to be blank: data of any kind needs consent. */
+/* Unlike a leg, a location for the log is expected to be blank: data of any kind needs consent. */
 bool
 overwrite_may_add_copy (const struct device *t, struct dm_log *log, struct command_context *cmd,
                         char **lost, char **error)
@@ -274,14 +273,13 @@ read_start (const struct io_region *region)
   const sector_t counts[] = { block, MIN (region->count, LOG_START_SECTORS) };
   g_autofree char *buffer = g_malloc (MAX (counts[0], counts[1]) * DM_IO_SECTOR_SIZE);
   enum contents_read read = CONTENTS_ZERO;
-  sector_t at;
-  size_t i;
 
-  for (i = 0; i < G_N_ELEMENTS (counts); i++) {
+  for (size_t i = 0; i < G_N_ELEMENTS (counts); i++) {
     read = contents_read (region, 0, counts[i], buffer);
     if (read == CONTENTS_UNREADABLE)
       return START_UNREADABLE;
-    for (at = 0; read == CONTENTS_DATA && at < MIN (counts[i], LOG_DIRTY_AT * LOG_BLOCK_SECTORS);
+    for (sector_t at = 0;
+         read == CONTENTS_DATA && at < MIN (counts[i], LOG_DIRTY_AT * LOG_BLOCK_SECTORS);
          at += LOG_BLOCK_SECTORS)
       if (log_has_magic (buffer + at * DM_IO_SECTOR_SIZE))
         return START_OF_LOG;
@@ -292,13 +290,11 @@ read_start (const struct io_region *region)
 static bool
 is_whole_file (const struct device *t)
 {
-  const struct open_file *file = t->region.bdev->file;
-
-  return !t->spec->has_count && file != NULL && S_ISREG (file->st.st_mode);
+  return !t->spec->has_count && device_is_file (t);
 }
 
-/* Data of no known kind may be a copy that was destroyed, which is written anew; but dmio makes no
- * file that ends within a sector.
+/* Unrecognised data may be a destroyed copy, which is written again.  But dmio creates no file that
+ * ends within a sector.
  */
 bool
 overwrite_may_start_copy (const struct device *t, bool is_other, char **lost, char **error)

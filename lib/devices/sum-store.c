@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Opens the checksums behind a copy of the log, as a window on its device, which that holds.  With
- * one device for both, an NBD server needs no second connection, and its term (T1) and its doubts
- * (S5) hold for the checksums as for the log.
+/* Opens the checksums that follow a copy of the log, as a window that holds the copy's device.
+ * With one device for both, an NBD server needs no second connection.  Its term (T1) and the wait
+ * for late writes (S5) then cover the checksums as well as the log.
  */
 
 #include <config.h>
@@ -13,7 +13,6 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "block-device/file/open-file.h"
 #include "devices/sum-store.h"
 #include "dm-io/digests.h"
 #include "dm-io/window.h"
@@ -23,24 +22,19 @@
 static bool
 is_area (const struct device *d)
 {
-  const struct open_file *file = d->region.bdev != NULL ? d->region.bdev->file : NULL;
-
-  return d->region.bdev != NULL && (file == NULL || !S_ISREG (file->st.st_mode));
+  return d->region.bdev != NULL && !device_is_file (d);
 }
 
-/* The copy of the log, held, on which OPEN is a window or, if that is NULL, at PLACE.  NULL for a
- * file.
+/* Hold the copy of the log under the window OPEN or, if OPEN is NULL, the copy at LOCATION.  NULL
+ * if the copy is a file.
  */
 static struct device *
-hold_area (const struct sum_store *s, const struct block_device *open, const char *place)
+hold_area (const struct sum_store *s, const struct block_device *open, const char *location)
 {
-  struct device *d = open != NULL ? devices_hold (s->devices, open->whole) :
-                                    devices_hold_id (s->devices, DEVICE_COPY, place);
+  AUTO_HELD *d = open != NULL ? devices_hold (s->devices, open->whole) :
+                                devices_hold_id (s->devices, DEVICE_COPY, location);
 
-  if (d == NULL || is_area (d))
-    return d;
-  devices_let_go (s->devices, d);
-  return NULL;
+  return d != NULL && is_area (d) ? g_steal_pointer (&d) : NULL;
 }
 
 static bool
@@ -53,7 +47,7 @@ is_ready (const struct sum_store *s, struct block_device *bdev, char **error)
          refuse (error, "old writes may still land there");
 }
 
-/* A place that is too small is no fault: the log may have been given it for itself alone. */
+/* A location that is too small is no fault: the log may have been given it for itself alone. */
 static int
 open_behind (struct sum_store *s, struct device *d, sector_t sectors, struct io_region *region,
              char **error)
@@ -89,38 +83,34 @@ files_of (const struct sum_store *s)
   return devices_are_read_only (s->devices) ? &sum_files_to_read : &sum_files;
 }
 
-/* Beside another file under the name of the copy, the checksums are somebody else's, too (L7). */
+/* If another file has taken the name of the copy, the sidecar with the checksums is not ours either
+ * (L7).
+ */
 static bool
-is_in_place (const struct sum_store *s, const char *place, char **error)
+is_in_place (const struct sum_store *s, const char *location, char **error)
 {
-  struct device *d = devices_hold_id (s->devices, DEVICE_COPY, place);
-  const bool is = d == NULL || bdev_place (d->region.bdev) == BDEV_IN_PLACE;
+  AUTO_HELD *d = devices_hold_id (s->devices, DEVICE_COPY, location);
 
-  if (d != NULL)
-    devices_let_go (s->devices, d);
-  return is || refuse (error, "that copy is not in its place");
+  return d == NULL || bdev_place (d->region.bdev) == BDEV_IN_PLACE ||
+         refuse (error, "that copy is not in its place");
 }
 
 static int
-open_sums (void *context, const char *place, sector_t sectors, struct io_region *region,
+open_sums (void *context, const char *location, sector_t sectors, struct io_region *region,
            char **error)
 {
   struct sum_store *s = context;
-  struct device *d = hold_area (s, region->bdev, place);
+  AUTO_HELD *d = hold_area (s, region->bdev, location);
 
-  if (d == NULL && region->bdev == NULL && !is_in_place (s, place, error))
+  if (d != NULL)
+    return open_behind (s, d, sectors, region, error);
+  if (region->bdev == NULL && !is_in_place (s, location, error))
     return -EIO;
-  if (d == NULL)
-    return files_of (s)->open (NULL, place, sectors, region, error);
-
-  const int r = open_behind (s, d, sectors, region, error);
-
-  devices_let_go (s->devices, d);
-  return r;
+  return files_of (s)->open (NULL, location, sectors, region, error);
 }
 
-/* Without their first page they are no checksums any more.  If that fails, the log has still not
- * their token.
+/* Zeroing the first page invalidates the checksums.  If that fails they still do not count, as the
+ * log lacks their token.
  */
 static void
 erase (struct block_device *bdev, sector_t sector)
@@ -137,7 +127,7 @@ static void
 close_sums (void *context, struct io_region *region, bool remove)
 {
   const struct sum_store *s = context;
-  struct device *d = hold_area (s, region->bdev, NULL);
+  AUTO_HELD *d = hold_area (s, region->bdev, NULL);
 
   if (d == NULL) {
     files_of (s)->close (NULL, region, remove);
@@ -147,11 +137,10 @@ close_sums (void *context, struct io_region *region, bool remove)
     erase (region->bdev, 0);
   dm_bdev_close (region->bdev);
   __atomic_sub_fetch (&d->windows, 1, __ATOMIC_RELAXED);
-  devices_let_go (s->devices, d); /* for the window */
-  devices_let_go (s->devices, d);
+  device_let_go (d); /* the hold of the window */
 }
 
-/* NULL unless they are those of the very replica that LOG is. */
+/* The export with the digests of LOG; NULL unless it belongs to that very replica. */
 static struct block_device *
 open_digests (struct block_device *log)
 {
@@ -168,7 +157,7 @@ static bool
 digest_sums (void *context, const struct io_region *where, uint64_t *digests)
 {
   const struct sum_store *s = context;
-  struct device *d = hold_area (s, where->bdev, NULL);
+  AUTO_HELD *d = hold_area (s, where->bdev, NULL);
 
   if (d == NULL)
     return false;
@@ -179,7 +168,6 @@ digest_sums (void *context, const struct io_region *where, uint64_t *digests)
                                                  where->count / DM_SUM_SECTORS, digests);
 
   dm_bdev_close (bdev);
-  devices_let_go (s->devices, d);
   return ok;
 }
 

@@ -21,10 +21,8 @@
 #include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
 #include "inspect/contents.h"
-#include "inspect/inspect-private.h"
 #include "inspect/disk-label.h"
-
-#define MIB ((sector_t)2048)
+#include "inspect/inspect-private.h"
 
 /* contents_are_blank reads this much without a gap, and so many samples of the rest. */
 #define BLANK_SECTORS (64 * MIB)
@@ -78,21 +76,20 @@ zero_extent (const struct io_region *region, sector_t at, sector_t count)
   return MIN (extent.length / DM_IO_SECTOR_SIZE, count);
 }
 
-/* In pieces, so that a slow server answers each within its timeout. */
+/* Reads 1 MiB at a time, so that a slow server answers each request within its timeout. */
 enum contents_read
 contents_read (const struct io_region *region, sector_t at, sector_t count, void *buffer)
 {
-  struct io_region piece = { .bdev = region->bdev };
-  sector_t done;
+  struct io_region part = { .bdev = region->bdev };
 
-  for (done = 0; done < count; done += piece.count) {
+  for (sector_t done = 0; done < count; done += part.count) {
     char *data = (char *)buffer + done * DM_IO_SECTOR_SIZE;
 
-    piece.sector = region->sector + at + done;
-    piece.count = MIN (count - done, MIB);
-    if (zero_extent (region, at + done, piece.count) == piece.count)
-      memset (data, 0, piece.count * DM_IO_SECTOR_SIZE);
-    else if (dm_io_sync_vm (1, &piece, READ, data, NULL) != 0)
+    part.sector = region->sector + at + done;
+    part.count = MIN (count - done, MIB);
+    if (zero_extent (region, at + done, part.count) == part.count)
+      memset (data, 0, part.count * DM_IO_SECTOR_SIZE);
+    else if (dm_io_sync_vm (1, &part, READ, data, NULL) != 0)
       return CONTENTS_UNREADABLE;
   }
   return memory_is_zero (buffer, count * DM_IO_SECTOR_SIZE) ? CONTENTS_ZERO : CONTENTS_DATA;
@@ -128,13 +125,12 @@ find_magic (struct block_device *bdev, sector_t sector)
   const struct io_region whole = contents_whole (bdev);
   const size_t size = dm_bdev_block_size (bdev);
   g_autofree char *block = g_malloc0 (size);
-  const struct magic *m;
 
   if (sector < whole.count ?
         contents_read (&whole, sector, size / DM_IO_SECTOR_SIZE, block) != CONTENTS_DATA :
         sector != 0 || bdev->file == NULL || pread (bdev->file->fd, block, size, 0) <= 0)
     return NULL;
-  for (m = magics; m < magics + G_N_ELEMENTS (magics); m++)
+  for (const struct magic *m = magics; m < magics + G_N_ELEMENTS (magics); m++)
     if (memcmp (block + m->offset, m->bytes, MAX (strlen (m->bytes), 4)) == 0)
       return m;
   return NULL;
@@ -235,8 +231,8 @@ describe_found (blkid_probe probe)
   return g_string_free (text, FALSE);
 }
 
-/* Partitioning tools keep the id of a table, or change nothing else: so only its partitions tell.
- * One that lacks its GPT has none.
+/* Partitioning tools may keep the id of a table, or change nothing but that id.  So our table is
+ * recognised only by its partitions.  A protective MBR without its GPT has none.
  */
 static bool
 is_our_table (blkid_probe probe)
@@ -265,7 +261,7 @@ has_vhd_footer (int fd, sector_t sectors)
          memcmp (cookie, VHD_COOKIE, sizeof cookie) == 0;
 }
 
-/* The first signature counts: a region that has several holds something all the more. */
+/* The first signature is enough: a region with several holds something in any case. */
 char *
 contents_besides_label (const struct io_region *region, bool is_labelled)
 {

@@ -13,8 +13,8 @@
 
 #include "base/clock.h"
 #include "base/path.h"
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
 #include "inspect/contents.h"
 #include "inspect/inspect-private.h"
@@ -118,7 +118,7 @@ inspections_renew (struct inspections *all)
 }
 
 /*----------------------------------------------------------------------
- * Copies of the log, and labels
+ * Copies of the log, and disk labels
  */
 
 static bool
@@ -130,7 +130,7 @@ read_block (struct block_device *bdev, sector_t sector, void *block)
          dm_io_sync_vm (1, &where, READ, block, NULL) == 0;
 }
 
-/* Only a partition is read for this. */
+/* Only partitions are read for this check. */
 struct block_device *
 inspect_refuse_partition (struct block_device *bdev, const char *name, char **error)
 {
@@ -241,7 +241,7 @@ find_label_in_log (struct block_device *bdev, struct medium *m)
   return true;
 }
 
-/* One bad sector does not hide whether a disk has a label: its other traces can be read. */
+/* One bad sector does not hide a disk label: its second copy and the log show it, too. */
 static bool
 read_label (struct block_device *bdev, struct medium *m)
 {
@@ -271,9 +271,8 @@ inspect_label (struct block_device *bdev, struct disk_label *label)
   return found;
 }
 
-/* True if the start of the disk has all that LABEL has put there; see disk_label_encode. */
-static bool
-is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool is_complete)
+bool
+inspect_is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool is_complete)
 {
   struct disk_label_part *parts =
     disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
@@ -291,7 +290,8 @@ is_as_labelled (struct block_device *bdev, const struct disk_label *label, bool 
   return is;
 }
 
-/* Partitioning tools keep the first copy, as they do boot code, and mkfs on a partition leaves it.
+/* Partitioning tools keep the first copy of the disk label, as they keep boot code, and mkfs on a
+ * partition does not reach it.  So a labelled disk may hold something else by now.
  */
 static char *
 find_overlay (const struct io_region *disk, const struct medium *m, bool has_log)
@@ -299,14 +299,14 @@ find_overlay (const struct io_region *disk, const struct medium *m, bool has_log
   const sector_t at = MIN (DISK_LABEL_SECOND_SECTOR, disk->count);
 
   if (has_log && !m->is_label_damaged &&
-      (is_as_labelled (disk->bdev, &m->label, true) ||
-       is_as_labelled (disk->bdev, &m->label, false)))
+      (inspect_is_as_labelled (disk->bdev, &m->label, true) ||
+       inspect_is_as_labelled (disk->bdev, &m->label, false)))
     return NULL;
   return contents_besides_label (disk, true) ?:
            contents_besides_label (&(struct io_region){ disk->bdev, at, disk->count - at }, true);
 }
 
-/* What is left of a label may be on a disk that has been given to something else. */
+/* A disk that has been reused for something else may still have parts of its disk label. */
 static void
 look_at_disk (struct known_medium *m)
 {
@@ -497,7 +497,6 @@ inspect_export (struct inspections *all, const struct spec *spec, const struct i
   if (bdev->leg_server != NULL) {
     seen->export.is_leg_server = true;
     seen->export.replica = bdev->leg_server->replica;
-    seen->export.instance = bdev_cache_id (bdev);
   }
   if (spec->is_log)
     take_log (seen, read_log ((struct known_medium *)seen->medium, bdev, spec->sector));

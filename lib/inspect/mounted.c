@@ -20,8 +20,8 @@
 
 #include <glib.h>
 
-#include "block-device/file/timeout/probe.h"
 #include "block-device/file/storage.h"
+#include "block-device/file/timeout/probe.h"
 #include "inspect/mounted.h"
 
 /* The line in a file of sysfs, to be freed with g_free; or NULL. */
@@ -150,7 +150,9 @@ any_matches (const char *directory, const char *pattern)
   return any;
 }
 
-/* By a file system, swap, device-mapper, md or a program: it, or one of its partitions. */
+/* Is the device, or one of its partitions, claimed by a file system, swap, device-mapper, md or a
+ * program?
+ */
 static bool
 is_claimed (const char *device, const char *directory)
 {
@@ -169,10 +171,9 @@ has_writer (const char *device)
 {
   bool any = false;
   glob_t found;
-  size_t i;
 
   if (glob ("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &found) == 0)
-    for (i = 0; i < found.gl_pathc && !any; i++) {
+    for (size_t i = 0; i < found.gl_pathc && !any; i++) {
       g_autofree char *target = g_file_read_link (found.gl_pathv[i], NULL);
       struct stat link;
 
@@ -252,7 +253,7 @@ mounted_how (const struct spec *spec, sector_t count, char **idle)
 
 #define FUSE_SUFFIX ".dmio-device"
 
-/* Of the mirror of root whose name is NAME without SUFFIX. */
+/* Add the socket of root's mirror whose name is NAME without SUFFIX. */
 static void
 add_socket (GPtrArray *sockets, const char *name, const char *suffix)
 {

@@ -23,10 +23,10 @@
     FOR_EACH_DEVICE (struct device, d, (v)->devices, role)
 
 /*----------------------------------------------------------------------
- * What the open members tell
+ * What the open members report
  */
 
-/* Does the log have the export that OTHER has open at the address of D? */
+/* Does the log record the address of D for the export that OTHER has open? */
 static bool
 is_recorded_address (const struct application *a, const struct device *d,
                      const struct device *other)
@@ -47,15 +47,14 @@ is_recorded_address (const struct application *a, const struct device *d,
   return false;
 }
 
-/* Of two addresses that lead to one export, that of the log is used.  True if D is open now. */
+/* If two addresses lead to one export, the recorded one is used.  True if D was opened again. */
 static bool
 prefer_recorded_address (const struct application *a, struct volume *v, struct device *d)
 {
   g_autofree char *why = NULL;
   struct device *other = devices_hold (v->devices, d->alias);
 
-  if (other != NULL)
-    devices_let_go (v->devices, other);
+  device_let_go (other);
   if (other == NULL || !is_recorded_address (a, d, other))
     return false;
   device_close (v->devices, other);
@@ -82,8 +81,8 @@ ask_exports (const struct application *a, struct volume *v)
   return is_news;
 }
 
-/* Is a member not what was seen; was a copy of the log written between the look at it and the lock;
- * or has the newest gone?
+/* True if a member is not what was inspected, if a copy of the log was written between its
+ * inspection and its locking, or if the newest copy has gone.
  */
 static bool
 has_changed (const struct application *a, struct volume *v)
@@ -115,14 +114,14 @@ static void
 plan (struct application *a, struct volume *v, bool is_first)
 {
   plan_free (a->plan);
-  a->plan = v->params.log_none ? plan_make (&a->seeds, a->seen) :
-                                 scan_and_plan (&a->seeds, a->seen, is_first);
+  a->plan = v->params.log_none ? plan_make (&a->given, a->seen) :
+                                 scan_and_plan (&a->given, a->seen, is_first);
 }
 
 static bool
 label_disks (struct application *a, struct volume *v, char **error)
 {
-  const GPtrArray *regions = a->seeds.regions, *logs = a->seeds.logs;
+  const GPtrArray *regions = a->given.regions, *logs = a->given.logs;
 
   a->labels.is_unfinished = v->owner.fills;
   if (!labelling_first (&a->labels, v->devices, (struct spec **)regions->pdata, regions->len,
@@ -170,7 +169,7 @@ bool
 apply_open (struct application *a, struct volume *v, char **error)
 {
   struct params *p = &v->params;
-  const bool has_named = scan_read_named (&a->seeds, p, error);
+  const bool has_named = scan_read_named (&a->given, p, error);
 
   a->seen = inspections_new ();
   if (has_named)
@@ -179,13 +178,10 @@ apply_open (struct application *a, struct volume *v, char **error)
     params_inherit (p, a->plan->log->log.record, NULL);
   a->start_watchdog = timeout_watchdog_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
   v->devices = devices_new (p->timeout, p->readonly);
-  if (v->owner.is_dry_run)
-    devices_dry_run (v->devices);
+  devices_configure (v->devices, !p->log_none, v->owner.is_dry_run);
   v->legs = legs_new (p, &v->owner, v->devices, v->claim);
-  if (!p->log_none) {
-    devices_set_timeouts (v->devices);
+  if (!p->log_none)
     v->files = log_files_new (p, &v->owner, v->devices, v->claim, v->legs);
-  }
   if (!has_named || (p->label_disks && p->init != INIT_NOT_SAID && !label_disks (a, v, error)))
     return false;
 
@@ -226,7 +222,7 @@ apply_end (struct application *a, struct volume *v, bool has_started)
   timeout_watchdog_end (a->start_watchdog);
   plan_free (a->plan);
   inspections_free (a->seen);
-  scan_clear_named (&a->seeds);
+  scan_clear_named (&a->given);
 }
 
 /*----------------------------------------------------------------------
@@ -254,7 +250,7 @@ check_members (const struct plan *plan, struct volume *v, char **error)
   return true;
 }
 
-/* Is there a leg in sync, as far as names, labels and sizes tell? */
+/* Is there a leg in sync, going by names, replica labels and sizes? */
 static bool
 has_source (const struct application *a, struct volume *v)
 {
@@ -273,7 +269,7 @@ has_source (const struct application *a, struct volume *v)
   return false;
 }
 
-/* If no server can be running, there is none to spare, and the mirror has the better messages. */
+/* If no other server is running, the mirror's own checks suffice, and have better messages. */
 bool
 apply_precheck (const struct application *a, struct volume *v, char **error)
 {

@@ -33,7 +33,7 @@ read_supers (struct io_region where, unsigned char *supers)
   return !bdev_is_away (where.bdev) && dm_io_sync_vm (1, &where, READ, supers, NULL) == 0;
 }
 
-/* A leg server has said which term it obeys when it was connected to, which may be a while ago. */
+/* A leg server reports its term only when it is connected to.  A writer may have started since. */
 static bool
 check_term (const struct dm_log_copy *copy, char **error)
 {
@@ -74,12 +74,6 @@ reader_new (const struct volume_owner *owner, struct claim *claim, unsigned int 
   return g_steal_pointer (&r);
 }
 
-void
-reader_free (struct reader *r)
-{
-  g_free (r);
-}
-
 bool
 reader_is_alone (struct reader *r)
 {
@@ -110,10 +104,10 @@ pass_on (void *context, const struct notice *notice)
                          notice->kind == NOTICE_DATA_CHOSEN;
   g_autofree char *text =
     g_strconcat (notice->message, is_repair ? " (only in memory: readonly=yes)" : "", NULL);
-  struct notice told = *notice;
+  struct notice copy = *notice;
 
-  told.message = text;
-  notice_tell (&r->owner->notices, &told);
+  copy.message = text;
+  notice_tell (&r->owner->notices, &copy);
 }
 
 struct notice_sink

@@ -17,7 +17,7 @@
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
-/* A file or disk of this host would be missing on every other. */
+/* Other hosts could not reach a copy in a local file or disk. */
 static bool
 may_be_log (struct volume *v, const char *text, char **error)
 {
@@ -29,7 +29,8 @@ may_be_log (struct volume *v, const char *text, char **error)
   return spares_allow_log (v->spares, text, error);
 }
 
-/* As log_files_change.  A whole disk gets a label, unless only this release could read that (U1).
+/* As log_files_change.  A whole disk gets a disk label only if the volume has that feature, since
+ * older releases could not read it (U1).
  */
 static bool
 change_log (struct volume *v, const char *from, const char *to, struct command_context *cmd,
@@ -40,9 +41,9 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
     to != NULL && dm_log_features (v->log) & DM_LOG_DISK_LABELS ? spec_parse_log (to, NULL) : NULL;
   const bool is_disk = v->params.label_disks && volume_labels_disk (v, given);
   AUTO_SPEC *part = is_disk ? labelling_add (&labels, v->devices, v->log, given, cmd, error) : NULL;
-  g_autofree char *place = part != NULL ? spec_absolute_text (part) : g_strdup (to);
+  g_autofree char *location = part != NULL ? spec_absolute_text (part) : g_strdup (to);
   const uint64_t named = registry_named_copies (v->registry);
-  const bool ok = *error == NULL && log_files_change (v->files, from, place, cmd, error);
+  const bool ok = *error == NULL && log_files_change (v->files, from, location, cmd, error);
 
   if (ok) {
     overwrite_report (&v->owner, cmd, given, labels.lost);
@@ -54,7 +55,7 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
   return ok;
 }
 
-/* Another copy can be named also if none can be written. */
+/* A copy can be added even if no existing copy can be written. */
 bool
 volume_log_add (struct volume *v, struct volume_change *c, char **error)
 {
@@ -84,8 +85,8 @@ keep_sums_failure (void *context, const struct event *event)
     g_string_printf (context, " (last report: %s)", event->message);
 }
 
-/* Checksums protect nothing without a copy.  The mirror tells of each place only once, so the cause
- * may be in an event of before this command.
+/* Checksums protect nothing without a copy.  The mirror reports each location only once, so the
+ * cause may be in an event from before this command.
  */
 static bool
 check_sums_have_copy (struct volume *v, bool were_on, char **error)
@@ -160,24 +161,29 @@ volume_integrity_off (struct volume *v, struct volume_change *c, char **error)
                                  set_integrity (v, false, &c->cmd, error));
 }
 
-#define NO_RESYNC "this mirror has no log (log=none), so it never copies from one leg to another"
+static bool
+has_resync (const struct volume *v, char **error)
+{
+  return volume_is_writable (v, error) &&
+         (v->log != NULL ||
+          refuse (error,
+                  "this mirror has no log (log=none), so it never copies from one leg to another"));
+}
 
 bool
 volume_resync_rate (struct volume *v, uint64_t rate, char **error)
 {
-  if (!volume_is_writable (v, error))
+  if (!has_resync (v, error))
     return false;
-  if (v->log != NULL)
-    dm_mirror_set_rate (v->mirror, rate);
-  return v->log != NULL || refuse (error, NO_RESYNC);
+  dm_mirror_set_rate (v->mirror, rate);
+  return true;
 }
 
 bool
 volume_resync_pause (struct volume *v, bool paused, char **error)
 {
-  if (!volume_is_writable (v, error))
+  if (!has_resync (v, error))
     return false;
-  if (v->log != NULL)
-    dm_mirror_set_paused (v->mirror, paused);
-  return v->log != NULL || refuse (error, NO_RESYNC);
+  dm_mirror_set_paused (v->mirror, paused);
+  return true;
 }

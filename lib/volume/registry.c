@@ -15,17 +15,18 @@
 #include "config/record.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"
+#include "volume/volume-private.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
-/* The file is not written more often only because the log has a new sequence number. */
+/* A new sequence number alone causes at most one write of the state file in this time. */
 #define SEQUENCE_NSEC (30 * NSEC_PER_SEC)
 
 struct registry {
   struct dm_log *log;
   const struct volume_owner *owner;
   const char *path;           /* of the state file, or NULL */
-  struct job *job, *watchdog; /* if there is one */
-  uint64_t patience;          /* for a write of it */
+  struct job *job, *watchdog; /* if there is a state file */
+  uint64_t timeout;           /* nsec for one write of the file */
   bool is_log_elsewhere;
   struct devices *devices;
   GPtrArray *named_logs; /* struct spec, as they were given */
@@ -34,16 +35,17 @@ struct registry {
   pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
   pthread_mutex_t file_lock;      /* owns the next; held while the file is written */
   char *written;                  /* its text, or NULL */
-  uint64_t sequence, sequence_at; /* in it; and when that may change next */
+  uint64_t sequence, sequence_at; /* the sequence in the file; when it may change next */
 
   pthread_mutex_t watch_lock; /* after file_lock; owns the rest */
-  struct dm_mirror *mirror;   /* whose health shows that; or NULL */
+  struct dm_mirror *mirror;   /* whose health shows a failure; or NULL */
   uint64_t overdue_at;        /* of the write that is under way, or 0 */
   bool is_stuck, failing;
 };
 
 static void
-add_place (char **record, const char *id, const struct spec *spec, const struct identity *identity)
+add_location (char **record, const char *id, const struct spec *spec,
+              const struct identity *identity)
 {
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
 
@@ -53,29 +55,28 @@ add_place (char **record, const char *id, const struct spec *spec, const struct 
 }
 
 static void
-add_places (const struct registry *r, char **record, const struct membership *log)
+add_locations (const struct registry *r, char **record, const struct membership *log)
 {
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
     g_autofree char *with = record_location_with (names->id, names->identity);
-    g_autofree char *twin = record_location_with (names->id, RECORD_TWIN);
+    g_autofree char *duplicate = record_location_with (names->id, RECORD_TWIN);
 
-    add_place (record, names->id, log->legs[i].place, &log->legs[i].identity);
-    if (log->legs[i].identity.kind == IDENTITY_FILE &&
-        membership_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
-      record_add_location (record, twin);
+    add_location (record, names->id, log->legs[i].place, &log->legs[i].identity);
+    if (log->legs[i].identity.kind == IDENTITY_FILE && membership_has_duplicate_id (log, i))
+      record_add_location (record, duplicate);
     if (r->is_log_elsewhere && log->legs[i].identity.kind == IDENTITY_FILE)
       record_add_location (record, with);
   }
 }
 
-/* A file that has been renamed to where it is SEEN has left no twin behind. */
+/* If a file was renamed to where it is SEEN, forget its identity at the old location. */
 static void
-forget_former_place (char **record, const struct membership *log, struct inspections *all,
-                     const struct inspection *seen)
+forget_former_location (char **record, const struct membership *log, struct inspections *all,
+                        const struct inspection *seen)
 {
   FOR_EACH_SLOT (i, log)
-    if (membership_slots_of (log, &log->legs[i].identity) & ~(1UL << i))
+    if (membership_has_duplicate_id (log, i))
       return;
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
@@ -91,7 +92,7 @@ forget_former_place (char **record, const struct membership *log, struct inspect
  * What the members are (L7, L10)
  */
 
-/* LABEL may be NULL, or another identity. */
+/* Copy the hardware that OLD records for LABEL, which may be NULL or any other identity. */
 static void
 keep_hardware (char **record, const char *old, const char *label)
 {
@@ -101,7 +102,7 @@ keep_hardware (char **record, const char *old, const char *label)
     record_set_identity (record, RECORD_DISK, label, known);
 }
 
-/* Those of legs that are away stay as they were. */
+/* Record the hardware of labelled legs, and the sector size.  Absent legs keep their entries. */
 static void
 add_hardware (const struct registry *r, char **record, const char *old,
               const struct membership *log)
@@ -112,7 +113,7 @@ add_hardware (const struct registry *r, char **record, const char *old,
 
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
-    struct device *d = devices_hold_id (r->devices, DEVICE_LEG, names->id);
+    AUTO_HELD *d = devices_hold_id (r->devices, DEVICE_LEG, names->id);
     const struct admitted disk = write_gate_admitted (d != NULL ? d->region.bdev : NULL);
 
     if (d != NULL && log->legs[i].identity.kind == IDENTITY_LABEL &&
@@ -123,8 +124,6 @@ add_hardware (const struct registry *r, char **record, const char *old,
     }
     else
       keep_hardware (record, old, names->identity);
-    if (d != NULL)
-      devices_let_go (r->devices, d);
   }
   if (has_disk) {
     g_autofree char *value = g_strdup_printf ("%" G_GUINT64_FORMAT, size);
@@ -134,7 +133,7 @@ add_hardware (const struct registry *r, char **record, const char *old,
   }
 }
 
-/* IDENTITY NULL: as it was. */
+/* With IDENTITY NULL the copy keeps its entry from OLD. */
 static void
 add_copy (char **record, const char *old, const char *path, sector_t sector, const char *identity)
 {
@@ -147,7 +146,8 @@ add_copy (char **record, const char *old, const char *path, sector_t sector, con
     keep_hardware (record, old, known);
 }
 
-/* A configuration goes on naming a copy where it was at first; a labelled disk by its plain name.
+/* A configuration keeps naming a copy by its first location, and a labelled disk by its plain
+ * device name.  So these entries are kept, too.
  */
 static void
 add_copies (const struct registry *r, char **record, const char *old)
@@ -161,7 +161,7 @@ add_copies (const struct registry *r, char **record, const char *old)
     add_copy (record, old, spec->absolute, DISK_LABEL_LOG_SECTOR, NULL);
   }
   for (unsigned int i = 0; dm_log_get_copy (r->log, i, &copy); i++) {
-    struct device *d =
+    AUTO_HELD *d =
       copy.leg == NULL && !copy.on_server ? devices_hold (r->devices, copy.bdev) : NULL;
 
     if (d == NULL)
@@ -176,11 +176,12 @@ add_copies (const struct registry *r, char **record, const char *old)
       add_copy (record, old, d->spec->absolute, 0, identity.text);
       record_set_hardware (record, identity.text, identity_text (&disk.hardware));
     }
-    devices_let_go (r->devices, d);
   }
 }
 
-/* The log itself forgets a copy that is not there at a start. */
+/* Record the disks that hold only a copy of the log, since the log forgets a copy that is absent at
+ * a start.
+ */
 static void
 add_log_disks (const struct registry *r, char **record, const char *old)
 {
@@ -330,7 +331,7 @@ static void
 begin_write (struct registry *r)
 {
   pthread_mutex_lock (&r->watch_lock);
-  r->overdue_at = clock_now () + r->patience;
+  r->overdue_at = clock_now () + r->timeout;
   job_schedule (r->watchdog, r->overdue_at);
   pthread_mutex_unlock (&r->watch_lock);
 }
@@ -347,7 +348,9 @@ end_write (struct registry *r, const char *why)
   pthread_mutex_unlock (&r->watch_lock);
 }
 
-/* Returns when it is due again.  A failure is reported once.  EXACTLY: with the latest sequence. */
+/* Returns when the next write is due.  A failure is reported once.  EXACTLY: write the latest
+ * sequence number.
+ */
 static uint64_t
 write_file (struct registry *r, bool exactly)
 {
@@ -386,29 +389,28 @@ file_job (void *context)
 }
 
 struct registry *
-registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *plan,
-              struct inspections *all, struct devices *devices, struct scheduler *scheduler,
-              const struct volume_owner *owner)
+registry_new (struct volume *v, const struct application *a)
 {
-  const struct params *p = seeds->params;
+  const struct params *p = &v->params;
+  const struct plan *plan = a->plan;
   struct registry *r = g_new (struct registry, 1);
-  g_autoptr (Membership) membership = membership_of_log (log);
+  g_autoptr (Membership) membership = membership_of_log (v->log);
   g_autofree char *why = NULL;
   char *record;
 
-  *r = (struct registry){ log,
-                          owner,
+  *r = (struct registry){ v->log,
+                          &v->owner,
                           p->state,
-                          .patience = (uint64_t)(p->timeout ?: DM_BDEV_TIMEOUT) * NSEC_PER_SEC,
+                          .timeout = (uint64_t)(p->timeout ?: DM_BDEV_TIMEOUT) * NSEC_PER_SEC,
                           .is_log_elsewhere = !plan->in_sidecars,
-                          .devices = devices,
-                          .named_logs = g_ptr_array_ref (seeds->logs) };
+                          .devices = v->devices,
+                          .named_logs = g_ptr_array_ref (a->given.logs) };
   pthread_mutex_init (&r->record_lock, NULL);
   pthread_mutex_init (&r->file_lock, NULL);
   pthread_mutex_init (&r->watch_lock, NULL);
   if (r->path != NULL) {
-    r->job = job_new (scheduler, file_job, r);
-    r->watchdog = job_new (scheduler, watchdog_job, r);
+    r->job = job_new (v->scheduler, file_job, r);
+    r->watchdog = job_new (v->scheduler, watchdog_job, r);
   }
   record = registry_begin (r);
   if (record == NULL)
@@ -418,18 +420,17 @@ registry_new (struct dm_log *log, const struct seeds *seeds, const struct plan *
   if (plan->is_copy)
     record_disinherit (&record, p->state != NULL ? p->name : NULL);
   else
-    add_places (r, &record, membership);
-  for (guint i = 0; i < plan->legs->len; i++) {
-    const struct spec *region = PLANNED_LEG (plan, i)->spec;
-    const struct inspection *seen = inspect (all, region);
-    g_autofree char *id = spec_id (region);
+    add_locations (r, &record, membership);
+  FOR_EACH_PLANNED (leg, plan->legs) {
+    const struct inspection *seen = inspect (a->seen, leg->spec);
+    g_autofree char *id = spec_id (leg->spec);
 
-    add_place (&record, id, region, &seen->identity);
+    add_location (&record, id, leg->spec, &seen->identity);
     if (r->is_log_elsewhere)
-      forget_former_place (&record, membership, all, seen);
+      forget_former_location (&record, membership, a->seen, seen);
   }
   if (!registry_end (r, record, &why))
-    owner_message (owner, "%s", why);
+    owner_message (r->owner, "%s", why);
   return r;
 }
 
@@ -440,7 +441,7 @@ registry_update (struct registry *r)
   g_autofree char *why = NULL;
   char *record = registry_begin (r);
 
-  add_places (r, &record, log);
+  add_locations (r, &record, log);
   add_members (r, &record, log);
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
@@ -512,8 +513,6 @@ registry_stop (struct registry *r)
 void
 registry_free (struct registry *r)
 {
-  if (r == NULL)
-    return;
   job_free (r->job);
   job_free (r->watchdog);
   pthread_mutex_destroy (&r->watch_lock);

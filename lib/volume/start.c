@@ -3,37 +3,34 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Starts a volume.  The order of the steps sees to it that a start that is refused changes nothing:
- * find the members; open the regions; open and read the copies of the log that exist; and only when
- * all of that fits, create missing copies and write.  Only leg servers learn the new term before
- * the log is loaded, as an old server could change it until then: but after all checks that can do
- * with a glance at it (Q5).
+/* Starts a volume.  The order of the steps ensures that a refused start changes nothing: find the
+ * members; open the legs; open and read the existing copies of the log; and only when all of that
+ * fits, create missing copies and write.  Leg servers learn the new term before the log is loaded,
+ * since an old server could change the log until then.  But all checks that can use an unlocked
+ * read of the log come before that (Q5).
  *
  * The start has one thread; jobs of the mirror call its callbacks later.
  */
 
 #include <config.h>
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/tracker.h"
 #include "base/clock.h"
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "inspect/mounted.h"
-#include "volume/volume-private.h"
-#include "volume/events.h"
-#include "volume/members/labels.h"
-#include "volume/registry.h"
+#include "volume/members/cluster.h"
 #include "volume/members/returns.h"
-#include "volume/run.h"
 #include "volume/members/spares.h"
-#include "backup/tracker.h"
+#include "volume/registry.h"
+#include "volume/run.h"
+#include "volume/volume-private.h"
 #include "volume/volume.h"
 
-#define SPARE_AFTER_NSEC (600 * NSEC_PER_SEC)
 #define RECONNECT_WINDOW_NSEC (120 * NSEC_PER_SEC)
 
 /* What the start has seen; that is reported only if it succeeds. */
@@ -90,14 +87,16 @@ take_term (struct volume *v, const struct findings *found, char **error)
   return true;
 }
 
-/* Only the user's word stands for these members being the newest. */
+/* True if a copy of the log is missing, and only the user's word says that these members are the
+ * newest.
+ */
 static bool
 may_be_older (const struct volume *v, const struct findings *found)
 {
   const struct params *p = &v->params;
   g_autofree char *missing = dm_log_missing_copies (v->log);
 
-  return missing != NULL && ((p->state != NULL && found->members.seeds.state.uuid == NULL) ||
+  return missing != NULL && ((p->state != NULL && found->members.given.state.uuid == NULL) ||
                              (p->degraded && !p->degraded_auto));
 }
 
@@ -110,14 +109,12 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
   dm_log_set_sink (v->log, v->owner.notices);
   if (!dm_log_set_term (v->log, claim_term (v->claim), &rules, error))
     return false;
-  v->registry = registry_new (v->log, &found->members.seeds, found->members.plan,
-                              found->members.seen, v->devices, v->scheduler, &v->owner);
+  v->registry = registry_new (v, &found->members);
 
   const struct membership *last = found->members.plan->log;
 
   if (!v->params.readonly)
-    v->run = run_new (v->log, v->registry, &v->owner,
-                      last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
+    v->run = run_new (v, last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
   return true;
 }
 
@@ -228,7 +225,7 @@ check_alike (const struct volume *v, sector_t sectors, char **error)
   return true;
 }
 
-/* Without chunk=, chunks are as large as the smallest place for the log needs them. */
+/* Without chunk=, chunks are as large as the smallest location for the log needs them. */
 static bool
 choose_chunk (const struct volume *v, sector_t sectors, sector_t *chunk, char **error)
 {
@@ -341,8 +338,8 @@ check_params (const struct volume *v, const char *first_copy, const char *uuid, 
                  v->params.chunk, chunk);
 }
 
-/* Create the copies that do not exist, and add them to the log.  Of those that exist only the size
- * is checked here: dm_log_load has reported what else is wrong.
+/* Create the missing copies, and add them to the log.  For existing copies only the size is checked
+ * here: dm_log_load has reported any other fault.
  */
 static bool
 add_copies (struct volume *v, char **error)
@@ -370,11 +367,11 @@ precheck (struct volume *v, const struct findings *found, char **error)
                                  apply_precheck (&found->members, v, error));
 }
 
-/* The state file was held against the newest copy that was found, which may have gone since. */
+/* The plan has checked the state file against the newest copy, which may have gone since. */
 static bool
 lacks_newest_copy (struct volume *v, const struct application *a)
 {
-  const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->seeds.state.progress;
+  const struct dm_log_progress now = dm_log_progress (v->log), *last = &a->given.state.progress;
   const struct membership *planned = a->plan->log;
 
   if (planned != NULL && now.epoch == planned->log.epoch && now.sequence >= planned->log.sequence)
@@ -503,7 +500,7 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
     .log = v->log,
     .degraded = p->degraded || p->degraded_auto,
     .log_is_last =
-      v->log != NULL && dm_log_progress (v->log).epoch == found->members.seeds.state.progress.epoch,
+      v->log != NULL && dm_log_progress (v->log).epoch == found->members.given.state.progress.epoch,
     .larger = p->grow,
     .read_only = p->readonly,
     .quorum = p->quorum,
@@ -598,39 +595,24 @@ log_has_changed (void *context)
 static void
 follow_log (struct volume *v)
 {
-  const uint64_t delay = v->params.spare_after != 0 ? v->params.spare_after : SPARE_AFTER_NSEC;
-
-  v->spares =
-    spares_new (&(struct spares_options){ v->mirror, v->log, v->registry, v->devices, v->legs,
-                                          &v->owner, delay, volume_use_spare, v },
-                v->scheduler);
-  v->returns = returns_new (&(struct returns_options){ v->mirror, v->log, v->devices, v->legs,
-                                                       v->files, v->labels, v->registry, &v->owner,
-                                                       volume_remove_replaced, v },
-                            v->scheduler);
-  v->cluster = cluster_new (
-    &(struct cluster_options){ v->mirror, v->log, v->files, &v->owner, v->params.timeout },
-    v->scheduler);
+  v->spares = spares_new (v, volume_use_spare);
+  v->returns = returns_new (v, volume_remove_replaced);
+  v->cluster = cluster_new (v);
   dm_log_listen (v->log, log_has_changed, v);
   registry_report_to (v->registry, v->mirror);
   registry_update (v->registry);
 }
 
-/* Then its partition table is outdated. */
+/* A disk that has grown has an outdated partition table. */
 static bool
-has_larger_disk (const struct volume *v, const struct findings *found)
+has_larger_disk (const struct volume *v, const struct plan *plan)
 {
-  const struct plan *plan = found->members.plan;
-
-  for (guint i = 0; i < plan->legs->len && plan->log != NULL; i++) {
-    const struct planned_leg *leg = PLANNED_LEG (plan, i);
+  FOR_EACH_PLANNED (leg, plan->legs) {
     g_autofree char *id = spec_id (leg->spec);
-    struct device *d = leg->slot >= 0 ? devices_hold_id (v->devices, DEVICE_LEG, id) : NULL;
-    const bool is_larger = d != NULL && d->region.count > plan->log->log.legs[leg->slot].sectors;
+    AUTO_HELD *d =
+      plan->log != NULL && leg->slot >= 0 ? devices_hold_id (v->devices, DEVICE_LEG, id) : NULL;
 
-    if (d != NULL)
-      devices_let_go (v->devices, d);
-    if (is_larger)
+    if (d != NULL && d->region.count > plan->log->log.legs[leg->slot].sectors)
       return true;
   }
   return false;
@@ -653,7 +635,7 @@ change_files (struct volume *v, const struct findings *found)
   if (v->params.grow && found->loaded &&
       !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
-  if (has_larger_disk (v, found))
+  if (has_larger_disk (v, found->members.plan))
     labels_verify (v->labels, true);
 }
 
@@ -695,7 +677,7 @@ open_members (struct volume *v, struct findings *found, char **error)
          choose_term (v, found, error) && take_term (v, found, error);
 }
 
-/* The connections of this host's last server seem open for a while after a power cut. */
+/* After a power cut, the connections of this host's last server seem open for a while. */
 static bool
 may_start_later (struct volume *v)
 {

@@ -15,11 +15,11 @@
 #include "devices/overwrite.h"
 #include "volume/members/legs-private.h"
 
-/* After the mirror has refused a leg that was missing. */
+/* The back-off after the mirror has refused a leg that was missing. */
 #define REFUSED_NSEC (60 * NSEC_PER_SEC)
 
-/* Set *KNOWN to the verdict if a command has just judged the region, or it is the same stranger as
- * before, which is then not opened or read again.  IDENTITY may be NULL.
+/* True, with the verdict in *KNOWN, if a command has just judged the leg, or if it is the same
+ * foreign device as before, which is then not opened or read again.  IDENTITY may be NULL.
  */
 static bool
 is_judged (struct legs *legs, const char *id, const struct identity *identity, uint64_t replica,
@@ -34,7 +34,7 @@ is_judged (struct legs *legs, const char *id, const struct identity *identity, u
   if (row != NULL && row->announced && (replica == 0 || replica == row->judged_replica))
     *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_VOUCHED };
   else if (row == NULL || (identity != NULL && identity->kind != IDENTITY_NONE &&
-                           strcmp (row->stranger.text, identity->text) == 0))
+                           strcmp (row->foreign.text, identity->text) == 0))
     *known = (struct dm_mirror_verdict){ .kind = DM_MIRROR_FOREIGN };
   else
     is = false;
@@ -43,18 +43,20 @@ is_judged (struct legs *legs, const char *id, const struct identity *identity, u
 }
 
 static void
-set_stranger (struct legs *legs, const char *id, const struct identity *identity)
+remember_foreign (struct legs *legs, const char *id, const struct identity *identity)
 {
   pthread_mutex_lock (&legs->lock);
 
   struct leg_row *row = legs_find_id (legs, id);
 
   if (row != NULL)
-    row->stranger = identity != NULL ? *identity : identity_parse (NULL);
+    row->foreign = identity != NULL ? *identity : identity_parse (NULL);
   pthread_mutex_unlock (&legs->lock);
 }
 
-/* REGION is NULL if it is not open yet.  Only what samples have shown is remembered. */
+/* REGION is NULL if the leg is not open yet.  A foreign device is remembered only if samples have
+ * shown it.
+ */
 static struct judgement
 judge (struct legs *legs, struct inspections *all, const char *id, const struct io_region *region,
        const struct io_region *source)
@@ -74,9 +76,9 @@ judge (struct legs *legs, struct inspections *all, const char *id, const struct 
       is_judged (legs, id, identity, bdev != NULL ? bdev_replica (bdev) : 0, &j.verdict))
     return j;
   j = legs_judge (legs, all, c, bdev, "add");
-  set_stranger (legs, id,
-                j.foreign != NULL && !j.is_claimed && identity->kind != IDENTITY_LABEL ? identity :
-                                                                                         NULL);
+  remember_foreign (
+    legs, id,
+    j.foreign != NULL && !j.is_claimed && identity->kind != IDENTITY_LABEL ? identity : NULL);
 
   /* No leg in sync can be read now; or what is open is not what has been judged. */
   if (bdev != NULL && (j.needs_samples || bdev_place (bdev) != BDEV_IN_PLACE))
@@ -137,7 +139,7 @@ legs_has_own_history (struct legs *legs, unsigned int slot)
           membership_is_ahead (own, inspection_mtime (seen), log));
 }
 
-/* Name what is overwritten in a file or disk, unless init=sync or a command has done so. */
+/* Report what is overwritten in a file or disk, unless init=sync or a command has done so. */
 void
 legs_before_recovery (struct legs *legs, const char *id, const struct io_region *region,
                       const struct io_region *source)
@@ -187,8 +189,7 @@ is_foreign (struct legs *legs, struct leg_row *row, unsigned int slot, struct in
   return j.verdict.kind == DM_MIRROR_FOREIGN;
 }
 
-/* What is foreign by its label is not even opened: the mirror that it belongs to may be starting.
- */
+/* A device with the log of another mirror is not even opened: that mirror may be starting. */
 static bool
 open_missing (struct legs *legs, struct leg_row *row, unsigned int slot, char **error)
 {
@@ -208,12 +209,10 @@ open_missing (struct legs *legs, struct leg_row *row, unsigned int slot, char **
     return false;
   legs_identify (legs, row, all);
 
-  struct device *source = legs_hold_source (legs);
-  const bool is_leg = !is_foreign (legs, row, slot, all, source != NULL ? &source->region : NULL);
+  AUTO_HELD *source = legs_hold_source (legs);
 
-  if (source != NULL)
-    devices_let_go (legs->devices, source);
-  return is_leg || refuse (error, "region '%s': is foreign", row->dev.spec->text);
+  return !is_foreign (legs, row, slot, all, source != NULL ? &source->region : NULL) ||
+         refuse (error, "region '%s': is foreign", row->dev.spec->text);
 }
 
 static void
@@ -292,7 +291,9 @@ change_id (const struct following *f, unsigned int slot, struct leg_row *row, co
   return true;
 }
 
-/* Another leg, which is away, too, may have had the place ID.  The last one stays in use. */
+/* Take the location ID from another absent leg that still has it.  The last leg in sync stays in
+ * use.
+ */
 static bool
 vacate (const struct following *f, const char *id)
 {

@@ -6,8 +6,8 @@
 /* Copies of the log that are added, removed or moved while the mirror runs.
  *
  * Without log=, the next start looks for sidecars of the regions.  So when a sidecar is out of use,
- * a symbolic link to another copy takes its place, and links that lead to a copy which is removed
- * are changed.  At each step a start finds a copy that is in use.
+ * a symbolic link to another copy takes its location, and links that lead to a copy which is
+ * removed are changed.  At each step a start finds a copy that is in use.
  */
 
 #include <config.h>
@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "block-device/file/timeout/timeout.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/timeout.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
@@ -29,7 +29,7 @@
 /* How long the removal of a copy waits for requests to its checksums. */
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)
 
-/* What the log says of a copy; its number is UINT_MAX if it does not know it. */
+/* The log's status of a copy.  The number is UINT_MAX if the log does not know the copy. */
 static struct dm_log_copy_status
 status_of (const struct log_files *f, const struct copy *c)
 {
@@ -81,7 +81,7 @@ may_add (struct log_files *f, const struct spec *spec, char **error)
   return copies_check_name (f, spec, error);
 }
 
-/* The log takes only a place that begins with zeroes. */
+/* The log accepts only a location that begins with zeroes. */
 static bool
 zero_start (const struct device *d, char **error)
 {
@@ -165,10 +165,10 @@ add (struct log_files *f, struct spec *spec, char **error)
 struct removal {
   struct log_files *files;
   struct copy *copy;
-  const struct copy *heir; /* to which links are to lead; NULL: any */
-  bool leg_goes;           /* it is the sidecar of a leg that is removed, too */
+  const struct copy *successor; /* to which links are to lead; NULL: any */
+  bool leg_goes;                /* it is the sidecar of a leg that is removed, too */
   char **error;
-  bool may_erase; /* what is at its place */
+  bool may_erase; /* the file or sectors at its location */
 };
 
 static bool
@@ -177,7 +177,7 @@ can_be_linked (const struct removal *r, const struct copy *c)
   return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
 }
 
-/* What is at the place of the copy C now.  It may have been closed, and anything put there. */
+/* What is at the location of a copy now: anything may have replaced it while it was closed. */
 enum occupant {
   OCCUPANT_NONE,
   OCCUPANT_COPY,    /* this copy, or what is left of it */
@@ -185,7 +185,8 @@ enum occupant {
   OCCUPANT_OTHER,
 };
 
-/* Another copy of this log is there when a disk has got a second name.  A link only leads to one.
+/* The occupant is another copy of this log if a disk has got a second name.  A symbolic link to
+ * another copy does not count as one.
  */
 static enum occupant
 find_occupant (const struct log_files *f, const struct copy *c)
@@ -230,23 +231,23 @@ find_occupant (const struct log_files *f, const struct copy *c)
 static bool
 make_link (const struct removal *r, const char *path)
 {
-  const struct copy *heir = can_be_linked (r, r->heir) ? r->heir : NULL;
+  const struct copy *successor = can_be_linked (r, r->successor) ? r->successor : NULL;
   g_autofree char *target = NULL;
   int err;
 
   FOR_EACH_COPY (c, r->files)
-    if (heir == NULL && can_be_linked (r, c))
-      heir = c;
-  if (heir == NULL)
+    if (successor == NULL && can_be_linked (r, c))
+      successor = c;
+  if (successor == NULL)
     return spec_refuse (r->error, r->copy->dev.spec,
                         "the next start would not find the log: there is no other copy to which a "
                         "link beside the region can lead; add one on a file with 'dmioctl log "
                         "add', or start the server with log=");
-  target = spec_canonical_path (heir->dev.spec);
+  target = spec_canonical_path (successor->dev.spec);
 
   struct stat st = { 0 };
 
-  /* A file gives way only if it is the copy. */
+  /* A file is replaced only if it is the copy. */
   if (timeout_path_hangs (path, NULL) || lstat (path, &st) == -1 ||
       (!S_ISLNK (st.st_mode) && !r->may_erase))
     st = (struct stat){ 0 };
@@ -262,7 +263,7 @@ make_link (const struct removal *r, const char *path)
 }
 
 static bool
-is_label (const struct copy *c)
+is_on_leg_disk (const struct copy *c)
 {
   return c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
 }
@@ -276,7 +277,7 @@ detach (void *arg)
   g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
   g_autoptr (Inspections) all = inspections_new ();
 
-  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_label (r->copy))
+  if (!r->files->in_sidecars || r->copy->dev.spec->is_uri || is_on_leg_disk (r->copy))
     return true;
   for (unsigned int i = 0; i < regions->len; i++) {
     const struct inspection *seen = inspect (all, regions->pdata[i]);
@@ -329,8 +330,8 @@ remove_path (struct log_files *f, const char *path, const struct stat *seen)
                g_strerror (err));
 }
 
-/* The checksums can be removed only when the requests to them have ended; a file that hangs is
- * left. So is that of the copy if it may hold something else, or is a link now.
+/* The checksums can be removed only after all requests to them have ended.  A file that hangs is
+ * left.  So is the file of the copy, if it may hold something else or has become a link.
  */
 static void
 remove_files (struct log_files *f, struct copy *c, bool may_erase)
@@ -349,7 +350,7 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
   }
   while (!dm_sum_close_unused (f->sums) && clock_now () < until)
     g_usleep (G_USEC_PER_SEC / 100);
-  if (!may_erase || (is_label (c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
+  if (!may_erase || (is_on_leg_disk (c) && IS_OPEN (c) && bdev_is_released (c->dev.region.bdev)))
     return;
   sum_store_remove (&c->dev);
   if (sums != NULL && access (sums, F_OK) == 0)
@@ -359,14 +360,16 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
     remove_path (f, path, &c->dev.region.bdev->file->st);
 }
 
-/* HEIR, LEG_GOES: see struct removal.  The last copy of the log is refused for its own sake. */
+/* See struct removal for SUCCESSOR and LEG_GOES.  The last copy is refused by the log, with a
+ * better message than the check of the checksums would give.
+ */
 static bool
-remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool leg_goes,
+remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, bool leg_goes,
              char **error)
 {
   unsigned int all;
 
-  if (is_label (c) && !leg_goes)
+  if (is_on_leg_disk (c) && !leg_goes)
     return spec_refuse (error, c->dev.spec, "is the label of its leg, and goes only with that");
   dm_log_copies (f->log, &all);
   if (!dm_sum_hand_over (f->sums, c->dev.id) && all > 1)
@@ -376,12 +379,13 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
                         " sectors, or say 'dmioctl integrity off'",
                         sidecar_area_sectors (dm_log_volume (f->log)));
 
-  /* Only the user gives up what another history has written (L8). */
+  /* A copy with the changes of another history is erased only by a user's command (L8). */
   const enum occupant occupant = find_occupant (f, c);
   const bool may_erase =
     occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL);
 
-  if (IS_OPEN (c) && !remove_from_log (&(struct removal){ f, c, heir, leg_goes, error, may_erase }))
+  if (IS_OPEN (c) &&
+      !remove_from_log (&(struct removal){ f, c, successor, leg_goes, error, may_erase }))
     return false;
   if (occupant == OCCUPANT_HISTORY && !may_erase)
     owner_message (f->owner,
@@ -396,7 +400,7 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *heir, bool 
  * The user's commands
  */
 
-/* The copy with this number, place or SPEC; or NULL. */
+/* The copy with this number, location or SPEC; or NULL. */
 static struct copy *
 find (struct log_files *f, const char *text)
 {
@@ -418,8 +422,7 @@ find (struct log_files *f, const char *text)
 }
 
 static bool
-copies_change_voters (struct log_files *f, const char *from, const char *to, bool only_check,
-                      char **error)
+change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
 {
   const int r = dm_log_change_voters (f->log, from, to, only_check);
 
@@ -451,19 +454,20 @@ copies_change_voters (struct log_files *f, const char *from, const char *to, boo
 bool
 log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
 {
-  return copies_change_voters (f, from, to, true, error);
+  return change_voters (f, from, to, true, error);
 }
 
 static bool
 has_vote (const struct log_files *f, const struct copy *c)
 {
-  g_auto (GStrv) places = dm_log_voter_places (f->log);
+  g_auto (GStrv) locations = dm_log_voter_places (f->log);
 
-  return g_strv_contains ((const char *const *)places, c->dev.id);
+  return g_strv_contains ((const char *const *)locations, c->dev.id);
 }
 
-/* The seat comes first, and the copy that takes it after that; OLD or SPEC may be NULL.  Once the
- * voters have changed, what is left to do does not take that back. */
+/* The voters are changed first, and the new copy is brought into use after that.  OLD or SPEC may
+ * be NULL.  A failure after the change of voters does not undo it.
+ */
 static bool
 change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
 {
@@ -477,9 +481,9 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
   if (c != NULL)
     c->mode = S_IRUSR | S_IWUSR;
 
-  const bool changed = copies_change_voters (f, from, to, true, error) &&
+  const bool changed = change_voters (f, from, to, true, error) &&
                        (c == NULL || prepare (f, c, error)) &&
-                       copies_change_voters (f, from, to, false, error);
+                       change_voters (f, from, to, false, error);
   /* A change that could not be committed takes effect when the log is back. */
   const bool is_kept = changed || (c != NULL && IS_OPEN (c) && has_vote (f, c));
 
@@ -497,7 +501,7 @@ change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **e
   return changed;
 }
 
-/* While copies in use have all votes, one that is not in use has none. */
+/* If the copies in use hold all votes, an unused copy has none. */
 static bool
 is_retired (const struct log_files *f, const struct copy *c)
 {
@@ -511,19 +515,20 @@ is_retired (const struct log_files *f, const struct copy *c)
 void
 log_files_remove_retired (struct log_files *f)
 {
-  copies_lock (f, NULL);
+  LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
     if (is_retired (f, c) && !remove_copy (f, c, NULL, false, &why))
       owner_debug (f->owner, "%s", why);
   }
-  copies_unlock (f);
 }
 
-static bool
-change (struct log_files *f, const char *from, const char *to, char **error)
+bool
+log_files_change (struct log_files *f, const char *from, const char *to,
+                  struct command_context *cmd, char **error)
 {
+  LOCK_COPIES (f, cmd);
   struct copy *old = from != NULL ? find (f, from) : NULL, *added;
   g_autofree char *ignored = NULL;
   AUTO_SPEC *spec = NULL;
@@ -558,18 +563,6 @@ change (struct log_files *f, const char *from, const char *to, char **error)
   return false;
 }
 
-bool
-log_files_change (struct log_files *f, const char *from, const char *to,
-                  struct command_context *cmd, char **error)
-{
-  bool ok;
-
-  copies_lock (f, cmd);
-  ok = change (f, from, to, error);
-  copies_unlock (f);
-  return ok;
-}
-
 /*----------------------------------------------------------------------
  * Sidecars of legs that are removed, or are elsewhere now
  */
@@ -584,7 +577,7 @@ remove_sidecar (struct log_files *f, const char *id, char **error)
   if (!f->in_sidecars)
     return true;
 
-  AUTO_OWN_PLACE o = own_place_of (f, id);
+  AUTO_OWN_LOCATION o = own_location_of (f, id);
   struct stat st;
 
   if (o.seen->link != NULL && lstat (o.seen->own_log->absolute, &st) == 0 && S_ISLNK (st.st_mode))
@@ -596,12 +589,8 @@ bool
 log_files_remove_sidecar (struct log_files *f, const char *id, struct command_context *cmd,
                           char **error)
 {
-  bool ok;
-
-  copies_lock (f, cmd);
-  ok = remove_sidecar (f, id, error);
-  copies_unlock (f);
-  return ok;
+  LOCK_COPIES (f, cmd);
+  return remove_sidecar (f, id, error);
 }
 
 static bool
@@ -618,14 +607,13 @@ is_leg (struct dm_log *log, const char *id)
 void
 log_files_remove_orphans (struct log_files *f, struct command_context *cmd)
 {
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   FOR_EACH_COPY (c, f) {
     g_autofree char *id = g_strdup (c->leg), *why = NULL;
 
     if (id != NULL && !is_leg (f->log, id) && !remove_sidecar (f, id, &why))
       owner_error (f->owner, "%s", why);
   }
-  copies_unlock (f);
 }
 
 bool
@@ -633,7 +621,7 @@ log_files_remove_left (struct log_files *f, const char *id, struct command_conte
 {
   bool found = false;
 
-  copies_lock (f, cmd);
+  LOCK_COPIES (f, cmd);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
@@ -643,6 +631,5 @@ log_files_remove_left (struct log_files *f, const char *id, struct command_conte
     if (!status_of (f, c).in_use && !remove_copy (f, c, NULL, true, &why))
       owner_error (f->owner, "%s", why);
   }
-  copies_unlock (f);
   return found;
 }
