@@ -8,7 +8,7 @@ AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) \
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
-noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-volume.la
+noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-offline.la libdmio-volume.la
 
 # All up to the mirror; the plugins and the tests are linked with it.
 libdmio_core_la_SOURCES = \
@@ -428,7 +428,28 @@ libdmio_volume_la_SOURCES = \
 	volume/scrub/scrub-record.h \
 	volume/scrub/scrub.c \
 	volume/scrub/scrub.h
-libdmio_volume_la_LIBADD = libdmio-util.la $(LIBBLKID_LIBS) $(LIBUDEV_LIBS) $(ZLIB_LIBS)
+libdmio_volume_la_LIBADD = libdmio-offline.la libdmio-util.la \
+	$(LIBBLKID_LIBS) $(LIBUDEV_LIBS) $(ZLIB_LIBS)
+
+# New mirrors and the targets of backups.  Only dmioctl calls these.
+libdmio_offline_la_SOURCES = \
+	backup/target/clone.c \
+	backup/target/io.c \
+	backup/target/metadata.c \
+	backup/target/target-private.h \
+	backup/target/target.c \
+	backup/target/target.h \
+	backup/target/watch.c \
+	create/create-private.h \
+	create/create.c \
+	create/create.h \
+	create/image.c \
+	create/source-leg.c \
+	create/unfinished.c \
+	offline/location.c \
+	offline/member.c \
+	offline/offline.h \
+	offline/own-volume.c
 
 # What of libdmio-core.la other programs can use.
 lib_LTLIBRARIES = libdmio.la

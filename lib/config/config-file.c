@@ -128,7 +128,7 @@ names_a_file (const char *spec)
  * even while that disk is missing, nor in "a.img,name=disk #2".
  */
 static bool
-continues_place (const char *start, const char *hash)
+continues_location (const char *start, const char *hash)
 {
   g_autofree char *before = trimmed (start, hash - start);
   const char *options = before + device_length (before);
@@ -141,12 +141,12 @@ continues_place (const char *start, const char *hash)
 
 /* TEXT up to its comment. */
 static char *
-plain_value (const char *text, bool is_place)
+plain_value (const char *text, bool is_location)
 {
   const char *hash = text;
 
   while ((hash = strchr (hash, '#')) != NULL &&
-         (hash == text || !is_blank (hash[-1]) || (is_place && continues_place (text, hash))))
+         (hash == text || !is_blank (hash[-1]) || (is_location && continues_location (text, hash))))
     hash++;
   return trimmed (text, hash != NULL ? (size_t)(hash - text) : strlen (text));
 }
@@ -218,7 +218,7 @@ is_tag_key (const char *key)
 }
 
 static bool
-is_place_key (const char *key)
+is_location_key (const char *key)
 {
   return key == NULL || is_tag_key (key) || g_ascii_strcasecmp (key, "region") == 0 ||
          g_ascii_strcasecmp (key, "log") == 0 || g_ascii_strcasecmp (key, "control") == 0;
@@ -244,14 +244,22 @@ parse_as_it_stands (const char *line, struct config_entry *entry)
   const size_t n = device_length (value);
   g_autofree char *device = g_strndup (value, n), *options = NULL;
 
-  if (!is_place_key (key) || strpbrk (device, BLANKS "\"'") == NULL || !names_a_file (value))
+  if (!is_location_key (key) || strpbrk (device, BLANKS "\"'") == NULL || !names_a_file (value))
     return false;
   options = plain_value (value + n, true);
   set_entry (entry, key, g_strconcat (device, options, NULL));
   return true;
 }
 
-/* LINE is not empty, and no comment. */
+/* False for an empty line and for a comment. */
+static bool
+has_parameter (const char *line)
+{
+  const char first = line[strspn (line, BLANKS "\f\v")];
+
+  return first != '\0' && first != '#';
+}
+
 static bool
 parse_line (const char *line, struct config_entry *entry, char **error)
 {
@@ -270,7 +278,7 @@ parse_line (const char *line, struct config_entry *entry, char **error)
     value = quoted_value (start, error);
   else
     value =
-      *start == '#' && start != text ? g_strdup ("") : plain_value (start, is_place_key (key));
+      *start == '#' && start != text ? g_strdup ("") : plain_value (start, is_location_key (key));
   if (value != NULL && key == NULL) { /* "timeout=10", quoted as for a shell */
     whole = value;
     key = split (whole, "", &start);
@@ -300,11 +308,10 @@ config_file_read (const char *path, char **error)
   if (lines == NULL)
     return NULL;
   for (unsigned int i = 0; lines[i] != NULL; i++) {
-    const char first = lines[i][strspn (lines[i], BLANKS "\f\v")];
     g_autofree char *why = NULL;
     struct config_entry *entry;
 
-    if (first == '\0' || first == '#')
+    if (!has_parameter (lines[i]))
       continue;
     entry = g_new0 (struct config_entry, 1);
     entry->line = i + 1;
@@ -315,4 +322,20 @@ config_file_read (const char *path, char **error)
     }
   }
   return g_steal_pointer (&entries);
+}
+
+char **
+config_file_values (const char *path, const char *key)
+{
+  g_auto (GStrv) lines = read_lines (path, NULL);
+  g_autoptr (GStrvBuilder) values = g_strv_builder_new ();
+
+  for (char **line = lines; line != NULL && *line != NULL; line++) {
+    struct config_entry *entry = g_new0 (struct config_entry, 1);
+
+    if (has_parameter (*line) && parse_line (*line, entry, NULL) && strcmp (entry->key, key) == 0)
+      g_strv_builder_add (values, entry->value);
+    free_entry (entry);
+  }
+  return g_strv_builder_end (values);
 }

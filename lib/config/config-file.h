@@ -25,6 +25,11 @@ struct config_entry {
  */
 extern GPtrArray *config_file_read (const char *path, char **error);
 
+/* The values of KEY in PATH, to be freed with g_strfreev.  A line or a file that cannot be read has
+ * none.
+ */
+extern char **config_file_values (const char *path, const char *key);
+
 /* The text that is read as VALUE after "key=", to be freed with g_free. */
 extern char *config_file_quote (const char *value);
 

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The names of mirrors, and where the files of a named mirror are. */
+/* See names.h. */
 
 #include <config.h>
 
@@ -333,7 +333,7 @@ remove_lock (void)
   unlink (lock_path);
 }
 
-/* False if the one who had the lock has removed its file meanwhile. */
+/* False if the previous holder of the lock has removed its file meanwhile. */
 static bool
 try_to_lock (const struct mirror *mirror)
 {

@@ -28,7 +28,7 @@ struct mirror {
   char *config;   /* CONFIGURATION/NAME.conf: the mirror is known if this exists */
   char *places;   /* CONFIGURATION/NAME.places: see service/boot-mounts.h */
   char *state;    /* STATE/NAME.state, which the server writes */
-  char *log;      /* STATE/NAME.dmlog: the mirror's log, if no leg has a place for it */
+  char *log;      /* STATE/NAME.dmlog: the mirror's log, if no leg has room for it */
   char *messages; /* STATE/NAME.messages: what the server says, without systemd */
   char *socket;   /* RUNTIME/NAME.sock, for NBD clients */
   char *runtime;  /* RUNTIME/NAME, a directory */
@@ -50,7 +50,7 @@ extern void mirror_free (struct mirror *mirror);
 typedef struct mirror Mirror;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Mirror, mirror_free)
 
-/* For commands that only look: from now on another user also finds the mirrors of root. */
+/* For commands that only read: from now on another user also finds the mirrors of root. */
 extern void mirrors_show_roots (void);
 
 /* The argument of -m, or NULL. */

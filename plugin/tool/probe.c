@@ -17,7 +17,7 @@
 #include "tool/die.h"
 #include "tool/probe.h"
 
-#define PATIENCE_NSEC (2 * NSEC_PER_SEC)
+#define TIMEOUT_NSEC (2 * NSEC_PER_SEC)
 #define BLOCK 4096
 
 struct probe {
@@ -100,7 +100,7 @@ probe_drop_silent (const char **texts, unsigned int n)
     probes[i] = begin (spec);
   }
 
-  const uint64_t until = clock_now () + PATIENCE_NSEC;
+  const uint64_t until = clock_now () + TIMEOUT_NSEC;
   for (unsigned int i = 0; i < n; i++)
     if (!answers (probes[i], until))
       texts[i] = NULL;

@@ -13,7 +13,7 @@
 
 #include "config/spec.h"
 
-/* For places that the user has not named.  TEXTS are N SPECs or NULLs; those that do not answer
+/* For locations that the user has not named.  TEXTS are N SPECs or NULLs; those that do not answer
  * within two seconds become NULL. */
 extern void probe_drop_silent (const char **texts, unsigned int n);
 

@@ -10,7 +10,7 @@ own; any other .c file is a module by itself.  X-private.h is part of X.  These 
 - a call or an #include of a layer above; modules that call, or files that include, in a circle;
 - a directory with more than MOST_FILES files;
 - a name of ours that begins with nbd_, as the next libnbd may have it; nbdkit's names in lib/;
-- writable global data, exit and printing in the layers of which a process can have many instances;
+- writable global data, exit, printing and asking in the layers of which a process can have many instances;
 - a call that can open a member for writing, or make, rename or delete a file, beside the gate (L7).
 
 To take the address of a function, or to use a variable, counts as a call.  $CC is the compiler of
@@ -31,6 +31,7 @@ LAYERS = [
     "lib", "lib/base", "lib/block-device", "lib/block-device/file", "lib/block-device/nbd",
     "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/config", "lib/inspect",
     "lib/cluster", "lib/devices", "lib/assemble", "lib/backup", "lib/volume",
+    "lib/offline", "lib/backup/target", "lib/create",
     "plugin/text", "plugin/control", "plugin/tool", "plugin/request",
     "plugin/leg", "plugin",
 ]
@@ -47,13 +48,15 @@ ONE_MODULE = ["lib/block-device"]
 EXITS = r"_?exit|_Exit|quick_exit|v?errx?"
 PRINTS = (r"(__)?(v?[fd]?printf|v?syslog)(_chk)?|f?puts|putchar|perror|v?warnx?|stdout|stderr"
           r"|g_print|g_printerr|g_v?f?printf")
+ASKS = r"stdin|getchar|getpass|(__isoc\d+_)?v?scanf|isatty|getopt\w*|g_option_\w+"
 OPENS_OR_CLOSES = r"(bdev|dm_log)_(release|reopen)|dm_bdev_open|bdev_open_begin|dm_sum_close_unused"
 # The layers without global state, and what they must not use.  A volume logs through its owner,
 # and opens and closes the members for its mirror.
 FORBIDDEN = {
     "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}|{OPENS_OR_CLOSES}"),
-    **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|g_logv?|g_log_structured.*")
-       for layer in ["config", "inspect", "cluster", "devices", "assemble", "backup", "volume"]},
+    **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|{ASKS}|g_logv?|g_log_structured.*")
+       for layer in ["config", "inspect", "cluster", "devices", "assemble", "backup", "volume",
+                     "offline", "backup/target", "create"]},
 }
 # From this layer up, only these files may make these calls.  None of those below the gate's own is
 # for a member of a volume.
@@ -211,7 +214,7 @@ def check_symbol(path, symbol):
                 and gated[1] not in MAY_CALL.get(str(path), "").split()):
             yield f"{path}: calls {symbol.name}, and not the gate"
         if forbidden and forbidden.fullmatch(symbol.name):
-            yield f"{path}: uses {symbol.name}, but must neither print nor exit"
+            yield f"{path}: uses {symbol.name}, but must not print, ask or exit"
     elif re.fullmatch(r"nbd_\w+", symbol.name) and symbol.kind.isupper():
         yield f"{path}: {symbol.name} may become a name of libnbd"
     elif forbidden and WRITABLE.match(symbol.section) and not OF_COMPILER.match(symbol.name):

@@ -16,22 +16,17 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "control/message.h"
-#include "inspect/identity.h"
 #include "inspect/mounted.h"
-#include "tool/backup/hook.h"
-#include "tool/backup/show.h"
-#include "tool/backup/source.h"
-#include "tool/backup/spool.h"
-#include "tool/backup/target.h"
-#include "tool/tool-private.h"
-#include "tool/dmioctl-commands.h"
-#include "tool/probe.h"
-#include "tool/progress.h"
-#include "tool/service/register.h"
+#include "tool/backup/backup.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "tool/options.h"
+#include "tool/probe.h"
+#include "tool/service/register.h"
+#include "tool/task.h"
+#include "tool/tool-private.h"
 
-/* More than this is copied ahead of the instant, as long as that gains on the clients. */
+/* More than this is copied ahead of the snapshot, as long as that gains on the clients. */
 #define SPOOL_BYTES (UINT64_C (1) << 30)
 #define MAX_TIMEOUT 86400
 
@@ -47,7 +42,7 @@ struct run {
   unsigned int timeout;
 };
 
-/* What the status calls it. */
+/* The name of a target in the status of the mirror. */
 static char *
 name_target (const char *text)
 {
@@ -86,7 +81,8 @@ add_members (GPtrArray *texts, GVariant *object, const char *list, const char *k
   }
 }
 
-/* Returns their SPECs.  Locks do not cover those that are on plain NBD servers, or closed. */
+/* Returns the SPECs of the members.  No lock protects one that is closed or on a plain NBD server.
+ */
 static GPtrArray *
 list_members (GVariant *status)
 {
@@ -139,22 +135,22 @@ check_not_member (const struct run *r)
   }
 }
 
-/* Through symbolic links.  The target has answered, so a member that hangs is somewhere else. */
-static void
-check_no_alias (void *run)
+/* Follows symbolic links.  The target has answered, so a member that hangs is somewhere else. */
+static bool
+check_no_alias (void *run, char **error)
 {
   const struct run *r = run;
 
   if (nbdev_is_uri (r->name))
-    return;
+    return true;
 
   g_autoptr (GPtrArray) members = list_members (r->status);
-  const char **texts = g_memdup2 (members->pdata, members->len * sizeof *texts);
+  g_autofree const char **texts = g_memdup2 (members->pdata, members->len * sizeof *texts);
   probe_drop_silent (texts, members->len);
   for (unsigned int i = 0; i < members->len; i++)
     if (texts[i] != NULL && spec_ids_meet (r->name, texts[i]))
-      die (IS_MEMBER, r->name);
-  g_free (texts);
+      return refuse (error, IS_MEMBER, r->name);
+  return true;
 }
 
 /* The address of a machine stands for an export there, which is made if it is missing. */
@@ -172,7 +168,7 @@ resolve (const char *text, const struct target_options *o)
 
   g_autofree char *name = g_strconcat (o->name != NULL ? o->name : o->uuid, MACHINE_BACKUP, NULL);
   char *spec = machine_spec (&m, name, REPLICA_LEG);
-  uint64_t size = backup_label_least_bytes (o->extents);
+  uint64_t size = backup_least_bytes (o->extents);
   uint32_t token;
 
   if (!machine_create (spec, o->timeout, &size, &token, &why))
@@ -199,7 +195,13 @@ has_made (void *run, uint64_t instant)
   return false;
 }
 
-static struct target *
+static void
+undo_target (void *target)
+{
+  must (target_undo (target));
+}
+
+static void
 open_target (struct run *r, const char *text)
 {
   GVariant *const status = r->status;
@@ -213,12 +215,13 @@ open_target (struct run *r, const char *text)
     .overwrite = options.overwrite,
     .has_made = has_made,
     .broken = on_broken,
-    .check_place = check_no_alias,
+    .may_take = check_no_alias,
     .context = r,
   };
   g_autofree char *spec = resolve (text, &o);
 
-  return target_open (spec, &o);
+  must (target_open (&r->target, &tool_task, spec, &o));
+  die_add_undo (undo_target, r->target);
 }
 
 struct transfer {
@@ -232,9 +235,9 @@ put_extent (void *context, struct extent *extent)
 {
   struct transfer *t = context;
 
-  t->done +=
-    extents_sectors (target_label (t->target)->header.extents, extent->index) * DM_IO_SECTOR_SIZE;
-  target_put (t->target, extent);
+  t->done += extents_sectors (target_metadata (t->target)->header.extents, extent->index) *
+             DM_IO_SECTOR_SIZE;
+  must (target_put (t->target, extent));
   progress_show (&t->bar, t->done, t->all, 0);
 }
 
@@ -244,33 +247,35 @@ copy_once (const struct run *r, uint64_t lacks)
 {
   struct transfer t = { r->target, { stderr, .what = "backup" }, .all = lacks };
 
-  target_begin (r->target);
+  must (target_begin (r->target));
 
   const uint64_t left = source_copy (r->source, put_extent, &t);
-  target_flush (r->target);
+  must (target_flush (r->target));
   progress_clear (&t.bar);
   return left;
 }
 
-/* A whole image is not touched before the next is in the spool, unless that would be too much. */
+/* A consistent image is not touched before the next one is in the spool, unless that is too large.
+ */
 static void
 copy_ahead (const struct run *r)
 {
-  const struct backup_label *label = target_label (r->target);
-  const bool is_whole = label->header.state == BACKUP_WHOLE;
+  const struct backup_metadata *meta = target_metadata (r->target);
+  const bool is_consistent = meta->header.state == BACKUP_WHOLE;
   const uint64_t little = MIN (SPOOL_BYTES, spool_room (r->spool) / 2);
-  uint64_t left = source_compare (r->source, label->header.extents, label->digests, is_whole);
+  uint64_t left = source_compare (r->source, meta->header.extents, meta->digests, is_consistent);
 
-  if (!is_whole)
+  if (!is_consistent)
     left = copy_once (r, left);
   for (uint64_t before = UINT64_MAX; left > little && left < before / 4 * 3;
        left = copy_once (r, left))
     before = left;
 }
 
-/* The thaw may write, and so need the server to be rid of its pieces: nobody waits for it first. */
+/* The thaw may write, and so need the server to be rid of its extents: so it is not awaited here.
+ */
 static uint64_t
-spool_instant (struct run *r)
+spool_snapshot (struct run *r)
 {
   hook_freeze (&r->hook, options.exec);
 
@@ -286,8 +291,8 @@ send_spool (const struct run *r)
   struct progress bar = { stderr, .what = "backup" };
 
   for (struct extent *extent; (extent = spool_get (r->spool)) != NULL;) {
-    target_begin (r->target);
-    target_put (r->target, extent);
+    must (target_begin (r->target));
+    must (target_put (r->target, extent));
     spool_show (r->spool, &bar);
   }
   progress_clear (&bar);
@@ -313,15 +318,15 @@ command_backup (char **arguments)
   probe_or_die (arguments[0], r.timeout);
   check_not_volume (&r);
   r.spool = spool_new ();
-  r.target = open_target (&r, arguments[0]);
+  open_target (&r, arguments[0]);
   copy_ahead (&r);
 
-  const uint64_t instant = spool_instant (&r);
+  const uint64_t instant = spool_snapshot (&r);
   const bool is_thawed = hook_end (&r.hook);
   send_spool (&r);
-  target_seal (r.target, instant);
+  must (target_seal (r.target, instant));
   source_end (r.source, is_thawed ? "" : "the image is whole, but --exec has failed to thaw");
-  backup_show_result (name, &target_label (r.target)->header, target_sent (r.target));
+  backup_show_result (name, &target_metadata (r.target)->header, target_sent (r.target));
   target_close (r.target);
   spool_free (r.spool);
 }

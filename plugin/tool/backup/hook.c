@@ -3,6 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* dmioctl runs the command of --exec to freeze.  A separate shell runs it to thaw: when dmioctl
+ * asks for that, or has ended in whatever way.
+ */
+
 #include <config.h>
 
 #include <errno.h>
@@ -12,17 +16,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tool/backup/hook.h"
+#include "tool/backup/backup.h"
 #include "tool/die.h"
 
-/* $0 is the command, and stdin the socket.  That gets "y" when the guard is ready, and "n" before
- * it thaws.  It brings the process group of the freeze, a line when that has ended, and its own end
- * when it is time to thaw.  No signal to all processes of a unit stops the thaw.
+/* $0 is the command, and stdin the socket.  The shell sends "y" when it is ready, and "n" before it
+ * thaws.  It receives the process group of the freeze, a line when the freeze has ended, and the
+ * end of the file when it is time to thaw.  No signal to all processes of a unit stops the thaw.
  *
- * A freeze that is cut short is ended first, or it could freeze after the thaw.  One that is caught
- * in the kernel may be waiting for the thaw, or still be freezing: it gets one now, and one later.
+ * A freeze that is cut short is ended first, or it could freeze after the thaw.  A freeze that is
+ * blocked in the kernel may be waiting for the thaw, or still be freezing: so there is one thaw at
+ * once, and another later.
  */
-static const char guard[] =
+static const char thaw_script[] =
   "exec >&2\n"
   "trap '' HUP INT QUIT TERM PIPE\n"
   "thaw () { /bin/sh -c \"$0\" dmioctl thaw < /dev/null; }\n"
@@ -49,15 +54,15 @@ undo_freeze (void *hook)
   hook_end (hook);
 }
 
-/* Then a SIGKILL for the process group of dmioctl leaves it alive. */
+/* Then a SIGKILL for the process group of dmioctl leaves the shell alive. */
 static void
 leave_group (void *unused)
 {
   setsid ();
 }
 
-/* In the process of the freeze, so that the guard knows of it whenever dmioctl ends.  Its output
- * goes to stderr: GLib would close that if it were asked for this.
+/* In the process of the freeze, so that the thawing shell knows of it whenever dmioctl ends.  Its
+ * output goes to stderr: GLib would close that if it were asked for this.
  */
 static void
 announce_group (void *hook)
@@ -73,7 +78,7 @@ announce_group (void *hook)
     _exit (EXIT_FAILURE);
 }
 
-/* The name of a program stands for that with the argument. */
+/* The bare name of a program gets "freeze" or "thaw" as its argument. */
 static char *
 script_of (const char *command)
 {
@@ -84,9 +89,9 @@ script_of (const char *command)
 }
 
 static void
-start_timeouts (struct hook *h, const char *script)
+start_thaw_shell (struct hook *h, const char *script)
 {
-  const char *const argv[] = { "/bin/sh", "-c", guard, script, NULL };
+  const char *const argv[] = { "/bin/sh", "-c", thaw_script, script, NULL };
   g_autoptr (GError) error = NULL;
   int fds[2];
   char ready;
@@ -128,7 +133,7 @@ hook_freeze (struct hook *h, const char *command)
     return;
 
   g_autofree char *script = script_of (command);
-  start_timeouts (h, script);
+  start_thaw_shell (h, script);
   if (!run_freeze (h, script))
     die ("--exec: '%s' has failed to freeze, so no new image is made", command);
 }

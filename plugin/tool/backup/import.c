@@ -7,24 +7,22 @@
 
 #include <inttypes.h>
 
-#include "tool/backup/clone.h"
-#include "tool/backup/import.h"
-#include "tool/backup/show.h"
-#include "tool/backup/verify.h"
+#include "tool/backup/backup.h"
 #include "tool/create/create.h"
-#include "tool/dmioctl-commands.h"
-#include "tool/die.h"
 #include "tool/disks/label.h"
-#include "tool/create/location.h"
+#include "tool/options.h"
+#include "tool/task.h"
 
-#define ANYWAY "use another backup, or 'dmioctl create --salvage --from' to copy it as it is"
+#define NOT_CONSISTENT                                                                             \
+  "%s: is a backup that is not whole: %s; use another backup, or 'dmioctl create --salvage "       \
+  "--from' to copy it as it is"
 
 struct adoption {
   struct devices *devices;
-  struct place *image;
-  char *path;        /* of an image with a sidecar, which also gets its log as one */
-  struct place *log; /* else */
-  struct backup_label label;
+  struct location *image;
+  char *path;           /* of an image with a sidecar; its log becomes a sidecar, too */
+  struct location *log; /* of any other image */
+  struct backup_metadata meta;
 };
 
 /* Takes no lock. */
@@ -32,17 +30,18 @@ static bool
 peek (const char *text, bool verified, struct backup_header *header)
 {
   AUTO_SPEC *spec = spec_parse_region (text, NULL);
-  struct backup_label label;
+  struct backup_metadata meta;
 
   if (spec == NULL)
     return false;
 
   const struct io_region image = member_open_region (spec);
-  const bool is_backup = backup_label_find (&label, spec, &image);
+  const bool is_backup = backup_find (&meta, &tool_task, spec, &image);
   if (is_backup && verified)
-    backup_is_whole (&label, &image, false);
-  *header = label.header;
-  backup_label_close (&label);
+    backup_is_consistent (&meta, &image, false);
+  must (task_is_ok (&tool_task));
+  *header = meta.header;
+  backup_close (&meta);
   dm_bdev_close (image.bdev);
   return is_backup;
 }
@@ -54,23 +53,23 @@ backup_examine (const char *text)
 
   if (!peek (text, true, &header))
     return false;
-  backup_show_label (text, &header);
+  backup_show_header (text, &header);
   return true;
 }
 
 static void
-open_whole (struct adoption *a)
+open_image (struct adoption *a, const char *text)
 {
+  must ((a->image = location_new (&tool_task, text, false)) != NULL);
+
   const struct device *dev = &a->image->dev;
 
-  if (!dev->spec->is_uri)
-    register_check_path (dev->spec->absolute);
-  place_lock (a->image, a->devices);
-  if (!backup_label_find (&a->label, dev->spec, &dev->region) || a->image->is_missing)
-    die ("%s: is no backup any more", dev->spec->text);
-  if (!backup_is_whole (&a->label, &dev->region, true))
-    die ("%s: is a backup that is not whole: %s; " ANYWAY, dev->spec->text,
-         backup_label_flaw (&a->label.header));
+  register_check_path (dev->spec);
+  must (location_lock (a->image, a->devices));
+  must ((backup_find (&a->meta, &tool_task, dev->spec, &dev->region) && !a->image->is_missing) ||
+        task_fail (&tool_task, "%s: is no backup any more", dev->spec->text));
+  must (backup_is_consistent (&a->meta, &dev->region, true) ||
+        task_fail (&tool_task, NOT_CONSISTENT, dev->spec->text, backup_flaw (&a->meta.header)));
 }
 
 static void
@@ -79,66 +78,57 @@ name_members (struct adoption *a, const struct mirror *mirror, struct registrati
   const struct spec *spec = a->image->dev.spec;
   g_autofree char *id = spec_id (spec);
 
-  if (a->label.is_sidecar) {
+  if (a->meta.is_sidecar) {
     a->path = spec_canonical_path (spec);
-    clone_tidy (a->path);
+    must (clone_tidy (&tool_task, a->path));
     g_ptr_array_add (r->legs, spec_absolute_text (spec));
     return;
   }
   g_ptr_array_add (r->legs,
-                   g_strdup_printf ("%s,count=%" PRIu64, id, a->label.header.extents.volume));
+                   g_strdup_printf ("%s,count=%" PRIu64, id, a->meta.header.extents.volume));
   g_ptr_array_add (r->logs, spec_quote (mirror->log, ""));
-  a->log = place_new (r->logs->pdata[0], true);
+  must ((a->log = location_new (&tool_task, r->logs->pdata[0], true)) != NULL);
   if (!a->log->is_missing)
     die ("%s is left of another mirror; choose another name, or move it away", mirror->log);
-  place_make (a->log, 0);
-  place_take (a->log, 0);
+  must (location_make (a->log, 0) && location_take (a->log, 0));
 }
 
-/* It is a backup again. */
+/* The image becomes a backup again. */
 static void
 undo (void *context)
 {
   struct adoption *a = context;
-  const struct io_region *image = &a->image->dev.region;
 
   if (a->log != NULL)
-    place_undo (a->log);
+    location_undo (a->log);
   else
-    place_remove_sidecars (a->image);
-  place_lock (a->image, a->devices);
-  place_claim (a->image);
-  backup_label_attach (&a->label, a->path, image);
-  backup_label_rewrite (&a->label, BACKUP_WHOLE);
+    location_remove_sidecars (a->image);
+  must (location_lock (a->image, a->devices) && location_claim (a->image) &&
+        backup_attach (&a->meta, a->path, &a->image->dev.region) &&
+        backup_rewrite (&a->meta, BACKUP_WHOLE));
 }
 
-/* The label goes first, so that no later backup overwrites the new volume. */
+/* The backup header is erased first, so that no later backup overwrites the new volume. */
 static void
 adopt (const char *text, struct mirror *mirror)
 {
-  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
-  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
-  struct registration r = { .legs = legs, .logs = logs, .is_new = true };
-  struct adoption a = { devices_new (0, false), .image = place_new (text, false) };
+  g_auto (Registration) r = registration_new ();
+  struct adoption a = { .devices = devices_new (0, false) };
 
-  open_whole (&a);
+  open_image (&a, text);
   name_members (&a, mirror, &r);
-  place_claim (a.image);
-  backup_label_attach (&a.label, a.path, &a.image->dev.region);
-  backup_label_erase (&a.label);
-  place_close (a.image, a.devices);
+  must (location_claim (a.image) && backup_attach (&a.meta, a.path, &a.image->dev.region) &&
+        backup_erase (&a.meta));
+  location_close (a.image, a.devices);
   die_add_undo (undo, &a);
-
-  g_autofree char *uuid = create_as_it_is (mirror, &r);
-  r.uuid = uuid;
-  register_start (mirror, &r);
+  create_as_it_is (mirror, &r);
   note ("%s is no backup any more, but the only leg of a new mirror; 'dmioctl -m %s add SPEC' adds "
         "another",
         text, mirror->name);
   register_finish (mirror);
-  backup_label_close (&a.label);
-  g_clear_pointer (&a.log, place_free);
-  place_free (a.image);
+  backup_close (&a.meta);
+  g_clear_pointer (&a.log, location_free);
+  location_free (a.image);
   devices_free (a.devices);
   g_free (a.path);
 }
@@ -159,12 +149,12 @@ backup_import (const char *text, const char *name)
   if (!options.dry_run)
     adopt (text, mirror);
   else if (header.state != BACKUP_WHOLE)
-    die ("%s: is a backup that is not whole: %s; " ANYWAY, text, backup_label_flaw (&header));
-  else
-    backup_show_label (text, &header);
-  if (options.dry_run)
+    die (NOT_CONSISTENT, text, backup_flaw (&header));
+  else {
+    backup_show_header (text, &header);
     note (
       "%s would be no backup any more, but the only leg of a new mirror '%s'; nothing was changed",
       text, mirror->name);
+  }
   return true;
 }

@@ -9,10 +9,10 @@
 
 #include "base/escape.h"
 #include "control/message.h"
-#include "tool/backup/show.h"
-#include "tool/dmioctl-commands.h"
+#include "tool/backup/backup.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/options.h"
 
 /* SENT may be NULL. */
 static GVariant *
@@ -58,7 +58,7 @@ backup_show_result (const char *target, const struct backup_header *h, uint64_t 
 }
 
 void
-backup_show_label (const char *target, const struct backup_header *h)
+backup_show_header (const char *target, const struct backup_header *h)
 {
   g_autoptr (GVariant) object = describe (target, h, NULL);
   g_autofree char *name = escape_line (*h->name != '\0' ? h->name : "(no name)");
@@ -73,5 +73,5 @@ backup_show_label (const char *target, const struct backup_header *h)
   if (h->state == BACKUP_WHOLE)
     printf ("image:   whole, as of %s\n", time);
   else
-    printf ("image:   not whole: %s\n", backup_label_flaw (h));
+    printf ("image:   not whole: %s\n", backup_flaw (h));
 }

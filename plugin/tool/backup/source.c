@@ -3,6 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* dmioctl's side of control/backup-wire.h. */
+
 #include <config.h>
 
 #include <errno.h>
@@ -12,7 +14,9 @@
 
 #include <glib-unix.h>
 
-#include "tool/backup/source.h"
+#include "control/backup-wire.h"
+#include "tool/backup/backup.h"
+#include "tool/die.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 
@@ -20,7 +24,7 @@
 
 struct source {
   int fd;
-  int patience; /* msec */
+  int timeout; /* msec */
   struct extents extents;
 };
 
@@ -32,7 +36,7 @@ die_of_server (void)
 
 /* The server hangs up when its status shows the failure. */
 static void
-tell_failure (void *context)
+report_failure (void *context)
 {
   const struct source *s = context;
 
@@ -70,7 +74,7 @@ check_majority (GIOStream *stream)
 static bool
 await_message (const struct source *s, struct wire_message *m)
 {
-  while (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->patience) == 0) {
+  while (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->timeout) == 0) {
     g_autoptr (GIOStream) stream = connect_to_server (0);
 
     check_majority (stream);
@@ -117,7 +121,7 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
 {
   struct source *s = g_new0 (struct source, 1);
 
-  s->patience = (int)timeout * 1000;
+  s->timeout = (int)timeout * 1000;
   check_majority (stream);
   g_variant_unref (call (stream, "backup_stream",
                          g_variant_new_parsed ("{'version': <%x>}", (int64_t)WIRE_VERSION)));
@@ -125,7 +129,7 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
   if (!g_unix_set_fd_nonblocking (s->fd, FALSE, NULL))
     die_of_server ();
   ask (s, (struct wire_message){ WIRE_BEGIN, .bytes = strlen (target) }, target);
-  die_add_undo (tell_failure, s);
+  die_add_undo (report_failure, s);
   return s;
 }
 
@@ -167,10 +171,10 @@ uint64_t
 source_freeze (struct source *s)
 {
   send_request (s, (struct wire_message){ .kind = WIRE_FREEZE }, NULL);
-  if (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->patience) == 0)
+  if (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->timeout) == 0)
     die (
       "the server has not ended its writes within %d seconds; see 'dmioctl status', and try again",
-      s->patience / 1000);
+      s->timeout / 1000);
   return receive_answer (s, NULL, NULL).a;
 }
 

@@ -3,6 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* Holds the extents of the snapshot in a local file without a name, so that the server is rid of
+ * them however slow the target is (B4).
+ */
+
 #include <config.h>
 
 #include <errno.h>
@@ -10,13 +14,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "tool/backup/spool.h"
+#include "tool/backup/backup.h"
 #include "tool/die.h"
 
 struct spool {
   const char *directory;
   int fd;
-  uint64_t room; /* when the first piece came */
+  uint64_t room; /* when the first extent came */
   uint64_t written, read;
 };
 

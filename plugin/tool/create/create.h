@@ -12,7 +12,7 @@
 
 extern void command_create (char **arguments);
 
-/* Make a new mirror that holds what the one leg of R does.  Returns its UUID, or exits. */
-extern char *create_as_it_is (struct mirror *mirror, const struct registration *r);
+/* Make a new mirror that holds the data of the one leg of R, and call register_start; or exit. */
+extern void create_as_it_is (const struct mirror *mirror, struct registration *r);
 
 #endif /* DMIO_TOOL_CREATE_H */

@@ -3,13 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See create/machines.h. */
-
 #include <config.h>
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -18,14 +15,15 @@
 #include "base/clock.h"
 #include "base/escape.h"
 #include "block-device/nbd/nbd-uri.h"
-#include "tool/dmioctl-commands.h"
-#include "tool/die.h"
+#include "cluster/machine.h"
+#include "config/config-file.h"
 #include "config/record.h"
-#include "tool/disks/label.h"
 #include "tool/create/machines.h"
+#include "tool/disks/label.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "cluster/machine.h"
+#include "tool/options.h"
+#include "tool/task.h"
 
 #define KEY_BYTES 32
 
@@ -47,7 +45,7 @@ free_row (void *data)
 static GPtrArray *
 ask_for_rows (const struct machine *m, struct machine_error *error)
 {
-  g_auto (GStrv) lines = machine_list (m, REGISTER_SHARED_TIMEOUT, error);
+  g_auto (GStrv) lines = machine_list (m, SHARED_TIMEOUT, error);
   GPtrArray *rows = lines != NULL ? g_ptr_array_new_with_free_func (free_row) : NULL;
   struct replica_row *row = NULL;
 
@@ -76,7 +74,7 @@ ask_for_rows (const struct machine *m, struct machine_error *error)
 
 /* An export that die is to remove. */
 struct made {
-  const char *spec;
+  char *spec;
   uint32_t token;
 };
 
@@ -86,7 +84,7 @@ discard (void *context)
   const struct made *made = context;
   g_autofree char *why = NULL;
 
-  if (!machine_discard (made->spec, made->token, REGISTER_SHARED_TIMEOUT, &why))
+  if (!machine_discard (made->spec, made->token, SHARED_TIMEOUT, &why))
     note ("%s", why);
 }
 
@@ -95,7 +93,7 @@ static bool
 read_log (const char *text, struct log_description *d)
 {
   AUTO_SPEC *log = text != NULL ? spec_parse_log (text, NULL) : NULL;
-  const struct dm_bdev_options how = { .timeout = REGISTER_SHARED_TIMEOUT };
+  const struct dm_bdev_options how = { .timeout = SHARED_TIMEOUT };
   struct block_device *bdev = log != NULL ? inspect_open_with (log->absolute, how, NULL) : NULL;
   g_autofree char *why = NULL;
   const bool ok =
@@ -125,7 +123,7 @@ may_be_unfinished (const struct machine *m, const char *name)
   return has;
 }
 
-/* One that is there already is taken like any other place: only if it is empty, or by force. */
+/* An export that exists is taken only if a killed create has left it, or with --overwrite. */
 static void
 make_export (const struct machine *m, const char *name, const char *role, uint64_t size,
              bool is_unfinished, GPtrArray *specs)
@@ -136,11 +134,12 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
   static struct made all[2 * DM_IO_MAX_REGIONS], *made = all;
 
   g_ptr_array_add (specs, spec);
-  made->spec = spec;
-  if (!machine_create (spec, REGISTER_SHARED_TIMEOUT, &has, &made->token, &error))
+  if (!machine_create (spec, SHARED_TIMEOUT, &has, &made->token, &error))
     die ("%s", error.text);
-  if (made->token != 0)
+  if (made->token != 0) {
+    made->spec = g_strdup (spec);
     die_add_undo (discard, made++);
+  }
   else if (is_unfinished && has == size)
     return;
   else if (made != all && !options.overwrite)
@@ -155,7 +154,7 @@ make_export (const struct machine *m, const char *name, const char *role, uint64
          m->address, name, m->address, name, has == size ? ", or say --overwrite" : "");
 }
 
-/* Returns how many of ARGUMENTS are machines.  *OTHER says why one is not. */
+/* Returns how many of ARGUMENTS are machines.  *OTHER says why the first other argument is none. */
 static unsigned int
 count_machines (char **arguments, bool *any_witness, char **other)
 {
@@ -176,8 +175,7 @@ count_machines (char **arguments, bool *any_witness, char **other)
 }
 
 bool
-machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *legs,
-                 GPtrArray *logs)
+machines_create (const char *name, char **arguments, uint64_t size, struct registration *r)
 {
   g_autofree char *other = NULL;
   bool any_witness = false;
@@ -198,6 +196,7 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
   if (size == 0)
     die ("say how large the volume is to be, such as --size 10G, or give an image with --from");
 
+  g_autoptr (GHashTable) addresses = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   bool is_unfinished[DM_IO_MAX_REGIONS];
 
   for (char **text = arguments; *text != NULL; text++) {
@@ -209,18 +208,14 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
     AUTO_MACHINE m;
 
     machine_parse (&m, *text);
-    for (char **before = arguments; before < text; before++) {
-      AUTO_MACHINE earlier;
-
-      if (machine_parse (&earlier, *before) && strcmp (earlier.address, m.address) == 0)
-        die ("'%s' is named twice; name each machine once", m.address);
-    }
+    if (!g_hash_table_add (addresses, g_strdup (m.address)))
+      die ("'%s' is named twice; name each machine once", m.address);
     if (!m.is_witness)
-      make_export (&m, name, REPLICA_LEG, size, is_unfinished[text - arguments], legs);
+      make_export (&m, name, REPLICA_LEG, size, is_unfinished[text - arguments], r->legs);
     make_export (&m, name, REPLICA_LOG, machine_log_size (size), is_unfinished[text - arguments],
-                 logs);
+                 r->logs);
   }
-  if (legs->len == 0)
+  if (r->legs->len == 0)
     die ("all machines are witnesses; at least one has to have the data");
   return true;
 }
@@ -229,32 +224,20 @@ machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *l
  * import and list
  */
 
+/* SILENT has the addresses that have not answered, so that each costs one timeout. */
 static void
-add_members (const struct log_description *d, struct registration *r)
-{
-  const uint64_t voters = d->super.seats != 0 ? d->super.seats : d->copies;
-
-  for (unsigned int i = 0; i < d->num_legs; i++)
-    if (d->legs[i].state != DM_LOG_VACANT && d->legs[i].names.id != NULL)
-      g_ptr_array_add (r->legs, g_strconcat (d->legs[i].names.id, d->legs[i].names.options, NULL));
-  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-    if (voters >> i & 1 && d->places[i] != NULL)
-      g_ptr_array_add (r->logs, g_strdup (d->places[i]));
-}
-
-/* SILENT has the addresses that have not answered, so that each is waited for once. */
-static void
-ask_voter (struct log_description *newest, const char *place, const char *name, GHashTable *silent)
+ask_voter (struct log_description *newest, const char *location, const char *name,
+           GHashTable *silent)
 {
   g_autofree char *export = g_strconcat (name, REPLICA_LOG, NULL);
   struct log_description d;
-  g_autoptr (GString) address = g_string_new (place);
+  g_autoptr (GString) address = g_string_new (location);
   const uint64_t began = clock_now ();
 
   g_string_replace (address, export, "", 1);
   if (g_hash_table_contains (silent, address->str))
     return;
-  if (!read_log (place, &d)) {
+  if (!read_log (location, &d)) {
     if (clock_now () - began > NSEC_PER_SEC)
       g_hash_table_add (silent, g_strdup (address->str));
   }
@@ -271,14 +254,11 @@ ask_voter (struct log_description *newest, const char *place, const char *name, 
 static void
 ask_voters (struct log_description *newest, const struct mirror *mirror, GHashTable *silent)
 {
-  g_autofree char *text = NULL;
-  const bool is_known = register_is_of (mirror, newest->uuid) &&
-                        g_file_get_contents (mirror->config, &text, NULL, NULL);
-  g_auto (GStrv) lines = g_strsplit (is_known ? text : "", "\n", -1);
+  g_auto (GStrv) logs =
+    register_is_of (mirror, newest->uuid) ? config_file_values (mirror->config, "log") : NULL;
 
-  for (char **line = lines; *line != NULL; line++)
-    if (g_str_has_prefix (*line, "log="))
-      ask_voter (newest, *line + strlen ("log="), mirror->name, silent);
+  for (char **log = logs; log != NULL && *log != NULL; log++)
+    ask_voter (newest, *log, mirror->name, silent);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (newest->super.seats >> i & 1 && newest->places[i] != NULL)
       ask_voter (newest, newest->places[i], mirror->name, silent);
@@ -297,47 +277,44 @@ is_called (const GPtrArray *logs, const char *name)
   return false;
 }
 
-/* Returns the outcome, as a constant; NULL if it is left out. */
+/* Returns the outcome, as a constant; NULL if the volume is left out. */
 static const char *
 import_one (const struct machine *m, const char *name, GHashTable *silent)
 {
-  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
-  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
   g_autofree char *log = machine_spec (m, name, REPLICA_LOG);
-  g_autofree struct member *seed = g_new (struct member, 1);
-  struct registration r = { .legs = legs, .logs = logs, .is_shared = true };
   g_autoptr (Mirror) mirror = mirror_new (name);
+  g_auto (Member) named = member_read (log);
+  g_auto (Registration) r = registration_new ();
+  struct log_description *d = &named.membership->log;
 
-  member_read (seed, log);
-  r.uuid = seed->membership->log.uuid;
-  ask_voters (&seed->membership->log, mirror, silent);
-  add_members (&seed->membership->log, &r);
-  if (seed->membership->log.voters == 0 || logs->len != seed->membership->log.voters)
+  ask_voters (d, mirror, silent);
+  r.uuid = g_strdup (d->uuid);
+  r.is_shared = true;
+  register_add_legs (&r, d);
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    if ((d->super.seats != 0 ? d->super.seats : d->copies) >> i & 1 && d->places[i] != NULL)
+      g_ptr_array_add (r.logs, g_strdup (d->places[i]));
+  if (d->voters == 0 || r.logs->len != d->voters)
     die ("%s does not know all voters of '%s'; name another of its machines", m->address, name);
-  if (record_has (seed->membership->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN)) {
+  if (record_has (d->record, RECORD_CREATE, RECORD_CREATE_BEGUN)) {
     note ("'%s' is incomplete, as 'dmioctl create' has not finished, so it is left out; run that "
           "command again",
           name);
-    member_clear (seed);
     return NULL;
   }
-  if (!is_called (logs, name)) {
+  if (!is_called (r.logs, name)) {
     note ("%s has '%s' as a copy of a replica with another name, so it is left out; 'dmioctl "
-          "create NEW --from' "
-          "with its file leg.img makes a volume of it",
+          "create NEW --from' with its file leg.img makes a volume of it",
           m->address, name);
-    member_clear (seed);
     return NULL;
   }
 
   const bool is_known = register_is_of (mirror, r.uuid);
   if (!is_known)
     register_check_free (mirror);
-  if (!options.dry_run)
-    register_write (mirror, &r);
-  member_clear (seed);
   if (options.dry_run)
     return is_known ? "is known, and would get its present machines" : "would be made known here";
+  register_write (mirror, &r);
   return is_known ? "was known, and has its present machines now" : "is known here now";
 }
 

@@ -9,18 +9,15 @@
 #ifndef DMIO_TOOL_CREATE_MACHINES_H
 #define DMIO_TOOL_CREATE_MACHINES_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-#include <glib.h>
 #include "tool/service/register.h"
 
 /* For 'create'.  If ARGUMENTS are machines, make the replicas of the volume NAME there, with SIZE
- * bytes, and add their SPECs to LEGS and LOGS; die removes them again.  False if they are not. */
-extern bool machines_create (const char *name, char **arguments, uint64_t size, GPtrArray *legs,
-                             GPtrArray *logs);
+ * bytes, and add their SPECs to R; die removes the replicas again.  False if they are no machines.
+ */
+extern bool machines_create (const char *name, char **arguments, uint64_t size,
+                             struct registration *r);
 
-/* For 'import'.  If TEXT is a machine, make its volume NAME known; all of them if that is NULL. */
+/* For 'import'.  If TEXT is a machine, register its volume NAME; all if NAME is NULL. */
 extern bool machines_import (const char *text, const char *name);
 
 /* For 'list'. */

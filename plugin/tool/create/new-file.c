@@ -11,14 +11,13 @@
 
 #include "base/value.h"
 #include "config/params.h"
-#include "config/spec.h"
 #include "devices/write-gate.h"
-#include "tool/die.h"
-#include "tool/names.h"
 #include "tool/create/new-file.h"
-#include "tool/options.h"
+#include "tool/die.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "tool/names.h"
+#include "tool/options.h"
 
 static struct {
   char *path;

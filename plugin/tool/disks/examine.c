@@ -13,25 +13,23 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/escape.h"
-#include "tool/backup/import.h"
-#include "tool/dmioctl-commands.h"
-#include "tool/tool-private.h"
+#include "config/record.h"
+#include "tool/backup/backup.h"
 #include "tool/disks/label.h"
-#include "tool/probe.h"
-#include "tool/service/register.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "inspect/identity.h"
-#include "config/record.h"
+#include "tool/options.h"
+#include "tool/probe.h"
+#include "tool/service/register.h"
+#include "tool/tool-private.h"
 
 struct examination {
   struct member member;
-  const struct membership *newest; /* that of the member, or a copy that rules over it */
-  char *newest_place;
+  const struct membership *newest; /* the log of the member, or a newer copy of it */
+  char *newest_location;
   uint64_t unread; /* the copies in use that could not be read: a bit for each */
 };
 
@@ -39,21 +37,21 @@ struct examination {
  * Finding out
  */
 
-/* PLACE is NULL if it is not known, or hangs. */
+/* LOCATION is NULL if it is not known, or hangs. */
 static void
-read_copy (struct examination *e, unsigned int number, const char *place)
+read_copy (struct examination *e, unsigned int number, const char *location)
 {
   const struct membership *own = e->member.membership;
   const struct membership *copy =
-    place != NULL ? inspect (e->member.seen, own->copies[number])->log : NULL;
+    location != NULL ? inspect (e->member.seen, own->copies[number])->log : NULL;
   const bool is_ours = copy != NULL && strcmp (copy->log.uuid, own->log.uuid) == 0;
 
   if (!is_ours && (int)number != own->log.copy)
     e->unread |= UINT64_C (1) << number;
   if (is_ours && log_description_rules (&copy->log, &e->newest->log)) {
     e->newest = copy;
-    g_free (e->newest_place);
-    e->newest_place = g_strdup (place);
+    g_free (e->newest_location);
+    e->newest_location = g_strdup (location);
   }
 }
 
@@ -61,14 +59,14 @@ static void
 read_copies (struct examination *e)
 {
   const struct log_description *own = &e->member.membership->log;
-  const char *places[DM_IO_MAX_REGIONS];
+  const char *locations[DM_IO_MAX_REGIONS];
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-    places[i] = own->copies >> i & 1 ? own->places[i] : NULL;
-  probe_drop_silent (places, DM_IO_MAX_REGIONS);
+    locations[i] = own->copies >> i & 1 ? own->places[i] : NULL;
+  probe_drop_silent (locations, DM_IO_MAX_REGIONS);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (own->copies >> i & 1)
-      read_copy (e, i, places[i]);
+      read_copy (e, i, locations[i]);
 }
 
 static bool
@@ -77,7 +75,8 @@ is_leg (const struct log_leg_description *leg)
   return leg->state != DM_LOG_VACANT && leg->names.id != NULL;
 }
 
-/* The slot of the leg with that IDENTITY, or else of one without at the place ID; or -1. */
+/* The slot of the leg with that IDENTITY, or else of a leg without one at the location ID; or -1.
+ */
 static int
 find_leg (const struct membership *r, const struct identity *identity, const char *id)
 {
@@ -98,7 +97,8 @@ find_leg (const struct membership *r, const struct identity *identity, const cha
   return found;
 }
 
-/* As its own label has it.  A link in the place of the sidecar leads to that of another leg. */
+/* The slot of the leg in its own log copy.  A sidecar that is a link leads to another leg's copy.
+ */
 static int
 own_leg (const struct member *m, const struct identity *identity, const char *id)
 {
@@ -198,8 +198,8 @@ describe (const struct examination *e)
     json_object_set_null_member (object, "leg");
   value_put_name (object, "log", log);
   put_time (object, "written", m->membership->log.date);
-  value_put_name (object, "newer_log", e->newest_place);
-  put_time (object, "newer_written", e->newest_place != NULL ? e->newest->log.date : 0);
+  value_put_name (object, "newer_log", e->newest_location);
+  put_time (object, "newer_written", e->newest_location != NULL ? e->newest->log.date : 0);
   json_object_set_int_member (object, "unread_copies",
                               __builtin_popcountll (e->unread & e->newest->log.copies));
   put_members (object, &e->newest->log);
@@ -306,31 +306,25 @@ print_text (const struct examination *e, JsonObject *all)
   print_members (all);
 }
 
-static void
-examine_member (const char *text)
-{
-  struct examination *e = g_new0 (struct examination, 1);
-  g_autoptr (JsonObject) all = NULL;
-  g_autoptr (JsonNode) node = NULL;
-
-  member_read (&e->member, text);
-  e->newest = e->member.membership;
-  read_copies (e);
-  all = describe (e);
-  node = json_node_init_object (json_node_alloc (), all);
-  if (options.as_json)
-    value_print_node (node);
-  else
-    print_text (e, all);
-  member_clear (&e->member);
-  g_free (e->newest_place);
-  g_free (e);
-}
-
 void
 command_examine (char **arguments)
 {
   probe_or_die (arguments[0], 0);
-  if (!backup_examine (arguments[0]))
-    examine_member (arguments[0]);
+  if (backup_examine (arguments[0]))
+    return;
+
+  struct examination e = { .member = member_read (arguments[0]) };
+
+  e.newest = e.member.membership;
+  read_copies (&e);
+
+  g_autoptr (JsonObject) all = describe (&e);
+  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), all);
+
+  if (options.as_json)
+    value_print_node (node);
+  else
+    print_text (&e, all);
+  member_clear (&e.member);
+  g_free (e.newest_location);
 }

@@ -3,19 +3,18 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See disks/relabel.h. */
+/* 'dmioctl label repair' and 'label clear', for disks that no server has open. */
 
 #include <config.h>
 
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/escape.h"
 #include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
-#include "tool/dmioctl-commands.h"
+#include "tool/options.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/probe.h"
@@ -91,7 +90,9 @@ finish (struct disk *disk, bool has_changed, const char *outcome)
     printf ("the label of %s %s\n", line, outcome);
 }
 
-/* A disk of a volume without the feature keeps the one copy that earlier releases know (U1). */
+/* Without the feature DM_LOG_DISK_LABELS a disk keeps the single disk label that earlier releases
+ * know (U1).
+ */
 void
 command_label_repair (char **arguments)
 {

@@ -15,15 +15,15 @@
 #include "tool/dmioctl-value.h"
 
 static void
-append_line (GString *text, const char *kind, const char *place)
+append_line (GString *text, const char *kind, const char *location)
 {
-  if (strchr (place, '\n') == NULL)
-    g_string_append_printf (text, "%s %s\n", kind, place);
+  if (strchr (location, '\n') == NULL)
+    g_string_append_printf (text, "%s %s\n", kind, location);
 }
 
-/* A file system that has failed may hang, so only what answers is looked at. */
+/* A file system that has failed may hang, so links are resolved only for members that answer. */
 static void
-append_place (GString *text, const char *kind, const char *escaped, bool answers)
+append_location (GString *text, const char *kind, const char *escaped, bool answers)
 {
   g_autofree char *given = escaped != NULL ? escape_undo (escaped) : NULL;
   AUTO_SPEC *spec = given != NULL ? spec_parse_region (given, NULL) : NULL;
@@ -38,7 +38,7 @@ append_place (GString *text, const char *kind, const char *escaped, bool answers
     append_line (text, kind, real);
 }
 
-/* A spare is only a text, and no reason to wait for the network. */
+/* The status has a spare as a plain string.  One on the network is no reason to delay the boot. */
 static void
 append_members (GString *text, const char *kind, GVariant *object, const char *list,
                 const char *key)
@@ -47,10 +47,10 @@ append_members (GString *text, const char *kind, GVariant *object, const char *l
 
   for (guint i = 0; members != NULL && i < members->len; i++)
     if (!g_variant_is_of_type (members->pdata[i], G_VARIANT_TYPE_STRING))
-      append_place (text, kind, value_get_string (members->pdata[i], key),
-                    value_get_bool (members->pdata[i], "reachable"));
+      append_location (text, kind, value_get_string (members->pdata[i], key),
+                       value_get_bool (members->pdata[i], "reachable"));
     else if (g_str_has_prefix (g_variant_get_string (members->pdata[i], NULL), "/"))
-      append_place (text, kind, g_variant_get_string (members->pdata[i], NULL), false);
+      append_location (text, kind, g_variant_get_string (members->pdata[i], NULL), false);
 }
 
 void

@@ -3,14 +3,12 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* NAME.places tells dmio-generator which file systems a mirror needs.  That runs before they are
- * mounted: so it may neither reach the state file, nor see where a link leads.
+/* NAME.places tells dmio-generator which file systems a mirror needs.  The generator runs before
+ * they are mounted, so it may be unable to reach the state file or to see where a link leads.
  */
 
 #ifndef DMIO_TOOL_SERVICE_BOOT_MOUNTS_H
 #define DMIO_TOOL_SERVICE_BOOT_MOUNTS_H
-
-#include <glib.h>
 
 #include "tool/names.h"
 

@@ -32,10 +32,10 @@
 #define MESSAGES_MAX (1 << 20)
 
 /* Microseconds.  After SIGTERM nbdkit waits for idle clients for ever; SIGKILL loses nothing. */
-#define TERM_PATIENCE (INT64_C (10) * G_USEC_PER_SEC)
-#define KILL_PATIENCE (INT64_C (60) * G_USEC_PER_SEC)
-#define EXIT_PATIENCE G_USEC_PER_SEC
-#define LOOK_INTERVAL 10000
+#define TERM_TIMEOUT (INT64_C (10) * G_USEC_PER_SEC)
+#define KILL_TIMEOUT (INT64_C (60) * G_USEC_PER_SEC)
+#define EXIT_TIMEOUT G_USEC_PER_SEC
+#define POLL_INTERVAL 10000
 
 /*----------------------------------------------------------------------
  * The programs
@@ -53,7 +53,7 @@ find_nbdkit (void)
   return path;
 }
 
-/* That of the same build tree; or of the same installation; or the one that nbdkit knows. */
+/* The plugin of the same build tree; or of the same installation; or the one that nbdkit knows. */
 static char *
 find_plugin (void)
 {
@@ -153,7 +153,8 @@ daemon_find (const struct mirror *mirror)
   return 0;
 }
 
-/* In a container nobody may reap it.  Its files are closed when the last thread has ended. */
+/* In a container there may be nobody to reap the process.  Its files are closed when the last
+ * thread has ended. */
 static bool
 has_ended (pid_t pid)
 {
@@ -163,7 +164,7 @@ has_ended (pid_t pid)
          (strstr (status, "\nState:\tZ") != NULL && strstr (status, "\nThreads:\t1\n") != NULL);
 }
 
-/* It has called exit, and only the kernel is still at work. */
+/* The process has called exit, and only the kernel is still at work. */
 static bool
 has_exited (pid_t pid)
 {
@@ -174,12 +175,12 @@ has_exited (pid_t pid)
 }
 
 static bool
-await (bool (*is_done) (pid_t pid), pid_t pid, int64_t patience)
+await (bool (*is_done) (pid_t pid), pid_t pid, int64_t timeout)
 {
-  const int64_t end = g_get_monotonic_time () + patience;
+  const int64_t end = g_get_monotonic_time () + timeout;
 
   while (!is_done (pid) && g_get_monotonic_time () < end)
-    g_usleep (LOOK_INTERVAL);
+    g_usleep (POLL_INTERVAL);
   return is_done (pid);
 }
 
@@ -190,7 +191,7 @@ send_signal (pid_t pid, int signal)
     die ("process %d: %m", (int)pid);
 }
 
-/* nbdkit leaves them, and does not start while its socket is there. */
+/* nbdkit leaves these files, and does not start while its socket is there. */
 static void
 remove_runtime_files (const struct mirror *mirror)
 {
@@ -208,9 +209,9 @@ remove_runtime_files (const struct mirror *mirror)
 static bool
 await_killed (const struct mirror *mirror, pid_t pid)
 {
-  for (int64_t left = KILL_PATIENCE; !await (has_ended, pid, EXIT_PATIENCE); left -= EXIT_PATIENCE)
+  for (int64_t left = KILL_TIMEOUT; !await (has_ended, pid, EXIT_TIMEOUT); left -= EXIT_TIMEOUT)
     if (survey_is_stopped (mirror))
-      return await (has_ended, pid, EXIT_PATIENCE);
+      return await (has_ended, pid, EXIT_TIMEOUT);
     else if (left <= 0)
       die ("mirror '%s': process %d does not end; it probably waits for a disk", mirror->name,
            (int)pid);
@@ -226,7 +227,7 @@ daemon_stop (const struct mirror *mirror)
     return false;
   send_signal (pid, SIGTERM);
 
-  const bool is_killed = !await (has_exited, pid, TERM_PATIENCE);
+  const bool is_killed = !await (has_exited, pid, TERM_TIMEOUT);
 
   if (is_killed) {
     note ("mirror '%s' still has clients, or hangs: its server is killed, which loses nothing that "
@@ -234,7 +235,7 @@ daemon_stop (const struct mirror *mirror)
           mirror->name);
     send_signal (pid, SIGKILL);
   }
-  if (!(is_killed ? await_killed (mirror, pid) : await (has_ended, pid, EXIT_PATIENCE)))
+  if (!(is_killed ? await_killed (mirror, pid) : await (has_ended, pid, EXIT_TIMEOUT)))
     note (
       "mirror '%s': process %d has done its work, but remains until a disk that hangs has answered",
       mirror->name, (int)pid);
@@ -338,7 +339,7 @@ spawn (const struct mirror *mirror, bool takeover, int messages)
   return pid;
 }
 
-/* That takes as long as the server's timeout= allows. */
+/* A start can take as long as the server's timeout= allows. */
 static bool
 await_pid_file (const struct mirror *mirror, pid_t pid)
 {
@@ -348,9 +349,9 @@ await_pid_file (const struct mirror *mirror, pid_t pid)
     if (stat (mirror->pid, &st) == 0 && st.st_size > 0)
       return true;
     /* The command line is also empty for a moment during exec. */
-    if (has_exited (pid) && !await (has_ended, pid, EXIT_PATIENCE) && has_exited (pid))
+    if (has_exited (pid) && !await (has_ended, pid, EXIT_TIMEOUT) && has_exited (pid))
       break;
-    g_usleep (LOOK_INTERVAL);
+    g_usleep (POLL_INTERVAL);
   }
   return false;
 }

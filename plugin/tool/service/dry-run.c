@@ -3,7 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See service/dry-run.h. */
+/* --dry-run of 'start' and 'import' assembles the volume read-only, and shows what a start would
+ * do. */
 
 #include <config.h>
 
@@ -11,11 +12,11 @@
 #include <stdlib.h>
 
 #include "base/escape.h"
-#include "tool/dmioctl-commands.h"
-#include "tool/tool-private.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/volume.h"
+#include "tool/options.h"
+#include "tool/task.h"
+#include "tool/tool-private.h"
 
 static const char *
 action_of (const struct dm_mirror_leg_status *leg)
@@ -26,7 +27,7 @@ action_of (const struct dm_mirror_leg_status *leg)
 }
 
 static void
-tell_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
+report_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
 {
   g_autofree char *name = escape_line (leg->name), *size = text_size ((int64_t)leg->out_of_sync);
   g_autofree char *reason = leg->reason != NULL ? escape_line (leg->reason) : NULL;
@@ -49,32 +50,32 @@ tell_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
 }
 
 static void
-tell_legs (JsonArray *legs, struct volume *volume)
+report_legs (JsonArray *legs, struct volume *volume)
 {
   struct dm_mirror_status status;
 
   dm_mirror_get_status (volume_mirror (volume), &status);
   for (unsigned int i = 0; i < status.num_legs; i++)
-    tell_leg (legs, &status.legs[i]);
+    report_leg (legs, &status.legs[i]);
   dm_mirror_status_clear (&status);
 }
 
 void
 plan_print (const char *name, GPtrArray *parameters)
 {
-  struct own_volume own = { .least = G_LOG_LEVEL_MESSAGE, .is_dry_run = true };
+  struct own_volume own = { &tool_task, .least = G_LOG_LEVEL_MESSAGE, .is_dry_run = true };
   g_autoptr (JsonObject) all = json_object_new ();
   g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), all);
   JsonArray *legs = json_array_new (), *remarks = json_array_new ();
 
   own_volume_add (parameters, "readonly", "yes");
-  if (own_volume_open (&own, parameters, false))
-    tell_legs (legs, own.volume);
+  if (own_volume_open (&own, parameters))
+    report_legs (legs, own.volume);
   else
     options.exit_status = EXIT_FAILURE;
   g_clear_pointer (&own.volume, volume_free);
-  for (guint i = 0; i < own.said->len; i++) {
-    g_autofree char *line = escape_line (own.said->pdata[i]);
+  for (guint i = 0; i < own.messages->len; i++) {
+    g_autofree char *line = escape_line (own.messages->pdata[i]);
 
     json_array_add_string_element (remarks, line);
     if (!options.as_json)
@@ -99,11 +100,11 @@ plan_print (const char *name, GPtrArray *parameters)
 GPtrArray *
 plan_list_members (GPtrArray *parameters)
 {
-  struct own_volume own = { .least = G_LOG_LEVEL_ERROR };
+  struct own_volume own = { &tool_task, .least = G_LOG_LEVEL_ERROR };
   GPtrArray *legs = g_ptr_array_new_with_free_func (g_free);
 
   own_volume_add (parameters, "readonly", "yes");
-  if (own_volume_open (&own, parameters, false)) {
+  if (own_volume_open (&own, parameters)) {
     struct dm_mirror *mirror = volume_mirror (own.volume);
     const unsigned long missing = dm_mirror_get_slots (mirror).missing;
     struct dm_log_leg leg;

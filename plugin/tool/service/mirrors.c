@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See service/mirrors.h. */
+/* The commands that start, stop, forget and import a named mirror. */
 
 #include <config.h>
 
@@ -13,26 +13,25 @@
 #include "base/escape.h"
 #include "config/record.h"
 #include "inspect/sidecar.h"
-#include "tool/attach/supervisor.h"
+#include "offline/offline.h"
 #include "tool/attach/attach.h"
-#include "tool/backup/import.h"
-#include "tool/service/boot-mounts.h"
-#include "tool/status/clients.h"
-#include "tool/dmioctl-commands.h"
+#include "tool/attach/supervisor.h"
+#include "tool/backup/backup.h"
+#include "tool/create/machines.h"
 #include "tool/die.h"
 #include "tool/disks/label.h"
-#include "tool/create/machines.h"
-#include "tool/tool-private.h"
-#include "tool/service/owner.h"
-#include "tool/probe.h"
-#include "tool/service/register.h"
-#include "tool/service/service.h"
-#include "tool/rpc-client.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/volume.h"
+#include "tool/options.h"
+#include "tool/probe.h"
+#include "tool/rpc-client.h"
+#include "tool/service/boot-mounts.h"
+#include "tool/service/register.h"
+#include "tool/service/service.h"
+#include "tool/status/clients.h"
+#include "tool/tool-private.h"
 
-/* Another dmioctl may have destroyed it while this one waited. */
+/* Another dmioctl may have destroyed the mirror while this one waited. */
 static struct mirror *
 choose_and_lock (const char *argument)
 {
@@ -150,46 +149,44 @@ command_uri (char **arguments)
  */
 
 /* A sidecar stands for its file, which may have been moved with it. */
-static void
-read_seed (struct member *seed, const char *text)
+static struct member
+read_named (const char *text)
 {
-  g_autofree char *file = NULL, *leg = NULL;
-  const char *path;
+  struct member named = member_read (text);
+  const char *path = named.given->absolute;
 
-  member_read (seed, text);
-  path = seed->given->absolute;
-  if (seed->leg != NULL || !g_str_has_suffix (path, SIDECAR_LOG) || member_slot (seed) < 0)
-    return;
-  file = g_strndup (path, strlen (path) - strlen (SIDECAR_LOG));
-  leg = spec_quote (file, "");
-  member_clear (seed);
-  member_read (seed, leg);
+  if (named.leg != NULL || !g_str_has_suffix (path, SIDECAR_LOG) || member_slot (&named) < 0)
+    return named;
+
+  g_autofree char *file = g_strndup (path, strlen (path) - strlen (SIDECAR_LOG));
+  g_autofree char *leg = spec_quote (file, "");
+
+  member_clear (&named);
+  return member_read (leg);
 }
 
 static char *
-choose_name (const struct member *seed, const char *given)
+choose_name (const struct member *named, const char *given)
 {
-  char *recorded = given == NULL ? record_get (seed->membership->log.record, "name") : NULL;
+  char *recorded = given == NULL ? record_get (named->membership->log.record, "name") : NULL;
   const char *why = recorded != NULL ? mirror_check_name (recorded) : NULL;
 
   if (given != NULL)
     return g_strdup (given);
   if (recorded == NULL || why != NULL)
-    die ("%s: its mirror has no name%s%s; give one: dmioctl import LEG NAME", seed->given->text,
+    die ("%s: its mirror has no name%s%s; give one: dmioctl import LEG NAME", named->given->text,
          why != NULL ? " that dmioctl can use: " : "", why != NULL ? why : "");
   return recorded;
 }
 
-/* True if the SEED is a copy or a clone of a log that is still at its place.
- */
+/* True if NAMED is a copy or a clone of a log that is still at its recorded location. */
 static bool
-is_copied_log (const struct member *seed)
+is_copied_log (const struct member *named)
 {
-  const struct membership *log = seed->membership;
-  const struct inspection *seen = inspect (seed->seen, seed->log);
+  const struct membership *log = named->membership;
+  const struct inspection *seen = inspect (named->seen, named->log);
   const struct inspection *first =
-    inspect (seed->seen, log->log.copy >= 0 ? log->copies[log->log.copy] : NULL);
-
+    inspect (named->seen, log->log.copy >= 0 ? log->copies[log->log.copy] : NULL);
   bool has_labels = false;
 
   FOR_EACH_SLOT (i, log)
@@ -199,35 +196,26 @@ is_copied_log (const struct member *seed)
                        identity_text (&seen->medium->hardware)) == HARDWARE_OTHER)
     die ("%s: is on other hardware, so it may be a clone, and the legs that it names another's; "
          "name one of its legs",
-         seed->given->text);
+         named->given->text);
   if (strcmp (first->uuid, log->log.uuid) != 0 || !inspection_exists (seen) ||
       inspections_share_medium (first, seen))
     return false;
   note ("%s is a copy of the log at %s, so only legs beside it are used; to use those of the "
         "original, move that log away",
-        seed->given->text, first->medium->path);
+        named->given->text, first->medium->path);
   return true;
 }
 
-/* A leg is enough, and the recorded places may be those of the original of a copy (M3).  Legs
- * without labels are known only by these.
+/* One leg is enough, and in a copy of a mirror the recorded locations may be those of the original
+ * (M3).  But legs without their own log copies are known only by those locations.
  */
 static void
-add_named (struct registration *r, const struct member *seed)
+add_named (struct registration *r, const struct member *named)
 {
-  const struct log_description *d = &seed->membership->log;
-
-  if (!seed->given->is_uri)
-    register_check_path (seed->given->absolute);
-  g_ptr_array_add (seed->leg != NULL ? r->legs : r->logs, spec_absolute_text (seed->given));
-  if (seed->leg != NULL || is_copied_log (seed))
-    return;
-  for (unsigned int i = 0; i < d->num_legs; i++) {
-    const struct log_names *names = &d->legs[i].names;
-
-    if (d->legs[i].state != DM_LOG_VACANT && names->id != NULL)
-      g_ptr_array_add (r->legs, g_strconcat (names->id, names->options, NULL));
-  }
+  register_check_path (named->given);
+  g_ptr_array_add (named->leg != NULL ? r->legs : r->logs, spec_absolute_text (named->given));
+  if (named->leg == NULL && !is_copied_log (named))
+    register_add_legs (r, &named->membership->log);
 }
 
 /* Then the next start does not depend on one leg, even without the file of state=. */
@@ -249,11 +237,11 @@ name_all_legs (const struct mirror *mirror, struct registration *r)
   register_write (mirror, r);
 }
 
-/* An import removes a state file that is left, and no file has the name of this one. */
+/* An import would remove a leftover state file, so state= names a file that does not exist. */
 static GPtrArray *
 parameters_of (const struct mirror *mirror, const struct registration *r)
 {
-  GPtrArray *parameters = register_members (r);
+  GPtrArray *parameters = own_volume_parameters (r->legs, r->logs);
   g_autofree char *state = g_strconcat (mirror->state, "@none", NULL);
 
   own_volume_add (parameters, "volume", r->uuid);
@@ -262,30 +250,31 @@ parameters_of (const struct mirror *mirror, const struct registration *r)
   return parameters;
 }
 
-/* The SEED is or leads to MEMBER.  That has the region LEG, or none. */
+/* NAMED is MEMBER, or leads to it.  LEG is the region of MEMBER, or NULL. */
 static void
-check_not_known (const struct member *seed, const struct spec *member, const struct spec *leg)
+check_not_known (const struct member *named, const struct spec *member, const struct spec *leg)
 {
-  const struct inspection *seen = inspect (seed->seen, leg);
-  const char *const paths[] = { member->absolute, inspect (seed->seen, member)->medium->path };
+  const struct inspection *seen = inspect (named->seen, leg);
+  const char *const paths[] = { member->absolute, inspect (named->seen, member)->medium->path };
 
   for (size_t i = 0; i < G_N_ELEMENTS (paths); i++) {
     g_autofree char *path = spec_quote (paths[i], "");
-    g_autoptr (Mirror) known = register_find (seed->membership->log.uuid, path, seen);
+    g_autoptr (Mirror) known = register_find (named->membership->log.uuid, path, seen);
 
-    if (known != NULL && member->sector == DISK_LABEL_LOG_SECTOR && seed->leg != NULL)
+    if (known != NULL && member->sector == DISK_LABEL_LOG_SECTOR && named->leg != NULL)
       die ("%s: would use the log of mirror '%s' at %s; for a copy, take that away; if the legs "
            "have moved, first use 'dmioctl destroy %s'",
-           seed->given->text, known->name, member->absolute, known->name);
+           named->given->text, known->name, member->absolute, known->name);
     if (known != NULL)
       die ("%s: belongs to mirror '%s', which is known here already; 'dmioctl start %s' starts it",
-           seed->given->text, known->name, known->name);
+           named->given->text, known->name, known->name);
   }
 }
 
-/* Only a copy of a known mirror can get another name, and that opens no leg of the original. */
+/* Only a copy of a known mirror can get another name, and a copy opens no leg of the original. */
 static void
-check_is_copy (const struct member *seed, const struct mirror *mirror, const struct registration *r)
+check_is_copy (const struct member *named, const struct mirror *mirror,
+               const struct registration *r)
 {
   g_autoptr (GPtrArray) parameters = parameters_of (mirror, r);
   g_autoptr (Mirror) original = register_find (r->uuid, NULL, NULL);
@@ -295,40 +284,34 @@ check_is_copy (const struct member *seed, const struct mirror *mirror, const str
     AUTO_SPEC *leg = spec_parse_region (legs->pdata[i], NULL);
 
     if (leg != NULL)
-      check_not_known (seed, leg, leg);
+      check_not_known (named, leg, leg);
   }
 }
 
 static void
-import_member (char **arguments)
+import_member (const char *text, const char *given_name)
 {
-  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
-  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
-  struct member *seed = g_new (struct member, 1);
-  struct registration registration = { .legs = legs, .logs = logs };
-  g_autoptr (Mirror) mirror = NULL;
-  g_autofree char *name = NULL;
+  g_auto (Member) named = read_named (text);
+  g_auto (Registration) r = registration_new ();
 
-  read_seed (seed, arguments[0]);
-  registration.uuid = seed->membership->log.uuid;
-  check_not_known (seed, seed->given, seed->leg);
-  name = choose_name (seed, arguments[1] != NULL ? arguments[1] : mirror_option);
-  mirror = register_reserve (name);
-  add_named (&registration, seed);
-  check_is_copy (seed, mirror, &registration);
+  r.uuid = g_strdup (named.membership->log.uuid);
+  check_not_known (&named, named.given, named.leg);
+
+  g_autofree char *name = choose_name (&named, given_name);
+  g_autoptr (Mirror) mirror = register_reserve (name);
+
+  add_named (&r, &named);
+  check_is_copy (&named, mirror, &r);
   if (options.dry_run) {
-    g_autoptr (GPtrArray) parameters = parameters_of (mirror, &registration);
+    g_autoptr (GPtrArray) parameters = parameters_of (mirror, &r);
 
     plan_print (mirror->name, parameters);
+    return;
   }
-  else {
-    register_start (mirror, &registration);
-    if (seed->leg != NULL)
-      name_all_legs (mirror, &registration);
-    register_finish (mirror);
-  }
-  member_clear (seed);
-  g_free (seed);
+  register_start (mirror, &r);
+  if (named.leg != NULL)
+    name_all_legs (mirror, &r);
+  register_finish (mirror);
 }
 
 void
@@ -338,5 +321,5 @@ command_import (char **arguments)
 
   probe_or_die (arguments[0], 0);
   if (!machines_import (arguments[0], name) && !backup_import (arguments[0], name))
-    import_member (arguments);
+    import_member (arguments[0], name);
 }

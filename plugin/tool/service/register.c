@@ -3,29 +3,49 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See service/register.h. */
-
 #include <config.h>
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "tool/service/boot-mounts.h"
-#include "tool/dmioctl-commands.h"
-#include "tool/service/daemon.h"
-#include "tool/die.h"
-#include "tool/service/register.h"
-#include "tool/service/service.h"
-#include "tool/rpc-client.h"
-#include "tool/dmioctl-value.h"
 #include "config/config-file.h"
 #include "config/record.h"
 #include "inspect/state-file.h"
+#include "offline/offline.h"
+#include "tool/die.h"
+#include "tool/dmioctl-value.h"
+#include "tool/options.h"
+#include "tool/rpc-client.h"
+#include "tool/service/boot-mounts.h"
+#include "tool/service/daemon.h"
+#include "tool/service/register.h"
+#include "tool/service/service.h"
+
+struct registration
+registration_new (void)
+{
+  return (struct registration){ .legs = g_ptr_array_new_with_free_func (g_free),
+                                .logs = g_ptr_array_new_with_free_func (g_free) };
+}
+
+void
+registration_clear (struct registration *r)
+{
+  g_free (r->uuid);
+  g_ptr_array_unref (r->legs);
+  g_ptr_array_unref (r->logs);
+}
+
+void
+register_add_legs (struct registration *r, const struct log_description *log)
+{
+  for (const struct log_leg_description *leg = log->legs; leg < log->legs + log->num_legs; leg++)
+    if (leg->state != DM_LOG_VACANT && leg->names.id != NULL)
+      g_ptr_array_add (r->legs, g_strconcat (leg->names.id, leg->names.options, NULL));
+}
 
 static void
 check_writable (const char *path)
@@ -67,8 +87,10 @@ register_reserve (const char *name)
 }
 
 void
-register_check_path (const char *path)
+register_check_path (const struct spec *spec)
 {
+  const char *path = spec->absolute;
+
   if (mirrors_use_systemd () &&
       (g_str_has_prefix (path, "/tmp/") || g_str_has_prefix (path, "/var/tmp/")))
     die (
@@ -98,18 +120,6 @@ sync_directory_of (const char *path)
   close (fd);
 }
 
-GPtrArray *
-register_members (const struct registration *what)
-{
-  GPtrArray *all = g_ptr_array_new_with_free_func (g_free);
-
-  for (guint i = 0; i < what->legs->len; i++)
-    g_ptr_array_add (all, g_strconcat ("region=", what->legs->pdata[i], NULL));
-  for (guint i = 0; i < what->logs->len; i++)
-    g_ptr_array_add (all, g_strconcat ("log=", what->logs->pdata[i], NULL));
-  return all;
-}
-
 void
 register_write (const struct mirror *mirror, const struct registration *what)
 {
@@ -123,8 +133,7 @@ register_write (const struct mirror *mirror, const struct registration *what)
                                      "server keeps the present ones in the file of state=",
                    mirror->name, what->uuid);
   if (what->is_shared)
-    g_string_append_printf (text, "log-quorum=majority\nretry=yes\ntimeout=%d\n",
-                            REGISTER_SHARED_TIMEOUT);
+    g_string_append_printf (text, "log-quorum=majority\nretry=yes\ntimeout=%d\n", SHARED_TIMEOUT);
   else {
     g_string_append (text, "degraded=auto\n");
     append_values (text, "state", &mirror->state, 1);
@@ -211,16 +220,20 @@ register_finish (const struct mirror *mirror)
   register_print_uri (mirror);
 }
 
-/* PLACE is followed by options, a quote or the end of the line. */
+/* True if the SPEC TEXT is LOCATION, with or without options. */
 static bool
-file_names (const char *path, const char *place)
+is_at (const char *text, const char *location)
 {
-  g_autofree char *text = NULL;
+  return g_str_has_prefix (text, location) && strchr (",", text[strlen (location)]) != NULL;
+}
 
-  g_file_get_contents (path, &text, NULL, NULL);
-  for (const char *at = text; at != NULL && (at = strstr (at, place)) != NULL; at++)
-    if ((at == text || strchr ("=\"' \n", at[-1]) != NULL) &&
-        strchr (",\"'\r\n", at[strlen (place)]) != NULL)
+static bool
+config_names (const struct mirror *mirror, const char *key, const char *value)
+{
+  g_auto (GStrv) values = config_file_values (mirror->config, key);
+
+  for (char **each = values; *each != NULL; each++)
+    if (is_at (*each, value))
       return true;
   return false;
 }
@@ -228,46 +241,43 @@ file_names (const char *path, const char *place)
 bool
 register_is_of (const struct mirror *mirror, const char *uuid)
 {
-  return file_names (mirror->config, uuid);
+  return config_names (mirror, "volume", uuid);
 }
 
-/* The name of a disk may be another's, or a clone's, by now. */
-static enum record_hardware
-hardware_of (const struct mirror *mirror, const struct inspection *seen)
+static gboolean
+spec_is_at (const void *spec, const void *location)
+{
+  return is_at (((const struct spec *)spec)->text, location);
+}
+
+/* Recorded hardware decides, since the name of a disk may be another's, or a clone's, by now. */
+static bool
+has_member (const struct mirror *mirror, const char *location, const struct inspection *seen)
 {
   struct state_file state;
-  g_autofree char *error = NULL;
-  const enum record_hardware hardware =
-    state_file_read (mirror->state, &state, &error) ?
-      record_hardware (state.hardware->str, identity_text (&seen->identity),
-                       identity_text (&seen->medium->hardware)) :
-      HARDWARE_NOT_KNOWN;
+
+  state_file_read (mirror->state, &state, NULL);
+
+  const enum record_hardware hardware = record_hardware (
+    state.hardware->str, identity_text (&seen->identity), identity_text (&seen->medium->hardware));
+  const bool is_named =
+    config_names (mirror, "region", location) || config_names (mirror, "log", location) ||
+    g_ptr_array_find_with_equal_func (state.regions, location, spec_is_at, NULL) ||
+    g_ptr_array_find_with_equal_func (state.logs, location, spec_is_at, NULL);
 
   state_file_clear (&state);
-  return hardware;
+  return hardware != HARDWARE_NOT_KNOWN ? hardware == HARDWARE_SAME : is_named;
 }
 
 struct mirror *
-register_find (const char *uuid, const char *place, const struct inspection *seen)
+register_find (const char *uuid, const char *location, const struct inspection *seen)
 {
   g_autofree char *error = NULL;
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
 
-  for (unsigned int i = 0; mirrors != NULL && i < mirrors->len; i++) {
-    const struct mirror *mirror = mirrors->pdata[i];
-
-    if (place == NULL && register_is_of (mirror, uuid))
+  for (unsigned int i = 0; mirrors != NULL && i < mirrors->len; i++)
+    if (register_is_of (mirrors->pdata[i], uuid) &&
+        (location == NULL || has_member (mirrors->pdata[i], location, seen)))
       return g_ptr_array_steal_index (mirrors, i);
-    if (place == NULL)
-      continue;
-
-    const enum record_hardware hardware = hardware_of (mirror, seen);
-
-    if (file_names (mirror->config, uuid) &&
-        (hardware != HARDWARE_NOT_KNOWN ?
-           hardware == HARDWARE_SAME :
-           file_names (mirror->config, place) || file_names (mirror->state, place)))
-      return g_ptr_array_steal_index (mirrors, i);
-  }
   return NULL;
 }

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Makes a mirror known by a name, and forgets it.  These functions exit with a message if they
+/* Registers a mirror under a name, and forgets it.  These functions exit with a message if they
  * fail.
  */
 
@@ -13,36 +13,39 @@
 #include "inspect/inspect.h"
 #include "tool/names.h"
 
-/* The timeout= of a volume on machines: for so many seconds one that has died holds up clients. */
-#define REGISTER_SHARED_TIMEOUT 5
-
 /* What the configuration says. */
-struct registration {
-  const char *uuid;
+typedef struct registration {
+  char *uuid;
   GPtrArray *legs, *logs; /* SPECs with absolute paths */
   bool is_shared;         /* it is on machines, and other hosts can serve it, too */
   bool is_new;            /* it has just been made, with its state file */
-};
+} Registration;
 
-/* Check that its name is free and that a server could be started for it. */
+/* It has no members yet, and owns what is put into it. */
+extern struct registration registration_new (void);
+extern void registration_clear (struct registration *r);
+
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC (Registration, registration_clear)
+
+/* Add the legs that LOG records. */
+extern void register_add_legs (struct registration *r, const struct log_description *log);
+
+/* Check that the name is free and that a server could be started for it. */
 extern void register_check_free (const struct mirror *mirror);
 
-/* Lock NAME, and do that. */
+/* Lock NAME, check it in that way, and defer signals. */
 extern struct mirror *register_reserve (const char *name);
 
-/* Remove a state file that is left of one whose configuration was removed by hand. */
+/* Remove a state file that is left of a mirror whose configuration was removed by hand. */
 extern void register_remove_state (const struct mirror *mirror);
 
-/* Exit if the server could not see the file at PATH, which is absolute. */
-extern void register_check_path (const char *path);
+/* Exit if the server could not see the file of SPEC. */
+extern void register_check_path (const struct spec *spec);
 
 /* Write the configuration and start the mirror.  Until register_finish, die undoes that. */
 extern void register_start (const struct mirror *mirror, const struct registration *what);
 
-/* The parameters region= and log= for it, in an array that frees them. */
-extern GPtrArray *register_members (const struct registration *what);
-
-/* Replace the configuration, at once and durably. */
+/* Replace the configuration, atomically and durably. */
 extern void register_write (const struct mirror *mirror, const struct registration *what);
 
 /* Enable the mirror for the next boot, and print its URI.  Then die undoes nothing any more. */
@@ -54,13 +57,13 @@ extern void register_print_uri (const struct mirror *mirror);
 /* Stop and disable the mirror, and remove its files except for the log. */
 extern void register_forget (const struct mirror *mirror);
 
-/* True if it has a configuration, and that is for the volume UUID. */
+/* True if the mirror has a configuration, and that is for the volume UUID. */
 extern bool register_is_of (const struct mirror *mirror, const char *uuid);
 
-/* Returns the known mirror with that UUID whose configuration or state names PLACE, or whose
- * state has the disk that is SEEN there; or NULL.  Without PLACE, any with that UUID.
+/* Returns the known mirror with that UUID whose configuration or state names LOCATION, or whose
+ * state has the disk that is SEEN there; or NULL.  Without LOCATION, any with that UUID.
  */
-extern struct mirror *register_find (const char *uuid, const char *place,
+extern struct mirror *register_find (const char *uuid, const char *location,
                                      const struct inspection *seen);
 
 #endif /* DMIO_TOOL_SERVICE_REGISTER_H */

@@ -7,22 +7,26 @@
 
 #include <config.h>
 
+#include <grp.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#include "tool/service/daemon.h"
+#include "config/account.h"
 #include "tool/die.h"
-#include "tool/service/owner.h"
 #include "tool/dmioctl-server.h"
-#include "tool/service/service.h"
+#include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
+#include "tool/service/daemon.h"
+#include "tool/service/service.h"
 
 /* Seconds for the first answer of a server that has assembled its mirror. */
-#define PATIENCE 60
-/* For a server that has just heard of a takeover. */
+#define START_TIMEOUT 60
+/* The time that a server needs to end when it has just heard of a takeover. */
 #define END_USEC G_USEC_PER_SEC
-/* Tenths of a second for one that was killed during a hang to close its sockets. */
+/* Tenths of a second for a server that was killed during a hang to close its sockets. */
 #define CLOSE_TRIES 25
 
 enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
@@ -100,7 +104,7 @@ read_journal (const struct mirror *mirror, int64_t since)
   return out;
 }
 
-/* The unit of a shared mirror tries again and again.  That is wanted only on its host. */
+/* The unit of a shared mirror retries for ever, which is wanted only on the host that serves it. */
 static void
 settle_retries (const struct mirror *mirror)
 {
@@ -138,7 +142,64 @@ start_units (const struct mirror *mirror, bool takeover, char **said)
 }
 
 /*----------------------------------------------------------------------
- * With and without it
+ * The owner of the socket
+ */
+
+char *
+owner_of_socket (const struct mirror *mirror)
+{
+  struct stat st;
+
+  if (lstat (mirror->socket, &st) == -1)
+    return NULL;
+
+  const bool has_group = st.st_mode & S_IWGRP && st.st_gid != getegid ();
+  const struct passwd *user = getpwuid (st.st_uid);
+  const struct group *group = has_group ? getgrgid (st.st_gid) : NULL;
+  g_autofree char *uid = g_strdup_printf ("%u", st.st_uid),
+                  *gid = g_strdup_printf ("%u", st.st_gid);
+
+  if (st.st_uid == geteuid () && !has_group)
+    return NULL;
+  return g_strjoin (":", user != NULL ? user->pw_name : uid,
+                    group != NULL ? group->gr_name :
+                    has_group     ? gid :
+                                    NULL,
+                    NULL);
+}
+
+static bool
+is_same_account (const char *one, const char *other)
+{
+  g_autofree char *error = NULL;
+  struct account a, b;
+
+  return account_parse (one, &a, &error) && account_parse (other, &b, &error) &&
+         (a.user != (uid_t)-1 ? a.user : geteuid ()) == b.user && a.group == b.group;
+}
+
+void
+owner_keep (const struct mirror *mirror, const char *owner)
+{
+  g_autoptr (GVariant) status = owner != NULL ? survey_status (mirror, 1) : NULL;
+  g_autoptr (GVariant) settings =
+    status != NULL ? g_variant_lookup_value (status, "settings", G_VARIANT_TYPE_VARDICT) : NULL;
+  g_autofree char *setting = g_strconcat ("owner=", owner, NULL), *error = NULL;
+
+  if (settings == NULL || is_same_account (value_get_string (settings, "owner") ?: "", owner))
+    return;
+
+  g_autoptr (GVariant) result =
+    try_to_call_mirror (mirror, "set", g_variant_new_parsed ("{'setting': <%s>}", setting), &error);
+
+  if (result != NULL)
+    note ("the socket had been given to %s, which is recorded now: %s", owner, setting);
+  else
+    note ("the socket had been given to %s, but that cannot be recorded: %s", owner, error);
+}
+
+/*----------------------------------------------------------------------
+ * With and without systemd
  */
 
 static bool
@@ -182,7 +243,7 @@ check_no_server (const struct mirror *mirror)
          mirror->name, mirror->name);
 }
 
-/* A server that was taken over ends when it is asked to confirm that it was not. */
+/* A server that was taken over finds that out, and ends, when it is asked to confirm its term. */
 static bool
 serves (const struct mirror *mirror)
 {
@@ -221,7 +282,7 @@ service_start (const struct mirror *mirror, bool takeover)
   pass_on (said);
   if (!started)
     die ("mirror '%s' has not started", mirror->name);
-  if (!answers (mirror, PATIENCE))
+  if (!answers (mirror, START_TIMEOUT))
     die ("mirror '%s' does not answer after its start; see %s", mirror->name,
          systemd ? "the journal" : mirror->messages);
   owner_keep (mirror, owner);

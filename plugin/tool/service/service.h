@@ -20,12 +20,22 @@ extern bool service_start (const struct mirror *mirror, bool takeover);
 /* Returns when the server has ended; false if none was running. */
 extern bool service_stop (const struct mirror *mirror);
 
-/* Have it started at each boot, and scrubbed each month; without systemd, say that this is not
- * possible.  service_disable undoes that; if that fails it says so, and returns.
+/* Have the mirror started at each boot, and scrubbed each month; without systemd, say that this is
+ * not possible.  service_disable undoes that; if that fails it says so, and returns.
  */
 extern void service_enable (const struct mirror *mirror);
 extern void service_disable (const struct mirror *mirror);
 /* The same for the timer of its backup, which the user has enabled. */
 extern void service_end_backups (const struct mirror *mirror);
+
+/* Returns to whom the socket has been given, as a value of owner=, to be freed with g_free; NULL if
+ * it is this user's alone, or is not there.
+ */
+extern char *owner_of_socket (const struct mirror *mirror);
+
+/* Record OWNER, which may be NULL, unless the mirror has that already or does not answer.  So a
+ * chown(1) of the socket outlasts its server.
+ */
+extern void owner_keep (const struct mirror *mirror, const char *owner);
 
 #endif /* DMIO_TOOL_SERVICE_H */

@@ -3,23 +3,19 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See volume.h. */
-
 #include <config.h>
 
-#include "tool/die.h"
-#include "tool/volume.h"
+#include "offline/offline.h"
 
 static void
 on_message (void *context, GLogLevelFlags level, const char *text)
 {
-  static GMutex lock;
-  const struct own_volume *own = context;
+  struct own_volume *own = context;
 
   if (level <= own->least) {
-    g_mutex_lock (&lock);
-    g_ptr_array_add (own->said, g_strdup (text));
-    g_mutex_unlock (&lock);
+    g_mutex_lock (&own->lock);
+    g_ptr_array_add (own->messages, g_strdup (text));
+    g_mutex_unlock (&own->lock);
   }
 }
 
@@ -33,18 +29,18 @@ on_notice (void *context, const struct notice *notice)
 static void
 on_takeover (void *context, const char *text)
 {
-  note ("%s", text);
+  ((const struct own_volume *)context)->task->report ("%s", text);
 }
 
 bool
-own_volume_open (struct own_volume *own, const GPtrArray *parameters, bool fills)
+own_volume_open (struct own_volume *own, const GPtrArray *parameters)
 {
   const struct volume_owner owner = {
     .notices = { .fn = on_notice, .context = own },
     .message = on_message,
     .taken_over = on_takeover,
     .context = own,
-    .fills = fills,
+    .fills = own->fills,
     .is_reader = true,
     .is_dry_run = own->is_dry_run,
   };
@@ -52,7 +48,7 @@ own_volume_open (struct own_volume *own, const GPtrArray *parameters, bool fills
 
   for (guint i = 0; i < parameters->len; i++)
     args[i] = parameters->pdata[i];
-  own->said = g_ptr_array_new_with_free_func (g_free);
+  own->messages = g_ptr_array_new_with_free_func (g_free);
   own->volume = volume_from_args (args, &owner, &own->error);
   return own->volume != NULL;
 }
@@ -62,11 +58,23 @@ own_volume_clear (struct own_volume *own)
 {
   g_clear_pointer (&own->volume, volume_free);
   g_clear_pointer (&own->error, g_free);
-  g_clear_pointer (&own->said, g_ptr_array_unref);
+  g_clear_pointer (&own->messages, g_ptr_array_unref);
 }
 
 void
 own_volume_add (GPtrArray *parameters, const char *key, const char *value)
 {
   g_ptr_array_add (parameters, g_strconcat (key, "=", value, NULL));
+}
+
+GPtrArray *
+own_volume_parameters (const GPtrArray *legs, const GPtrArray *logs)
+{
+  GPtrArray *all = g_ptr_array_new_with_free_func (g_free);
+
+  for (guint i = 0; i < legs->len; i++)
+    own_volume_add (all, "region", legs->pdata[i]);
+  for (guint i = 0; i < logs->len; i++)
+    own_volume_add (all, "log", logs->pdata[i]);
+  return all;
 }

@@ -3,21 +3,21 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* Finds signs of an outside write to a file or disk during a backup (B5): its mtime has moved
+ * between our own writes, or inotify reports that another program has had it open.
+ */
+
 #include <config.h>
 
 #include <sys/inotify.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include <glib.h>
-
+#include "backup/target/target-private.h"
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
-#include "tool/backup/watch.h"
-#include "tool/die.h"
 
 struct watch {
-  int file;   /* -1: its time shows nothing */
+  int file;   /* -1: its mtime shows nothing */
   int events; /* -1: there are none */
   uint64_t mtime;
   unsigned int openers; /* an estimate, since equal events are merged */
@@ -33,21 +33,21 @@ mtime_of (const struct watch *w)
 }
 
 struct watch *
-watch_new (const struct block_device *bdev, bool by_time)
+watch_new (struct task *task, const struct block_device *bdev, bool by_mtime)
 {
   struct watch *w = g_new (struct watch, 1);
 
   *w = (struct watch){ .file = -1, .events = -1 };
   if (bdev->file == NULL)
     return w;
-  w->file = by_time ? bdev->file->fd : -1;
+  w->file = by_mtime ? bdev->file->fd : -1;
   w->events = inotify_init1 (IN_NONBLOCK | IN_CLOEXEC);
   w->has_sign =
     w->events == -1 || inotify_add_watch (w->events, bdev->name, IN_OPEN | IN_CLOSE) == -1;
   if (w->has_sign)
-    note ("%s: cannot be watched for other writers (%m), so all of it is read back; raise "
-          "fs.inotify.max_user_instances and max_user_watches",
-          bdev->name);
+    task->report ("%s: cannot be watched for other writers (%m), so all of it is read back; raise "
+                  "fs.inotify.max_user_instances and max_user_watches",
+                  bdev->name);
   watch_resume (w);
   return w;
 }
@@ -61,7 +61,7 @@ watch_free (struct watch *w)
 }
 
 bool
-watch_look (struct watch *w)
+watch_poll (struct watch *w)
 {
   struct inotify_event event; /* that of a file has no name */
 

@@ -3,6 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* I/O to a backup and its metadata. */
+
 #include <config.h>
 
 #include <errno.h>
@@ -10,9 +12,8 @@
 #include <semaphore.h>
 #include <unistd.h>
 
+#include "backup/target/target-private.h"
 #include "block-device/file/open-file.h"
-#include "tool/backup/io.h"
-#include "tool/die.h"
 
 #define DEPTH 16
 
@@ -21,12 +22,12 @@ struct window {
   bool has_failed; /* atomic */
 };
 
-static void
-check (const struct io_region *region, enum dm_io_op op, int err)
+static bool
+check (struct task *task, const struct io_region *region, enum dm_io_op op, int err)
 {
-  if (err != 0)
-    die ("%s: cannot be %s: %s; mend that, and try again", region->bdev->name,
-         op == DM_IO_READ ? "read" : "written", g_strerror (err));
+  return err == 0 ||
+         task_fail (task, "%s: cannot be %s: %s; mend that, and try again", region->bdev->name,
+                    op == DM_IO_READ ? "read" : "written", g_strerror (err));
 }
 
 static int
@@ -52,17 +53,11 @@ run (const struct io_region *region, enum dm_io_op op, sector_t at, sector_t cou
   return result.error != 0 ? result.error : err;
 }
 
-void
-backup_io (const struct io_region *region, enum dm_io_op op, sector_t at, sector_t count,
-           void *data)
+bool
+backup_io (struct task *task, const struct io_region *region, enum dm_io_op op, sector_t at,
+           sector_t count, void *data)
 {
-  check (region, op, run (region, op, at, count, data));
-}
-
-void
-backup_io_flush (const struct io_region *region)
-{
-  backup_io (region, DM_IO_FLUSH, 0, 0, NULL);
+  return check (task, region, op, run (region, op, at, count, data));
 }
 
 static void
@@ -82,8 +77,9 @@ take_slot (struct window *w)
     continue;
 }
 
-void
-backup_io_write (const struct io_region *image, struct extents extents, const GPtrArray *batch)
+bool
+backup_io_write (struct task *task, const struct io_region *image, struct extents extents,
+                 const GPtrArray *batch)
 {
   struct dm_io_result *results = g_new0 (struct dm_io_result, batch->len);
   struct window w = { .has_failed = false };
@@ -100,20 +96,23 @@ backup_io_write (const struct io_region *image, struct extents extents, const GP
     };
 
     take_slot (&w);
-    check (image, DM_IO_WRITE,
-           submit (image, request, extent->index * extents.each,
-                   extents_sectors (extents, extent->index), extent->data));
+    if (!check (task, image, DM_IO_WRITE,
+                submit (image, request, extent->index * extents.each,
+                        extents_sectors (extents, extent->index), extent->data)))
+      on_done (1, &w);
   }
   for (unsigned int i = 0; i < DEPTH; i++)
     take_slot (&w);
   sem_destroy (&w.free);
   for (unsigned int i = 0; i < batch->len; i++)
-    check (image, DM_IO_WRITE, results[i].error);
+    check (task, image, DM_IO_WRITE, results[i].error);
   g_free (results);
+  return task_is_ok (task) && backup_io (task, image, DM_IO_FLUSH, 0, 0, NULL);
 }
 
 uint64_t
-backup_io_digest (const struct io_region *image, struct extents extents, uint64_t index)
+backup_io_digest (struct task *task, const struct io_region *image, struct extents extents,
+                  uint64_t index)
 {
   const sector_t at = index * extents.each, count = extents_sectors (extents, index);
   const uint64_t bytes = count * DM_IO_SECTOR_SIZE;
@@ -131,17 +130,29 @@ backup_io_digest (const struct io_region *image, struct extents extents, uint64_
   const uint64_t digest = err == 0 ? digest_of (data, count) : DIGEST_UNKNOWN;
   g_free (data);
   if (err != EIO || bdev_is_away (image->bdev))
-    check (image, DM_IO_READ, err);
+    check (task, image, DM_IO_READ, err);
   return digest;
 }
 
-void
-backup_io_resize (struct io_region *region, sector_t sectors)
+bool
+backup_io_resize (struct task *task, struct io_region *region, sector_t sectors)
 {
   const uint64_t bytes = sectors * DM_IO_SECTOR_SIZE;
 
   if (bdev_size (region->bdev) < bytes && ftruncate (region->bdev->file->fd, (off_t)bytes) == -1)
-    die ("%s: cannot get %" PRIu64 " bytes: %m; name another place", region->bdev->name, bytes);
+    return task_fail (task, "%s: cannot get %" PRIu64 " bytes: %m; name another place",
+                      region->bdev->name, bytes);
   bdev_grown (region->bdev);
   region->count = dm_bdev_sectors (region->bdev);
+  return true;
+}
+
+struct block_device *
+backup_io_open (const char *path, char **why)
+{
+  AUTO_SPEC *spec = spec_of_path (path, false);
+  const struct permit permit = permit_of_user (NULL);
+
+  return write_gate_open (spec, &permit, &(struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED },
+                          why);
 }

@@ -3,39 +3,29 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See create/image.h.  The image goes through the volume, so that it gets its checksums at once.
- */
+/* The image of --from is written through the volume, so that it gets its checksums at once. */
 
 #include <config.h>
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/target/target.h"
 #include "base/memory.h"
-#include "block-device/block-device.h"
 #include "block-device/file/open-file.h"
-#include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
+#include "create/create-private.h"
 #include "inspect/contents.h"
-#include "inspect/inspect.h"
 #include "inspect/mounted.h"
-#include "tool/backup/verify.h"
-#include "tool/die.h"
-#include "tool/create/image.h"
-#include "tool/disks/label.h"
-#include "tool/progress.h"
-#include "tool/create/source-leg.h"
 
 /* In bytes: the smallest hole, what is read at a time, and the most zeroes of one request. */
 #define BLOCK ((uint64_t)4096)
-#define PIECE ((uint64_t)4 << 20)
+#define READ_BYTES ((uint64_t)4 << 20)
 #define MOST_ZEROES ((uint64_t)256 << 20)
 
-/* Of a labelled disk it is the volume, as large as its log says if that can be read. */
+/* A labelled disk stands for the volume on it, which is as large as its log says, if readable. */
 static struct spec *
 parse_image (const char *text, char **error)
 {
@@ -53,125 +43,133 @@ parse_image (const char *text, char **error)
   return leg != NULL ? g_steal_pointer (&leg) : g_steal_pointer (&given);
 }
 
-/* If so, its label is left out. */
+/* True if the image is a backup that may be copied.  Its metadata is left out. */
 static bool
-is_backup (struct image *image)
+use_backup (struct source_image *image)
 {
-  struct backup_label label;
-  const bool found = backup_label_find (&label, image->spec, &image->region);
-  const char *flaw = !found && label.is_sidecar ? "its label is damaged" : NULL;
+  struct backup_metadata meta;
+  const bool found = backup_find (&meta, image->task, image->spec, &image->region);
+  const char *flaw = !found && meta.is_sidecar ? "its label is damaged" : NULL;
 
-  if (found && !backup_is_whole (&label, &image->region, true))
-    flaw = backup_label_flaw (&label.header);
-  if (flaw != NULL && !image->salvage)
-    die ("--from %s: is a backup that is not whole: %s; use another backup, or say --salvage to "
-         "copy it as it is; while its mirror runs, 'dmioctl backup --full --overwrite' mends it",
-         image->spec->text, flaw);
+  if (found && !backup_is_consistent (&meta, &image->region, true))
+    flaw = backup_flaw (&meta.header);
+  backup_close (&meta);
+  if (flaw != NULL && (!image->salvage || !task_is_ok (image->task)))
+    return image_fail (
+      image,
+      "is a backup that is not whole: %s; use another backup, or say --salvage to copy it as it "
+      "is; while its mirror runs, 'dmioctl backup --full --overwrite' mends it",
+      flaw);
   if (flaw != NULL)
-    note ("--from %s: is a backup that is not whole: %s", image->spec->text, flaw);
-  if (found && !label.is_sidecar) {
-    image->region.count = label.header.extents.volume;
+    image_report (image, "is a backup that is not whole: %s", flaw);
+  if (found && !meta.is_sidecar) {
+    image->region.count = meta.header.extents.volume;
     image->size = image->region.count * DM_IO_SECTOR_SIZE;
   }
-  backup_label_close (&label);
   return found;
 }
 
-/* A backup or a leg holds whatever its volume does. */
-static void
-check_raw (const struct image *image)
+/* Not for a backup or a leg, which holds whatever its volume does. */
+static bool
+check_raw (const struct source_image *image)
 {
   const char *format = contents_image_format (image->region.bdev, image->region.sector);
 
   if (format != NULL)
-    die ("--from %s: is a %s image, not a raw one; make a raw copy with 'qemu-img convert -O raw', "
-         "or serve it with 'qemu-nbd -r -f %s' and name that NBD URI",
-         image->spec->text, format, format);
+    return image_fail (image,
+                       "is a %s image, not a raw one; make a raw copy with 'qemu-img convert -O "
+                       "raw', or serve it with 'qemu-nbd -r -f %s' and name that NBD URI",
+                       format, format);
+  if (image->spec->has_sector || !contents_are_of_mirror (&image->region))
+    return true;
 
   g_autoptr (Inspections) all = inspections_new ();
   const char *overlay = inspect (all, image->spec)->medium->overlay;
 
-  if (!image->spec->has_sector && overlay != NULL && contents_are_of_mirror (&image->region))
-    die ("--from %s: was a leg, and has got %s since; to copy the whole disk as it is, add "
-         ",sector=0; for the "
-         "leg, first use 'dmioctl label repair --overwrite'",
-         image->spec->text, overlay);
-  if (!image->spec->has_sector && contents_are_of_mirror (&image->region))
-    die ("--from %s: begins with the label or the log of a mirror, and not with its data; if it is "
-         "the image of a disk, "
-         "name the device that 'losetup --read-only --find --show' makes of it; to copy it as it "
-         "is, add ,sector=0",
-         image->spec->text);
+  if (overlay != NULL)
+    return image_fail (image,
+                       "was a leg, and has got %s since; to copy the whole disk as it is, add "
+                       ",sector=0; for the leg, first use 'dmioctl label repair --overwrite'",
+                       overlay);
+  return image_fail (image,
+                     "begins with the label or the log of a mirror, and not with its data; if it "
+                     "is the image of a disk, name the device that 'losetup --read-only --find "
+                     "--show' makes of it; to copy it as it is, add ,sector=0");
 }
 
-/* Its own lock would keep the volume out. */
-static void
-use_volume (struct image *image, char *const *places)
+static bool
+open_locked (struct source_image *image, char **why)
 {
-  AUTO_SPEC *log = source_leg_find_log (image->spec, image->region.bdev, image->salvage);
   const struct dm_bdev_options options = { .flags = image->spec->is_uri ? 0 : DM_BDEV_BUFFERED };
 
-  if (log == NULL) {
-    check_raw (image);
-    return;
-  }
-  dm_bdev_close (g_steal_pointer (&image->region.bdev));
-  if (source_leg_open (&image->source, image->spec, log, places, image->salvage))
-    image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
-  else if ((image->region.bdev = inspect_open_with (image->spec->device, options, NULL)) == NULL)
-    die ("--from %s: %m", image->spec->text);
+  image->region.bdev = inspect_open_with (image->spec->device, options, why);
+  return image->region.bdev != NULL;
 }
 
-void
-image_open (struct image *image, const char *text, char *const *places, bool salvage)
+/* A leg is closed first, since our own lock would keep its volume out. */
+static bool
+use_leg_or_raw (struct source_image *image, char *const *targets)
 {
-  const struct dm_bdev_options options = { .flags = nbdev_is_uri (text) ? 0 : DM_BDEV_BUFFERED };
+  AUTO_SPEC *log = source_leg_find_log (image);
+
+  if (log == NULL)
+    return task_is_ok (image->task) && check_raw (image);
+  dm_bdev_close (g_steal_pointer (&image->region.bdev));
+  if (!source_leg_open (image, log, targets))
+    return task_is_ok (image->task) && (open_locked (image, NULL) || image_fail (image, "%m"));
+  image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
+  return true;
+}
+
+bool
+source_image_open (struct source_image *image, const char *text, char *const *targets)
+{
+  struct task *task = image->task;
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
-  struct block_device *bdev;
-  char *why = NULL;
 
   image->spec = parse_image (text, &error);
   if (image->spec == NULL)
-    die ("--from: %s", error);
-  bdev = inspect_open_with (image->spec->device, options, &why);
-  if (bdev == NULL)
-    die ("--from %s: %s", text,
-         why != NULL ? machine_advise (text, errno) ?: why : strerror (errno));
+    return task_fail (task, "--from: %s", error);
+  if (!open_locked (image, &error)) {
+    how = error != NULL ? machine_advise (text, errno) : NULL;
+    return task_fail (task, "--from %s: %s", text, how ?: error ?: strerror (errno));
+  }
+
+  struct block_device *bdev = image->region.bdev;
+
   image->region = contents_whole (bdev);
   image->size = bdev_size (bdev);
   if (image->spec->has_sector || image->spec->has_count) {
     if (!spec_resolve (image->spec, bdev, &image->region, &error))
-      die ("--from: %s", error);
+      return task_fail (task, "--from: %s", error);
     image->size = image->region.count * DM_IO_SECTOR_SIZE;
   }
   if (bdev->endless || image->size == 0)
-    die ("--from %s: %s; name a raw image", text, bdev->endless ? "has no end" : "is empty");
+    return task_fail (task, "--from %s: %s; name a raw image", text,
+                      bdev->endless ? "has no end" : "is empty");
   how = mounted_how (image->spec, image->region.count, &idle);
   if (how != NULL)
-    die ("--from %s: %s, so it may change while it is copied; end that first", text, how);
+    return task_fail (task, "--from %s: %s, so it may change while it is copied; end that first",
+                      text, how);
   image->holds = contents_describe (&image->region);
-  image->salvage = salvage;
-  if (!is_backup (image))
-    use_volume (image, places);
+  return use_backup (image) || (task_is_ok (task) && use_leg_or_raw (image, targets));
 }
 
 void
-image_close (struct image *image)
+source_image_close (struct source_image *image)
 {
   dm_bdev_close (image->region.bdev);
   own_volume_clear (&image->source);
   spec_unref (image->spec);
   g_free (image->holds);
-  *image = (struct image){ .spec = NULL };
 }
 
 struct copy {
-  const struct image *image;
+  const struct source_image *image;
   struct volume *volume;
   bool is_zero;
   uint64_t end; /* of the image, in whole blocks unless the volume ends before */
   GArray *lost; /* uint64_t: the offsets of the blocks that no leg of the source has right */
-  char **error;
 };
 
 /* DATA NULL: zeroes. */
@@ -184,7 +182,8 @@ put (const struct copy *c, const char *data, uint64_t offset, uint64_t length)
     return true;
   return volume_io_write (c->volume, data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES, 0, data,
                           offset / DM_IO_SECTOR_SIZE, length / DM_IO_SECTOR_SIZE, &outcome) ||
-         refuse (c->error, "the image cannot be written to all legs, at offset %" PRIu64, offset);
+         task_fail (c->image->task, "the image cannot be written to all legs, at offset %" PRIu64,
+                    offset);
 }
 
 static bool
@@ -196,9 +195,19 @@ read_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t lengt
                          length / DM_IO_SECTOR_SIZE, &outcome);
 }
 
-/* A block is lost, unless the source cannot be read any more at all. */
 static bool
-get_of_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+is_listed_as_damaged (struct volume *volume, uint64_t offset)
+{
+  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
+  struct damage_range found;
+
+  dm_mirror_get_damage (volume_mirror (volume), list);
+  return damage_find (list, offset / DM_IO_SECTOR_SIZE, 1, DAMAGE_ANY, &found);
+}
+
+/* An unreadable block counts as lost if the source lists it as damaged, or with --salvage. */
+static bool
+get_from_volume (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
   const uint64_t n = MIN (length, c->image->size - offset);
 
@@ -210,12 +219,12 @@ get_of_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t len
 
     if (read_source (c, buffer + at, lost, MIN (BLOCK, n - at)))
       continue;
-    if (!source_leg_has_damage (c->image->source.volume, lost) && !c->image->salvage)
-      return refuse (c->error,
-                     "--from %s: cannot be read at offset %" PRIu64
-                     "; name another leg, or say --salvage to "
-                     "do without what cannot be read",
-                     c->image->spec->text, lost);
+    if (!is_listed_as_damaged (c->image->source.volume, lost) && !c->image->salvage)
+      return image_fail (c->image,
+                         "cannot be read at offset %" PRIu64
+                         "; name another leg, or say --salvage to "
+                         "do without what cannot be read",
+                         lost);
     memset (buffer + at, 0, MIN (BLOCK, n - at));
     g_array_append_val (c->lost, lost);
   }
@@ -238,8 +247,7 @@ get (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
   if (ok && tail > 0)
     ok = region->bdev->file != NULL && pread (region->bdev->file->fd, buffer + (whole - offset),
                                               tail, (off_t)whole) == (ssize_t)tail;
-  return ok || refuse (c->error, "--from %s: cannot be read at offset %" PRIu64,
-                       c->image->spec->text, offset);
+  return ok || image_fail (c->image, "cannot be read at offset %" PRIu64, offset);
 }
 
 static bool
@@ -250,9 +258,9 @@ is_zero_block (const char *buffer, uint64_t at, uint64_t length)
 
 /* One request for each run of data, and of zeroes. */
 static bool
-copy_piece (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+copy_range (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
-  if (!(c->image->source.volume != NULL ? get_of_source : get) (c, buffer, offset, length))
+  if (!(c->image->source.volume != NULL ? get_from_volume : get) (c, buffer, offset, length))
     return false;
   for (uint64_t begin = 0, end; begin < length; begin = end) {
     const bool zero = is_zero_block (buffer, begin, length);
@@ -290,7 +298,6 @@ hole_at (const struct copy *c, uint64_t offset)
 static bool
 pass_on_damage (const struct copy *c)
 {
-  const char *const from = c->image->spec->text;
   bool are_marked = true;
 
   if (c->lost->len == 0)
@@ -303,45 +310,43 @@ pass_on_damage (const struct copy *c)
                      g_array_index (c->lost, uint64_t, 0));
 
   if (!are_marked && !c->image->salvage)
-    return refuse (c->error,
-                   "--from %s: %s, and only checksums can mark them in the copy; leave out "
-                   "--no-integrity, or say "
-                   "--salvage to get zeroes there",
-                   from, which);
-  note ("--from %s: %s; %s", from, which,
-        are_marked ? "in the copy they cannot be read until they are written, and 'dmioctl scrub "
-                     "status' lists them" :
-                     "the copy has zeroes there");
+    return image_fail (c->image,
+                       "%s, and only checksums can mark them in the copy; leave out "
+                       "--no-integrity, or say "
+                       "--salvage to get zeroes there",
+                       which);
+  image_report (c->image, "%s; %s", which,
+                are_marked ?
+                  "in the copy they cannot be read until they are written, and 'dmioctl scrub "
+                  "status' lists them" :
+                  "the copy has zeroes there");
   return true;
 }
 
 bool
-image_copy (const struct image *image, struct volume *volume, bool is_zero, char **error)
+source_image_copy (const struct source_image *image, struct volume *volume, bool is_zero)
 {
   const uint64_t size = dm_mirror_sectors (volume_mirror (volume)) * DM_IO_SECTOR_SIZE;
   g_autoptr (GArray) lost = g_array_new (FALSE, FALSE, sizeof (uint64_t));
   const struct copy c = {
-    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), lost, error,
+    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), lost,
   };
-  char *buffer = g_aligned_alloc (1, PIECE, BLOCK);
-  bool ok = size >= image->size ||
-            refuse (error, "--from %s: has %" PRIu64 " bytes, and the volume only %" PRIu64,
-                    image->spec->text, image->size, size);
-  struct progress bar = { stderr, .what = "copy" };
+  char *buffer = g_aligned_alloc (1, READ_BYTES, BLOCK);
+  bool ok =
+    size >= image->size ||
+    image_fail (image, "has %" PRIu64 " bytes, and the volume only %" PRIu64, image->size, size);
 
   for (uint64_t offset = 0, length; ok && offset < c.end; offset += length) {
     const uint64_t hole = hole_at (&c, offset);
 
-    length = hole > 0 ? hole : MIN (PIECE, c.end - offset);
-    if (die_is_interrupted ())
-      ok = refuse (error, "interrupted");
-    else
-      ok = hole > 0 ? put (&c, NULL, offset, length) : copy_piece (&c, buffer, offset, length);
-    progress_show (&bar, offset + length, c.end, 0);
+    length = hole > 0 ? hole : MIN (READ_BYTES, c.end - offset);
+    ok = task_may_continue (image->task) &&
+         (hole > 0 ? put (&c, NULL, offset, length) : copy_range (&c, buffer, offset, length));
+    image->task->progress (offset + length, c.end);
   }
-  progress_clear (&bar);
+  image->task->progress (0, 0);
   g_aligned_free (buffer);
   if (ok && image->source.volume != NULL)
-    source_leg_report (&image->source, image->spec);
+    source_leg_report (image);
   return ok && pass_on_damage (&c);
 }

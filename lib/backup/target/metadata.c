@@ -1,0 +1,385 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The header of a backup and its table of digests (B2), and the comparison of the image with that
+ * table (B5).
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <xxhash.h>
+
+#include "backup/target/target-private.h"
+#include "base/clock.h"
+#include "block-device/file/open-file.h"
+#include "inspect/contents.h"
+#include "inspect/sidecar.h"
+
+#define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
+#define RANDOM_SAMPLES 16
+
+static uint64_t
+table_blocks (struct extents extents)
+{
+  return (extents_count (extents) + PER_BLOCK - 1) / PER_BLOCK;
+}
+
+sector_t
+backup_metadata_sectors (struct extents extents)
+{
+  return (1 + table_blocks (extents)) * BACKUP_SECTORS;
+}
+
+uint64_t
+backup_least_bytes (struct extents extents)
+{
+  return (extents.volume + backup_metadata_sectors (extents) + BACKUP_SECTORS - 1) /
+         BACKUP_SECTORS * BACKUP_BLOCK;
+}
+
+const char *
+backup_flaw (const struct backup_header *h)
+{
+  return h->state == BACKUP_CHANGED ? "it was changed by somebody else, or is damaged" :
+                                      "the last backup to it has not ended";
+}
+
+static sector_t
+header_at (const struct backup_metadata *m)
+{
+  return backup_header_at (&m->region, m->is_sidecar);
+}
+
+static sector_t
+table_at (const struct backup_metadata *m)
+{
+  return m->is_sidecar ? BACKUP_SECTORS :
+                         header_at (m) - table_blocks (m->header.extents) * BACKUP_SECTORS;
+}
+
+static uint64_t
+hash_table (const struct backup_metadata *m)
+{
+  return XXH3_64bits (m->digests, extents_count (m->header.extents) * sizeof *m->digests);
+}
+
+/*----------------------------------------------------------------------
+ * Reading
+ */
+
+static bool
+read_header (const struct backup_metadata *m, struct backup_header *h)
+{
+  const enum backup_found found = backup_header_read (&m->region, m->is_sidecar, h);
+
+  if (found == BACKUP_OF_LATER_RELEASE)
+    return task_fail (m->task, "%s: is a backup of a later release of dmio; use that",
+                      m->region.bdev->name);
+  return found == BACKUP_FOUND &&
+         backup_metadata_sectors (h->extents) + (m->is_sidecar ? 0 : h->extents.volume) <=
+           m->region.count;
+}
+
+bool
+backup_sidecar_lags (struct task *task, const char *path)
+{
+  g_autofree char *clone = g_strconcat (path, BACKUP_CLONE, NULL);
+  g_autofree char *sidecar = g_strconcat (clone, BACKUP_SIDECAR, NULL);
+  struct backup_metadata m = { task, .is_sidecar = true };
+  struct stat st;
+
+  if (access (clone, F_OK) == 0 || sidecar_file_mode (sidecar) == 0 || stat (path, &st) == -1)
+    return false;
+  m.region = inspect_open (sidecar, NULL);
+
+  const bool lags = m.region.bdev != NULL && read_header (&m, &m.header) &&
+                    m.header.state == BACKUP_WHOLE && m.header.mtime == clock_nsec (st.st_mtim);
+  backup_close (&m);
+  return lags;
+}
+
+enum backup_sidecar
+backup_sidecar_at (const char *path)
+{
+  struct backup_header h;
+  struct stat st;
+
+  if (lstat (path, &st) == -1)
+    return SIDECAR_IS_ABSENT;
+  if (!S_ISREG (st.st_mode) || st.st_size % BACKUP_BLOCK != 0)
+    return SIDECAR_IS_OTHER;
+
+  const struct io_region region = inspect_open (path, NULL);
+  const bool is_ours =
+    region.bdev != NULL &&
+    (backup_header_read (&region, true, &h) == BACKUP_FOUND || contents_are_blank (&region));
+  dm_bdev_close (region.bdev);
+  return is_ours ? SIDECAR_IS_OURS : SIDECAR_IS_OTHER;
+}
+
+static char *
+find_sidecar (struct task *task, const struct spec *spec)
+{
+  if (spec->is_uri || spec->has_sector || spec->has_count)
+    return NULL;
+
+  g_autofree char *path = spec_canonical_path (spec);
+  g_autofree char *sidecar =
+    g_strconcat (path, backup_sidecar_lags (task, path) ? BACKUP_CLONE : "", BACKUP_SIDECAR, NULL);
+  return sidecar_file_mode (sidecar) != 0 ? g_steal_pointer (&sidecar) : NULL;
+}
+
+bool
+backup_is_replica (const struct io_region *image)
+{
+  const struct block_device *bdev = image->bdev;
+
+  return bdev != NULL && bdev->leg_server != NULL && bdev->leg_server->replica.id != 0;
+}
+
+bool
+backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
+             const struct io_region *image)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_SPEC *log = member_find_log (all, spec, NULL);
+  g_autofree char *sidecar = log == NULL ? find_sidecar (task, spec) : NULL, *why = NULL;
+
+  *m = (struct backup_metadata){ task, *image, .is_sidecar = sidecar != NULL };
+  if (sidecar != NULL && (m->region = inspect_open (sidecar, &why)).bdev == NULL)
+    return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
+  return task_is_ok (task) && log == NULL && !backup_is_replica (image) && m->region.bdev != NULL &&
+         read_header (m, &m->header);
+}
+
+bool
+backup_load_table (struct backup_metadata *m)
+{
+  const uint64_t blocks = table_blocks (m->header.extents);
+
+  if (!backup_resize_table (m, m->header.extents) ||
+      !backup_io (m->task, &m->region, DM_IO_READ, table_at (m), blocks * BACKUP_SECTORS,
+                  m->digests))
+    return false;
+  if (m->header.state == BACKUP_WHOLE && hash_table (m) != m->header.table_hash) {
+    m->task->report ("%s: the digests in the label are damaged", m->region.bdev->name);
+    m->header.state = BACKUP_NEW;
+  }
+  if (m->header.state == BACKUP_NEW)
+    memset (m->digests, 0, blocks * BACKUP_BLOCK);
+  return true;
+}
+
+bool
+backup_is_ours (const struct backup_metadata *m)
+{
+  struct backup_header now;
+
+  return read_header (m, &now) && now.writer == m->header.writer;
+}
+
+static void
+detach (struct backup_metadata *m)
+{
+  if (m->is_sidecar)
+    dm_bdev_close (m->region.bdev);
+  m->region.bdev = NULL;
+}
+
+void
+backup_close (struct backup_metadata *m)
+{
+  detach (m);
+  g_clear_pointer (&m->digests, g_free);
+  g_clear_pointer (&m->unsaved, g_free);
+}
+
+/*----------------------------------------------------------------------
+ * Changing
+ */
+
+bool
+backup_resize_table (struct backup_metadata *m, struct extents extents)
+{
+  uint64_t *digests = g_try_malloc0_n (table_blocks (extents), BACKUP_BLOCK);
+
+  if (digests == NULL)
+    return task_fail (m->task, "there is no memory for the digests of the backup");
+  if (m->digests != NULL && m->header.extents.each == extents.each)
+    memcpy (digests, m->digests,
+            MIN (m->header.extents.volume, extents.volume) / extents.each * sizeof *digests);
+  g_free (m->digests);
+  g_free (m->unsaved);
+  m->digests = digests;
+  m->unsaved = g_new0 (bool, table_blocks (extents));
+  m->header.extents = extents;
+  return true;
+}
+
+void
+backup_set_digest (struct backup_metadata *m, uint64_t index, uint64_t digest)
+{
+  m->unsaved[index / PER_BLOCK] |= m->digests[index] != digest;
+  m->digests[index] = digest;
+}
+
+bool
+backup_attach (struct backup_metadata *m, const char *path, const struct io_region *image)
+{
+  detach (m);
+  m->is_sidecar = path != NULL;
+  m->region = *image;
+  if (path == NULL)
+    return true;
+
+  g_autofree char *sidecar = g_strconcat (path, BACKUP_SIDECAR, NULL);
+  const int err = access (sidecar, F_OK) == 0 ?
+                    0 :
+                    write_gate_create (sidecar, BACKUP_BLOCK, &image->bdev->file->st);
+  g_autofree char *why = NULL;
+
+  if (err != 0)
+    return task_fail (m->task, "%s: cannot be made: %s; name a place in another directory", sidecar,
+                      g_strerror (err));
+  m->region.bdev = backup_io_open (sidecar, &why);
+  if (m->region.bdev == NULL)
+    return task_fail (m->task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
+  return backup_io_resize (m->task, &m->region, backup_metadata_sectors (m->header.extents));
+}
+
+static bool
+store_header (const struct backup_metadata *m, char block[BACKUP_BLOCK])
+{
+  return backup_io (m->task, &m->region, DM_IO_WRITE, header_at (m), BACKUP_SECTORS, block) &&
+         backup_io (m->task, &m->region, DM_IO_FLUSH, 0, 0, NULL);
+}
+
+bool
+backup_write_header (struct backup_metadata *m, enum backup_state state)
+{
+  struct backup_header *h = &m->header;
+  char block[BACKUP_BLOCK];
+
+  h->state = state;
+  h->table_hash = state == BACKUP_WHOLE ? hash_table (m) : 0;
+  backup_header_encode (h, block);
+  return store_header (m, block);
+}
+
+/* Scattered changes touch many blocks of the table, so a distant server gets them in one batch. */
+bool
+backup_write_table (struct backup_metadata *m)
+{
+  const uint64_t blocks = table_blocks (m->header.extents);
+  const struct io_region table = { m->region.bdev, m->region.sector + table_at (m),
+                                   blocks * BACKUP_SECTORS };
+  g_autoptr (GPtrArray) batch = g_ptr_array_new_with_free_func (g_free);
+
+  for (uint64_t i = 0; i < blocks; i++)
+    if (m->unsaved[i]) {
+      struct extent *block = extent_new (i, DIGEST_UNKNOWN, BACKUP_BLOCK);
+
+      memcpy (block->data, m->digests + i * PER_BLOCK, BACKUP_BLOCK);
+      g_ptr_array_add (batch, block);
+      m->unsaved[i] = false;
+    }
+  return batch->len == 0 ||
+         backup_io_write (m->task, &table, (struct extents){ table.count, BACKUP_SECTORS }, batch);
+}
+
+bool
+backup_rewrite (struct backup_metadata *m, enum backup_state state)
+{
+  memset (m->unsaved, true, table_blocks (m->header.extents));
+  return backup_write_header (m, BACKUP_NEW) && backup_write_table (m) &&
+         backup_write_header (m, state);
+}
+
+bool
+backup_erase (struct backup_metadata *m)
+{
+  if (!store_header (m, (char[BACKUP_BLOCK]){ 0 }))
+    return false;
+
+  const int err =
+    m->is_sidecar ? write_gate_remove (m->region.bdev->name, &m->region.bdev->file->st) : 0;
+
+  if (err != 0)
+    m->task->report ("%s: is not needed any more, but cannot be removed: %s", m->region.bdev->name,
+                     g_strerror (err));
+  detach (m);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * Verification
+ */
+
+static bool
+differs (const struct backup_metadata *m, const struct io_region *image, uint64_t index)
+{
+  return index < extents_count (m->header.extents) && m->digests[index] != DIGEST_UNKNOWN &&
+         m->digests[index] != backup_io_digest (m->task, image, m->header.extents, index);
+}
+
+static bool
+has_recorded_mtime (const struct backup_metadata *m, const struct io_region *image)
+{
+  struct stat st;
+
+  return stat (image->bdev->name, &st) == 0 && clock_nsec (st.st_mtim) == m->header.mtime;
+}
+
+bool
+backup_samples_differ (const struct backup_metadata *m, const struct io_region *image)
+{
+  const struct extents extents = m->header.extents;
+  const double stride = (double)extents_count (extents) / RANDOM_SAMPLES;
+  /* Partition tables, and superblocks on the whole device or in its first partition. */
+  const sector_t likely[] = { 0, 128, 2048, 2048 + 128, extents.volume - 1 };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (likely); i++)
+    if (differs (m, image, likely[i] / extents.each))
+      return true;
+  for (unsigned int i = 0; i < RANDOM_SAMPLES; i++)
+    if (differs (m, image, (uint64_t)((i + g_random_double ()) * stride)))
+      return true;
+  return false;
+}
+
+bool
+backup_is_suspect (const struct backup_metadata *m, const struct io_region *image)
+{
+  return m->header.state == BACKUP_CHANGED ||
+         (m->header.state != BACKUP_WHOLE && !bdev_is_on_server (image->bdev)) ||
+         (m->is_sidecar && !has_recorded_mtime (m, image)) || backup_samples_differ (m, image);
+}
+
+bool
+backup_verify (struct backup_metadata *m, const struct io_region *image, uint64_t *changed)
+{
+  *changed = 0;
+  for (uint64_t i = 0; i < extents_count (m->header.extents) && task_may_continue (m->task); i++)
+    if (differs (m, image, i)) {
+      backup_set_digest (m, i, DIGEST_UNKNOWN);
+      *changed += extents_sectors (m->header.extents, i) * DM_IO_SECTOR_SIZE;
+    }
+  return task_is_ok (m->task);
+}
+
+bool
+backup_is_consistent (struct backup_metadata *m, const struct io_region *image, bool full)
+{
+  uint64_t changed;
+
+  if (backup_load_table (m) && m->header.state == BACKUP_WHOLE &&
+      (full || backup_is_suspect (m, image)) && backup_verify (m, image, &changed) && changed > 0)
+    m->header.state = BACKUP_CHANGED;
+  return task_is_ok (m->task) && m->header.state == BACKUP_WHOLE;
+}

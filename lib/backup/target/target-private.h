@@ -1,0 +1,90 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The parts of a backup target. */
+
+#ifndef DMIO_BACKUP_TARGET_PRIVATE_H
+#define DMIO_BACKUP_TARGET_PRIVATE_H
+
+#include "backup/target/target.h"
+
+/*----------------------------------------------------------------------
+ * io.c
+ */
+
+/* AT counts from the start of REGION. */
+extern bool backup_io (struct task *task, const struct io_region *region, enum dm_io_op op,
+                       sector_t at, sector_t count, void *data);
+/* Write each struct extent of BATCH, several at a time, and flush. */
+extern bool backup_io_write (struct task *task, const struct io_region *image,
+                             struct extents extents, const GPtrArray *batch);
+/* The digest of an extent of IMAGE; DIGEST_UNKNOWN if it has a bad sector, or is beyond the end. */
+extern uint64_t backup_io_digest (struct task *task, const struct io_region *image,
+                                  struct extents extents, uint64_t index);
+/* Give the file of REGION at least that size, and make REGION all of it. */
+extern bool backup_io_resize (struct task *task, struct io_region *region, sector_t sectors);
+/* Open a sidecar or a clone for writing.  NULL with errno, and perhaps with a message in *WHY. */
+extern struct block_device *backup_io_open (const char *path, char **why);
+
+/*----------------------------------------------------------------------
+ * metadata.c
+ */
+
+extern sector_t backup_metadata_sectors (struct extents extents);
+/* True if the leg server of IMAGE knows it as a member of a mirror (Q1). */
+extern bool backup_is_replica (const struct io_region *image);
+
+/* If the table is damaged, the state becomes BACKUP_NEW. */
+extern bool backup_load_table (struct backup_metadata *m);
+/* These two act in memory.  Extents that are new, or have another size, get no digest. */
+extern bool backup_resize_table (struct backup_metadata *m, struct extents extents);
+extern void backup_set_digest (struct backup_metadata *m, uint64_t index, uint64_t digest);
+
+extern bool backup_write_header (struct backup_metadata *m, enum backup_state state);
+extern bool backup_write_table (struct backup_metadata *m);
+/* False if another backup has written the header since. */
+extern bool backup_is_ours (const struct backup_metadata *m);
+
+/* True if a clone has replaced the file at PATH, but its sidecar has not followed. */
+extern bool backup_sidecar_lags (struct task *task, const char *path);
+/* What is at the PATH of a sidecar.  A blank file is ours: a killed backup has made it. */
+enum backup_sidecar { SIDECAR_IS_ABSENT, SIDECAR_IS_OURS, SIDECAR_IS_OTHER };
+extern enum backup_sidecar backup_sidecar_at (const char *path);
+
+/* Quick checks for an outside write to IMAGE (B5): by state, mtime and samples; by samples alone.
+ */
+extern bool backup_is_suspect (const struct backup_metadata *m, const struct io_region *image);
+extern bool backup_samples_differ (const struct backup_metadata *m, const struct io_region *image);
+/* Read all of IMAGE.  *CHANGED gets the bytes of the extents that differ; they lose their digests.
+ */
+extern bool backup_verify (struct backup_metadata *m, const struct io_region *image,
+                           uint64_t *changed);
+
+/*----------------------------------------------------------------------
+ * clone.c.  PATH is that of the backup, which the caller has locked.
+ */
+
+/* Fails if a foreign file has the name of the clone, or of its sidecar. */
+extern bool clone_check_names (struct task *task, const char *path);
+/* Returns the path of a clone of IMAGE, to be freed with g_free; NULL if there can be none. */
+extern char *clone_make (struct task *task, const char *path, const struct block_device *image);
+/* The clone and its sidecar are consistent, and replace the image OLD. */
+extern bool clone_promote (struct task *task, const char *path, const struct stat *old);
+
+/*----------------------------------------------------------------------
+ * watch.c
+ */
+
+struct watch;
+
+/* BDEV outlives the watch.  BY_MTIME: each write of ours is between watch_poll and watch_resume. */
+extern struct watch *watch_new (struct task *task, const struct block_device *bdev, bool by_mtime);
+extern void watch_free (struct watch *w);
+/* True if there has been a sign of an outside write since watch_new, or one could have been missed.
+ */
+extern bool watch_poll (struct watch *w);
+extern void watch_resume (struct watch *w);
+
+#endif /* DMIO_BACKUP_TARGET_PRIVATE_H */

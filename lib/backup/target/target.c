@@ -1,0 +1,495 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Decides whether a target may be taken, and writes its image and its metadata in an order that
+ * survives a crash (B2).
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "backup/target/target-private.h"
+#include "base/clock.h"
+#include "block-device/file/open-file.h"
+#include "cluster/machine.h"
+#include "inspect/contents.h"
+#include "inspect/sidecar.h"
+
+/* Up to two batches are sent again after an interruption. */
+#define BATCH_BYTES ((size_t)32 << 20)
+#define BATCH_EXTENTS 4096
+
+#define OR_OVERWRITE "name another place, or say --overwrite if that may be lost"
+
+struct target {
+  struct task *task;
+  struct target_options o;
+  struct devices *devices;
+  struct location *location;
+  char *path;              /* of a file that has a sidecar, or is to get one; else NULL */
+  struct location *clone;  /* or NULL */
+  bool is_cloned;          /* a clone was made, whether or not it could be opened */
+  struct io_region *image; /* of the clone if there is one, else of the location */
+  struct watch *watch;     /* likewise */
+  bool is_cloned_suspect;  /* the last image had signs of an outside write when it was cloned */
+  struct backup_metadata meta;
+  bool is_resized; /* the table has another size than the stored one */
+  bool is_begun;
+  GPtrArray *batch; /* struct extent */
+  size_t batch_bytes;
+  uint64_t sent;
+};
+
+/* The metadata becomes writable, and belongs to this backup. */
+static bool
+take_metadata (struct target *t, const char *path)
+{
+  struct backup_header *h = &t->meta.header;
+
+  h->writer = (uint64_t)g_random_int () << 32 | g_random_int ();
+  g_strlcpy (h->uuid, t->o.uuid, sizeof h->uuid);
+  g_strlcpy (h->name, t->o.name != NULL ? t->o.name : "", sizeof h->name);
+  return location_claim (t->location) && backup_attach (&t->meta, path, t->image);
+}
+
+/*----------------------------------------------------------------------
+ * May it be taken?
+ */
+
+/* Have a machine enlarge the export of a backup.  TAIL is the size of its present metadata, or 0.
+ */
+static bool
+make_room (struct target *t, struct extents extents, uint64_t tail)
+{
+  const struct spec *spec = t->location->dev.spec;
+  const uint64_t needed = backup_least_bytes (extents);
+  g_autofree char *name = machine_volume_of (spec->text, REPLICA_LEG), *why = NULL;
+
+  if (t->location->size >= needed || name == NULL || !g_str_has_suffix (name, MACHINE_BACKUP) ||
+      spec->has_sector || spec->has_count || t->location->size % BACKUP_BLOCK != 0)
+    return true;
+  location_close (t->location, t->devices);
+  if (!machine_grow (spec->text, MAX (needed, t->location->size + tail), tail, t->o.timeout, &why))
+    return location_fail (
+      t->location,
+      "is too small, and its leg server does not make it larger (upgrade one that knows no "
+      "backups): %s",
+      why);
+  return location_lock (t->location, t->devices) && backup_attach (&t->meta, NULL, t->image);
+}
+
+static bool
+check_room (const struct target *t, struct extents extents)
+{
+  const uint64_t bytes = extents.volume * DM_IO_SECTOR_SIZE;
+  const uint64_t needed = backup_least_bytes (extents);
+  const unsigned int block = t->location->block_size;
+
+  if (t->path != NULL)
+    return true;
+  if (t->location->size < needed)
+    return location_fail (t->location,
+                          "is too small: it has %" PRIu64
+                          " bytes, and the volume with the label behind it needs %" PRIu64
+                          "; make it larger, or name another place",
+                          t->location->size, needed);
+  if (block > BACKUP_BLOCK || bytes % block != 0)
+    return location_fail (
+      t->location,
+      "has blocks of %u bytes, which do not fit the volume or the label; name another place",
+      block);
+  return true;
+}
+
+/* Not even --overwrite loses a file that the user has not named, except for a damaged sidecar. */
+static bool
+check_names (const struct target *t, const char *sidecar)
+{
+  static const char *const reserved[] = { SIDECAR_LOG,  SIDECAR_SUMS,    SIDECAR_SCRUB,
+                                          SIDECAR_TERM, SIDECAR_REPLICA, BACKUP_SIDECAR,
+                                          BACKUP_CLONE };
+  struct stat st;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (reserved); i++)
+    if (g_str_has_suffix (t->path, reserved[i]))
+      return location_fail (
+        t->location,
+        "names that end with %s are for the files that dmio keeps beside others; choose "
+        "another name",
+        reserved[i]);
+  if (t->location->is_missing && lstat (t->path, &st) == 0)
+    return location_fail (
+      t->location,
+      "is a symbolic link that leads nowhere; mount or make its file, or name another");
+  if (lstat (sidecar, &st) == 0 && !S_ISREG (st.st_mode))
+    return location_fail (
+      t->location, "%s is no regular file, and its label needs that name; move it away", sidecar);
+  return clone_check_names (t->task, t->path);
+}
+
+/* Why a target with a backup header is not the last backup of this volume, or NULL. */
+static char *
+why_foreign (const struct target *t)
+{
+  const struct backup_header *h = &t->meta.header;
+
+  if (strcmp (h->uuid, t->o.uuid) != 0)
+    return g_strdup_printf ("holds a backup of another mirror, %s", h->uuid);
+  if (!t->o.has_made (t->o.context, h->instant) && t->o.name != NULL && h->name[0] != '\0' &&
+      strcmp (h->name, t->o.name) != 0)
+    return g_strdup_printf ("holds a backup of '%s', of which this mirror may be a copy", h->name);
+  if (h->extents.volume > t->o.extents.volume ||
+      (t->meta.is_sidecar && t->location->size > t->o.extents.volume * DM_IO_SECTOR_SIZE))
+    return g_strdup ("is larger than the volume is now");
+  return NULL;
+}
+
+/* HOLDS is what a backup header or a sidecar has shown to be there, or NULL. */
+static bool
+start_afresh (struct target *t, const char *holds)
+{
+  const uint64_t bytes = t->o.extents.volume * DM_IO_SECTOR_SIZE;
+  struct location *l = t->location;
+
+  if (!location_inspect (l))
+    return false;
+  if (holds == NULL && backup_is_replica (t->image))
+    holds = "is a member of a mirror, says its leg server";
+  if (holds != NULL) {
+    g_free (l->holds);
+    l->holds = g_strdup (holds);
+  }
+  if (l->holds != NULL && !t->o.overwrite)
+    return check_room (t, t->o.extents) && location_fail (l, "%s; " OR_OVERWRITE, l->holds);
+  if (!make_room (t, t->o.extents, 0) || !check_room (t, t->o.extents) || !location_make (l, bytes))
+    return false;
+  t->meta.header = (struct backup_header){ .state = BACKUP_NEW };
+  t->o.broken (t->o.context);
+  if (!location_take (l, bytes))
+    return false;
+  if (l->type == WHOLE_FILE) {
+    location_close (l, t->devices);
+    l->is_missing = false;
+    if (!location_lock (l, t->devices))
+      return false;
+  }
+  t->watch = watch_new (t->task, t->image->bdev, t->path != NULL);
+  if (!backup_resize_table (&t->meta, t->o.extents))
+    return false;
+  for (uint64_t i = 0; l->is_zero && i < extents_count (t->o.extents); i++)
+    backup_set_digest (&t->meta, i, digest_of (NULL, extents_sectors (t->o.extents, i)));
+  return true;
+}
+
+/* A server that knows no terms may still be doing writes of the last attempt (S5). */
+static void
+await_late_writes (const struct target *t)
+{
+  const uint64_t late = t->image->bdev->late;
+
+  if (late == 0 || t->meta.header.state == BACKUP_WHOLE || t->meta.header.state == BACKUP_CHANGED)
+    return;
+  t->task->report (
+    "the last backup there has not ended, and its writes may still land: waiting %" PRIu64
+    " seconds",
+    late / NSEC_PER_SEC);
+  g_usleep (late / 1000);
+}
+
+static bool
+is_blank (const struct target *t)
+{
+  struct io_region data = *t->image;
+
+  data.count = MIN (data.count, t->meta.header.extents.volume);
+  return contents_are_blank (&data);
+}
+
+/* The header records an outside write, since the samples of the next backup may miss it. */
+static bool
+check_unchanged (struct target *t)
+{
+  const bool is_suspect = t->o.full || backup_is_suspect (&t->meta, t->image);
+  uint64_t changed = 0;
+
+  if (is_suspect && !backup_verify (&t->meta, t->image, &changed))
+    return false;
+  if (t->meta.header.state == BACKUP_NEW && !t->o.overwrite && !is_blank (t))
+    return location_fail (
+      t->location, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
+  if (changed == 0)
+    return true;
+  t->o.broken (t->o.context);
+  if (!take_metadata (t, t->path) || !backup_write_header (&t->meta, BACKUP_CHANGED))
+    return false;
+  if (!t->o.overwrite)
+    return location_fail (t->location,
+                          "was changed by somebody else, or is damaged, in up to %" PRIu64
+                          " bytes; " OR_OVERWRITE,
+                          changed);
+  t->task->report ("overwriting up to %" PRIu64 " bytes that were changed or damaged", changed);
+  return true;
+}
+
+/* The target holds the last backup of this volume, which may have grown since. */
+static bool
+resume (struct target *t)
+{
+  const struct extents old = t->meta.header.extents, extents = { t->o.extents.volume, old.each };
+
+  if (!t->meta.is_sidecar)
+    g_clear_pointer (&t->path, g_free);
+  if (!make_room (t, extents, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
+      !check_room (t, extents) || (t->path != NULL && !clone_tidy (t->task, t->path)))
+    return false;
+  await_late_writes (t);
+  t->watch = watch_new (t->task, t->image->bdev, t->path != NULL);
+  t->is_resized = extents.volume != old.volume;
+  return backup_load_table (&t->meta) && check_unchanged (t) &&
+         (!t->is_resized || backup_resize_table (&t->meta, extents));
+}
+
+static bool
+take (struct target *t)
+{
+  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
+  g_autofree char *holds = NULL;
+
+  if (!location_lock (t->location, t->devices) || (sidecar != NULL && !check_names (t, sidecar)))
+    return false;
+
+  const bool has_header = backup_find (&t->meta, t->task, t->location->dev.spec, t->image);
+  const bool is_ours = has_header && t->location->size > 0 && (holds = why_foreign (t)) == NULL;
+
+  if (!task_is_ok (t->task) ||
+      ((!is_ours || t->o.overwrite) && !t->o.may_take (t->o.context, &t->task->error)))
+    return false;
+  if (!has_header && sidecar != NULL && backup_sidecar_at (sidecar) == SIDECAR_IS_OTHER)
+    holds = g_strdup_printf ("%s is no valid label", sidecar);
+  return is_ours ? resume (t) : start_afresh (t, holds);
+}
+
+bool
+target_open (struct target **t, struct task *task, const char *text,
+             const struct target_options *options)
+{
+  struct location *l = location_new (task, text, false);
+
+  *t = l != NULL ? g_new (struct target, 1) : NULL;
+  if (l == NULL)
+    return false;
+  **t = (struct target){ task,
+                         *options,
+                         devices_new (options->timeout, false),
+                         l,
+                         .path = l->type == WHOLE_FILE ? spec_canonical_path (l->dev.spec) : NULL,
+                         .image = &l->dev.region,
+                         .batch = g_ptr_array_new_with_free_func (g_free) };
+  l->dev.spec->what = "backup";
+  return take (*t);
+}
+
+void
+target_close (struct target *t)
+{
+  g_clear_pointer (&t->watch, watch_free);
+  backup_close (&t->meta);
+  if (t->clone != NULL) {
+    location_close (t->clone, t->devices);
+    location_free (t->clone);
+  }
+  location_close (t->location, t->devices);
+  location_free (t->location);
+  devices_free (t->devices);
+  g_ptr_array_unref (t->batch);
+  g_free (t->path);
+  g_free (t);
+}
+
+const struct backup_metadata *
+target_metadata (const struct target *t)
+{
+  return &t->meta;
+}
+
+uint64_t
+target_sent (const struct target *t)
+{
+  return t->sent;
+}
+
+/*----------------------------------------------------------------------
+ * Writing
+ */
+
+bool
+target_undo (struct target *t)
+{
+  return !t->is_cloned || clone_tidy (t->task, t->path);
+}
+
+static bool
+open_clone (struct target *t, const char *path)
+{
+  g_autofree char *text = spec_quote (path, "");
+
+  t->is_cloned = true;
+  t->clone = location_new (t->task, text, false);
+  if (t->clone == NULL || !location_lock (t->clone, t->devices))
+    return false;
+  t->image = &t->clone->dev.region;
+  t->is_cloned_suspect = watch_poll (t->watch);
+  watch_free (t->watch);
+  t->watch = watch_new (t->task, t->image->bdev, true);
+  return true;
+}
+
+/* A new sidecar would lack the digests. */
+static bool
+check_sidecar_stays (const struct target *t)
+{
+  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
+
+  return sidecar == NULL || t->meta.header.state == BACKUP_NEW ||
+         sidecar_file_mode (sidecar) != 0 ||
+         location_fail (
+           t->location,
+           "its label was moved or deleted meanwhile; put that back, or say --overwrite");
+}
+
+bool
+target_begin (struct target *t)
+{
+  const enum backup_state state = t->meta.header.state;
+
+  if (t->is_begun)
+    return true;
+  t->is_begun = true;
+  if (!check_sidecar_stays (t))
+    return false;
+
+  g_autofree char *clone =
+    t->path != NULL && state == BACKUP_WHOLE ? clone_make (t->task, t->path, t->image->bdev) : NULL;
+  const bool has_table =
+    clone == NULL && !t->is_resized && state != BACKUP_NEW && state != BACKUP_CHANGED;
+
+  if (!task_is_ok (t->task) || (clone != NULL && !open_clone (t, clone)))
+    return false;
+  if (clone == NULL)
+    t->o.broken (t->o.context);
+  if (!take_metadata (t, clone != NULL ? clone : t->path) ||
+      !(has_table ? backup_write_header : backup_rewrite) (&t->meta, BACKUP_WRITING))
+    return false;
+  watch_poll (t->watch);
+  if (t->path != NULL && !backup_io_resize (t->task, t->image, t->meta.header.extents.volume))
+    return false;
+  watch_resume (t->watch);
+  return true;
+}
+
+/* A server that knows no terms keeps no second writer out. */
+static bool
+check_alone (const struct target *t)
+{
+  if (bdev_place (t->image->bdev) != BDEV_IN_PLACE)
+    return location_fail (t->location, "was moved or deleted meanwhile; try again");
+  return (check_sidecar_stays (t) && backup_is_ours (&t->meta)) ||
+         location_fail (
+           t->location,
+           "its label cannot be read, or another backup has written it meanwhile; try again "
+           "with --full");
+}
+
+/* The new digests become durable with the next batch. */
+bool
+target_flush (struct target *t)
+{
+  if (t->batch->len == 0)
+    return true;
+  if (!check_alone (t) || !backup_write_table (&t->meta))
+    return false;
+  watch_poll (t->watch);
+  if (!backup_io_write (t->task, t->image, t->meta.header.extents, t->batch))
+    return false;
+  watch_resume (t->watch);
+  for (unsigned int i = 0; i < t->batch->len; i++) {
+    const struct extent *extent = t->batch->pdata[i];
+
+    backup_set_digest (&t->meta, extent->index, extent->digest);
+  }
+  g_ptr_array_set_size (t->batch, 0);
+  t->sent += t->batch_bytes;
+  t->batch_bytes = 0;
+  return true;
+}
+
+static bool
+is_intact (const struct extent *extent, struct extents extents)
+{
+  if (extent->index >= extents_count (extents))
+    return false;
+
+  const sector_t count = extents_sectors (extents, extent->index);
+  return (extent->bytes == 0 || extent->bytes == count * DM_IO_SECTOR_SIZE) &&
+         extent->digest == digest_of (extent->bytes > 0 ? extent->data : NULL, count);
+}
+
+bool
+target_put (struct target *t, struct extent *extent)
+{
+  g_ptr_array_add (t->batch, extent);
+  if (!is_intact (extent, t->meta.header.extents))
+    return location_fail (
+      t->location, "data was damaged on its way there; check the memory, and the disk of TMPDIR");
+  backup_set_digest (&t->meta, extent->index, DIGEST_UNKNOWN);
+  t->batch_bytes += extent->bytes;
+  return (t->batch_bytes < BATCH_BYTES && t->batch->len < BATCH_EXTENTS) || target_flush (t);
+}
+
+/* Fails after an outside write during this backup (B5).  The stored digests stay, so the next
+ * backup finds the change too.
+ */
+static bool
+check_no_outside_write (struct target *t)
+{
+  const bool is_suspect = t->is_cloned_suspect || watch_poll (t->watch) ||
+                          (t->path == NULL && backup_samples_differ (&t->meta, t->image));
+  uint64_t changed;
+
+  if (!is_suspect || !backup_verify (&t->meta, t->image, &changed) || changed == 0)
+    return task_is_ok (t->task);
+  if (!backup_write_header (&t->meta, BACKUP_CHANGED))
+    return false;
+  if (t->clone == NULL || t->is_cloned_suspect)
+    t->o.broken (t->o.context);
+  return location_fail (
+    t->location,
+    "was changed by somebody else during the backup; end that program, and then " OR_OVERWRITE);
+}
+
+bool
+target_seal (struct target *t, uint64_t time)
+{
+  struct bdev_stamp stamp = { .mtime = 0 };
+
+  if (!target_flush (t) || !check_alone (t) || (!t->is_begun && !take_metadata (t, t->path)) ||
+      !backup_write_table (&t->meta))
+    return false;
+
+  const int err = t->path != NULL ? -bdev_stamp (t->image->bdev, &stamp) : 0;
+  if (err != 0)
+    return location_fail (t->location, "cannot be flushed: %s; mend that, and try again",
+                          g_strerror (err));
+  clock_await_tick (); /* so that a later change shows in the mtime */
+  if (!check_no_outside_write (t))
+    return false;
+  t->meta.header.mtime = stamp.mtime;
+  t->meta.header.instant = time;
+  return backup_write_header (&t->meta, BACKUP_WHOLE) &&
+         (t->clone == NULL ||
+          clone_promote (t->task, t->path, &t->location->dev.region.bdev->file->st));
+}

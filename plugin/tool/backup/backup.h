@@ -1,0 +1,89 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The parts of dmioctl for backups.  These functions exit with a message if they fail. */
+
+#ifndef DMIO_TOOL_BACKUP_H
+#define DMIO_TOOL_BACKUP_H
+
+#include <gio/gio.h>
+
+#include "backup/target/target.h"
+#include "tool/progress.h"
+
+/* import.c: 'examine' and 'import' of a backup (B3).  Both are false if the SPEC TEXT is no backup.
+ * The import makes it the only leg of a new mirror; NAME NULL: with the name of the volume.
+ */
+extern bool backup_examine (const char *text);
+extern bool backup_import (const char *text, const char *name);
+
+/* show.c: what a backup holds, as text or JSON: after 'backup', and for 'examine'. */
+extern void backup_show_result (const char *target, const struct backup_header *h, uint64_t sent);
+extern void backup_show_header (const char *target, const struct backup_header *h);
+
+/*----------------------------------------------------------------------
+ * source.c: the server, as the source of the data
+ */
+
+struct source;
+
+/* Gets an extent, and has to free it. */
+typedef void source_sink (void *context, struct extent *extent);
+
+/* STREAM is good for nothing else afterwards.  The server hears of whatever makes dmioctl die. */
+extern struct source *source_begin (GIOStream *stream, const char *target, unsigned int timeout);
+/* The target is consistent.  Frees S; or exits with FAILURE, unless that is empty. */
+extern void source_end (struct source *s, const char *failure);
+/* The target is not consistent, or is about to be written. */
+extern void source_report_broken (struct source *s);
+
+/* Send the digests of the target.  Returns how many bytes may differ; with SCAN, no rough guess. */
+extern uint64_t source_compare (struct source *s, struct extents extents, const uint64_t *digests,
+                                bool scan);
+/* Get those extents, each as it is at that moment.  Returns how many bytes may differ again. */
+extern uint64_t source_copy (struct source *s, source_sink *sink, void *context);
+
+/* Returns the snapshot time, in nsec since 1970.  source_drain has to follow at once, with a quick
+ * SINK.
+ */
+extern uint64_t source_freeze (struct source *s);
+extern void source_drain (struct source *s, source_sink *sink, void *context);
+
+/*----------------------------------------------------------------------
+ * spool.c: a temporary file for the extents of the snapshot
+ */
+
+struct spool;
+
+extern struct spool *spool_new (void);
+extern void spool_free (struct spool *s);
+
+/* How many bytes it takes: half of what is free, as legs may need the rest. */
+extern uint64_t spool_room (const struct spool *s);
+
+/* A source_sink. */
+extern void spool_put (void *spool, struct extent *extent);
+/* After the last spool_put: each extent, to be freed with g_free; then NULL. */
+extern struct extent *spool_get (struct spool *s);
+/* Show how much has been read back. */
+extern void spool_show (const struct spool *s, struct progress *bar);
+
+/*----------------------------------------------------------------------
+ * hook.c: the command of --exec
+ */
+
+struct hook {
+  GPid pid; /* of the shell that thaws; 0: there is none */
+  int fd;   /* a socket to it */
+};
+
+/* Exits if COMMAND fails.  With NULL, none of these does anything.  *H has to last for die. */
+extern void hook_freeze (struct hook *h, const char *command);
+/* Does not wait.  Exits if a signal has caused the thaw already. */
+extern void hook_thaw (const struct hook *h);
+/* Wait for the thaw.  If it has failed, this reports that and returns false. */
+extern bool hook_end (struct hook *h);
+
+#endif /* DMIO_TOOL_BACKUP_H */
