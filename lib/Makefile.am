@@ -344,7 +344,6 @@ libdmio_volume_la_SOURCES = \
 	config/record.c \
 	config/record.h \
 	config/sandbox.c \
-	config/sandbox.h \
 	config/spec.c \
 	config/spec.h \
 	config/tag.c \
@@ -439,7 +438,6 @@ libdmio_offline_la_SOURCES = \
 	backup/target/target-private.h \
 	backup/target/target.c \
 	backup/target/target.h \
-	backup/target/watch.c \
 	create/create-private.h \
 	create/create.c \
 	create/create.h \

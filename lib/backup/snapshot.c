@@ -23,9 +23,9 @@ struct snapshot {
   pthread_mutex_t lock; /* owns the rest; a leaf, not held over I/O */
   pthread_cond_t progress;
   uint8_t *states;
-  uint64_t cursor;      /* no piece before it is WANTED */
+  uint64_t cursor;      /* no extent before it is WANTED */
   unsigned int reading; /* how many are READING */
-  GQueue saved;         /* struct piece */
+  GQueue saved;         /* struct extent */
   size_t saved_bytes;
   uint64_t deadline; /* for the reader to come back; UINT64_MAX while it is here */
   char *failure;
@@ -58,7 +58,7 @@ snapshot_free (struct snapshot *s)
 
 /* Locked. */
 static void
-give_up (struct snapshot *s, const char *why)
+abandon (struct snapshot *s, const char *why)
 {
   if (s->failure == NULL)
     s->failure = g_strdup (why);
@@ -79,7 +79,7 @@ save (struct snapshot *s, uint64_t index)
   s->states[index] = UNWANTED;
   s->reading--;
   if (extent == NULL) {
-    give_up (s, why);
+    abandon (s, why);
     return;
   }
   s->saved_bytes += sizeof *extent + extent->bytes;
@@ -99,12 +99,12 @@ snapshot_preserve (struct snapshot *s, uint64_t index)
     else if (clock_now () < s->deadline)
       clock_wait (&s->progress, &s->lock, s->deadline);
     else
-      give_up (s, "the instant was given up, since dmioctl stalled and clients would have had to "
+      abandon (s, "the instant was given up, since dmioctl stalled and clients would have had to "
                   "wait; try again, with TMPDIR on a quicker disk");
   pthread_mutex_unlock (&s->lock);
 }
 
-/* Locked.  False if all pieces have been saved. */
+/* Locked.  False if all extents have been saved. */
 static bool
 advance (struct snapshot *s)
 {
@@ -144,6 +144,6 @@ void
 snapshot_abandon (struct snapshot *s)
 {
   pthread_mutex_lock (&s->lock);
-  give_up (s, "it was abandoned");
+  abandon (s, "it was abandoned");
   pthread_mutex_unlock (&s->lock);
 }

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Each write holds the gate shared.  So whoever holds it alone is between writes: each has either
- * set its marks, or has not yet looked for a snapshot.
+/* Each write holds the gate shared.  So whoever holds the gate exclusively is between writes: each
+ * write has either set its marks, or has not yet looked for a snapshot.
  */
 
 #include <config.h>
@@ -42,7 +42,7 @@ trackers_free (struct trackers *all)
   g_free (all);
 }
 
-/* The first piece behind the sectors before END.  The volume may have grown. */
+/* The first extent behind the sectors before END.  The volume may have grown. */
 static uint64_t
 extent_after (const struct tracker *t, sector_t end)
 {

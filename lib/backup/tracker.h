@@ -4,8 +4,8 @@
  */
 
 /* A tracker follows the writes of clients for one backup target, in memory (B1).  It has a mark for
- * each piece that was written, and can turn the marks into a snapshot.  One thread at a time uses a
- * tracker, while any number write.
+ * each extent that was written, and can turn the marks into a snapshot.  One thread at a time uses
+ * a tracker, while any number write.
  */
 
 #ifndef DMIO_BACKUP_TRACKER_H
@@ -13,26 +13,26 @@
 
 #include "dm-mirror/extents.h"
 
-/* snapshot.c: Keeps some pieces of the volume as they were at one instant, until one reader has
- * taken each of them (B4).  A write first saves the pieces that it would change, in memory.  If
- * that is full and the reader has stalled, the snapshot is given up.
+/* snapshot.c: Keeps some extents of the volume as they were at one time, until one reader has
+ * taken each of them (B4).  A write first saves the extents that it would change, in memory.  If
+ * that memory is full and the reader has stalled, the snapshot is abandoned.
  */
 struct snapshot;
 
-/* No write may be under way during these two.  WANTED has a byte for each piece, 0 or 1, and
+/* No write may be under way during these two.  WANTED has a byte for each extent, 0 or 1, and
  * belongs to the snapshot.  S may be NULL. */
 extern struct snapshot *snapshot_new (struct dm_mirror *m, struct extents extents, uint8_t *wanted);
 extern void snapshot_free (struct snapshot *s);
 
-/* Before a write to the piece, by any thread.  May read the legs. */
+/* Before a write to the extent, by any thread.  May read the legs. */
 extern void snapshot_preserve (struct snapshot *s, uint64_t index);
 
-/* For the reader: the pieces, in any order; then NULL.  NULL with *ERROR if it was given up. */
+/* For the reader: the extents, in any order; then NULL.  NULL with *ERROR if it was abandoned. */
 extern struct extent *snapshot_take (struct snapshot *s, char **error);
-/* It will take no more. */
+/* The reader will take no more. */
 extern void snapshot_abandon (struct snapshot *s);
 
-/* All of a volume. */
+/* All trackers of a volume. */
 struct trackers;
 struct tracker;
 
@@ -44,15 +44,15 @@ extern void trackers_begin_write (struct trackers *all, sector_t sector, sector_
 extern void trackers_end_write (struct trackers *all, sector_t sector, sector_t count);
 
 /* These four wait for the writes under way, and new ones wait for them.  In a new tracker all
- * pieces are marked.  tracker_free takes NULL. */
+ * extents are marked.  tracker_free takes NULL. */
 extern struct tracker *tracker_new (struct trackers *all, struct extents extents);
 extern void tracker_free (struct tracker *t);
-/* A snapshot of the marked pieces, which lose their marks.  It belongs to the tracker. */
+/* A snapshot of the marked extents, which lose their marks.  It belongs to the tracker. */
 extern struct snapshot *tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m);
 extern void tracker_end_snapshot (struct tracker *t);
 
 extern void tracker_mark (struct tracker *t, uint64_t index);
-/* False if it had no mark.  Any write that a later read of the piece misses will mark it again. */
+/* False if it had no mark.  Any write that a later read of the extent misses will mark it again. */
 extern bool tracker_unmark (struct tracker *t, uint64_t index);
 extern uint64_t tracker_count_marks (const struct tracker *t);
 

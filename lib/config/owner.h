@@ -33,7 +33,7 @@ struct volume_owner {
   bool is_dry_run; /* with readonly=yes: a member counts only if it could be written */
 };
 
-/* The dialogue with a user who changes a running volume. */
+/* The context of a command that changes a running volume. */
 struct command_context {
   bool overwrite;     /* --overwrite */
   bool ask;           /* stop before something known is overwritten */
@@ -41,7 +41,7 @@ struct command_context {
   GPtrArray *remarks; /* NULL, or gets what the user has to hear: strings that g_free frees */
 };
 
-/* Log a line, and append it to the remarks of DIALOGUE, which may be NULL. */
+/* Log a line, and append it to the remarks of CMD, which may be NULL. */
 extern void remark (const struct volume_owner *owner, struct command_context *cmd,
                     GLogLevelFlags level, const char *fmt, ...) G_GNUC_PRINTF (4, 5);
 

@@ -3,11 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A function and a row for each parameter.  A function says only what is wrong with the value. */
+/* Each parameter has a row, and most have a function, which says only what is wrong with the value.
+ */
 
 #include <config.h>
 
 #include <inttypes.h>
+#include <stddef.h>
 #include <string.h>
 #include <sys/un.h>
 
@@ -151,30 +153,6 @@ set_degraded (struct params *p, const char *value, char **error)
 }
 
 static bool
-set_takeover (struct params *p, const char *value, char **error)
-{
-  return parse_bool (value, &p->takeover, error);
-}
-
-static bool
-set_retry (struct params *p, const char *value, char **error)
-{
-  return parse_bool (value, &p->retry, error);
-}
-
-static bool
-set_grow (struct params *p, const char *value, char **error)
-{
-  return parse_bool (value, &p->grow, error);
-}
-
-static bool
-set_readonly (struct params *p, const char *value, char **error)
-{
-  return parse_bool (value, &p->readonly, error);
-}
-
-static bool
 set_integrity (struct params *p, const char *value, char **error)
 {
   bool on, ok = parse_bool (value, &on, error);
@@ -259,12 +237,6 @@ set_size (struct params *p, const char *value, char **error)
 }
 
 static bool
-set_label_disks (struct params *p, const char *value, char **error)
-{
-  return parse_bool (value, &p->label_disks, error);
-}
-
-static bool
 set_spare_after (struct params *p, const char *value, char **error)
 {
   uint64_t usec;
@@ -304,9 +276,12 @@ set_owner (struct params *p, const char *value, char **error)
   return account_parse (value, &account, error);
 }
 
-static const struct {
+#define FLAG(field) .flag = offsetof (struct params, field)
+
+static const struct parameter {
   const char *key;
   bool (*set) (struct params *p, const char *value, char **error);
+  size_t flag;     /* without that function: the offset of the bool that it sets */
   bool is_spec;    /* can be given several times, and its messages name it */
   bool of_log;     /* has no meaning without a log */
   bool is_setting; /* the log records it */
@@ -317,9 +292,9 @@ static const struct {
   { "chunk", set_chunk, .of_log = true },
   { "degraded", set_degraded, .of_log = true },
   { "log-quorum", set_log_quorum, .of_log = true },
-  { "takeover", set_takeover, .of_log = true },
-  { "retry", set_retry, .of_log = true },
-  { "grow", set_grow, .of_log = true },
+  { "takeover", FLAG (takeover), .of_log = true },
+  { "retry", FLAG (retry), .of_log = true },
+  { "grow", FLAG (grow), .of_log = true },
   { "quorum", set_quorum, .of_log = true, .is_setting = true },
   { "resync-rate", set_resync_rate, .of_log = true, .is_setting = true },
   { "integrity", set_integrity, .of_log = true },
@@ -331,13 +306,20 @@ static const struct {
   { "name", set_name, .of_log = true, .is_setting = true },
   { "volume", set_volume, .of_log = true },
   { "state", set_state, .of_log = true },
-  { "label-disks", set_label_disks, .of_log = true, .is_setting = true },
+  { "label-disks", FLAG (label_disks), .of_log = true, .is_setting = true },
   { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
   { "reconnect-window", set_reconnect_window, .of_log = true, .is_setting = true },
-  { "readonly", set_readonly, .of_log = false },
+  { "readonly", FLAG (readonly), .of_log = false },
   { "size", set_size, .of_log = true },
   { "owner", set_owner, .is_setting = true },
 };
+
+static bool
+set_value (const struct parameter *which, struct params *p, const char *value, char **error)
+{
+  return which->set != NULL ? which->set (p, value, error) :
+                              parse_bool (value, (bool *)((char *)p + which->flag), error);
+}
 
 bool
 params_set (struct params *p, const char *key, const char *value, char **error)
@@ -363,13 +345,14 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "name needs region= before it)",
       key);
   if (known[i].is_spec)
-    return known[i].set (p, value, error);
+    return set_value (&known[i], p, value, error);
   if (p->given & 1U << i)
     return refuse (error, "%s= is given twice", key);
   p->given |= 1U << i;
   if (known[i].is_setting)
     record_add (&p->settings, known[i].key, value);
-  return known[i].set (p, value, error) || refuse (error, "%s=%s: %s", known[i].key, value, *error);
+  return set_value (&known[i], p, value, error) ||
+         refuse (error, "%s=%s: %s", known[i].key, value, *error);
 }
 
 static bool
@@ -397,10 +380,10 @@ params_check_members (const struct params *p, unsigned int regions, char **error
 bool
 params_check (const struct params *p, char **error)
 {
-  const bool has_seed =
+  const bool names_member =
     p->num_regions > 0 || p->num_logs > 0 || p->volume != NULL || p->state != NULL;
 
-  if ((!has_seed || p->log_none || p->init != INIT_NOT_SAID) &&
+  if ((!names_member || p->log_none || p->init != INIT_NOT_SAID) &&
       !params_check_members (p, p->num_regions, error))
     return false;
   if (p->degraded_auto && p->state == NULL)
@@ -414,7 +397,7 @@ params_check (const struct params *p, char **error)
   if (p->readonly && (p->init != INIT_NOT_SAID || p->takeover))
     return refuse (error, "%s= has to write, and readonly=yes forbids that; leave out one of them",
                    p->takeover ? "takeover" : "init");
-  /* Only a log can do without a disk, and only one that knows it. */
+  /* A disk may be absent only if an existing log knows it. */
   if ((p->log_none || p->init != INIT_NOT_SAID) &&
       !(are_present (p->regions, p->num_regions, error) &&
         are_present (p->logs, p->num_logs, error)))
@@ -446,13 +429,14 @@ params_setting (unsigned int i)
 char *
 params_first_record (const struct params *p, bool is_upgrade)
 {
-  /* Where a log had no record, these held for one start, and command lines rely on that. */
-  static const char *const passing[] = { "quorum", "read", "timeout", "integrity-cache" };
+  /* With a log that had no record, these settings held for one start only, and command lines rely
+   * on that. */
+  static const char *const transient[] = { "quorum", "read", "timeout", "integrity-cache" };
   char *record = g_strdup (p->settings != NULL ? p->settings : "");
 
   record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
-  for (size_t i = 0; is_upgrade && i < G_N_ELEMENTS (passing); i++)
-    record_remove (&record, passing[i], NULL);
+  for (size_t i = 0; is_upgrade && i < G_N_ELEMENTS (transient); i++)
+    record_remove (&record, transient[i], NULL);
   return record;
 }
 
@@ -464,8 +448,8 @@ params_inherit (struct params *p, const char *record, const struct volume_owner 
     g_autofree char *value = is_open ? record_get (record, known[i].key) : NULL, *why = NULL;
     struct params trial = { .given = 0 };
 
-    if (value != NULL && known[i].set (&trial, value, &why))
-      known[i].set (p, value, &why);
+    if (value != NULL && set_value (&known[i], &trial, value, &why))
+      set_value (&known[i], p, value, &why);
     if (why != NULL && owner != NULL)
       owner_error (owner, "the log has the setting %s=%s, which is ignored: %s", known[i].key,
                    value, why);

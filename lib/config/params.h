@@ -13,7 +13,7 @@
 
 enum params_init {
   INIT_NOT_SAID,
-  INIT_CLEAN, /* the regions are alike */
+  INIT_CLEAN, /* the legs are identical */
   INIT_SYNC,  /* copy the first over the others */
 };
 
@@ -26,10 +26,10 @@ struct params {
   unsigned int num_regions;
   struct spec *regions[DM_IO_MAX_REGIONS];
   bool log_none;
-  unsigned int num_logs; /* 0: the copies are sidecars of the regions */
+  unsigned int num_logs; /* 0: the copies are sidecars of the legs */
   struct spec *logs[DM_IO_MAX_REGIONS];
   enum params_init init;
-  uint64_t size;       /* of a new volume, in bytes; 0: as its regions allow */
+  uint64_t size;       /* of a new volume, in bytes; 0: as its legs allow */
   uint64_t chunk;      /* bytes; 0: not said */
   unsigned int quorum; /* 0: not said */
   enum dm_mirror_read read;
@@ -53,12 +53,12 @@ struct params {
 /* Check and store one parameter; and when all have been set, check that they go together. */
 extern bool params_set (struct params *params, const char *key, const char *value, char **error);
 extern bool params_check (const struct params *params, char **error);
-/* The same for what depends on the number of regions, when all members have been looked for. */
+/* The same for what depends on the number of legs, when all members have been looked for. */
 extern bool params_check_members (const struct params *params, unsigned int regions, char **error);
 
 /* Settings are the parameters that the log records (M1).  params_first_record has those that were
  * given, for a new log or one that IS_UPGRADE of an older format; params_inherit takes the others
- * from it, and tells OWNER, unless that is NULL, of those that are wrong.  params_change_record
+ * from the RECORD, and reports wrong ones to OWNER, unless that is NULL.  params_change_record
  * checks the SETTING, which is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
  */
 extern char *params_first_record (const struct params *params, bool is_upgrade);

@@ -13,11 +13,12 @@
 
 #include "config/record.h"
 
-#define PLACE "at"
+#define LOCATION "at"
 #define COPIED "copied"
-/* So many places are remembered.  The first ones stay for good, as old command lines name them. */
-#define MAX_PLACES 128
-#define FIRST_PLACES 64
+/* So many locations are remembered.  The first ones stay for good, as old command lines name them.
+ */
+#define MAX_LOCATIONS 128
+#define FIRST_LOCATIONS 64
 
 static char *
 line_of (const char *key, const char *value)
@@ -118,23 +119,23 @@ digest_of (const char *id)
 bool
 record_has_location (const char *record, const char *id)
 {
-  g_auto (GStrv) places = values_of (record, PLACE);
+  g_auto (GStrv) locations = values_of (record, LOCATION);
   g_autofree char *digest = digest_of (id);
 
-  return g_strv_contains ((const char *const *)places, digest);
+  return g_strv_contains ((const char *const *)locations, digest);
 }
 
 void
 record_add_location (char **record, const char *id)
 {
-  g_auto (GStrv) places = values_of (*record, PLACE);
+  g_auto (GStrv) locations = values_of (*record, LOCATION);
   g_autofree char *digest = digest_of (id);
 
-  if (g_strv_contains ((const char *const *)places, digest))
+  if (g_strv_contains ((const char *const *)locations, digest))
     return;
-  if (g_strv_length (places) >= MAX_PLACES)
-    record_remove (record, PLACE, places[FIRST_PLACES]);
-  record_add (record, PLACE, digest);
+  if (g_strv_length (locations) >= MAX_LOCATIONS)
+    record_remove (record, LOCATION, locations[FIRST_LOCATIONS]);
+  record_add (record, LOCATION, digest);
 }
 
 void
@@ -142,7 +143,7 @@ record_remove_location (char **record, const char *id)
 {
   g_autofree char *digest = digest_of (id);
 
-  record_remove (record, PLACE, digest);
+  record_remove (record, LOCATION, digest);
 }
 
 void
@@ -156,7 +157,7 @@ record_disinherit (char **record, const char *name)
     record_remove (record, "name", NULL);
     record_add (record, "name", name);
   }
-  record_remove (record, PLACE, NULL);
+  record_remove (record, LOCATION, NULL);
   record_remove (record, RECORD_SPARE, NULL);
   record_remove (record, RECORD_BACKUP, NULL);
   record_remove (record, RECORD_COPY, NULL);
@@ -187,17 +188,17 @@ key_for (const char *kind, const char *what)
 }
 
 char *
-record_identity (const char *record, const char *kind, const char *place)
+record_identity (const char *record, const char *kind, const char *location)
 {
-  g_autofree char *key = key_for (kind, place);
+  g_autofree char *key = key_for (kind, location);
 
   return record_get (record, key);
 }
 
 void
-record_set_identity (char **record, const char *kind, const char *place, const char *identity)
+record_set_identity (char **record, const char *kind, const char *location, const char *identity)
 {
-  g_autofree char *key = key_for (kind, place), *old = record_get (*record, key);
+  g_autofree char *key = key_for (kind, location), *old = record_get (*record, key);
 
   if (g_strcmp0 (old, identity) == 0)
     return;

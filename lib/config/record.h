@@ -4,8 +4,8 @@
  */
 
 /* The text that the log keeps about the volume (M1, M2): lines of KEY=VALUE with its settings, its
- * spares, and the places where its legs are or were.  See dmio-log(5).  These functions do no I/O.
- * A RECORD may be NULL; what they return is to be freed with g_free or g_strfreev.
+ * spares, and the locations where its legs are or were.  See dmio-log(5).  These functions do no
+ * I/O. A RECORD may be NULL; what they return is to be freed with g_free or g_strfreev.
  */
 
 #ifndef DMIO_VOLUME_RECORD_H
@@ -18,9 +18,9 @@
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
 #define RECORD_RUN "run"
-/* A place of log= whose copy the user has removed.  That counts with state= (M2). */
+/* A location of log= whose copy the user has removed.  That is heeded only with state= (M2). */
 #define RECORD_REMOVED "removed"
-/* For record_location_with: the file there has had the identity of another leg. */
+/* For record_location_with: the file there has had a duplicate id, that of another leg. */
 #define RECORD_TWIN "twin"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
 #define RECORD_SECTOR_SIZE "sector-size"
@@ -35,14 +35,15 @@ extern char *record_get (const char *record, const char *key);
 extern bool record_has (const char *record, const char *key, const char *value);
 /* The SPECs of the spares. */
 extern char **record_spares (const char *record);
-/* The places of the labelled disks that have only a copy of the log, also of those that are away.
+/* The locations of the labelled disks that have only a copy of the log, also of those that are
+ * away.
  */
 extern char **record_log_disks (const char *record);
 /* The values that backup-targets.c keeps. */
 extern char **record_backups (const char *record);
-/* True if a leg is or was at the place ID, a spec_id. */
+/* True if a leg is or was at the location ID, a spec_id. */
 extern bool record_has_location (const char *record, const char *id);
-/* A place for these functions that stands for ID with that IDENTITY at it. */
+/* An id for these functions that stands for the location ID with that IDENTITY at it. */
 extern char *record_location_with (const char *id, const char *identity);
 
 /* These replace *RECORD.  record_remove takes out the lines with KEY; only that with VALUE, unless
@@ -52,11 +53,11 @@ extern void record_add (char **record, const char *key, const char *value);
 extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_location (char **record, const char *id);
 extern void record_remove_location (char **record, const char *id);
-/* The identity that is recorded for the copy of the log or the spare at PLACE, or NULL; and set it,
- * or with NULL forget it.  KIND is RECORD_COPY, RECORD_SPARE or RECORD_REMOVED.
+/* The identity that is recorded for the copy of the log or the spare at LOCATION, or NULL; and set
+ * it, or with NULL forget it.  KIND is RECORD_COPY, RECORD_SPARE or RECORD_REMOVED.
  */
-extern char *record_identity (const char *record, const char *kind, const char *place);
-extern void record_set_identity (char **record, const char *kind, const char *place,
+extern char *record_identity (const char *record, const char *kind, const char *location);
+extern void record_set_identity (char **record, const char *kind, const char *location,
                                  const char *identity);
 
 /* True if any of that KIND is recorded. */
@@ -64,8 +65,8 @@ extern bool record_has_identities (const char *record, const char *kind);
 /* Forget all of that KIND, which can also be RECORD_DISK. */
 extern void record_forget_identities (char **record, const char *kind);
 
-/* Is the disk with this LABEL on the HARDWARE that it was last used on?  Both are identities, and
- * may be NULL.  A clone has the label of its disk, but other hardware.
+/* Is the disk with this disk LABEL on the HARDWARE that it was last used on?  Both are identities,
+ * and may be NULL.  A clone has the label of its disk, but other hardware.
  */
 enum record_hardware { HARDWARE_NOT_KNOWN, HARDWARE_SAME, HARDWARE_OTHER };
 
@@ -73,18 +74,18 @@ extern enum record_hardware record_hardware (const char *record, const char *lab
                                              const char *hardware);
 extern void record_set_hardware (char **record, const char *label, const char *hardware);
 
-/* True if A and B have some label on different hardware. */
+/* True if A and B record some disk label on different hardware. */
 extern bool record_hardware_differs (const char *a, const char *b);
 
 /* Only the lines about hardware, which begin with RECORD_DISK. */
 extern char *record_all_hardware (const char *record);
 
-/* This is a copy of a mirror: forget the places, spares and backups of that, and mark it as a copy
- * called NAME, which may be NULL.
+/* This is a copy of a mirror: forget the locations, spares and backups of the original, and mark it
+ * as a copy called NAME, which may be NULL.
  */
 extern void record_disinherit (char **record, const char *name);
 
-/* True if RECORD is marked as a copy, and OURS is not, or as another. */
+/* True if RECORD is marked as a copy, and OURS is not marked, or as another copy. */
 extern bool record_is_of_other_copy (const char *record, const char *ours);
 
 #endif /* DMIO_VOLUME_RECORD_H */

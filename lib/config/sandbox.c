@@ -3,15 +3,15 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* The directories that systemd's sandbox keeps a server from. */
+
 #include <config.h>
 
 #include <errno.h>
-#include <glib.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "config/sandbox.h"
+#include "config/spec.h"
 
 static bool
 is_below (const char *path, const char *directory)

@@ -96,7 +96,7 @@ spec_parse_timeout (const char *text, unsigned int *seconds, char **error)
                  why, MAX_TIMEOUT);
 }
 
-/* "default" takes back one that the log has recorded. */
+/* "default" cancels a timeout that the log has recorded. */
 static bool
 parse_timeout (struct spec *spec, const char *text, char **error)
 {
@@ -173,7 +173,7 @@ absolute_uri (const char *uri)
   return absolute != NULL ? absolute : g_strdup (uri);
 }
 
-/* Sets spec->absolute.  A file that exists is what its name means, whatever else that looks like.
+/* Sets spec->absolute.  A file that exists is what its name means, even if that looks like a tag.
  */
 static bool
 find_device (struct spec *spec, bool at_start, char **error)
@@ -418,32 +418,17 @@ spec_is_absolute (const struct spec *spec, char **error)
 
 /* Commas are doubled as in a SPEC, so a path cannot look like another one with sector=. */
 static char *
-make_id (const struct spec *spec, const char *place)
+make_id (const struct spec *spec, const char *path)
 {
   g_autofree char *sector = g_strdup_printf (",sector=%" PRIu64, spec->sector);
 
-  return spec_quote (place, spec->sector != 0 ? sector : "");
+  return spec_quote (path, spec->sector != 0 ? sector : "");
 }
 
 char *
 spec_id (const struct spec *spec)
 {
   return make_id (spec, spec->absolute);
-}
-
-bool
-spec_stat (const struct spec *spec, struct stat *st)
-{
-  return !spec->is_uri && !timeout_path_hangs (spec->absolute, NULL) &&
-         stat (spec->absolute, st) == 0;
-}
-
-bool
-spec_exists (const struct spec *spec)
-{
-  struct stat st;
-
-  return spec != NULL && spec_stat (spec, &st);
 }
 
 char *

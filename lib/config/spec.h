@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A region, or a copy of the log, as named by the user: a path, a tag (tag.h)
- * or an NBD URI, and options.
+/* A leg or a copy of the log as the user names it: a path, a tag (tag.h) or an NBD URI, and
+ * options.
  */
 
 #ifndef DMIO_SPEC_H
@@ -14,7 +14,6 @@
 
 #include "dm-io.h"
 #include "config/owner.h"
-#include "config/sandbox.h"
 
 /* Does not change after it was parsed.  Freed with the last reference. */
 struct spec {
@@ -37,7 +36,7 @@ struct spec {
 
 /* Parse TEXT.  The result is to be released with spec_unref.  Returns NULL if TEXT is
  * wrong, with a message in *ERROR, unless ERROR is NULL.  A copy of the log can have
- * fewer options than a region.  All functions here can be called by many threads.
+ * fewer options than a leg.  All functions here can be called by many threads.
  */
 extern struct spec *spec_parse_region (const char *text, char **error);
 extern struct spec *spec_parse_log (const char *text, char **error);
@@ -54,12 +53,17 @@ spec_release (struct spec **spec)
   spec_unref (*spec);
 }
 
+/* sandbox.c: The end of a message, as a constant, if systemd's sandbox keeps this process from
+ * using PATH; else "".  PATH may be NULL.
+ */
+extern const char *sandbox_hint (const char *path);
+
 /* refuse, with a message that begins with what SPEC is, and its text. */
 #define spec_refuse(error, spec, fmt, ...)                                                         \
   refuse (error, "%s '%s': " fmt "%s", (spec)->what, (spec)->text, ##__VA_ARGS__,                  \
           sandbox_hint ((spec)->absolute))
 
-/* The value of timeout=, of a region or of a volume. */
+/* The value of timeout=, of a leg or of a volume. */
 extern bool spec_parse_timeout (const char *text, unsigned int *seconds, char **error);
 
 /* False if SPEC is a relative path, which a running server cannot use. */
@@ -80,14 +84,15 @@ extern char *spec_canonical_path (const struct spec *spec);
 extern bool spec_is_same_path (const struct spec *a, const struct spec *b);
 
 /* New specs, or NULL: all of the file or disk at PATH; SPEC with its options at another PATH; the
- * region SPEC, which has no sector=, from SECTOR on; and a copy of the log on the device of SPEC.
+ * leg SPEC, which has no sector=, from SECTOR on; and a copy of the log on the device of SPEC.
  */
 extern struct spec *spec_of_path (const char *path, bool is_log);
 extern struct spec *spec_moved_to (const struct spec *spec, const char *path);
 extern struct spec *spec_region_from (const struct spec *spec, sector_t sector);
 extern struct spec *spec_log_on (const struct spec *spec, sector_t sector, sector_t count);
 
-/* For a member that is away, while another has its name: SPEC on a path that leads nowhere. */
+/* For a member that is away, while another device has its name: SPEC on a path that leads nowhere.
+ */
 #define SPEC_NOWHERE " (not found)"
 extern struct spec *spec_nowhere (const struct spec *spec);
 
@@ -106,18 +111,18 @@ extern char *spec_recorded_options (const struct spec *spec);
  */
 extern void spec_inherit (struct spec **spec, const char *recorded, bool with_count);
 
-/* The id by which the log recognises a region: its absolute path or URI, and its first
- * sector if that is not 0.  Symbolic links are not resolved: the region is whatever they lead to
+/* The id by which the log recognises a leg: its absolute path or URI, and its first
+ * sector if that is not 0.  Symbolic links are not resolved: the leg is whatever they lead to
  * when it is opened.  To be freed with g_free.
  */
 extern char *spec_id (const struct spec *spec);
 
-/* The id that releases up to 0.2.0 gave the region, if that is another one and nothing is there:
+/* The id that releases up to 0.2.0 gave the leg, if that is another one and nothing is there:
  * they removed ".." from the text of a path.  Else NULL.  To be freed with g_free.
  */
 extern char *spec_former_id (const struct spec *spec);
 
-/* True if two ids lead to the same place now, perhaps through symbolic links. */
+/* True if two ids lead to the same location now, perhaps through symbolic links. */
 extern bool spec_ids_meet (const char *a, const char *b);
 
 /* Set *REGION to the sectors of the open device BDEV that SPEC means.  Returns false if the
@@ -125,9 +130,5 @@ extern bool spec_ids_meet (const char *a, const char *b);
  */
 extern bool spec_resolve (const struct spec *spec, struct block_device *bdev,
                           struct io_region *region, char **error);
-
-/* False for a URI, and for a path that is not there or hangs; spec_exists also for NULL. */
-extern bool spec_stat (const struct spec *spec, struct stat *st);
-extern bool spec_exists (const struct spec *spec);
 
 #endif /* DMIO_SPEC_H */

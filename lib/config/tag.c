@@ -7,7 +7,7 @@
  *
  * The links in /dev/disk and blkid_evaluate_tag give any one of the devices that have a tag.  The
  * legs of a mirror all have that of the file system on the volume, and taking the wrong one can
- * overwrite it.  So every device is looked at.
+ * overwrite it.  So every device is inspected.
  */
 
 #include <config.h>
@@ -121,14 +121,8 @@ has_tag (struct udev_device *device, const void *context)
   return has;
 }
 
-/* Returns the nodes of all devices that have the value WANTED. */
-static GStrv
-find_devices (const struct kind *kind, const char *wanted)
-{
-  return disk_list (has_tag, &(struct tag){ kind, wanted });
-}
-
-/* The link of a partition outlasts a reboot.  That of a file system can turn to any other leg. */
+/* The link of a partition outlasts a reboot.  The link of a file system may then lead to another
+ * leg. */
 static char *
 best_path (const struct kind *kind, const char *node, const char *link)
 {
@@ -149,7 +143,7 @@ tag_find (const char *text, bool *absent, char **error)
     *error = g_strdup_printf ("%s is empty; give the value that blkid(8) shows", kind->prefix);
     return NULL;
   }
-  nodes = find_devices (kind, wanted);
+  nodes = disk_list (has_tag, &(struct tag){ kind, wanted });
   if (nodes[0] == NULL) {
     bool is_name = strcmp (wanted, ".") != 0 && strcmp (wanted, "..") != 0;
 

@@ -3,6 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* See create.h. */
+
 #include <config.h>
 
 #include <inttypes.h>
@@ -177,8 +179,7 @@ choose_size (struct creation *c)
                                              "--size 10G, or give an image with --from");
 }
 
-/* Add the SPEC of L to the members.  With --size, the rest of a larger export is no part of the
- * leg. */
+/* Add the SPEC of L to the members.  With --size, a leg is only the start of a larger export. */
 static bool
 add_member (const struct creation *c, const struct location *l)
 {
@@ -219,8 +220,7 @@ parameters_of (const struct creation *c)
     own_volume_add (all, "owner", c->owner);
   if (c->is_shared)
     own_volume_add (all, "log-quorum", "majority");
-  else /* without that file, a start would trust the locations in the configuration as the user's
-          choice */
+  else /* without that file, a start takes the configured locations for the user's choice */
     own_volume_add (all, "state", c->state);
   if (c->logs->len == 0 || has_disk)
     own_volume_add (all, "label-disks", "yes");
@@ -347,19 +347,16 @@ check_locations (const struct creation *c)
              samples_count (&c->image.region, &l->dev.region, c->image.region.count, NULL, &n) ==
                0 &&
              n.different == 0 && n.with_data > 0)
-      return task_fail (
-        c->task,
-        "'%s' has the same data as the image, and may be what that export serves; name another "
-        "place, or empty this one "
-        "first",
-        l->dev.spec->text);
+      return task_fail (c->task,
+                        "'%s' has the same data as the image, and may be what that export serves; "
+                        "name another place, or empty this one first",
+                        l->dev.spec->text);
   }
   return has_sums || small == NULL ||
-         task_fail (
-           c->task,
-           "log copy '%s' has no room for checksums; name a larger place or a file, or say "
-           "--no-integrity",
-           small->dev.spec->text);
+         task_fail (c->task,
+                    "log copy '%s' has no room for checksums; name a larger place or a file, or "
+                    "say --no-integrity",
+                    small->dev.spec->text);
 }
 
 bool

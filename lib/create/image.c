@@ -222,8 +222,7 @@ get_from_volume (const struct copy *c, char *buffer, uint64_t offset, uint64_t l
     if (!is_listed_as_damaged (c->image->source.volume, lost) && !c->image->salvage)
       return image_fail (c->image,
                          "cannot be read at offset %" PRIu64
-                         "; name another leg, or say --salvage to "
-                         "do without what cannot be read",
+                         "; name another leg, or say --salvage to do without what cannot be read",
                          lost);
     memset (buffer + at, 0, MIN (BLOCK, n - at));
     g_array_append_val (c->lost, lost);
@@ -312,14 +311,12 @@ pass_on_damage (const struct copy *c)
   if (!are_marked && !c->image->salvage)
     return image_fail (c->image,
                        "%s, and only checksums can mark them in the copy; leave out "
-                       "--no-integrity, or say "
-                       "--salvage to get zeroes there",
+                       "--no-integrity, or say --salvage to get zeroes there",
                        which);
   image_report (c->image, "%s; %s", which,
-                are_marked ?
-                  "in the copy they cannot be read until they are written, and 'dmioctl scrub "
-                  "status' lists them" :
-                  "the copy has zeroes there");
+                are_marked ? "in the copy they cannot be read until they are written, and 'dmioctl "
+                             "scrub status' lists them" :
+                             "the copy has zeroes there");
   return true;
 }
 

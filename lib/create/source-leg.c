@@ -210,10 +210,9 @@ source_leg_open (struct source_image *image, const struct spec *log, char *const
   else if (slot >= 0 ? membership->log.super.legs[slot].is_new : leg->is_uri)
     flaw = NEVER_IN_SYNC;
   if (flaw != NULL && !image->salvage)
-    return image_fail (image,
-                       "%s, so any part of the volume may be old or missing; name another leg, "
-                       "or " SALVAGE,
-                       flaw);
+    return image_fail (
+      image, "%s, so any part of the volume may be old or missing; name another leg, or " SALVAGE,
+      flaw);
   if (flaw == NULL && slot >= 0 && member_was_changed (leg, &membership->log.legs[slot]))
     flaw = "its size or time has changed since a server had it";
 
@@ -240,11 +239,11 @@ source_leg_open (struct source_image *image, const struct spec *log, char *const
     return true;
   }
   if (flaw == NULL && slot >= 0 && membership->log.legs[slot].state != DM_LOG_IN_SYNC)
-    image_report (image,
-                  "it last took part in its mirror at %s, and it was out of sync then: it lacks "
-                  "older writes, too, and may "
-                  "be a mixture of several times; it is copied as it is, unverified",
-                  date);
+    image_report (
+      image,
+      "it last took part in its mirror at %s, and it was out of sync then: it lacks older writes, "
+      "too, and may be a mixture of several times; it is copied as it is, unverified",
+      date);
   else
     image_report (image, "is copied as it is, unverified, and may be damaged or outdated: %s",
                   flaw         ?:
@@ -273,11 +272,9 @@ source_leg_report (const struct source_image *image)
                     "if they were changed on purpose, copy that leg with dd instead",
                     status->legs[i].wrong, status->legs[i].name);
   if (status->unverified > 0)
-    image_report (
-      image,
-      "%" PRIu64
-      " bytes do not match their checksums, which may be outdated; they are copied as they are, "
-      "and may be damaged",
-      status->unverified);
+    image_report (image,
+                  "%" PRIu64 " bytes do not match their checksums, which may be outdated; they are "
+                             "copied as they are, and may be damaged",
+                  status->unverified);
   dm_mirror_status_clear (status);
 }

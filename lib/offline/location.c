@@ -366,9 +366,8 @@ take_file (struct location *l, uint64_t size)
                        size != 0 ? size :
                                    (uint64_t)st.st_size / DM_IO_SECTOR_SIZE * DM_IO_SECTOR_SIZE,
                        !l->is_zero)))
-    return location_fail (
-      l, "cannot be emptied or given its size: %m; for a file of a fixed size, add "
-         ",count=SECTORS to its name");
+    return location_fail (l, "cannot be emptied or given its size: %m; for a file of a fixed size, "
+                             "add ,count=SECTORS to its name");
   l->is_zero = true;
   return true;
 }
@@ -378,10 +377,11 @@ take_file (struct location *l, uint64_t size)
  */
 
 static void
-superseded (void *task, const char *name, const struct term_report *other)
+superseded (void *context, const char *name, const struct term_report *other)
 {
-  ((const struct task *)task)
-    ->report ("%s: a server on host %s has taken it", name, term_host (&other->term));
+  const struct task *task = context;
+
+  task->report ("%s: a server on host %s has taken it", name, term_host (&other->term));
 }
 
 /* A leg server accepts writes only from the client with the highest term. */

@@ -73,18 +73,4 @@ extern char *clone_make (struct task *task, const char *path, const struct block
 /* The clone and its sidecar are consistent, and replace the image OLD. */
 extern bool clone_promote (struct task *task, const char *path, const struct stat *old);
 
-/*----------------------------------------------------------------------
- * watch.c
- */
-
-struct watch;
-
-/* BDEV outlives the watch.  BY_MTIME: each write of ours is between watch_poll and watch_resume. */
-extern struct watch *watch_new (struct task *task, const struct block_device *bdev, bool by_mtime);
-extern void watch_free (struct watch *w);
-/* True if there has been a sign of an outside write since watch_new, or one could have been missed.
- */
-extern bool watch_poll (struct watch *w);
-extern void watch_resume (struct watch *w);
-
 #endif /* DMIO_BACKUP_TARGET_PRIVATE_H */

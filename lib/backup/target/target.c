@@ -11,6 +11,8 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/inotify.h>
+#include <unistd.h>
 
 #include "backup/target/target-private.h"
 #include "base/clock.h"
@@ -25,6 +27,17 @@
 
 #define OR_OVERWRITE "name another place, or say --overwrite if that may be lost"
 
+/* Signs of an outside write to a file or disk during the backup (B5): its mtime has moved between
+ * our own writes, or inotify reports that another program has had it open.
+ */
+struct watch {
+  int file;   /* -1: its mtime shows nothing */
+  int events; /* -1: there are none */
+  uint64_t mtime;
+  unsigned int openers; /* an estimate, since equal events are merged */
+  bool has_sign;
+};
+
 struct target {
   struct task *task;
   struct target_options o;
@@ -34,7 +47,7 @@ struct target {
   struct location *clone;  /* or NULL */
   bool is_cloned;          /* a clone was made, whether or not it could be opened */
   struct io_region *image; /* of the clone if there is one, else of the location */
-  struct watch *watch;     /* likewise */
+  struct watch watch;      /* likewise */
   bool is_cloned_suspect;  /* the last image had signs of an outside write when it was cloned */
   struct backup_metadata meta;
   bool is_resized; /* the table has another size than the stored one */
@@ -43,6 +56,75 @@ struct target {
   size_t batch_bytes;
   uint64_t sent;
 };
+
+/*----------------------------------------------------------------------
+ * The watch
+ */
+
+static uint64_t
+mtime_of (const struct watch *w)
+{
+  struct stat st;
+
+  return w->file != -1 && fstat (w->file, &st) == 0 ? clock_nsec (st.st_mtim) : 0;
+}
+
+/* Each write of ours is between watch_poll and this. */
+static void
+watch_resume (struct watch *w)
+{
+  w->mtime = mtime_of (w);
+}
+
+static void
+watch_end (const struct watch *w)
+{
+  if (w->events != -1)
+    close (w->events);
+}
+
+/* Watch the present image, instead of any before. */
+static void
+watch_image (struct target *t)
+{
+  const struct block_device *bdev = t->image->bdev;
+  struct watch *w = &t->watch;
+
+  watch_end (w);
+  *w = (struct watch){ .file = -1, .events = -1 };
+  if (bdev->file == NULL)
+    return;
+  w->file = t->path != NULL ? bdev->file->fd : -1;
+  w->events = inotify_init1 (IN_NONBLOCK | IN_CLOEXEC);
+  w->has_sign =
+    w->events == -1 || inotify_add_watch (w->events, bdev->name, IN_OPEN | IN_CLOSE) == -1;
+  if (w->has_sign)
+    t->task->report ("%s: cannot be watched for other writers (%m), so all of it is read back; "
+                     "raise fs.inotify.max_user_instances and max_user_watches",
+                     bdev->name);
+  watch_resume (w);
+}
+
+/* True if there has been a sign since watch_image, or one could have been missed. */
+static bool
+watch_poll (struct watch *w)
+{
+  struct inotify_event event; /* that of a file has no name */
+
+  while (w->events != -1 && read (w->events, &event, sizeof event) == sizeof event) {
+    if (event.mask & IN_OPEN)
+      w->openers++;
+    if (event.mask & IN_CLOSE && w->openers > 0)
+      w->openers--;
+    w->has_sign |= (event.mask & (IN_CLOSE_WRITE | IN_Q_OVERFLOW)) != 0;
+  }
+  w->has_sign |= mtime_of (w) != w->mtime;
+  return w->has_sign || w->openers > 0;
+}
+
+/*----------------------------------------------------------------------
+ * May the target be taken?
+ */
 
 /* The metadata becomes writable, and belongs to this backup. */
 static bool
@@ -55,10 +137,6 @@ take_metadata (struct target *t, const char *path)
   g_strlcpy (h->name, t->o.name != NULL ? t->o.name : "", sizeof h->name);
   return location_claim (t->location) && backup_attach (&t->meta, path, t->image);
 }
-
-/*----------------------------------------------------------------------
- * May it be taken?
- */
 
 /* Have a machine enlarge the export of a backup.  TAIL is the size of its present metadata, or 0.
  */
@@ -74,11 +152,10 @@ make_room (struct target *t, struct extents extents, uint64_t tail)
     return true;
   location_close (t->location, t->devices);
   if (!machine_grow (spec->text, MAX (needed, t->location->size + tail), tail, t->o.timeout, &why))
-    return location_fail (
-      t->location,
-      "is too small, and its leg server does not make it larger (upgrade one that knows no "
-      "backups): %s",
-      why);
+    return location_fail (t->location,
+                          "is too small, and its leg server does not make it larger (upgrade one "
+                          "that knows no backups): %s",
+                          why);
   return location_lock (t->location, t->devices) && backup_attach (&t->meta, NULL, t->image);
 }
 
@@ -109,18 +186,18 @@ check_room (const struct target *t, struct extents extents)
 static bool
 check_names (const struct target *t, const char *sidecar)
 {
-  static const char *const reserved[] = { SIDECAR_LOG,  SIDECAR_SUMS,    SIDECAR_SCRUB,
-                                          SIDECAR_TERM, SIDECAR_REPLICA, BACKUP_SIDECAR,
-                                          BACKUP_CLONE };
+  static const char *const reserved[] = {
+    SIDECAR_LOG,     SIDECAR_SUMS,   SIDECAR_SCRUB, SIDECAR_TERM,
+    SIDECAR_REPLICA, BACKUP_SIDECAR, BACKUP_CLONE,
+  };
   struct stat st;
 
   for (size_t i = 0; i < G_N_ELEMENTS (reserved); i++)
     if (g_str_has_suffix (t->path, reserved[i]))
-      return location_fail (
-        t->location,
-        "names that end with %s are for the files that dmio keeps beside others; choose "
-        "another name",
-        reserved[i]);
+      return location_fail (t->location,
+                            "names that end with %s are for the files that dmio keeps beside "
+                            "others; choose another name",
+                            reserved[i]);
   if (t->location->is_missing && lstat (t->path, &st) == 0)
     return location_fail (
       t->location,
@@ -177,7 +254,7 @@ start_afresh (struct target *t, const char *holds)
     if (!location_lock (l, t->devices))
       return false;
   }
-  t->watch = watch_new (t->task, t->image->bdev, t->path != NULL);
+  watch_image (t);
   if (!backup_resize_table (&t->meta, t->o.extents))
     return false;
   for (uint64_t i = 0; l->is_zero && i < extents_count (t->o.extents); i++)
@@ -247,7 +324,7 @@ resume (struct target *t)
       !check_room (t, extents) || (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
   await_late_writes (t);
-  t->watch = watch_new (t->task, t->image->bdev, t->path != NULL);
+  watch_image (t);
   t->is_resized = extents.volume != old.volume;
   return backup_load_table (&t->meta) && check_unchanged (t) &&
          (!t->is_resized || backup_resize_table (&t->meta, extents));
@@ -288,6 +365,7 @@ target_open (struct target **t, struct task *task, const char *text,
                          l,
                          .path = l->type == WHOLE_FILE ? spec_canonical_path (l->dev.spec) : NULL,
                          .image = &l->dev.region,
+                         .watch.events = -1,
                          .batch = g_ptr_array_new_with_free_func (g_free) };
   l->dev.spec->what = "backup";
   return take (*t);
@@ -296,7 +374,7 @@ target_open (struct target **t, struct task *task, const char *text,
 void
 target_close (struct target *t)
 {
-  g_clear_pointer (&t->watch, watch_free);
+  watch_end (&t->watch);
   backup_close (&t->meta);
   if (t->clone != NULL) {
     location_close (t->clone, t->devices);
@@ -342,9 +420,8 @@ open_clone (struct target *t, const char *path)
   if (t->clone == NULL || !location_lock (t->clone, t->devices))
     return false;
   t->image = &t->clone->dev.region;
-  t->is_cloned_suspect = watch_poll (t->watch);
-  watch_free (t->watch);
-  t->watch = watch_new (t->task, t->image->bdev, true);
+  t->is_cloned_suspect = watch_poll (&t->watch);
+  watch_image (t);
   return true;
 }
 
@@ -384,10 +461,10 @@ target_begin (struct target *t)
   if (!take_metadata (t, clone != NULL ? clone : t->path) ||
       !(has_table ? backup_write_header : backup_rewrite) (&t->meta, BACKUP_WRITING))
     return false;
-  watch_poll (t->watch);
+  watch_poll (&t->watch);
   if (t->path != NULL && !backup_io_resize (t->task, t->image, t->meta.header.extents.volume))
     return false;
-  watch_resume (t->watch);
+  watch_resume (&t->watch);
   return true;
 }
 
@@ -398,10 +475,8 @@ check_alone (const struct target *t)
   if (bdev_place (t->image->bdev) != BDEV_IN_PLACE)
     return location_fail (t->location, "was moved or deleted meanwhile; try again");
   return (check_sidecar_stays (t) && backup_is_ours (&t->meta)) ||
-         location_fail (
-           t->location,
-           "its label cannot be read, or another backup has written it meanwhile; try again "
-           "with --full");
+         location_fail (t->location, "its label cannot be read, or another backup has written it "
+                                     "meanwhile; try again with --full");
 }
 
 /* The new digests become durable with the next batch. */
@@ -412,10 +487,10 @@ target_flush (struct target *t)
     return true;
   if (!check_alone (t) || !backup_write_table (&t->meta))
     return false;
-  watch_poll (t->watch);
+  watch_poll (&t->watch);
   if (!backup_io_write (t->task, t->image, t->meta.header.extents, t->batch))
     return false;
-  watch_resume (t->watch);
+  watch_resume (&t->watch);
   for (unsigned int i = 0; i < t->batch->len; i++) {
     const struct extent *extent = t->batch->pdata[i];
 
@@ -456,7 +531,7 @@ target_put (struct target *t, struct extent *extent)
 static bool
 check_no_outside_write (struct target *t)
 {
-  const bool is_suspect = t->is_cloned_suspect || watch_poll (t->watch) ||
+  const bool is_suspect = t->is_cloned_suspect || watch_poll (&t->watch) ||
                           (t->path == NULL && backup_samples_differ (&t->meta, t->image));
   uint64_t changed;
 

@@ -79,10 +79,9 @@ skip_zpool_words (char **legs)
     legs++;
   for (char **leg = legs; *leg != NULL && has_disk; leg++)
     if (is_zpool_word (*leg))
-      die (
-        "'%s' is a word of zpool: here all disks become one mirror, and 'dmioctl spare add' adds "
-        "a spare; for a file of that name, write ./%s",
-        *leg, *leg);
+      die ("'%s' is a word of zpool: here all disks become one mirror, and 'dmioctl spare add' "
+           "adds a spare; for a file of that name, write ./%s",
+           *leg, *leg);
   return legs;
 }
 

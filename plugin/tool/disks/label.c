@@ -50,15 +50,14 @@ die_of_foreign (const struct member *member, const struct io_region *region)
          text, medium->overlay, text);
   if (member->log != NULL)
     die ("%s: its label has no valid log: it is a spare or a removed leg, or that is damaged "
-         "('dmioctl log %s' says how); try another leg, or copy this one with 'dmioctl create "
-         "NAME --from %s'",
+         "('dmioctl log %s' says how); try another leg, or copy this one with 'dmioctl create NAME "
+         "--from %s'",
          text, text, text);
   if (foreign.evidence != NULL)
     die ("%s: has no label, but %s", text, foreign.evidence);
-  die (
-    "%s: has no label of a mirror%s%s; if it is a leg whose log is elsewhere, name a copy of that "
-    "log; 'dmioctl create NAME --from' copies an image",
-    text, holds != NULL ? ", and holds " : "", holds != NULL ? holds : "");
+  die ("%s: has no label of a mirror%s%s; if it is a leg whose log is elsewhere, name a copy of "
+       "that log; 'dmioctl create NAME --from' copies an image",
+       text, holds != NULL ? ", and holds " : "", holds != NULL ? holds : "");
 }
 
 /* A disk that has only a copy of the log stands for that. */

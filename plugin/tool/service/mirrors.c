@@ -130,10 +130,10 @@ command_destroy (char **arguments)
   if (g_file_test (mirror->log, G_FILE_TEST_EXISTS))
     note ("%s stays, too: it is the log, which 'dmioctl import' needs", mirror->log);
   print_outcome (
-    mirror, is_shared ? "is forgotten here; its data stays on the machines, and 'dmioctl import "
-                        "ADDRESS' takes it again" :
-                        "is forgotten; its data stays on the legs, and 'dmioctl import LEG' takes "
-                        "it again");
+    mirror, is_shared ?
+              "is forgotten here; its data stays on the machines, and 'dmioctl import ADDRESS' "
+              "takes it again" :
+              "is forgotten; its data stays on the legs, and 'dmioctl import LEG' takes it again");
 }
 
 void

@@ -93,10 +93,9 @@ register_check_path (const struct spec *spec)
 
   if (mirrors_use_systemd () &&
       (g_str_has_prefix (path, "/tmp/") || g_str_has_prefix (path, "/var/tmp/")))
-    die (
-      "%s: systemd gives the server a /tmp and a /var/tmp of its own; name another place, or set "
-      "DMIO_ROOT=DIR to try a mirror without systemd",
-      path);
+    die ("%s: systemd gives the server a /tmp and a /var/tmp of its own; name another place, or "
+         "set DMIO_ROOT=DIR to try a mirror without systemd",
+         path);
 }
 
 static void

@@ -259,9 +259,9 @@ serves (const struct mirror *mirror)
     return true;
   g_usleep (END_USEC);
   if (answers (mirror, SURVEY_PATIENCE))
-    die ("mirror '%s' has a server here, but %s; 'dmioctl -m %s status' shows which machines it "
-         "lacks",
-         mirror->name, error, mirror->name);
+    die (
+      "mirror '%s' has a server here, but %s; 'dmioctl -m %s status' shows which machines it lacks",
+      mirror->name, error, mirror->name);
   note ("the server of mirror '%s' has just ended, as another host may have taken over",
         mirror->name);
   return false;
