@@ -274,7 +274,7 @@ source_leg_report (const struct source_image *image)
   if (status->unverified > 0)
     image_report (image,
                   "%" PRIu64 " bytes do not match their checksums, which may be outdated; they are "
-                             "copied as they are, and may be damaged",
+                  "copied as they are, and may be damaged",
                   status->unverified);
   dm_mirror_status_clear (status);
 }

@@ -76,7 +76,8 @@ hash_table (const struct backup_metadata *m)
 static bool
 read_header (const struct backup_metadata *m, struct backup_header *h)
 {
-  const enum backup_found found = backup_header_read (&m->region, m->is_sidecar, h);
+  const struct io_region region = m->region; /* or the analyser takes *H, inside *M, for const */
+  const enum backup_found found = backup_header_read (&region, m->is_sidecar, h);
 
   if (found == BACKUP_OF_LATER_RELEASE)
     return task_fail (m->task, "%s: is a backup of a later release of dmio; use that",
