@@ -427,7 +427,7 @@ libdmio_volume_la_SOURCES = \
 	volume/scrub/scrub-record.h \
 	volume/scrub/scrub.c \
 	volume/scrub/scrub.h
-libdmio_volume_la_LIBADD = libdmio-offline.la libdmio-util.la \
+libdmio_volume_la_LIBADD = libdmio-util.la \
 	$(LIBBLKID_LIBS) $(LIBUDEV_LIBS) $(ZLIB_LIBS)
 
 # New mirrors and the targets of backups.  Only dmioctl calls these.

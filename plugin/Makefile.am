@@ -90,9 +90,7 @@ uninstall-hook:
 	rm -f "$(DESTDIR)$(plugindir)/nbdkit-dmio-plugin.so" "$(DESTDIR)$(plugindir)/nbdkit-dmio-leg-plugin.so"
 
 bin_PROGRAMS = dmioctl
-include tool/offline.am
 dmioctl_SOURCES = \
-	$(offline_sources) \
 	control/attachment.c \
 	control/backup-wire.c \
 	control/frame.c \
@@ -115,12 +113,18 @@ dmioctl_SOURCES = \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
 	tool/dmioctl.c \
+	tool/names.c \
+	tool/names.h \
 	tool/options.c \
 	tool/options.h \
+	tool/probe.c \
+	tool/probe.h \
 	tool/progress.c \
 	tool/progress.h \
 	tool/rpc-client.c \
 	tool/rpc-client.h \
+	tool/task.c \
+	tool/task.h \
 	tool/terminal.c \
 	tool/terminal.h \
 	tool/tool-private.h \
@@ -136,6 +140,33 @@ dmioctl_SOURCES = \
 	tool/attach/supervisor.c \
 	tool/attach/supervisor.h \
 	tool/attach/upstream.c \
+	tool/backup/backup.c \
+	tool/backup/backup.h \
+	tool/backup/hook.c \
+	tool/backup/import.c \
+	tool/backup/show.c \
+	tool/backup/source.c \
+	tool/backup/spool.c \
+	tool/create/create.c \
+	tool/create/create.h \
+	tool/create/machines.c \
+	tool/create/machines.h \
+	tool/create/new-file.c \
+	tool/create/new-file.h \
+	tool/disks/examine.c \
+	tool/disks/member.c \
+	tool/disks/member.h \
+	tool/disks/relabel.c \
+	tool/service/boot-mounts.c \
+	tool/service/boot-mounts.h \
+	tool/service/daemon.c \
+	tool/service/daemon.h \
+	tool/service/dry-run.c \
+	tool/service/mirrors.c \
+	tool/service/register.c \
+	tool/service/register.h \
+	tool/service/service.c \
+	tool/service/service.h \
 	tool/status/advice.c \
 	tool/status/clients.c \
 	tool/status/clients.h \
@@ -149,7 +180,8 @@ dmioctl_SOURCES = \
 	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
-dmioctl_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(LIBNBD_LIBS) $(MICROHTTPD_LIBS)
+dmioctl_LDADD = ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) $(LIBNBD_LIBS) \
+	$(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1

@@ -257,7 +257,7 @@ dmio_get_ready (void)
     return -1;
   }
   dmio.mirror = volume_mirror (dmio.volume);
-  g_autofree char *place = device_place (dmio.volume);
+  g_autofree char *place = device_location (dmio.volume);
   volume_begin_run (dmio.volume, place);
   volume_quiesce (dmio.volume);
   return 0;

@@ -296,7 +296,7 @@ bool
 locate_has_returned (struct planner *p, const struct spec *region)
 {
   const struct membership *log = p->plan->log, *own = own_log_of (p, region);
-  g_autofree char *id = spec_id (region), *duplicate = record_location_with (id, RECORD_TWIN);
+  g_autofree char *id = spec_id (region), *duplicate = record_location_with (id, RECORD_DUPLICATE_ID);
 
   if (own == NULL && record_has_location (log->log.record, duplicate))
     return false;

@@ -21,7 +21,7 @@
 /* A location of log= whose copy the user has removed.  That is heeded only with state= (M2). */
 #define RECORD_REMOVED "removed"
 /* For record_location_with: the file there has had a duplicate id, that of another leg. */
-#define RECORD_TWIN "twin"
+#define RECORD_DUPLICATE_ID "twin"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
 #define RECORD_SECTOR_SIZE "sector-size"
 /* From 'dmioctl create' until the first start: so the volume has never been served. */

@@ -102,7 +102,7 @@ backup_header_in_file (const char *sidecar, struct backup_header *h)
 }
 
 bool
-backup_header_beside (const char *path, struct backup_header *h)
+backup_header_in_sidecar (const char *path, struct backup_header *h)
 {
   g_autofree char *sidecar = g_strconcat (path, BACKUP_SIDECAR, NULL);
   g_autofree char *log = g_strconcat (path, SIDECAR_LOG, NULL);

@@ -22,7 +22,7 @@
 enum backup_state {
   BACKUP_NEW = 1, /* the table means nothing */
   BACKUP_WRITING, /* each digest is true, or DIGEST_UNKNOWN */
-  BACKUP_WHOLE,
+  BACKUP_CONSISTENT,
   BACKUP_CHANGED, /* somebody else has written to the image */
 };
 
@@ -44,7 +44,7 @@ extern enum backup_found backup_header_read (const struct io_region *region, boo
 extern void backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK]);
 
 /* True if the file at the canonical PATH has the sidecar of a backup, and none of a leg. */
-extern bool backup_header_beside (const char *path, struct backup_header *h);
+extern bool backup_header_in_sidecar (const char *path, struct backup_header *h);
 /* True if REGION ends with a backup header, or holds data of a backup whose header is at the end of
  * the device.
  */

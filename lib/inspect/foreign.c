@@ -182,7 +182,7 @@ try_sidecar (struct search *s, const char *file)
   g_autoptr (Inspections) all = inspections_new ();
   struct backup_header backup;
 
-  if (s->found.uuid == NULL && s->region->count > 0 && backup_header_beside (file, &backup))
+  if (s->found.uuid == NULL && s->region->count > 0 && backup_header_in_sidecar (file, &backup))
     found_backup (s, &backup);
 
   const struct membership *log = s->found.uuid == NULL ? inspect (all, sidecar)->log : NULL;

@@ -60,7 +60,7 @@ add_locations (const struct registry *r, char **record, const struct membership 
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
     g_autofree char *with = record_location_with (names->id, names->identity);
-    g_autofree char *duplicate = record_location_with (names->id, RECORD_TWIN);
+    g_autofree char *duplicate = record_location_with (names->id, RECORD_DUPLICATE_ID);
 
     add_location (record, names->id, log->legs[i].place, &log->legs[i].identity);
     if (log->legs[i].identity.kind == IDENTITY_FILE && membership_has_duplicate_id (log, i))

@@ -17,7 +17,7 @@
  * digest has the inode of /run/dmio, since each server makes the directory of its socket again.
  */
 char *
-device_place (const struct volume *volume)
+device_location (const struct volume *volume)
 {
   const char *control = volume_control_path (volume);
   g_autofree char *directory = NULL, *boot = NULL, *text = NULL, *digest = NULL;

@@ -16,7 +16,7 @@
 #include "volume/volume.h"
 
 /* Identifies this host and control socket, for volume_begin_run.  To be freed with g_free. */
-extern char *device_place (const struct volume *volume);
+extern char *device_location (const struct volume *volume);
 
 /* Check the device, and bring the health of VOLUME up to date. */
 extern void device_review (struct volume *volume);

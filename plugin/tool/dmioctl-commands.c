@@ -18,7 +18,7 @@
 #include "tool/service/boot-mounts.h"
 #include "tool/dmioctl-commands.h"
 #include "tool/confirm.h"
-#include "tool/disks/label.h"
+#include "tool/disks/member.h"
 #include "tool/create/new-file.h"
 #include "tool/status/status-private.h"
 #include "tool/dmioctl-scrub.h"

@@ -283,7 +283,7 @@ rpc_client_ask_all (GPtrArray *mirrors, const char *method, double seconds)
 }
 
 GVariant *
-survey_status (const struct mirror *mirror, double seconds)
+rpc_client_status (const struct mirror *mirror, double seconds)
 {
   g_autoptr (GPtrArray) one = g_ptr_array_new (), answers = NULL;
 
@@ -293,7 +293,7 @@ survey_status (const struct mirror *mirror, double seconds)
 }
 
 bool
-survey_is_stopped (const struct mirror *mirror)
+rpc_client_is_stopped (const struct mirror *mirror)
 {
   struct answer answer = { .mirror = mirror };
   const int fd = connect_for (&answer);

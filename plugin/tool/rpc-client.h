@@ -11,7 +11,7 @@
 #include "tool/names.h"
 
 /* Seconds; less than Nagios and Prometheus wait by default, so that they hear of the others. */
-#define SURVEY_PATIENCE 5
+#define RPC_CLIENT_TIMEOUT 5
 
 /* Connect to the socket CONTROL.  If that *IS_DENIED, try the status socket that another user's
  * server may have.  Returns a non-blocking socket, or -1 with errno.
@@ -38,9 +38,9 @@ struct answer {
 extern GPtrArray *rpc_client_ask_all (GPtrArray *mirrors, const char *method, double seconds);
 
 /* Returns the status of one mirror, or NULL. */
-extern GVariant *survey_status (const struct mirror *mirror, double seconds);
+extern GVariant *rpc_client_status (const struct mirror *mirror, double seconds);
 
 /* True if no server listens for the mirror.  This does not wait. */
-extern bool survey_is_stopped (const struct mirror *mirror);
+extern bool rpc_client_is_stopped (const struct mirror *mirror);
 
 #endif /* DMIO_TOOL_RPC_CLIENT_H */

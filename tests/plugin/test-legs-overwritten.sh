@@ -123,7 +123,7 @@ scribble a.img
 client "read $at 4096 0x11"
 status '.legs[0].reason' | grep 'another program'
 dmioctl remove 1 && die "the only leg that is right was removed"
-LC_ALL=C wait_for grep -qaP '\xff{7}\x7f' a.img.dmlog # EDITED_SIZE
+LC_ALL=C wait_for grep -qaP '\xff{7}\x7f' a.img.dmlog # WRITTEN_SIZE
 kill_server
 start
 is_mended

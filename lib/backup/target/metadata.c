@@ -100,7 +100,7 @@ backup_sidecar_lags (struct task *task, const char *path)
   m.region = inspect_open (sidecar, NULL);
 
   const bool lags = m.region.bdev != NULL && read_header (&m, &m.header) &&
-                    m.header.state == BACKUP_WHOLE && m.header.mtime == clock_nsec (st.st_mtim);
+                    m.header.state == BACKUP_CONSISTENT && m.header.mtime == clock_nsec (st.st_mtim);
   backup_close (&m);
   return lags;
 }
@@ -168,7 +168,7 @@ backup_load_table (struct backup_metadata *m)
       !backup_io (m->task, &m->region, DM_IO_READ, table_at (m), blocks * BACKUP_SECTORS,
                   m->digests))
     return false;
-  if (m->header.state == BACKUP_WHOLE && hash_table (m) != m->header.table_hash) {
+  if (m->header.state == BACKUP_CONSISTENT && hash_table (m) != m->header.table_hash) {
     m->task->report ("%s: the digests in the label are damaged", m->region.bdev->name);
     m->header.state = BACKUP_NEW;
   }
@@ -268,7 +268,7 @@ backup_write_header (struct backup_metadata *m, enum backup_state state)
   char block[BACKUP_BLOCK];
 
   h->state = state;
-  h->table_hash = state == BACKUP_WHOLE ? hash_table (m) : 0;
+  h->table_hash = state == BACKUP_CONSISTENT ? hash_table (m) : 0;
   backup_header_encode (h, block);
   return store_header (m, block);
 }
@@ -358,7 +358,7 @@ bool
 backup_is_suspect (const struct backup_metadata *m, const struct io_region *image)
 {
   return m->header.state == BACKUP_CHANGED ||
-         (m->header.state != BACKUP_WHOLE && !bdev_is_on_server (image->bdev)) ||
+         (m->header.state != BACKUP_CONSISTENT && !bdev_is_on_server (image->bdev)) ||
          (m->is_sidecar && !has_recorded_mtime (m, image)) || backup_samples_differ (m, image);
 }
 
@@ -379,8 +379,8 @@ backup_is_consistent (struct backup_metadata *m, const struct io_region *image, 
 {
   uint64_t changed;
 
-  if (backup_load_table (m) && m->header.state == BACKUP_WHOLE &&
+  if (backup_load_table (m) && m->header.state == BACKUP_CONSISTENT &&
       (full || backup_is_suspect (m, image)) && backup_verify (m, image, &changed) && changed > 0)
     m->header.state = BACKUP_CHANGED;
-  return task_is_ok (m->task) && m->header.state == BACKUP_WHOLE;
+  return task_is_ok (m->task) && m->header.state == BACKUP_CONSISTENT;
 }

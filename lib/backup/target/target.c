@@ -268,7 +268,7 @@ await_late_writes (const struct target *t)
 {
   const uint64_t late = t->image->bdev->late;
 
-  if (late == 0 || t->meta.header.state == BACKUP_WHOLE || t->meta.header.state == BACKUP_CHANGED)
+  if (late == 0 || t->meta.header.state == BACKUP_CONSISTENT || t->meta.header.state == BACKUP_CHANGED)
     return;
   t->task->report (
     "the last backup there has not ended, and its writes may still land: waiting %" PRIu64
@@ -450,7 +450,7 @@ target_begin (struct target *t)
     return false;
 
   g_autofree char *clone =
-    t->path != NULL && state == BACKUP_WHOLE ? clone_make (t->task, t->path, t->image->bdev) : NULL;
+    t->path != NULL && state == BACKUP_CONSISTENT ? clone_make (t->task, t->path, t->image->bdev) : NULL;
   const bool has_table =
     clone == NULL && !t->is_resized && state != BACKUP_NEW && state != BACKUP_CHANGED;
 
@@ -564,7 +564,7 @@ target_seal (struct target *t, uint64_t time)
     return false;
   t->meta.header.mtime = stamp.mtime;
   t->meta.header.instant = time;
-  return backup_write_header (&t->meta, BACKUP_WHOLE) &&
+  return backup_write_header (&t->meta, BACKUP_CONSISTENT) &&
          (t->clone == NULL ||
           clone_promote (t->task, t->path, &t->location->dev.region.bdev->file->st));
 }

@@ -267,11 +267,11 @@ has_failed (GVariant *status)
 static void
 review_device (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
 
   if (status == NULL) {
     service_start (mirror, false);
-    status = survey_status (mirror, SURVEY_PATIENCE);
+    status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
   }
   if (status != NULL && has_failed (status))
     attach_suspend (mirror);
@@ -473,6 +473,6 @@ command_detach (char **arguments)
     confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
              "End it?");
   stop_supervisor (mirror, options.force);
-  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS); /* so that it looks */
+  g_autoptr (GVariant) status = rpc_client_status (mirror, GLANCE_SECONDS); /* so that it looks */
   forget (mirror);
 }

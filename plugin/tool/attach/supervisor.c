@@ -225,7 +225,7 @@ supervisor_refuse_if_failed_in_use (const struct mirror *mirror)
 static void
 tell_server (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, GLANCE_SECONDS);
 }
 
 static void

@@ -261,7 +261,7 @@ static void
 copy_ahead (const struct run *r)
 {
   const struct backup_metadata *meta = target_metadata (r->target);
-  const bool is_consistent = meta->header.state == BACKUP_WHOLE;
+  const bool is_consistent = meta->header.state == BACKUP_CONSISTENT;
   const uint64_t little = MIN (SPOOL_BYTES, spool_room (r->spool) / 2);
   uint64_t left = source_compare (r->source, meta->header.extents, meta->digests, is_consistent);
 

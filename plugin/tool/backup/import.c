@@ -9,7 +9,7 @@
 
 #include "tool/backup/backup.h"
 #include "tool/create/create.h"
-#include "tool/disks/label.h"
+#include "tool/disks/member.h"
 #include "tool/options.h"
 #include "tool/task.h"
 
@@ -105,7 +105,7 @@ undo (void *context)
     location_remove_sidecars (a->image);
   must (location_lock (a->image, a->devices) && location_claim (a->image) &&
         backup_attach (&a->meta, a->path, &a->image->dev.region) &&
-        backup_rewrite (&a->meta, BACKUP_WHOLE));
+        backup_rewrite (&a->meta, BACKUP_CONSISTENT));
 }
 
 /* The backup header is erased first, so that no later backup overwrites the new volume. */
@@ -148,7 +148,7 @@ backup_import (const char *text, const char *name)
   g_autoptr (Mirror) mirror = register_reserve (name != NULL ? name : header.name);
   if (!options.dry_run)
     adopt (text, mirror);
-  else if (header.state != BACKUP_WHOLE)
+  else if (header.state != BACKUP_CONSISTENT)
     die (NOT_CONSISTENT, text, backup_flaw (&header));
   else {
     backup_show_header (text, &header);

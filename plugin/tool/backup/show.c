@@ -25,7 +25,7 @@ describe (const char *target, const struct backup_header *h, const uint64_t *sen
   message_put (&object, "backup_of", message_string (h->uuid));
   message_put (&object, "name", *h->name != '\0' ? message_string (h->name) : message_null ());
   message_put (&object, "size", g_variant_new_uint64 (h->extents.volume * DM_IO_SECTOR_SIZE));
-  message_put (&object, "whole", g_variant_new_boolean (h->state == BACKUP_WHOLE));
+  message_put (&object, "whole", g_variant_new_boolean (h->state == BACKUP_CONSISTENT));
   message_put (&object, "instant", h->instant != 0 ? message_time (h->instant) : message_null ());
   if (sent != NULL)
     message_put (&object, "sent", g_variant_new_uint64 (*sent));
@@ -70,7 +70,7 @@ backup_show_header (const char *target, const struct backup_header *h)
     return;
   }
   printf ("backup:  of mirror %s, %s, %s\n", name, h->uuid, size);
-  if (h->state == BACKUP_WHOLE)
+  if (h->state == BACKUP_CONSISTENT)
     printf ("image:   whole, as of %s\n", time);
   else
     printf ("image:   not whole: %s\n", backup_flaw (h));

@@ -19,7 +19,7 @@
 #include "config/config-file.h"
 #include "config/record.h"
 #include "tool/create/machines.h"
-#include "tool/disks/label.h"
+#include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"

@@ -18,7 +18,7 @@
 #include "base/escape.h"
 #include "config/record.h"
 #include "tool/backup/backup.h"
-#include "tool/disks/label.h"
+#include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"

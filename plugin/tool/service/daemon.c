@@ -210,7 +210,7 @@ static bool
 await_killed (const struct mirror *mirror, pid_t pid)
 {
   for (int64_t left = KILL_TIMEOUT; !await (has_ended, pid, EXIT_TIMEOUT); left -= EXIT_TIMEOUT)
-    if (survey_is_stopped (mirror))
+    if (rpc_client_is_stopped (mirror))
       return await (has_ended, pid, EXIT_TIMEOUT);
     else if (left <= 0)
       die ("mirror '%s': process %d does not end; it probably waits for a disk", mirror->name,

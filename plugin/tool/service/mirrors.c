@@ -19,7 +19,7 @@
 #include "tool/backup/backup.h"
 #include "tool/create/machines.h"
 #include "tool/die.h"
-#include "tool/disks/label.h"
+#include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
@@ -58,7 +58,7 @@ plan_start (const struct mirror *mirror)
   if (options.takeover)
     die ("--dry-run cannot foresee a takeover, as the other server still changes the log; leave "
          "out one of them");
-  if (!survey_is_stopped (mirror))
+  if (!rpc_client_is_stopped (mirror))
     die ("mirror '%s' is running already; 'dmioctl status' shows its legs", mirror->name);
   own_volume_add (parameters, "config", mirror->config);
   plan_print (mirror->name, parameters);
@@ -73,7 +73,7 @@ start (const struct mirror *mirror)
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
     service_enable (mirror);
 
-  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
 
   if (status != NULL) {
     attach_follow_size (mirror->control, status);
@@ -222,7 +222,7 @@ add_named (struct registration *r, const struct member *named)
 static void
 name_all_legs (const struct mirror *mirror, struct registration *r)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
   g_autoptr (GPtrArray) legs = status != NULL ? text_get_legs (status) : NULL;
 
   if (legs == NULL)

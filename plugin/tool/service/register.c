@@ -68,7 +68,7 @@ register_check_free (const struct mirror *mirror)
     die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first; "
          "'dmioctl start %s' starts it",
          name, mirror->config, name, name);
-  if (!survey_is_stopped (mirror))
+  if (!rpc_client_is_stopped (mirror))
     die ("a server listens at %s; end it, or choose another name", mirror->control);
   check_writable (mirror->config);
   check_writable (mirror->state);
@@ -209,7 +209,7 @@ register_print_uri (const struct mirror *mirror)
 void
 register_finish (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
 
   die_if_interrupted ();
   if (status != NULL)

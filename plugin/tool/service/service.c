@@ -181,7 +181,7 @@ is_same_account (const char *one, const char *other)
 void
 owner_keep (const struct mirror *mirror, const char *owner)
 {
-  g_autoptr (GVariant) status = owner != NULL ? survey_status (mirror, 1) : NULL;
+  g_autoptr (GVariant) status = owner != NULL ? rpc_client_status (mirror, 1) : NULL;
   g_autoptr (GVariant) settings =
     status != NULL ? g_variant_lookup_value (status, "settings", G_VARIANT_TYPE_VARDICT) : NULL;
   g_autofree char *setting = g_strconcat ("owner=", owner, NULL), *error = NULL;
@@ -205,7 +205,7 @@ owner_keep (const struct mirror *mirror, const char *owner)
 static bool
 answers (const struct mirror *mirror, double seconds)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, seconds);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, seconds);
 
   return status != NULL;
 }
@@ -237,7 +237,7 @@ check_no_server (const struct mirror *mirror)
     die ("mirror '%s' runs as process %d, but %s is gone, as after a logout ('loginctl "
          "enable-linger' prevents that); use 'dmioctl stop %s' first",
          mirror->name, (int)pid, mirror->control, mirror->name);
-  if (pid != 0 || !survey_is_stopped (mirror))
+  if (pid != 0 || !rpc_client_is_stopped (mirror))
     die ("mirror '%s' has a server that does not answer: it hangs, or is starting; 'dmioctl "
          "restart %s' ends it and starts another",
          mirror->name, mirror->name);
@@ -247,7 +247,7 @@ check_no_server (const struct mirror *mirror)
 static bool
 serves (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, SURVEY_PATIENCE), result = NULL;
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT), result = NULL;
   g_autofree char *error = NULL;
 
   /* Earlier releases have neither that method nor that field. */
@@ -258,7 +258,7 @@ serves (const struct mirror *mirror)
   if (result != NULL)
     return true;
   g_usleep (END_USEC);
-  if (answers (mirror, SURVEY_PATIENCE))
+  if (answers (mirror, RPC_CLIENT_TIMEOUT))
     die (
       "mirror '%s' has a server here, but %s; 'dmioctl -m %s status' shows which machines it lacks",
       mirror->name, error, mirror->name);
@@ -293,7 +293,7 @@ service_start (const struct mirror *mirror, bool takeover)
 bool
 service_stop (const struct mirror *mirror)
 {
-  bool was_running = !survey_is_stopped (mirror);
+  bool was_running = !rpc_client_is_stopped (mirror);
 
   if (mirrors_use_systemd ()) {
     systemctl ("stop", mirror, TIMER, NULL); /* older units have none */
@@ -305,9 +305,9 @@ service_stop (const struct mirror *mirror)
     owner_keep (mirror, owner);
   }
   was_running |= daemon_stop (mirror);
-  for (unsigned int i = 0; i < CLOSE_TRIES && !survey_is_stopped (mirror); i++)
+  for (unsigned int i = 0; i < CLOSE_TRIES && !rpc_client_is_stopped (mirror); i++)
     g_usleep (G_USEC_PER_SEC / 10);
-  if (!survey_is_stopped (mirror))
+  if (!rpc_client_is_stopped (mirror))
     die ("mirror '%s': the server at %s was not started by dmioctl; end it as it was started",
          mirror->name, mirror->control);
   return was_running;

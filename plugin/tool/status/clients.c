@@ -51,7 +51,7 @@ clients_describe (GVariant *status)
 void
 clients_confirm_cut (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, STATUS_SECONDS);
+  g_autoptr (GVariant) status = rpc_client_status (mirror, STATUS_SECONDS);
   g_autofree char *clients = status != NULL ? clients_describe (status) : NULL;
 
   if (clients == NULL)

@@ -85,7 +85,7 @@ add_text (struct families *all, const char *text, const char *mirror)
 static char *
 merge (GPtrArray *mirrors)
 {
-  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "metrics", SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "metrics", RPC_CLIENT_TIMEOUT);
   struct families all = {
     .texts = g_ptr_array_new (),
     .by_name = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),

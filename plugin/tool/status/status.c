@@ -115,7 +115,7 @@ print_all_mirrors (void)
     g_ptr_array_set_size (mirrors, 0);
     g_ptr_array_add (mirrors, mirror_find (mirror_option));
   }
-  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", RPC_CLIENT_TIMEOUT);
 
   for (guint i = 0; i < answers->len; i++) {
     const struct answer *answer = answers->pdata[i];
@@ -182,7 +182,7 @@ static void
 check_all (void)
 {
   g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
-  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", SURVEY_PATIENCE);
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", RPC_CLIENT_TIMEOUT);
   g_autoptr (GString) line = g_string_new (NULL);
   enum health_level worst = HEALTH_OK;
   unsigned int well = answers->len;

@@ -6,8 +6,8 @@
 /* What a file or a disk that the user names says about its mirror.  Nothing is written or locked.
  */
 
-#ifndef DMIO_TOOL_DISKS_LABEL_H
-#define DMIO_TOOL_DISKS_LABEL_H
+#ifndef DMIO_TOOL_DISKS_MEMBER_H
+#define DMIO_TOOL_DISKS_MEMBER_H
 
 #include "inspect/inspect.h"
 
@@ -36,4 +36,4 @@ extern bool print_log_of (const char *file, char **error);
 /* Read-only, and without a lock; or exit. */
 extern struct io_region member_open_region (const struct spec *spec);
 
-#endif /* DMIO_TOOL_DISKS_LABEL_H */
+#endif /* DMIO_TOOL_DISKS_MEMBER_H */

@@ -15,7 +15,7 @@
 #include "inspect/foreign.h"
 #include "offline/offline.h"
 #include "tool/die.h"
-#include "tool/disks/label.h"
+#include "tool/disks/member.h"
 #include "tool/dmioctl-log.h"
 #include "tool/probe.h"
 
