@@ -21,6 +21,19 @@
 
 #include "base/path.h"
 
+size_t
+path_stem_length (const char *path)
+{
+  static const char *const suffixes[] = { SIDECAR_LOG,     SIDECAR_SUMS,
+                                          SIDECAR_SCRUB,   SIDECAR_TERM,
+                                          SIDECAR_REPLICA, BACKUP_SIDECAR,
+                                          BACKUP_CLONE,    NULL };
+  const char *suffix = strrchr (path, '.');
+
+  return suffix != NULL && g_strv_contains (suffixes, suffix) ? (size_t)(suffix - path) :
+                                                                strlen (path);
+}
+
 /* By the name that the shell has for it.  For one that was removed GLib would say "/". */
 static char *
 current_directory (void)

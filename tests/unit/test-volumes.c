@@ -13,6 +13,7 @@
 
 #include <libnbd.h>
 
+#include "block-device/file/timeout/probe.h"
 #include "nbdkit-server.h"
 #include "test-files.h"
 #include "volume/events.h"
@@ -263,10 +264,20 @@ static sem_t stopped, resumed;
 /* While this is set, each such call of any thread waits. */
 static gint disk_is_dead;
 
+/* The same for the calls about this one path.  It is atomic, and may be NULL. */
+static const char *held_path;
+
+static bool
+is_held (const char *path)
+{
+  return (g_atomic_int_get (&disk_is_dead) && strstr (path, "/hung") != NULL) ||
+         g_strcmp0 (g_atomic_pointer_get (&held_path), path) == 0;
+}
+
 static void
 maybe_hang (const char *path)
 {
-  for (int i = 0; g_atomic_int_get (&disk_is_dead) && strstr (path, "/hung") != NULL; i++) {
+  for (int i = 0; is_held (path); i++) {
     g_assert_cmpint (i, <, 100 * WAIT_SECONDS / 2);
     g_usleep (10000);
   }
@@ -408,6 +419,32 @@ test_dead_disk (struct files *f, gconstpointer unused)
   volume_free (o.v);
 }
 
+/*----------------------------------------------------------------------
+ * The timeout layer
+ */
+
+static void
+end_probes (void)
+{
+  g_atomic_pointer_set (&held_path, NULL);
+  while (probe_is_under_way ())
+    g_usleep (10000);
+}
+
+/* A leg whose name only resembles a sidecar's is probed itself, also for its own sidecars. */
+static void
+test_sidecar_names (struct files *f, gconstpointer unused)
+{
+  const char *leg = new_file (f, "a.dmg", SIZE);
+
+  probe_set_timeout (1, true);
+  g_atomic_pointer_set (&held_path, leg);
+  g_assert_true (probe_path_hangs (leg));
+  g_assert_true (probe_path_hangs (new_file (f, "a.dmg.dmlog", SIZE)));
+  g_assert_true (probe_path_hangs (new_file (f, "a.dmg.dmsum", SIZE)));
+  end_probes ();
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -419,6 +456,7 @@ main (int argc, char *argv[])
   add_files_test ("/volumes/hanging-log-copy", test_hanging_log_copy);
   add_files_test ("/volumes/dead-disk", test_dead_disk);
   add_files_test ("/volumes/hanging-leg", test_hanging_leg);
+  add_files_test ("/volumes/sidecar-names", test_sidecar_names);
   if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") <= 0) /* nbdkit is built without sanitizers */
     add_files_test ("/volumes/takeover", test_takeover);
   return g_test_run ();

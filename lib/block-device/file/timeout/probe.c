@@ -18,6 +18,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "base/path.h"
 #include "base/worker.h"
 #include "block-device/file/timeout/probe.h"
 
@@ -41,16 +42,6 @@ static GSList *probes;
 static unsigned int path_patience, hangs;
 static bool writes;
 static void (*on_hang) (void);
-
-size_t
-probe_stem_length (const char *path)
-{
-  const char *suffix = strrchr (path, '.');
-
-  return suffix != NULL && g_str_has_prefix (suffix, ".dm") && strchr (suffix, '/') == NULL ?
-           (size_t)(suffix - path) :
-           strlen (path);
-}
 
 /*----------------------------------------------------------------------
  * Questions.  Only their return matters.
@@ -85,7 +76,7 @@ await_thaw (const char *path)
 static void
 ask_path (const struct probe *p)
 {
-  g_autofree char *log = g_strconcat (p->path, ".dmlog", NULL);
+  g_autofree char *log = g_strconcat (p->path, SIDECAR_LOG, NULL);
   struct statfs fs;
   struct stat st;
 
@@ -214,7 +205,7 @@ probe_path_hangs (const char *path)
 
   if (patience == 0 || strstr (path, "://") != NULL)
     return false;
-  g_autofree char *given = g_strndup (path, probe_stem_length (path));
+  g_autofree char *given = g_strndup (path, path_stem_length (path));
   g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
   g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
 

@@ -11,7 +11,6 @@
 #define DMIO_TIMEOUT_PROBE_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 /* For the whole process, which probes no path until then.  If it WILL_WRITE, a frozen file system
  * hangs, too.
@@ -27,8 +26,5 @@ extern unsigned int probe_count_hangs (void);
 /* TELL is called whenever a thread is left behind; it is under way until its path has answered. */
 extern void probe_report_hangs (void (*tell) (void));
 extern bool probe_is_under_way (void);
-
-/* Sidecars are named like their leg, the stem, with a suffix such as ".dmlog". */
-extern size_t probe_stem_length (const char *path);
 
 #endif /* DMIO_TIMEOUT_PROBE_H */

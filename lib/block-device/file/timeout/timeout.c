@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/path.h"
 #include "block-device/file/timeout/timeout-private.h"
-#include "block-device/file/timeout/probe.h"
 
 /* Requests that one device has under way (P1). */
 #define MOST_RUNNING 64
@@ -34,8 +34,8 @@ timeout_enlist (struct timeout_layer *g)
   const char *path = g->file->path;
   char *real = realpath (path, NULL);
 
-  g->stem = g_strndup (path, probe_stem_length (path));
-  g->real_stem = real != NULL ? g_strndup (real, probe_stem_length (real)) : g_strdup (g->stem);
+  g->stem = g_strndup (path, path_stem_length (path));
+  g->real_stem = real != NULL ? g_strndup (real, path_stem_length (real)) : g_strdup (g->stem);
   free (real);
   g->fds[0] = g->file->fd;
   g->fds[1] = g->file->file != NULL ? g->file->file->fd : -1;
@@ -140,7 +140,7 @@ timeout_list_stalled (int *fds, unsigned int most)
 struct timeout_layer *
 timeout_find (const char *path, bool *is_stuck, char **real)
 {
-  g_autofree char *stem = g_strndup (path, probe_stem_length (path));
+  g_autofree char *stem = g_strndup (path, path_stem_length (path));
   struct timeout_layer *found = NULL;
 
   *is_stuck = false;
