@@ -27,6 +27,9 @@ struct job {
 };
 
 struct scheduler {
+  void (*set_up) (void *context); /* or NULL */
+  void *context;
+
   pthread_mutex_t lock;      /* owns the rest, and the jobs */
   pthread_cond_t earlier;    /* for the timer: a job is due before timer_until */
   pthread_cond_t need_timer; /* for spare threads */
@@ -120,6 +123,8 @@ pool_thread (void *scheduler)
   struct scheduler *s = scheduler;
   uint64_t end_at = clock_now () + LINGER;
 
+  if (s->set_up != NULL)
+    s->set_up (s->context);
   pthread_mutex_lock (&s->lock);
   while (!s->stop) {
     struct job *job = first_due (s);
@@ -158,6 +163,13 @@ scheduler_new (void)
   clock_cond_init (&s->need_timer);
   clock_cond_init (&s->ended);
   return s;
+}
+
+void
+scheduler_set_up_threads (struct scheduler *s, void (*set_up) (void *context), void *context)
+{
+  s->set_up = set_up;
+  s->context = context;
 }
 
 int

@@ -30,6 +30,9 @@ typedef uint64_t job_fn (void *context);
 extern struct scheduler *scheduler_new (void);
 /* Returns 0, also if it was started before, or a negative errno. */
 extern int scheduler_start (struct scheduler *s);
+/* Before scheduler_start: each thread of S is to call SET_UP before its first job. */
+extern void scheduler_set_up_threads (struct scheduler *s, void (*set_up) (void *context),
+                                      void *context);
 /* After all its jobs were freed.  S may be NULL. */
 extern void scheduler_free (struct scheduler *s);
 

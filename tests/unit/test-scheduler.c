@@ -18,12 +18,15 @@
 
 struct probe {
   struct job *job;
-  bool blocks;     /* each run, until go_on is posted */
-  gint repeats;    /* so often it asks to be run again */
-  gint runs, busy; /* atomic */
-  uint64_t begun;  /* the last run */
+  bool blocks;          /* each run, until go_on is posted */
+  gint repeats;         /* so often it asks to be run again */
+  gint runs, busy;      /* atomic */
+  uint64_t begun;       /* the last run */
+  void *thread_context; /* of the last run */
   sem_t began, go_on;
 };
+
+static __thread void *thread_context;
 
 static void
 await (sem_t *sem)
@@ -40,6 +43,7 @@ run_probe (void *context)
 
   g_assert_cmpint (g_atomic_int_add (&p->busy, 1), ==, 0);
   p->begun = clock_now ();
+  p->thread_context = thread_context;
   const bool again = g_atomic_int_add (&p->runs, 1) < p->repeats;
   sem_post (&p->began);
   if (p->blocks)
@@ -115,6 +119,33 @@ test_not_started (void)
   scheduler_free (s);
 }
 
+static void
+set_thread_context (void *context)
+{
+  thread_context = context;
+}
+
+/* Both jobs block, so each has a thread of its own. */
+static void
+test_set_up (void)
+{
+  struct scheduler *s = scheduler_new ();
+  struct probe p[2] = { { .blocks = true }, { .blocks = true } };
+
+  scheduler_set_up_threads (s, set_thread_context, s);
+  for (size_t i = 0; i < G_N_ELEMENTS (p); i++)
+    add_probe (s, &p[i], JOB_NOW);
+  g_assert_cmpint (scheduler_start (s), ==, 0);
+  for (size_t i = 0; i < G_N_ELEMENTS (p); i++)
+    await (&p[i].began);
+  for (size_t i = 0; i < G_N_ELEMENTS (p); i++) {
+    g_assert_true (p[i].thread_context == s);
+    sem_post (&p[i].go_on);
+    job_free (p[i].job);
+  }
+  scheduler_free (s);
+}
+
 /* Any number of requests during a run make one more run, after it. */
 static void
 test_while_running (void)
@@ -174,6 +205,7 @@ main (int argc, char *argv[])
   test_init (&argc, &argv);
   g_test_add_func ("/scheduler/earliest", test_earliest);
   g_test_add_func ("/scheduler/not-started", test_not_started);
+  g_test_add_func ("/scheduler/set-up", test_set_up);
   g_test_add_func ("/scheduler/while-running", test_while_running);
   g_test_add_func ("/scheduler/blocked", test_blocked);
   return g_test_run ();

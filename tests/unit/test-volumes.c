@@ -14,6 +14,7 @@
 #include <libnbd.h>
 
 #include "block-device/file/timeout/probe.h"
+#include "block-device/file/timeout/timeout-private.h"
 #include "nbdkit-server.h"
 #include "test-files.h"
 #include "volume/events.h"
@@ -445,6 +446,91 @@ test_sidecar_names (struct files *f, gconstpointer unused)
   end_probes ();
 }
 
+static void *
+release_path (void *msec)
+{
+  g_usleep (GPOINTER_TO_UINT (msec) * 1000UL);
+  g_atomic_pointer_set (&held_path, NULL);
+  return NULL;
+}
+
+/* Calls about PATH wait for MSEC from now on.  The result is to be joined. */
+static GThread *
+hold_path (const char *path, unsigned int msec)
+{
+  g_atomic_pointer_set (&held_path, path);
+  return g_thread_new ("release", release_path, GUINT_TO_POINTER (msec));
+}
+
+static void *
+start_with_short_timeout (void *files)
+{
+  const struct files *f = files;
+  struct owned o;
+
+  start (&o, f->path[2], "init=clean", "timeout=1");
+  volume_free (o.v);
+  return NULL;
+}
+
+/* A new leg that is slow to answer gets the timeout of its own volume. */
+static void
+test_own_probe_timeout (struct files *f, gconstpointer unused)
+{
+  const char *leg = new_file (f, "slow", SIZE);
+  struct owned o;
+
+  start (&o, f->path[0], f->path[1], "init=clean", "timeout=60");
+  g_thread_join (g_thread_new ("other", start_with_short_timeout, f));
+  GThread *holder = hold_path (leg, 2000);
+  g_assert_true (run (&o, volume_leg_add, leg));
+  g_thread_join (holder);
+  volume_free (o.v);
+}
+
+struct opening {
+  const char *path;
+  struct block_device *bdev;
+};
+
+static void
+open_with_timeout (void *opening)
+{
+  struct opening *o = opening;
+
+  o->bdev = open_ok (o->path, BDEV_GUARDED);
+}
+
+/* Opens a leg, and a second file from an I/O thread, as a start does with the checksums. */
+static void *
+start_with_watchdog (void *path)
+{
+  struct start_watchdog *watchdog = timeout_watchdog_begin (60);
+  g_autofree char *sums = g_strconcat (path, ".1.dmsum", NULL);
+  struct block_device *leg = open_ok (path, BDEV_GUARDED);
+  struct opening o = { .path = sums };
+
+  g_assert_nonnull (watchdog);
+  g_assert_true (
+    timeout_use_device (leg, &(struct timeout_task){ open_with_timeout, &o, .size = sizeof o }));
+  g_assert_true (!bdev_is_guarded (leg) ||
+                 (layer_of (leg)->watchdog == watchdog && layer_of (o.bdev)->watchdog == watchdog));
+  dm_bdev_close (o.bdev);
+  timeout_watchdog_end (watchdog);
+  dm_bdev_close (leg);
+  return NULL;
+}
+
+static void
+test_own_watchdog (struct files *f, gconstpointer unused)
+{
+  struct start_watchdog *first = timeout_watchdog_begin (1);
+
+  new_file (f, "leg.1.dmsum", SIZE);
+  g_thread_join (g_thread_new ("other", start_with_watchdog, new_file (f, "leg", SIZE)));
+  timeout_watchdog_end (first);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -457,6 +543,8 @@ main (int argc, char *argv[])
   add_files_test ("/volumes/dead-disk", test_dead_disk);
   add_files_test ("/volumes/hanging-leg", test_hanging_leg);
   add_files_test ("/volumes/sidecar-names", test_sidecar_names);
+  add_files_test ("/volumes/own-probe-timeout", test_own_probe_timeout);
+  add_files_test ("/volumes/own-watchdog", test_own_watchdog);
   if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") <= 0) /* nbdkit is built without sanitizers */
     add_files_test ("/volumes/takeover", test_takeover);
   return g_test_run ();

@@ -28,9 +28,15 @@
 #define LOOK_USEC 10000
 #define BLOCK 4096
 
+struct settings {
+  _Alignas (8) unsigned int seconds; /* 0: no path is probed */
+  bool will_write;
+};
+
 struct probe {
   void (*ask) (const struct probe *p);
   char *path, *file;
+  bool will_write;
   pid_t process; /* a child has not its thread */
   uint64_t since;
   uint64_t ended_at; /* atomic; or 0 */
@@ -38,10 +44,10 @@ struct probe {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
 static GSList *probes;
-/* Atomic. */
-static unsigned int path_patience, hangs;
-static bool writes;
-static void (*on_hang) (void);
+static void (*on_hang) (void);        /* atomic */
+static struct settings last_settings; /* atomic; for threads that have none of their own */
+static __thread struct settings own_settings;
+static __thread unsigned int hangs;
 
 /*----------------------------------------------------------------------
  * Questions.  Only their return matters.
@@ -87,7 +93,7 @@ ask_path (const struct probe *p)
   }
   if (stat (log, &st) == 0 && S_ISREG (st.st_mode))
     read_medium (log);
-  if (__atomic_load_n (&writes, __ATOMIC_RELAXED))
+  if (p->will_write)
     await_thaw (p->path);
 }
 
@@ -150,8 +156,8 @@ run (const struct probe *like, uint64_t patience)
   struct probe *p = g_new (struct probe, 1);
   pthread_t thread;
 
-  *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), getpid (),
-                       .since = clock_now () };
+  *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), like->will_write,
+                       getpid (), .since = clock_now () };
   probes = g_slist_prepend (probes, p);
   pthread_mutex_unlock (&lock);
   const struct timespec until = clock_timespec (clock_date () + patience);
@@ -187,29 +193,32 @@ is_overdue (const struct probe *like, uint64_t patience)
     pthread_mutex_lock (&lock);
   }
   pthread_mutex_unlock (&lock);
-  __atomic_add_fetch (&hangs, is_stalled, __ATOMIC_RELAXED);
+  hangs += is_stalled;
   return is_stalled;
 }
 
 void
 probe_set_timeout (unsigned int seconds, bool will_write)
 {
-  __atomic_store_n (&path_patience, seconds, __ATOMIC_RELAXED);
-  __atomic_store_n (&writes, will_write, __ATOMIC_RELAXED);
+  own_settings = (struct settings){ seconds, will_write };
+  __atomic_store (&last_settings, &own_settings, __ATOMIC_RELAXED);
 }
 
 bool
 probe_path_hangs (const char *path)
 {
-  const uint64_t patience = __atomic_load_n (&path_patience, __ATOMIC_RELAXED) * NSEC_PER_SEC;
+  struct settings s = own_settings;
 
-  if (patience == 0 || strstr (path, "://") != NULL)
+  if (s.seconds == 0)
+    __atomic_load (&last_settings, &s, __ATOMIC_RELAXED);
+  if (s.seconds == 0 || strstr (path, "://") != NULL)
     return false;
   g_autofree char *given = g_strndup (path, path_stem_length (path));
   g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
   g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
 
-  return is_overdue (&(struct probe){ ask_path, .path = stem }, patience);
+  return is_overdue (&(struct probe){ ask_path, .path = stem, .will_write = s.will_write },
+                     s.seconds * NSEC_PER_SEC);
 }
 
 bool
@@ -242,5 +251,5 @@ probe_is_under_way (void)
 unsigned int
 probe_count_hangs (void)
 {
-  return __atomic_load_n (&hangs, __ATOMIC_RELAXED);
+  return hangs;
 }

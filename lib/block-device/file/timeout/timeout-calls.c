@@ -245,7 +245,8 @@ call (struct block_device *bdev, struct arguments *a)
 {
   struct timeout_layer *g = layer_of (bdev);
 
-  if (timeout_is_io_thread || (g->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
+  if (timeout_running_for != NULL ||
+      (g->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
     return perform (g, a);
   pthread_mutex_lock (&timeout_lock);
   return call_by_request (g, a);

@@ -79,9 +79,9 @@ run_unguarded (struct bdev_io *io)
     answer_transfer (&(struct timed_request){ .waiter = io }, false);
     return;
   }
-  timeout_is_io_thread = true;
+  timeout_running_for = layer_of (io->bdev);
   const int error = bdev_run_here (io, &now);
-  timeout_is_io_thread = false;
+  timeout_running_for = NULL;
   io->done (io, error);
 }
 

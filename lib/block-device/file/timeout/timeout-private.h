@@ -79,6 +79,8 @@ struct timeout_layer {
   bool hangs;      /* it has been silent for all of its timeout, and still is */
   bool is_stalled; /* the same, for a second */
 
+  struct start_watchdog *watchdog; /* or NULL; the lock of timeout-watchdog.c owns it */
+
   /* These belong to the one thread that watches it. */
   uint64_t excused_at; /* silence before that does not count; */
   uint64_t worked_at;  /* nor before that, of what takes long */
@@ -93,8 +95,8 @@ struct timeout_layer {
 };
 
 extern pthread_mutex_t timeout_lock;
-/* This thread runs an errand, so it may wait for the medium. */
-extern __thread bool timeout_is_io_thread;
+/* The layer whose request this thread is running, or NULL.  Such a thread may wait for a medium. */
+extern __thread const struct timeout_layer *timeout_running_for;
 
 static inline struct timeout_layer *
 layer_of (const struct block_device *bdev)

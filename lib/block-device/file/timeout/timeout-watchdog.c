@@ -17,18 +17,23 @@ struct start_watchdog {
   pthread_cond_t ended;
   uint64_t timeout;
   GSList *layers;
+  bool has_ended;
 };
 
-/* Owns the patrol, and keeps its guards open.  It is taken before timeout_lock. */
+/* Owns all watchdogs, and keeps their devices open.  It is taken before timeout_lock. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct start_watchdog *current;
+/* The watchdog of the start that this thread is running, or NULL. */
+static __thread struct start_watchdog *own;
 
+/* A file that a task opens, such as that of the checksums, joins the watchdog of the task's device.
+ */
 void
 timeout_watchdog_add (struct timeout_layer *g)
 {
   pthread_mutex_lock (&lock);
-  if (current != NULL)
-    current->layers = g_slist_prepend (current->layers, g);
+  g->watchdog = timeout_running_for != NULL ? timeout_running_for->watchdog : own;
+  if (g->watchdog != NULL)
+    g->watchdog->layers = g_slist_prepend (g->watchdog->layers, g);
   pthread_mutex_unlock (&lock);
 }
 
@@ -36,8 +41,9 @@ void
 timeout_watchdog_remove (struct timeout_layer *g)
 {
   pthread_mutex_lock (&lock);
-  if (current != NULL)
-    current->layers = g_slist_remove (current->layers, g);
+  if (g->watchdog != NULL)
+    g->watchdog->layers = g_slist_remove (g->watchdog->layers, g);
+  g->watchdog = NULL;
   pthread_mutex_unlock (&lock);
 }
 
@@ -74,7 +80,7 @@ watchdog_main (void *start_watchdog)
   struct start_watchdog *p = start_watchdog;
 
   pthread_mutex_lock (&lock);
-  for (uint64_t due = clock_now (); current == p; clock_wait (&p->ended, &lock, due)) {
+  for (uint64_t due = clock_now (); !p->has_ended; clock_wait (&p->ended, &lock, due)) {
     for (const GSList *l = p->layers; l != NULL; l = l->next)
       check (p, l->data, clock_now () > due + NSEC_PER_SEC);
     due = clock_now () + ROUND_NSEC;
@@ -98,12 +104,9 @@ timeout_watchdog_begin (unsigned int timeout)
 
   p->timeout = timeout * NSEC_PER_SEC;
   clock_cond_init (&p->ended);
-  pthread_mutex_lock (&lock);
-  if (current == NULL && create_thread (&p->thread, watchdog_main, p) == 0)
-    current = p;
-  else
+  if (create_thread (&p->thread, watchdog_main, p) != 0)
     g_clear_pointer (&p, free_watchdog);
-  pthread_mutex_unlock (&lock);
+  own = p;
   return p;
 }
 
@@ -112,8 +115,11 @@ timeout_watchdog_end (struct start_watchdog *p)
 {
   if (p == NULL)
     return;
+  own = NULL;
   pthread_mutex_lock (&lock);
-  current = NULL;
+  p->has_ended = true;
+  for (const GSList *l = p->layers; l != NULL; l = l->next)
+    ((struct timeout_layer *)l->data)->watchdog = NULL;
   pthread_cond_signal (&p->ended);
   pthread_mutex_unlock (&lock);
   pthread_join (p->thread, NULL);

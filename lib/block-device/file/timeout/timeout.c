@@ -17,7 +17,7 @@
 #define LONG_NSEC (NSEC_PER_SEC / 20)
 
 pthread_mutex_t timeout_lock = PTHREAD_MUTEX_INITIALIZER;
-__thread bool timeout_is_io_thread;
+__thread const struct timeout_layer *timeout_running_for;
 
 static GSList *layers;
 
@@ -207,9 +207,9 @@ static void
 run_requests (struct work *work)
 {
   for (struct timed_request *e = (struct timed_request *)work; e != NULL; e = end (e)) {
-    timeout_is_io_thread = true;
+    timeout_running_for = e->timeout_layer;
     e->run (e);
-    timeout_is_io_thread = false;
+    timeout_running_for = NULL;
   }
 }
 

@@ -67,8 +67,9 @@ extern void timeout_let_go_at_death (void);
 /* The same for a call that has no guard: once when it is overdue, and once when it has returned. */
 extern void timeout_note_stuck_thread (bool is_stuck);
 
-/* During a start no watchdog runs.  So a *patrol* gives up devices that get their guards meanwhile,
- * if they are silent for TIMEOUT seconds while another answers.  NULL if there cannot be one.
+/* The mirror's watchdog does not run during a start, so the start has one of its own.  It watches
+ * the devices that the calling thread opens until it calls timeout_watchdog_end, and abandons any
+ * that stalls for TIMEOUT seconds while another answers.  NULL if no thread can be started.
  */
 extern struct start_watchdog *timeout_watchdog_begin (unsigned int timeout);
 extern void timeout_watchdog_end (struct start_watchdog *p);
