@@ -7,7 +7,7 @@
 
 #include <config.h>
 
-#include <semaphore.h>
+#include <errno.h>
 
 #include <glib.h>
 
@@ -26,6 +26,19 @@ struct io_thread {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns idle; a leaf */
 static GQueue idle = G_QUEUE_INIT;
 static unsigned int io_threads; /* atomic */
+
+bool
+semaphore_wait (sem_t *sem, uint64_t until)
+{
+  const struct timespec t = clock_timespec (until);
+  int value;
+
+  while ((until == UINT64_MAX ? sem_wait (sem) : sem_clockwait (sem, CLOCK_MONOTONIC, &t)) == -1)
+    if (errno != EINTR)
+      return false;
+  sem_getvalue (sem, &value); /* ThreadSanitizer knows this call, but not sem_clockwait */
+  return true;
+}
 
 static struct io_thread *
 take_idle (void)
@@ -48,13 +61,11 @@ wake (struct io_thread *r, struct work *work)
 static bool
 await_work (struct io_thread *r)
 {
-  const struct timespec until = clock_timespec (clock_date () + LINGER);
-
   pthread_mutex_lock (&lock);
   r->link.data = r;
   g_queue_push_head_link (&idle, &r->link);
   pthread_mutex_unlock (&lock);
-  if (sem_timedwait (&r->woken, &until) == 0)
+  if (semaphore_wait (&r->woken, clock_now () + LINGER))
     return true;
 
   pthread_mutex_lock (&lock);
@@ -62,9 +73,7 @@ await_work (struct io_thread *r)
   if (!is_taken)
     g_queue_unlink (&idle, &r->link);
   pthread_mutex_unlock (&lock);
-  while (is_taken && sem_wait (&r->woken) == -1)
-    continue;
-  return is_taken;
+  return is_taken && semaphore_wait (&r->woken, UINT64_MAX);
 }
 
 static void *

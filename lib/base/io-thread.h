@@ -10,6 +10,7 @@
 #ifndef DMIO_BASE_IO_THREAD_H
 #define DMIO_BASE_IO_THREAD_H
 
+#include <semaphore.h>
 #include <stdint.h>
 
 #include "base/worker.h"
@@ -18,5 +19,8 @@
 extern bool io_thread_start (struct work *work);
 /* End all runners, as before a fork.  Those that still have work after PATIENCE nsec are left. */
 extern void io_threads_quiesce (uint64_t patience);
+
+/* Take SEM, in spite of signals.  False if UNTIL comes first (clock_now; UINT64_MAX: no limit). */
+extern bool semaphore_wait (sem_t *sem, uint64_t until);
 
 #endif /* DMIO_BASE_IO_THREAD_H */

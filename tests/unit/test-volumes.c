@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include <fcntl.h>
+#include <sys/syscall.h>
 
 #include <libnbd.h>
 
@@ -294,7 +295,8 @@ static void
 maybe_hang_fd (int fd)
 {
   g_autofree char *link = g_strdup_printf ("/proc/self/fd/%d", fd);
-  g_autofree char *path = hang_at > 0 ? g_file_read_link (link, NULL) : NULL;
+  const bool may_hang = hang_at > 0 || g_atomic_pointer_get (&held_path) != NULL;
+  g_autofree char *path = may_hang ? g_file_read_link (link, NULL) : NULL;
 
   if (path != NULL)
     maybe_hang (path);
@@ -531,6 +533,48 @@ test_own_watchdog (struct files *f, gconstpointer unused)
   timeout_watchdog_end (first);
 }
 
+/* This thread reads a date that is so many seconds ahead of the kernel's.  For a wait it is as if
+ * the date were set back by as much right after the reading.
+ */
+static __thread time_t date_ahead;
+
+int
+clock_gettime (clockid_t clock, struct timespec *time)
+{
+  const int r = (int)syscall (SYS_clock_gettime, clock, time);
+
+  time->tv_sec += clock == CLOCK_REALTIME ? date_ahead : 0;
+  return r;
+}
+
+static void
+test_date_set_back (struct files *f, gconstpointer unused)
+{
+  probe_set_timeout (1, true);
+  g_atomic_pointer_set (&held_path, f->path[0]);
+  date_ahead = 3600;
+  g_assert_true (probe_path_hangs (f->path[0]));
+  date_ahead = 0;
+  end_probes ();
+}
+
+/* The second device stays open, since closing the last one waits for all I/O threads. */
+static void
+test_date_set_forward (struct files *f, gconstpointer unused)
+{
+  struct block_device *slow = open_ok (f->path[0], BDEV_GUARDED);
+  struct block_device *other = open_ok (f->path[1], BDEV_GUARDED);
+  g_autofree char *real = realpath (f->path[0], NULL);
+  GThread *holder = hold_path (real, 500);
+
+  date_ahead = -3600;
+  dm_bdev_close (slow);
+  date_ahead = 0;
+  g_assert_null (g_atomic_pointer_get (&held_path));
+  g_thread_join (holder);
+  dm_bdev_close (other);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -545,6 +589,8 @@ main (int argc, char *argv[])
   add_files_test ("/volumes/sidecar-names", test_sidecar_names);
   add_files_test ("/volumes/own-probe-timeout", test_own_probe_timeout);
   add_files_test ("/volumes/own-watchdog", test_own_watchdog);
+  add_files_test ("/volumes/date-set-back", test_date_set_back);
+  add_files_test ("/volumes/date-set-forward", test_date_set_forward);
   if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") <= 0) /* nbdkit is built without sanitizers */
     add_files_test ("/volumes/takeover", test_takeover);
   return g_test_run ();

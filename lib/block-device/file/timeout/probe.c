@@ -18,8 +18,8 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "base/io-thread.h"
 #include "base/path.h"
-#include "base/worker.h"
 #include "block-device/file/timeout/probe.h"
 
 #define LOOP_NSEC (2 * NSEC_PER_SEC)
@@ -40,6 +40,8 @@ struct probe {
   pid_t process; /* a child has not its thread */
   uint64_t since;
   uint64_t ended_at; /* atomic; or 0 */
+  sem_t ended;
+  bool is_awaited; /* by the thread that has started it, so it must not be freed */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
@@ -122,6 +124,7 @@ probe_main (void *probe)
   struct probe *p = probe;
 
   p->ask (p);
+  sem_post (&p->ended);
   __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   return NULL;
 }
@@ -137,8 +140,10 @@ find (const struct probe *like)
     const uint64_t ended_at = __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE);
 
     next = l->next;
-    if (p->process != getpid () || (ended_at != 0 && clock_now () >= ended_at + FRESH_NSEC)) {
+    if (p->process != getpid () ||
+        (ended_at != 0 && !p->is_awaited && clock_now () >= ended_at + FRESH_NSEC)) {
       probes = g_slist_delete_link (probes, l);
+      sem_destroy (&p->ended);
       g_free (p->path);
       g_free (p->file);
       g_free (p);
@@ -157,14 +162,15 @@ run (const struct probe *like, uint64_t patience)
   pthread_t thread;
 
   *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), like->will_write,
-                       getpid (), .since = clock_now () };
+                       getpid (), .since = clock_now (), .is_awaited = true };
+  sem_init (&p->ended, 0, 0);
   probes = g_slist_prepend (probes, p);
   pthread_mutex_unlock (&lock);
-  const struct timespec until = clock_timespec (clock_date () + patience);
-
   if (create_thread (&thread, probe_main, p) != 0)
     __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
-  else if (pthread_timedjoin_np (thread, NULL, &until) != 0) {
+  else if (semaphore_wait (&p->ended, p->since + patience))
+    pthread_join (thread, NULL);
+  else {
     void (*const tell) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
 
     pthread_detach (thread);
@@ -172,6 +178,7 @@ run (const struct probe *like, uint64_t patience)
       tell ();
   }
   pthread_mutex_lock (&lock);
+  p->is_awaited = false;
 }
 
 static bool

@@ -197,20 +197,15 @@ static void
 await_answer (struct caller *caller, uint64_t patience)
 {
   if (patience != 0) {
-    const struct timespec until = clock_timespec (clock_date () + patience);
-
-    do
-      if (sem_timedwait (&caller->answered, &until) == 0)
-        return;
-    while (errno == EINTR);
+    if (semaphore_wait (&caller->answered, clock_now () + patience))
+      return;
     pthread_mutex_lock (&timeout_lock);
     const bool is_left = timeout_abandon_request (caller);
     pthread_mutex_unlock (&timeout_lock);
     if (is_left)
       return;
   }
-  while (sem_wait (&caller->answered) == -1)
-    continue;
+  semaphore_wait (&caller->answered, UINT64_MAX);
 }
 
 /* With the lock, which it releases. */
