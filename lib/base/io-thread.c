@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Idle runners wait on a stack, so the one that has worked last is used next, and the rest end. */
+/* Idle I/O threads wait on a stack, so the last one to work is used next, and the others end. */
 
 #include <config.h>
 
@@ -30,10 +30,10 @@ static unsigned int io_threads; /* atomic */
 bool
 semaphore_wait (sem_t *sem, uint64_t until)
 {
-  const struct timespec t = clock_timespec (until);
+  const struct timespec end = clock_timespec (until);
   int value;
 
-  while ((until == UINT64_MAX ? sem_wait (sem) : sem_clockwait (sem, CLOCK_MONOTONIC, &t)) == -1)
+  while ((until == UINT64_MAX ? sem_wait (sem) : sem_clockwait (sem, CLOCK_MONOTONIC, &end)) == -1)
     if (errno != EINTR)
       return false;
   sem_getvalue (sem, &value); /* ThreadSanitizer knows this call, but not sem_clockwait */
@@ -45,35 +45,35 @@ take_idle (void)
 {
   pthread_mutex_lock (&lock);
   GList *link = g_queue_pop_head_link (&idle);
-  struct io_thread *r = link != NULL ? g_steal_pointer (&link->data) : NULL;
+  struct io_thread *t = link != NULL ? g_steal_pointer (&link->data) : NULL;
   pthread_mutex_unlock (&lock);
-  return r;
+  return t;
 }
 
 static void
-wake (struct io_thread *r, struct work *work)
+wake (struct io_thread *t, struct work *work)
 {
-  __atomic_store_n (&r->work, work, __ATOMIC_RELEASE);
-  sem_post (&r->woken);
+  __atomic_store_n (&t->work, work, __ATOMIC_RELEASE);
+  sem_post (&t->woken);
 }
 
-/* False if nobody has wanted it for a while. */
+/* False if no work has come for a while: then the thread is to end. */
 static bool
-await_work (struct io_thread *r)
+await_work (struct io_thread *t)
 {
   pthread_mutex_lock (&lock);
-  r->link.data = r;
-  g_queue_push_head_link (&idle, &r->link);
+  t->link.data = t;
+  g_queue_push_head_link (&idle, &t->link);
   pthread_mutex_unlock (&lock);
-  if (semaphore_wait (&r->woken, clock_now () + LINGER))
+  if (semaphore_wait (&t->woken, clock_now () + LINGER))
     return true;
 
   pthread_mutex_lock (&lock);
-  const bool is_taken = r->link.data == NULL;
+  const bool is_taken = t->link.data == NULL;
   if (!is_taken)
-    g_queue_unlink (&idle, &r->link);
+    g_queue_unlink (&idle, &t->link);
   pthread_mutex_unlock (&lock);
-  return is_taken && semaphore_wait (&r->woken, UINT64_MAX);
+  return is_taken && semaphore_wait (&t->woken, UINT64_MAX);
 }
 
 static void *
@@ -98,11 +98,11 @@ io_thread_main (void *first)
 bool
 io_thread_start (struct work *work)
 {
-  struct io_thread *r = take_idle ();
+  struct io_thread *t = take_idle ();
   pthread_t thread;
 
-  if (r != NULL) {
-    wake (r, work);
+  if (t != NULL) {
+    wake (t, work);
     return true;
   }
   __atomic_add_fetch (&io_threads, 1, __ATOMIC_RELAXED);
@@ -113,17 +113,17 @@ io_thread_start (struct work *work)
 }
 
 void
-io_threads_quiesce (uint64_t patience)
+io_threads_quiesce (uint64_t timeout)
 {
-  const uint64_t end = clock_now () + patience;
+  const uint64_t end = clock_now () + timeout;
 
   while (__atomic_load_n (&io_threads, __ATOMIC_ACQUIRE) > 0) {
-    struct io_thread *r = take_idle ();
+    struct io_thread *t = take_idle ();
 
-    if (r != NULL) {
-      const pthread_t thread = r->thread;
+    if (t != NULL) {
+      const pthread_t thread = t->thread;
 
-      wake (r, NULL);
+      wake (t, NULL);
       pthread_join (thread, NULL);
     }
     else if (clock_now () < end)

@@ -5,6 +5,8 @@
 
 #include <config.h>
 
+#include <semaphore.h>
+
 #include "block-device/attend.h"
 
 /* If poll fails, each device is called without an event, and leaves the rest to its own thread. */
@@ -25,4 +27,33 @@ bdev_attend (struct bdev_attendance *a)
       fds[1] = a->fds[2 * a->n + 1];
     }
   }
+}
+
+struct waited {
+  struct bdev_io io;
+  sem_t ended;
+  int error;
+};
+
+static void
+waited_done (struct bdev_io *io, int error)
+{
+  struct waited *w = (struct waited *)io;
+
+  w->error = error;
+  sem_post (&w->ended);
+}
+
+int
+bdev_start_and_wait (const struct bdev_io *io, void (*start) (struct bdev_io *io))
+{
+  struct waited w = { .io = *io };
+
+  w.io.done = waited_done;
+  sem_init (&w.ended, 0, 0);
+  start (&w.io);
+  while (sem_wait (&w.ended) == -1)
+    continue; /* a signal came */
+  sem_destroy (&w.ended);
+  return w.error;
 }

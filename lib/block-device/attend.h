@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A thread that has started operations and only waits for them may poll for their devices, which
- * saves waking the thread of each.  All are polled together, so none ends later for another.
+/* Waiting for operations that were started.  A thread that only waits for them may poll their
+ * devices itself, which saves waking the thread of each device.  All devices are polled together,
+ * so a slow one delays no other.
  */
 
 #ifndef DMIO_ATTEND_H
@@ -14,16 +15,21 @@
 
 #include "block-device/block-device.h"
 
-/* Begins with n = 0.  In bdev_start a device may add itself, and two descriptors. */
+/* The devices to poll.  N is 0 at first; in bdev_start a device may add itself and two fds. */
 struct bdev_attendance {
   size_t n;
   struct block_device *bdevs[DM_IO_MAX_REGIONS];
   struct pollfd fds[2 * DM_IO_MAX_REGIONS];
 };
 
-/* To be called at once after bdev_start of the operations that name A, which have to live until it
- * returns.  They need not have ended then.
+/* Call this right after bdev_start of the operations that point to A.  They have to stay valid
+ * until it returns, and need not have ended then.
  */
 extern void bdev_attend (struct bdev_attendance *a);
+
+/* Pass a copy of IO to START, such as bdev_start, and sleep until it has ended.  Returns 0 or a
+ * positive errno.
+ */
+extern int bdev_start_and_wait (const struct bdev_io *io, void (*start) (struct bdev_io *io));
 
 #endif /* DMIO_ATTEND_H */

@@ -16,7 +16,7 @@
 
 /* An NBD server has a timeout of its own. */
 static struct bdev_silence
-silence_of (const struct hang_watch *watch, struct block_device *bdev)
+stall_of (const struct hang_watch *watch, struct block_device *bdev)
 {
   if (!bdev_is_guarded (bdev))
     return (struct bdev_silence){ .age = request_age_sample (&bdev->age, clock_now ()) };
@@ -25,34 +25,33 @@ silence_of (const struct hang_watch *watch, struct block_device *bdev)
   return bdev->ops->silence (bdev, watch->timeout);
 }
 
-/* The whole devices that have been silent for less than half as long as device I. */
+/* The complete devices that have stalled for less than half as long as device I. */
 static unsigned long
-find_answering (const struct hang_group *group, const struct bdev_silence *silences, unsigned int i)
+find_answering (const struct hang_group *group, const struct bdev_silence *stalls, unsigned int i)
 {
   unsigned long found = 0;
 
   for (unsigned int k = 0; k < DM_IO_MAX_REGIONS; k++)
     if (group->whole & 1UL << k && group->bdevs[k] != NULL && !bdev_is_away (group->bdevs[k]) &&
-        !bdev_is_given_up (group->bdevs[k]) && silences[k].age < silences[i].age / 2)
+        !bdev_is_given_up (group->bdevs[k]) && stalls[k].age < stalls[i].age / 2)
       found |= 1UL << k;
   return found;
 }
 
 static void
-judge (const struct hang_group *group, const struct bdev_silence *silences, unsigned int i,
+judge (const struct hang_group *group, const struct bdev_silence *stalls, unsigned int i,
        struct hang_verdict *verdict)
 {
   struct block_device *bdev = bdev_whole (group->bdevs[i]);
-  const struct bdev_silence *s = &silences[i];
-  const unsigned long others =
-    group->in_use & 1UL << i ? find_answering (group, silences, i) : ~0UL;
-  const uint64_t patience = s->neighbour_hangs         ? MOMENT_NSEC :
-                            group->unwanted & 1UL << i ? UNWANTED_NSEC :
-                                                         s->timeout;
+  const struct bdev_silence *s = &stalls[i];
+  const unsigned long others = group->in_use & 1UL << i ? find_answering (group, stalls, i) : ~0UL;
+  const uint64_t limit = s->neighbour_hangs         ? MOMENT_NSEC :
+                         group->unwanted & 1UL << i ? UNWANTED_NSEC :
+                                                      s->timeout;
 
   if (others == 0 && s->age >= s->timeout / 2)
     bdev->ops->excuse (bdev);
-  if (others != 0 && s->unexcused >= patience) {
+  if (others != 0 && s->unexcused >= limit) {
     verdict->hung |= 1UL << i;
     verdict->answering &= others;
   }
@@ -61,20 +60,20 @@ judge (const struct hang_group *group, const struct bdev_silence *silences, unsi
 struct hang_verdict
 hangs_find (struct hang_watch *watch, const struct hang_group *group)
 {
-  struct bdev_silence silences[DM_IO_MAX_REGIONS];
+  struct bdev_silence stalls[DM_IO_MAX_REGIONS];
   struct hang_verdict verdict = { .answering = group->whole };
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (group->bdevs[i] != NULL)
-      silences[i] = silence_of (watch, bdev_whole (group->bdevs[i]));
+      stalls[i] = stall_of (watch, bdev_whole (group->bdevs[i]));
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
     if (group->bdevs[i] == NULL || !bdev_is_guarded (bdev_whole (group->bdevs[i])))
       continue;
     if (bdev_is_given_up (group->bdevs[i]))
-      verdict.drained |= silences[i].is_busy ? 0 : 1UL << i;
-    else if (silences[i].age > 0)
-      judge (group, silences, i, &verdict);
-    watch->is_alert |= silences[i].age >= MOMENT_NSEC / 2;
+      verdict.drained |= stalls[i].is_busy ? 0 : 1UL << i;
+    else if (stalls[i].age > 0)
+      judge (group, stalls, i, &verdict);
+    watch->is_alert |= stalls[i].age >= MOMENT_NSEC / 2;
   }
   return verdict;
 }

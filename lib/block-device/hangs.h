@@ -3,13 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Which guarded devices hang (P2)?  One rule for legs, copies of the log and copies of the
- * checksums.
+/* Decides which devices with a timeout layer hang (P2).  The same rule holds for legs, copies of
+ * the log and copies of the checksums.
  *
- * A device in use is given up only while another answers.  If all are silent, the fault is not
- * theirs, and waiting is better than an error; each has its whole timeout again after that. Devices
- * on one disk or file system hang together, so after the first the others get only a moment: a
- * write that needs the log, the checksums and a leg waits for one timeout, not for three.
+ * A device in use is abandoned only while another answers.  If all stall, the fault is not theirs,
+ * and waiting is better than an error; each gets its whole timeout again after that.  Devices on
+ * one disk or file system hang together, so after the first the others get only a moment: a write
+ * that needs the log, the checksums and a leg waits for one timeout, not for three.
  *
  * Nothing here waits, so the owner of the devices may hold its lock.
  */
@@ -23,21 +23,21 @@
 struct hang_watch {
   uint64_t timeout; /* nsec */
   bool has_slept;   /* this process may have been stopped since the last round */
-  bool is_alert;    /* set if a device is silent, so that the next round should be soon */
+  bool is_alert;    /* set if a device stalls, so that the next round should be soon */
 };
 
 /* Devices that stand in for each other.  The sets are of their indexes. */
 struct hang_group {
   struct block_device *bdevs[DM_IO_MAX_REGIONS]; /* NULL: there is none */
   unsigned long in_use;
-  unsigned long whole;    /* of these: it can stand in for the others */
-  unsigned long unwanted; /* of the rest: the user is done with it, so nobody is to wait for it */
+  unsigned long whole;    /* those in use that are complete, and so can stand in */
+  unsigned long unwanted; /* those not in use that nobody is to wait for */
 };
 
 struct hang_verdict {
-  unsigned long hung;      /* to be given up; */
-  unsigned long answering; /* these can stand in for all of them */
-  unsigned long drained;   /* given up before, and nothing is left: to be taken back */
+  unsigned long hung;      /* to be abandoned */
+  unsigned long answering; /* these can stand in for all that hang */
+  unsigned long drained;   /* abandoned, and their requests have ended: to be taken back */
 };
 
 extern struct hang_verdict hangs_find (struct hang_watch *watch, const struct hang_group *group);

@@ -27,12 +27,11 @@
 
 #include <config.h>
 
-#include <errno.h>
-#include <semaphore.h>
 #include <string.h>
 
 #include <glib.h>
 
+#include "block-device/attend.h"
 #include "block-device/sparse-zero.h"
 
 /* A server has no reason to refuse multiples of this: the largest cluster of qcow2. */
@@ -71,38 +70,17 @@ body_of (struct span s)
  * Commands
  */
 
-struct waited {
-  struct bdev_io io;
-  sem_t ended;
-  int error;
-};
-
-static void
-waited_done (struct bdev_io *io, int error)
-{
-  struct waited *w = (struct waited *)io;
-
-  w->error = error;
-  sem_post (&w->ended);
-}
-
 static int
 run (struct block_device *bdev, enum dm_io_op op, unsigned int flags, struct span s, void *data)
 {
-  struct waited w = { .io = { .bdev = bdev,
+  const struct bdev_io io = { .bdev = bdev,
                               .op = op,
                               .flags = flags,
                               .offset = s.begin,
                               .length = length_of (s),
-                              .data = { .type = DM_IO_VM, .at.vm = data },
-                              .done = waited_done } };
+                              .data = { .type = DM_IO_VM, .at.vm = data } };
 
-  sem_init (&w.ended, 0, 0);
-  bdev_start (&w.io);
-  while (sem_wait (&w.ended) == -1)
-    continue; /* a signal came */
-  sem_destroy (&w.ended);
-  return -w.error;
+  return -bdev_start_and_wait (&io, bdev_start);
 }
 
 static bool
@@ -137,7 +115,7 @@ struct walk {
   int i, n;
 };
 
-/* What block status does not tell counts as data.  Extents need not end where the device's blocks
+/* A range without block status counts as data.  Extents need not end where the device's blocks
  * do, if its server is back with smaller ones.
  */
 static void
@@ -201,8 +179,8 @@ write_part (struct block_device *bdev, struct span s, struct span part, unsigned
                           run (bdev, DM_IO_WRITE, DM_IO_FUA, part, wanted + (part.begin - s.begin));
 }
 
-/* Let S hold WANTED, or zeroes if that is NULL.  It is read into BUFFER for that; if it cannot be,
- * all of it is written.
+/* Make S hold WANTED, or zeroes if that is NULL.  S is read into BUFFER, and only the pages that
+ * differ are written; all of them if it cannot be read.
  */
 static int
 write_differences (struct block_device *bdev, struct span s, unsigned char *wanted,
@@ -227,12 +205,12 @@ static int
 zero_slowly (struct block_device *bdev, struct span s)
 {
   unsigned char *buffer = g_try_malloc (MIN (length_of (s), READ_BYTES));
-  struct span piece = { s.begin, s.begin };
+  struct span part = { s.begin, s.begin };
   int r = 0;
 
-  for (; piece.begin < s.end && r == 0; piece.begin = piece.end) {
-    piece.end = MIN (piece.begin + READ_BYTES, s.end);
-    r = write_differences (bdev, piece, NULL, buffer);
+  for (; part.begin < s.end && r == 0; part.begin = part.end) {
+    part.end = MIN (part.begin + READ_BYTES, s.end);
+    r = write_differences (bdev, part, NULL, buffer);
   }
   g_free (buffer);
   return r;
@@ -244,7 +222,7 @@ zero_slowly (struct block_device *bdev, struct span s)
 
 /* Sets *SLOW if an ALIGNED span is refused.  Other spans are short. */
 static int
-zero_somehow (struct block_device *bdev, struct span s, bool aligned, bool *slow)
+zero_fast_or_slowly (struct block_device *bdev, struct span s, bool aligned, bool *slow)
 {
   int r = length_of (s) > 0 ? zero_fast (bdev, s, aligned) : 0;
 
@@ -259,12 +237,12 @@ static int
 zero_span (struct block_device *bdev, struct span s, bool *slow)
 {
   const struct span body = body_of (s);
-  int r = zero_somehow (bdev, body, true, slow);
+  int r = zero_fast_or_slowly (bdev, body, true, slow);
 
   if (r == 0)
-    r = zero_somehow (bdev, (struct span){ s.begin, body.begin }, false, slow);
+    r = zero_fast_or_slowly (bdev, (struct span){ s.begin, body.begin }, false, slow);
   if (r == 0)
-    r = zero_somehow (bdev, (struct span){ body.end, s.end }, false, slow);
+    r = zero_fast_or_slowly (bdev, (struct span){ body.end, s.end }, false, slow);
   return r;
 }
 

@@ -152,11 +152,11 @@ timeout_start_unattended (struct bdev_io *io)
 }
 
 struct timeout_handler *
-timeout_set_handler (struct timeout_handler *deputy)
+timeout_set_handler (struct timeout_handler *handler)
 {
   struct timeout_handler *former = sim_locals ()->deputy;
 
-  sim_locals ()->deputy = deputy;
+  sim_locals ()->deputy = handler;
   return former;
 }
 
@@ -185,7 +185,7 @@ timeout_watchdog_begin (unsigned int timeout)
 }
 
 void
-timeout_watchdog_end (struct start_watchdog *p)
+timeout_watchdog_end (struct start_watchdog *w)
 {
 }
 

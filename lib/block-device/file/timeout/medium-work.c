@@ -17,7 +17,7 @@
 #define SYS_cachestat 451 /* Linux 6.5 */
 #endif
 
-/* Of the file "stat" of a disk, from 0 on. */
+/* Fields of the file "stat" of a disk in sysfs, counted from 0. */
 enum { FIELD_WRITTEN = 6, FIELD_DISCARDED = 13 };
 
 /* False if MEDIUM is no disk, or one that keeps no statistics. */

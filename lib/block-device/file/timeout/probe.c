@@ -23,9 +23,9 @@
 #include "block-device/file/timeout/probe.h"
 
 #define LOOP_NSEC (2 * NSEC_PER_SEC)
-/* How long an answer holds. */
+/* A path that has answered is not probed again for so long. */
 #define FRESH_NSEC (NSEC_PER_SEC / 2)
-#define LOOK_USEC 10000
+#define POLL_USEC 10000
 #define BLOCK 4096
 
 struct settings {
@@ -37,7 +37,7 @@ struct probe {
   void (*ask) (const struct probe *p);
   char *path, *file;
   bool will_write;
-  pid_t process; /* a child has not its thread */
+  pid_t process; /* that has the thread; a forked child does not */
   uint64_t since;
   uint64_t ended_at; /* atomic; or 0 */
   sem_t ended;
@@ -52,7 +52,7 @@ static __thread struct settings own_settings;
 static __thread unsigned int hangs;
 
 /*----------------------------------------------------------------------
- * Questions.  Only their return matters.
+ * What a probe does.  It only matters that these calls return, not what they return.
  */
 
 static bool
@@ -69,7 +69,9 @@ read_medium (const char *path)
   return ok;
 }
 
-/* Removing a directory that is not there changes nothing, but waits for a thaw. */
+/* Removing a directory that does not exist changes nothing, but waits while the file system is
+ * frozen.
+ */
 static void
 await_thaw (const char *path)
 {
@@ -80,7 +82,8 @@ await_thaw (const char *path)
   rmdir (nothing);
 }
 
-/* No cache answers statfs.  Unlike a leg, a copy of the log never begins with a hole. */
+/* No cache answers statfs.  The log copy is read because, unlike a leg, it never begins with a
+ * hole. */
 static void
 ask_path (const struct probe *p)
 {
@@ -129,7 +132,7 @@ probe_main (void *probe)
   return NULL;
 }
 
-/* With the lock.  Frees those that say nothing any more. */
+/* With the lock.  Returns the probe of the same kind and path, or NULL.  Frees outdated probes. */
 static const struct probe *
 find (const struct probe *like)
 {
@@ -154,9 +157,11 @@ find (const struct probe *like)
   return found;
 }
 
-/* With the lock, which it releases meanwhile.  Without a thread the path is taken to answer. */
+/* With the lock, which it releases meanwhile.  If no thread can be started, the path counts as
+ * answering.
+ */
 static void
-run (const struct probe *like, uint64_t patience)
+run (const struct probe *like, uint64_t timeout)
 {
   struct probe *p = g_new (struct probe, 1);
   pthread_t thread;
@@ -168,35 +173,35 @@ run (const struct probe *like, uint64_t patience)
   pthread_mutex_unlock (&lock);
   if (create_thread (&thread, probe_main, p) != 0)
     __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
-  else if (semaphore_wait (&p->ended, p->since + patience))
+  else if (semaphore_wait (&p->ended, p->since + timeout))
     pthread_join (thread, NULL);
   else {
-    void (*const tell) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
+    void (*const report) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
 
     pthread_detach (thread);
-    if (tell != NULL)
-      tell ();
+    if (report != NULL)
+      report ();
   }
   pthread_mutex_lock (&lock);
   p->is_awaited = false;
 }
 
 static bool
-is_overdue (const struct probe *like, uint64_t patience)
+is_overdue (const struct probe *like, uint64_t timeout)
 {
   bool is_stalled;
 
   pthread_mutex_lock (&lock);
   if (find (like) == NULL)
-    run (like, patience);
+    run (like, timeout);
   for (;;) {
     const struct probe *p = find (like);
 
     is_stalled = p != NULL && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0;
-    if (!is_stalled || clock_now () >= p->since + patience)
+    if (!is_stalled || clock_now () >= p->since + timeout)
       break;
     pthread_mutex_unlock (&lock);
-    g_usleep (LOOK_USEC);
+    g_usleep (POLL_USEC);
     pthread_mutex_lock (&lock);
   }
   pthread_mutex_unlock (&lock);
@@ -235,9 +240,9 @@ probe_loop_hangs (const char *device, const char *file)
 }
 
 void
-probe_report_hangs (void (*tell) (void))
+probe_report_hangs (void (*report) (void))
 {
-  __atomic_store_n (&on_hang, tell, __ATOMIC_RELAXED);
+  __atomic_store_n (&on_hang, report, __ATOMIC_RELAXED);
 }
 
 bool

@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Does a path answer that is not open, and so has no guard (P2)?  Another thread tries it first.
- * While that has not returned, the path and its sidecars hang, and are not tried again.
+/* Finds out whether a path hangs that is not open, and so has no timeout layer (P2).  Another
+ * thread, the probe, tries the path first.  If that is not back within the timeout, the path and
+ * its sidecars count as hanging until it is, and get no second probe.
  */
 
 #ifndef DMIO_TIMEOUT_PROBE_H
@@ -19,13 +20,14 @@
 extern void probe_set_timeout (unsigned int seconds, bool will_write);
 
 extern bool probe_path_hangs (const char *path);
-/* A question to the loop device DEVICE is one to the server of its FILE.  Waits for two seconds. */
+/* Asking a loop DEVICE for its status waits for the file system of its FILE.  Timeout: 2 seconds.
+ */
 extern bool probe_loop_hangs (const char *device, const char *file);
 /* How often these two have returned true in this thread. */
 extern unsigned int probe_count_hangs (void);
 
-/* TELL is called whenever a thread is left behind; it is under way until its path has answered. */
-extern void probe_report_hangs (void (*tell) (void));
+/* REPORT is called whenever a probe is abandoned.  A probe is under way until its path answers. */
+extern void probe_report_hangs (void (*report) (void));
 extern bool probe_is_under_way (void);
 
 #endif /* DMIO_TIMEOUT_PROBE_H */

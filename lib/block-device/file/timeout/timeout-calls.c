@@ -3,14 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A guard puts its own operations in the place of those of the device.  Each that may wait becomes
- * an errand, whose arguments and results are copied.  If it is left behind, it says what it says of
- * a device that cannot be asked.
+/* The timeout layer replaces the operations of a device with its own.  Each operation that may wait
+ * becomes a request, whose arguments and results are copied.  An abandoned operation returns what
+ * suits a device that cannot be asked.
  */
 
 #include <config.h>
 
-#include <semaphore.h>
 #include <stdlib.h>
 #include <sys/statfs.h>
 
@@ -18,12 +17,12 @@
 #include "block-device/file/timeout/timeout-private.h"
 #include "block-device/file/timeout/probe.h"
 
-/* How long it is waited for what nobody depends on; and for a file to be closed. */
+/* How long a caller waits for an answer that it can do without; and for a file to be closed. */
 #define BRIEF_NSEC NSEC_PER_SEC
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)
 
 enum operation {
-  /* These wait only if a server or a daemon has the file. */
+  /* These wait only on a network or FUSE file system, so for a local file they are no requests. */
   CACHE_ID,
   GLANCE,
   IS_THICK,
@@ -51,7 +50,7 @@ enum operation {
 
 struct arguments {
   enum operation operation;
-  int64_t result; /* at first, that of a call which is left behind */
+  int64_t result; /* preset to the result of an abandoned call */
   uint64_t offset, length, date;
   int max;
   struct bdev_stamp stamp;
@@ -62,36 +61,28 @@ struct arguments {
 };
 
 static int64_t
-find_extents (const struct timeout_layer *g, struct arguments *a)
+find_extents (const struct timeout_layer *layer, struct arguments *a)
 {
   a->output = calloc (a->max, sizeof (struct bdev_extent));
   return a->output == NULL ?
            -ENOMEM :
-           g->inner->extents (&g->file->common, a->offset, a->length, a->output, a->max);
-}
-
-/* No cache answers that. */
-static void
-probe (const struct timeout_layer *g)
-{
-  struct statfs fs;
-
-  statfs (g->file->path, &fs);
+           layer->inner->extents (&layer->file->common, a->offset, a->length, a->output, a->max);
 }
 
 static int64_t
-perform (const struct timeout_layer *g, struct arguments *a)
+perform (const struct timeout_layer *layer, struct arguments *a)
 {
-  struct block_device *bdev = &g->file->common;
-  const struct bdev_ops *ops = g->inner;
+  struct block_device *bdev = &layer->file->common;
+  const struct bdev_ops *ops = layer->inner;
   char *message = NULL;
+  struct statfs fs;
   int r = 0;
 
   switch (a->operation) {
   case CACHE_ID:
     return (int64_t)ops->cache_id (bdev);
   case EXTENTS:
-    return find_extents (g, a);
+    return find_extents (layer, a);
   case IS_THICK:
     return ops->is_thick (bdev);
   case LOCKED_OUT:
@@ -128,7 +119,7 @@ perform (const struct timeout_layer *g, struct arguments *a)
     ops->grown (bdev);
     break;
   case PROBE:
-    probe (g);
+    statfs (layer->file->path, &fs); /* no cache answers that */
     break;
   case SPACE:
     a->space = ops->space (bdev);
@@ -144,11 +135,11 @@ perform (const struct timeout_layer *g, struct arguments *a)
 }
 
 /*----------------------------------------------------------------------
- * Calls as errands
+ * Calls as requests
  */
 
 struct call {
-  struct timed_request timed_request;
+  struct timed_request request;
   struct arguments arguments;
 };
 
@@ -158,66 +149,65 @@ struct caller {
 };
 
 static void
-run_call (struct timed_request *e)
+run_call (struct timed_request *req)
 {
-  struct arguments *a = &((struct call *)e)->arguments;
-  struct request_age *age = &e->timeout_layer->file->common.age;
+  struct arguments *a = &((struct call *)req)->arguments;
+  struct request_age *age = &req->layer->file->common.age;
   const unsigned int generation = request_age_begin (age);
 
-  a->result = perform (e->timeout_layer, a);
-  e->buffer = a->output;
+  a->result = perform (req->layer, a);
+  req->buffer = a->output;
   if (a->operation != CLOSE)
     request_age_end (age, generation);
 }
 
 static void
-answer_call (struct timed_request *e, bool is_done)
+answer_call (struct timed_request *req, bool is_done)
 {
-  struct caller *caller = e->waiter;
+  struct caller *caller = req->waiter;
 
   if (is_done) {
-    *caller->arguments = ((const struct call *)e)->arguments;
-    e->buffer = NULL;
+    *caller->arguments = ((const struct call *)req)->arguments;
+    req->buffer = NULL;
   }
   sem_post (&caller->answered);
 }
 
-/* With the lock.  0: until it ends or is given up.  Nobody may be watching for the others. */
+/* With the lock.  Most callers wait until the call ends or a watchdog abandons the device.  Three
+ * calls have a deadline of their own, since they are also made while no watchdog runs.
+ */
 static uint64_t
-patience_for (const struct timeout_layer *g, enum operation operation)
+deadline_for (const struct timeout_layer *layer, enum operation operation)
 {
   if (operation != CLOSE && operation != LOCKED_OUT && operation != PROBE)
-    return 0;
-  return timeout_neighbour_hangs (g) ? BRIEF_NSEC / 10 :
-         operation == CLOSE          ? CLOSE_NSEC :
-                                       BRIEF_NSEC;
+    return UINT64_MAX;
+  if (timeout_neighbour_hangs (layer))
+    return clock_now () + BRIEF_NSEC / 10;
+  return clock_now () + (operation == CLOSE ? CLOSE_NSEC : BRIEF_NSEC);
 }
 
 static void
-await_answer (struct caller *caller, uint64_t patience)
+await_answer (struct caller *caller, uint64_t deadline)
 {
-  if (patience != 0) {
-    if (semaphore_wait (&caller->answered, clock_now () + patience))
-      return;
-    pthread_mutex_lock (&timeout_lock);
-    const bool is_left = timeout_abandon_request (caller);
-    pthread_mutex_unlock (&timeout_lock);
-    if (is_left)
-      return;
-  }
-  semaphore_wait (&caller->answered, UINT64_MAX);
+  if (semaphore_wait (&caller->answered, deadline))
+    return;
+  pthread_mutex_lock (&timeout_lock);
+  const bool is_abandoned = timeout_abandon_request (caller);
+  pthread_mutex_unlock (&timeout_lock);
+  if (!is_abandoned)
+    semaphore_wait (&caller->answered, UINT64_MAX);
 }
 
 /* With the lock, which it releases. */
 static int64_t
-call_by_request (struct timeout_layer *g, struct arguments *a)
+call_by_request (struct timeout_layer *layer, struct arguments *a)
 {
-  const uint64_t patience = patience_for (g, a->operation);
+  const uint64_t deadline = deadline_for (layer, a->operation);
   struct caller caller = { .arguments = a };
   struct call *c = g_new (struct call, 1);
 
   sem_init (&caller.answered, 0, 0);
-  *c = (struct call){ { .timeout_layer = g,
+  *c = (struct call){ { .layer = layer,
                         .run = run_call,
                         .answer = answer_call,
                         .undo = a->undo,
@@ -227,10 +217,10 @@ call_by_request (struct timeout_layer *g, struct arguments *a)
                                       a->operation == UNCACHE || a->operation == TASK },
                       *a };
   if (a->operation == CLOSE)
-    timeout_close (&c->timed_request);
-  else if (timeout_admit (&c->timed_request))
-    timeout_dispatch (&c->timed_request);
-  await_answer (&caller, patience);
+    timeout_close (&c->request);
+  else if (timeout_admit (&c->request))
+    timeout_dispatch (&c->request);
+  await_answer (&caller, deadline);
   sem_destroy (&caller.answered);
   return a->result;
 }
@@ -238,13 +228,13 @@ call_by_request (struct timeout_layer *g, struct arguments *a)
 static int64_t
 call (struct block_device *bdev, struct arguments *a)
 {
-  struct timeout_layer *g = layer_of (bdev);
+  struct timeout_layer *layer = layer_of (bdev);
 
   if (timeout_running_for != NULL ||
-      (g->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
-    return perform (g, a);
+      (layer->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
+    return perform (layer, a);
   pthread_mutex_lock (&timeout_lock);
-  return call_by_request (g, a);
+  return call_by_request (layer, a);
 }
 
 #define CALL(bdev, what, otherwise, ...)                                                           \
@@ -257,12 +247,12 @@ timeout_path_hangs (const char *path, char **real)
   bool hangs;
 
   pthread_mutex_lock (&timeout_lock);
-  struct timeout_layer *g = timeout_find (path, &hangs, &known);
-  if (g != NULL && !hangs && !g->is_local)
-    hangs = call_by_request (g, &(struct arguments){ PROBE, .result = -ETIMEDOUT }) < 0;
+  struct timeout_layer *layer = timeout_find (path, &hangs, &known);
+  if (layer != NULL && !hangs && !layer->is_local)
+    hangs = call_by_request (layer, &(struct arguments){ PROBE, .result = -ETIMEDOUT }) < 0;
   else
     pthread_mutex_unlock (&timeout_lock);
-  hangs = hangs || (g == NULL && probe_path_hangs (path));
+  hangs = hangs || (layer == NULL && probe_path_hangs (path));
   if (hangs && real != NULL)
     *real = g_strdup (known != NULL ? known : path);
   return hangs;
@@ -270,12 +260,12 @@ timeout_path_hangs (const char *path, char **real)
 
 /* With the lock, which it releases. */
 static bool
-run_task (struct timeout_layer *g, const struct timeout_task *t)
+run_task (struct timeout_layer *layer, const struct timeout_task *t)
 {
   struct arguments a = { TASK, -ETIMEDOUT, .use = t->run, .undo = t->undo,
                          .output = g_memdup2 (t->data, t->size) };
 
-  if (call_by_request (g, &a) < 0)
+  if (call_by_request (layer, &a) < 0)
     return false;
   memcpy (t->data, a.output, t->size);
   free (a.output);
@@ -289,9 +279,9 @@ timeout_use_path (const char *path, const struct timeout_task *task)
   bool hangs;
 
   pthread_mutex_lock (&timeout_lock);
-  struct timeout_layer *g = timeout_find (path, &hangs, &known);
-  if (g != NULL && !hangs)
-    return run_task (g, task);
+  struct timeout_layer *layer = timeout_find (path, &hangs, &known);
+  if (layer != NULL && !hangs)
+    return run_task (layer, task);
   pthread_mutex_unlock (&timeout_lock);
   if (hangs || probe_path_hangs (path))
     return false;
@@ -423,10 +413,10 @@ static void
 timed_quiesce (struct block_device *bdev)
 {
   pthread_mutex_lock (&timeout_lock);
-  const bool is_in_vain = timeout_is_any_stuck ();
+  const bool is_any_stuck = timeout_is_any_stuck ();
   pthread_mutex_unlock (&timeout_lock);
   timeout_ring_quiesce ();
-  io_threads_quiesce (is_in_vain ? BRIEF_NSEC / 10 : CLOSE_NSEC);
+  io_threads_quiesce (is_any_stuck ? BRIEF_NSEC / 10 : CLOSE_NSEC);
 }
 
 /* The library keeps no thread when it has no device. */
@@ -444,7 +434,7 @@ timed_close (struct block_device *bdev)
   }
 }
 
-/* The operations from readv to zero are used only by errands, and from a seat. */
+/* The operations from readv to zero stay: only requests and inline writes call them. */
 static void
 replace_operations (struct bdev_ops *ops)
 {
@@ -485,21 +475,21 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
 
   if (f->file == NULL || fd_is_in_memory (f->fd))
     return;
-  struct timeout_layer *g = g_new (struct timeout_layer, 1);
+  struct timeout_layer *layer = g_new (struct timeout_layer, 1);
   const struct stat *st = &f->file->st;
 
-  *g = (struct timeout_layer){ .ops = *bdev->ops,
-                               .inner = bdev->ops,
-                               .file = f,
-                               .medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
-                               .is_disk = S_ISBLK (st->st_mode),
-                               .is_local = fd_has_local_cache (f->fd),
-                               .timeout = timeout * NSEC_PER_SEC };
-  pthread_cond_init (&g->slot_is_free, NULL);
-  replace_operations (&g->ops);
-  f->must_not_seek = g->is_local;
-  bdev->always_waits |= !g->is_local;
-  bdev->ops = &g->ops;
-  timeout_enlist (g);
-  timeout_watchdog_add (g);
+  *layer = (struct timeout_layer){ .ops = *bdev->ops,
+                                   .inner = bdev->ops,
+                                   .file = f,
+                                   .medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
+                                   .is_disk = S_ISBLK (st->st_mode),
+                                   .is_local = fd_has_local_cache (f->fd),
+                                   .timeout = timeout * NSEC_PER_SEC };
+  pthread_cond_init (&layer->slot_is_free, NULL);
+  replace_operations (&layer->ops);
+  f->must_not_seek = layer->is_local;
+  bdev->always_waits |= !layer->is_local;
+  bdev->ops = &layer->ops;
+  timeout_enlist (layer);
+  timeout_watchdog_add (layer);
 }

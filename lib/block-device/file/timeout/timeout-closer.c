@@ -3,12 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* While a medium is silent or a thread is stuck, a second process, the closer, shares the memory
- * and the descriptors of this one.  It waits for the death of the thread that has started it.  Then
- * it closes the descriptors for this process, which ends their locks and claims.
+/* A killed process keeps its descriptors, and so its locks and claims, while one of its threads
+ * hangs in the kernel.  So while a medium is stalled or a thread is stuck, a second process, the
+ * closer, shares the memory and the descriptor table of this one.  The closer waits for the death
+ * of the thread that has started it, and then closes the descriptors.
  *
- * Those of the silent medium stay, since a request to it may still land.  Their locks are marked,
- * so that the next server takes them for hanging, and not for another server's.
+ * The descriptors of a stalled medium stay open, since a request to it may still land.  Their locks
+ * are marked, so that the next server knows that the files hang, and are not another server's.
  */
 
 #include <config.h>
@@ -40,9 +41,9 @@ extern int __clone (int (*run) (void *), void *stack, int flags, void *argument,
 /* timeout_lock owns it.  The closer reads it when no thread is left to write. */
 static struct {
   bool is_wanted, is_started;
-  unsigned int stuck_threads; /* but for probes */
+  unsigned int stuck_threads; /* not counting those of probes */
   pid_t server;
-  int descriptors; /* all are below that */
+  int descriptors; /* the limit of their numbers */
   unsigned int num_kept;
   int kept[MOST_KEPT];
 } closer;
@@ -91,19 +92,19 @@ run_closer (void *unused)
  */
 
 static bool
-is_held (void)
+has_stuck_thread (void)
 {
   return closer.stuck_threads > 0 || probe_is_under_way ();
 }
 
-/* False if nothing hangs any more. */
+/* Lists the descriptors that are to stay open.  False if nothing hangs any more. */
 static bool
 update_kept (void)
 {
   pthread_mutex_lock (&timeout_lock);
   closer.num_kept = timeout_list_stalled (closer.kept, MOST_KEPT);
 
-  const bool is_needed = closer.is_started = closer.num_kept > 0 || is_held ();
+  const bool is_needed = closer.is_started = closer.num_kept > 0 || has_stuck_thread ();
 
   pthread_mutex_unlock (&timeout_lock);
   return is_needed;
@@ -111,7 +112,7 @@ update_kept (void)
 
 /* Without a closer, a start after a kill is refused until the medium has answered. */
 static void *
-keep_closer (void *unused)
+closer_parent_main (void *unused)
 {
   char *stack = g_malloc (STACK_BYTES);
   sigset_t all;
@@ -139,16 +140,16 @@ timeout_closer_start (void)
   getrlimit (RLIMIT_NOFILE, &limit);
   closer.descriptors = (int)MIN (limit.rlim_cur, MOST_DESCRIPTORS);
   closer.server = getpid ();
-  closer.is_started = create_thread (&thread, keep_closer, NULL) == 0;
+  closer.is_started = create_thread (&thread, closer_parent_main, NULL) == 0;
   if (closer.is_started)
     pthread_detach (thread);
 }
 
 static void
-start_if_held (void)
+start_if_stuck (void)
 {
   pthread_mutex_lock (&timeout_lock);
-  if (is_held ())
+  if (has_stuck_thread ())
     timeout_closer_start ();
   pthread_mutex_unlock (&timeout_lock);
 }
@@ -159,8 +160,8 @@ timeout_let_go_at_death (void)
   pthread_mutex_lock (&timeout_lock);
   closer.is_wanted = true;
   pthread_mutex_unlock (&timeout_lock);
-  probe_report_hangs (start_if_held);
-  start_if_held ();
+  probe_report_hangs (start_if_stuck);
+  start_if_stuck ();
 }
 
 void
@@ -169,5 +170,5 @@ timeout_note_stuck_thread (bool is_stuck)
   pthread_mutex_lock (&timeout_lock);
   closer.stuck_threads += is_stuck ? 1 : -1;
   pthread_mutex_unlock (&timeout_lock);
-  start_if_held ();
+  start_if_stuck ();
 }

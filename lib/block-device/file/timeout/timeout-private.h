@@ -3,16 +3,19 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* For guard*.c alone:
+/* The inside of the timeout layer.  Each device has one struct timeout_layer.
  *
- * - timeout.c: the list of guards, their errands, and giving them up.
+ * - timeout.c: the list of layers, the life of a request, stall times, and abandoning a device.
  * - timeout-io.c: reads, writes and flushes; timeout-ring.c: those of disks, through io_uring.
- * - timeout-inline.c: writes that stay in the client's thread.
- * - timeout-calls.c: the other operations of a device; attaching a guard, and closing.
- * - timeout-watchdog.c: who gives them up during a start.
- * - timeout-closer.c: who closes the others if this process is killed while one hangs.
+ * - timeout-inline.c: writes that the client's thread makes itself.
+ * - timeout-calls.c: the other operations of a device; attaching a layer, and closing.
+ * - timeout-watchdog.c: abandons devices during a start.
+ * - timeout-closer.c: closes the healthy files if this process is killed while one hangs.
+ * - medium-work.c: distinguishes a medium that is busy from one that hangs.
  *
- * timeout_lock owns all guards, and is never held over I/O.  Only leaves are taken below it.
+ * The medium of a device is its disk or file system, and its neighbours are the devices on the same
+ * medium.  timeout_lock owns all layers and requests, and is never held over I/O.  Only leaf locks
+ * are taken below it.
  */
 
 #ifndef DMIO_TIMEOUT_PRIVATE_H
@@ -28,75 +31,75 @@
 #include "block-device/file/file-bdev.h"
 #include "block-device/file/timeout/timeout.h"
 
-/* medium-work.c: Does the medium below a file or disk take data?  Asks only the kernel, and never
- * waits. */
-
-/* What was seen last; zero at first. */
+/* The counters that medium_has_worked saw last; zero at first. */
 struct medium_work {
   uint64_t sectors;          /* that the disk has written or discarded */
   uint64_t dirty, writeback; /* pages of the file */
 };
 
-/* True if it has since the LAST call.  MEDIUM is the disk, or the file system, that FD is on. */
-extern bool medium_has_worked (int fd, dev_t medium, struct medium_work *last);
-
-/* Threads that can be caught in one file. */
+/* So many threads can write inline to one file at a time, and so be blocked if it hangs. */
 #define INLINE_SLOTS 2
 
-/* It is the start of a struct from g_malloc, and freed when it has ended or is dropped. */
+/* The first member of a struct from g_malloc, which is freed when the request has ended, or is
+ * dropped before it has begun.
+ */
 struct timed_request {
   struct work work;
-  GList link;
-  struct timeout_layer *timeout_layer;
-  void (*run) (struct timed_request *e);
-  /* Called once, unless the waiter has gone: when it IS_DONE, or with the lock when it is given up.
+  GList link; /* in running or queued */
+  struct timeout_layer *layer;
+  void (*run) (struct timed_request *req);
+  /* Called once, unless the waiter has stopped waiting.  IS_DONE: the request has run.  Otherwise
+   * it is abandoned or refused, and timeout_lock may be held.
    */
-  void (*answer) (struct timed_request *e, bool is_done);
-  void (*undo) (void *buffer); /* NULL, or called at its end if it was left behind */
-  void *waiter;                /* NULL: it was left behind */
+  void (*answer) (struct timed_request *req, bool is_done);
+  void (*undo) (void *buffer); /* NULL, or called at the end of an abandoned request */
+  void *waiter;                /* NULL: the request is abandoned */
   void *buffer;                /* NULL, or to be freed with free */
   uint64_t since;              /* clock_now when it began to run */
-  bool may_queue;              /* else it runs at once, however many do */
-  bool takes_long;             /* by right, as long as the medium works */
+  bool may_queue;              /* else it runs at once, however many are running */
+  bool takes_long;             /* like a flush: it does not stall while the medium takes data */
 };
 
 struct timeout_layer {
-  struct bdev_ops ops; /* that the device has now */
-  const struct bdev_ops *inner;
+  struct bdev_ops ops;          /* first: the device points to these, see layer_of */
+  const struct bdev_ops *inner; /* the device's own operations */
+  struct timeout_layer *next;   /* in the list of all layers */
   struct file_bdev *file;
   char *stem, *real_stem; /* its path without the suffix of a sidecar: as given, and canonical */
-  dev_t medium;           /* its disk or file system */
-  int fds[2];             /* that of the device, and the one with its lock or else -1 */
+  dev_t medium;
+  int fds[2]; /* the descriptor for I/O, and the one that holds the file's lock or else -1 */
   bool is_disk;
   bool is_local; /* fstat never waits, and a write is a copy in memory */
 
-  uint64_t timeout; /* atomic to read: nsec, or 0 */
-  bool cannot_try;  /* atomic: its file system does not know RWF_NOWAIT */
-  bool is_wary;     /* atomic: a neighbour hangs, so no thread takes a seat */
+  uint64_t timeout;     /* atomic to read: its own timeout in nsec, or 0 */
+  bool lacks_nowait;    /* atomic: its file system does not know RWF_NOWAIT */
+  bool neighbour_hangs; /* atomic: so no thread writes inline */
   GQueue running, queued;
-  struct timed_request *closing; /* waits for all others */
+  struct timed_request *closing; /* the close, while it waits for the running requests */
   bool is_closed;
-  bool hangs;      /* it has been silent for all of its timeout, and still is */
-  bool is_stalled; /* the same, for a second */
+  bool hangs;      /* at the last check it had stalled for its whole timeout */
+  bool is_stalled; /* likewise, for a second */
 
   struct start_watchdog *watchdog; /* or NULL; the lock of timeout-watchdog.c owns it */
 
-  /* These belong to the one thread that watches it. */
-  uint64_t excused_at; /* silence before that does not count; */
-  uint64_t worked_at;  /* nor before that, of what takes long */
+  /* These belong to the one thread that watches the device. */
+  uint64_t excused_at; /* stall time before this does not count against the timeout */
+  uint64_t worked_at;  /* when the medium was last seen to take data */
   struct medium_work work;
 
   struct inline_slot {
-    struct inline_writer *writer; /* atomic; NULL: free */
-    uint64_t since;               /* atomic; 0: not known yet */
+    struct inline_writer *writer; /* atomic; NULL: the slot is free */
+    uint64_t since;               /* atomic: when the write began, or 0 */
   } slots[INLINE_SLOTS];
-  unsigned int waiting; /* atomic: threads that wait for a seat */
+  unsigned int waiting; /* atomic: threads that wait for a slot */
   pthread_cond_t slot_is_free;
 };
 
 extern pthread_mutex_t timeout_lock;
 /* The layer whose request this thread is running, or NULL.  Such a thread may wait for a medium. */
 extern __thread const struct timeout_layer *timeout_running_for;
+/* This thread's takeover handler, or NULL. */
+extern __thread struct timeout_handler *timeout_own_handler;
 
 static inline struct timeout_layer *
 layer_of (const struct block_device *bdev)
@@ -108,41 +111,47 @@ layer_of (const struct block_device *bdev)
  * timeout.c
  */
 
-/* Set the stems of a new guard, and put it on the list. */
-extern void timeout_enlist (struct timeout_layer *g);
+/* Set the stems and descriptors of a new layer, and put it on the list. */
+extern void timeout_enlist (struct timeout_layer *layer);
 
-/* With the lock, which they release.  timeout_admit is true if the errand is to run now; else it is
- * queued, or has been refused.  timeout_close runs it when all others have ended, and frees the
- * guard.
+/* These two are called with the lock, and release it.  timeout_admit is true if the caller is to
+ * start the request; else that is queued, or was refused and is freed.  timeout_close runs its
+ * request when all others have ended, and the layer is freed after that.
  */
-extern bool timeout_admit (struct timed_request *e);
-extern void timeout_close (struct timed_request *e);
-/* Give an errand that was admitted to a runner; or tell that it has ended elsewhere. */
-extern void timeout_dispatch (struct timed_request *e);
-extern void timeout_finish (struct timed_request *e);
+extern bool timeout_admit (struct timed_request *req);
+extern void timeout_close (struct timed_request *req);
+/* Give an admitted request to an I/O thread; or report that an io_uring has completed it. */
+extern void timeout_dispatch (struct timed_request *req);
+extern void timeout_finish (struct timed_request *req);
 
-/* The rest is called with the lock.  False if it is too late: the answer is on its way. */
+/* The next six are called with the lock. */
+
+/* Abandon the request of WAITER alone.  False if it is too late: the answer is on its way. */
 extern bool timeout_abandon_request (const void *waiter);
-extern bool timeout_neighbour_hangs (const struct timeout_layer *g);
-/* The guard that PATH belongs to, if possible one that IS_STUCK, else its own; or NULL. */
+/* True if the device itself or a neighbour hangs. */
+extern bool timeout_neighbour_hangs (const struct timeout_layer *layer);
+/* A layer with the stem of PATH, or NULL.  The first choice is one that *IS_STUCK, with a call that
+ * is abandoned or hangs; the second is that of PATH itself.  *REAL is set to the canonical form of
+ * PATH, to be freed with g_free, or to NULL.
+ */
 extern struct timeout_layer *timeout_find (const char *path, bool *is_stuck, char **real);
 extern bool timeout_are_all_closed (void);
 extern bool timeout_is_any_stuck (void);
-/* Put the descriptors of the guards whose medium is silent into FDS.  Returns how many. */
+/* Put the descriptors of the devices whose medium is stalled into FDS.  Returns how many. */
 extern unsigned int timeout_list_stalled (int *fds, unsigned int most);
 
-/* See struct bdev_ops. */
+/* The operations silence, excuse and give_up of struct bdev_ops. */
 extern struct bdev_silence timeout_stall_time (struct block_device *bdev, uint64_t timeout);
 extern void timeout_excuse (struct block_device *bdev);
 extern void timeout_abandon (struct block_device *bdev);
 
 /*----------------------------------------------------------------------
- * The others
+ * The other files
  */
 
 struct transfer_request {
-  struct timed_request timed_request;
-  struct bdev_io io; /* with the buffer */
+  struct timed_request request;
+  struct bdev_io io; /* a copy, whose data is the request's buffer */
   int error;         /* 0 or a positive errno */
   GList in_ring;
 };
@@ -152,21 +161,25 @@ extern enum bdev_way timeout_way (const struct bdev_io *io);
 extern int timeout_run (struct bdev_io *io, uint64_t *now);
 extern void timeout_start (struct bdev_io *io);
 
-/* False if this thread's ring cannot take it. */
+/* False if this thread's ring cannot take the request. */
 extern bool timeout_ring_add (struct transfer_request *t);
 extern void timeout_ring_quiesce (void);
 
-/* Without the lock: a guard is new, or about to be closed. */
-extern void timeout_watchdog_add (struct timeout_layer *g);
-extern void timeout_watchdog_remove (struct timeout_layer *g);
+/* Without the lock: a layer is new, or about to be closed. */
+extern void timeout_watchdog_add (struct timeout_layer *layer);
+extern void timeout_watchdog_remove (struct timeout_layer *layer);
 
-/* With the lock: a guard is silent. */
+/* With the lock, when something has stalled. */
 extern void timeout_closer_start (void);
 
-extern bool timeout_has_handler (void);
-/* As bdev_run, in a thread that has one. */
+/* As bdev_run, in a thread that has a takeover handler. */
 extern int timeout_write_inline (struct bdev_io *io, uint64_t *now);
-/* With the lock, when the device has been given up. */
-extern void timeout_call_handlers (struct timeout_layer *g);
+/* With the lock, when the device has been abandoned: start the handlers of its inline writers. */
+extern void timeout_call_handlers (struct timeout_layer *layer);
+
+/* True if MEDIUM, which FD is on, has taken data since the LAST call.  This asks only the kernel,
+ * and never waits.
+ */
+extern bool medium_has_worked (int fd, dev_t medium, struct medium_work *last);
 
 #endif /* DMIO_TIMEOUT_PRIVATE_H */

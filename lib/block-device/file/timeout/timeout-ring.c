@@ -3,11 +3,12 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Errands of disks go through an io_uring of the thread that waits for them, so that one system
- * call submits a write to all legs, and waits.  If only errands that were left behind remain, a
- * runner inherits the ring.  So, unlike that of ring.c, it is not bound to its thread.
+/* Requests to disks go through an io_uring of the thread that waits for them, so that one system
+ * call submits a write to all legs, and waits.  If only abandoned requests remain, an I/O thread
+ * takes the ring over.  So, unlike that of ring.c, this ring is not bound to its thread.
  *
- * An errand is one call.  If that does only a part, or cannot be submitted, a runner does it again.
+ * A request is one read or write.  If that transfers only a part, or cannot be submitted, an I/O
+ * thread repeats the request with ordinary system calls.
  */
 
 #include <config.h>
@@ -18,7 +19,7 @@
 #include "block-device/file/timeout/timeout-private.h"
 #include "block-device/transfer.h"
 
-/* How soon it is noticed that errands were left behind. */
+/* The waiting thread checks so often whether its requests were abandoned. */
 #define NOTICE_NSEC (NSEC_PER_SEC / 10)
 /* How long a thread does without a ring when it could not have one. */
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
@@ -32,7 +33,7 @@ struct request_ring {
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_key_t key; /* its destructor ends the ring */
 static bool has_key;
-/* Atomic; ThreadSanitizer does not see that a ring is mapped where another was. */
+/* Atomic.  It shows ThreadSanitizer that a ring was freed before another is mapped in its place. */
 static unsigned int order;
 
 static __thread struct request_ring *own;
@@ -73,7 +74,7 @@ make_own (void)
 }
 
 static struct request_ring *
-disown (void)
+release_own (void)
 {
   pthread_setspecific (key, NULL);
   return g_steal_pointer (&own);
@@ -83,7 +84,7 @@ void
 timeout_ring_quiesce (void)
 {
   if (own != NULL)
-    free_ring (disown ());
+    free_ring (release_own ());
   not_before = 0;
 }
 
@@ -98,8 +99,7 @@ timeout_ring_add (struct transfer_request *t)
   if (sqe == NULL)
     return false;
   io_uring_prep_rw (t->io.op == DM_IO_READ ? IORING_OP_READ : IORING_OP_WRITE, sqe,
-                    t->timed_request.timeout_layer->file->fd, t->timed_request.buffer, t->io.length,
-                    t->io.offset);
+                    t->request.layer->file->fd, t->request.buffer, t->io.length, t->io.offset);
   io_uring_sqe_set_data (sqe, t);
   t->io.generation = request_age_begin (&t->io.bdev->age);
   t->in_ring.data = t;
@@ -114,13 +114,13 @@ take_result (struct request_ring *r, struct transfer_request *t, int32_t result)
   request_age_end (&t->io.bdev->age, t->io.generation);
   if (result < 0 ? result == -EAGAIN || result == -EINTR || result == -ECANCELED :
                    (uint64_t)result < t->io.length) {
-    timeout_dispatch (&t->timed_request);
+    timeout_dispatch (&t->request);
     return;
   }
   t->error = result < 0 ? -transfer_error (result) : 0;
   if (t->error != 0 && t->io.op == DM_IO_READ)
     memory_clear (t->io.data, t->io.length);
-  timeout_finish (&t->timed_request);
+  timeout_finish (&t->request);
 }
 
 /* False if no result has arrived. */
@@ -137,7 +137,7 @@ reap (struct request_ring *r)
 }
 
 static void
-inherit (struct work *work)
+drain_and_free (struct work *work)
 {
   struct request_ring *r = (struct request_ring *)work;
 
@@ -147,20 +147,22 @@ inherit (struct work *work)
   free_ring (r);
 }
 
+/* Gives the ring to an I/O thread.  Requests that are not submitted yet get threads of their own.
+ */
 static void
-bequeath (void)
+hand_over_own (void)
 {
-  struct request_ring *r = disown ();
+  struct request_ring *r = release_own ();
 
   for (unsigned int n = io_uring_sq_ready (&r->uring); n > 0; n--)
     take_result (r, r->requests.tail->data, -EAGAIN);
-  r->work.run = inherit;
+  r->work.run = drain_and_free;
   if (!io_thread_start (&r->work))
-    inherit (&r->work);
+    drain_and_free (&r->work);
 }
 
 static bool
-is_any_wanted (const struct request_ring *r)
+has_waiter (const struct request_ring *r)
 {
   bool any = false;
 
@@ -186,7 +188,7 @@ timeout_await (void)
     struct io_uring_cqe *cqe;
     const int r = io_uring_submit_and_wait_timeout (&own->uring, &cqe, 1, &limit, NULL);
 
-    if (!reap (own) && ((r < 0 && r != -ETIME && r != -EINTR) || !is_any_wanted (own)))
-      bequeath ();
+    if (!reap (own) && ((r < 0 && r != -ETIME && r != -EINTR) || !has_waiter (own)))
+      hand_over_own ();
   }
 }

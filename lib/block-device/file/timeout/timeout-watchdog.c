@@ -3,7 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The start takes what is given up for a device with errors.  The watchdog takes it back later. */
+/* The watchdog of a start.  The start treats an abandoned device like one that returns errors.  The
+ * mirror's watchdog takes the device back later, when its requests have ended.
+ */
 
 #include <config.h>
 
@@ -28,61 +30,62 @@ static __thread struct start_watchdog *own;
 /* A file that a task opens, such as that of the checksums, joins the watchdog of the task's device.
  */
 void
-timeout_watchdog_add (struct timeout_layer *g)
+timeout_watchdog_add (struct timeout_layer *layer)
 {
   pthread_mutex_lock (&lock);
-  g->watchdog = timeout_running_for != NULL ? timeout_running_for->watchdog : own;
-  if (g->watchdog != NULL)
-    g->watchdog->layers = g_slist_prepend (g->watchdog->layers, g);
+  layer->watchdog = timeout_running_for != NULL ? timeout_running_for->watchdog : own;
+  if (layer->watchdog != NULL)
+    layer->watchdog->layers = g_slist_prepend (layer->watchdog->layers, layer);
   pthread_mutex_unlock (&lock);
 }
 
 void
-timeout_watchdog_remove (struct timeout_layer *g)
+timeout_watchdog_remove (struct timeout_layer *layer)
 {
   pthread_mutex_lock (&lock);
-  if (g->watchdog != NULL)
-    g->watchdog->layers = g_slist_remove (g->watchdog->layers, g);
-  g->watchdog = NULL;
+  if (layer->watchdog != NULL)
+    layer->watchdog->layers = g_slist_remove (layer->watchdog->layers, layer);
+  layer->watchdog = NULL;
   pthread_mutex_unlock (&lock);
 }
 
 static bool
-another_answers (const struct start_watchdog *p, const struct timeout_layer *g)
+another_answers (const struct start_watchdog *w, const struct timeout_layer *layer)
 {
-  for (const GSList *l = p->layers; l != NULL; l = l->next) {
+  for (const GSList *l = w->layers; l != NULL; l = l->next) {
     const struct timeout_layer *other = l->data;
 
-    if (other->medium != g->medium &&
-        !timeout_stall_time (&other->file->common, p->timeout).neighbour_hangs)
+    if (other->medium != layer->medium &&
+        !timeout_stall_time (&other->file->common, w->timeout).neighbour_hangs)
       return true;
   }
   return false;
 }
 
+/* HAS_SLEPT: the process may have been stopped, and that time does not count as a stall. */
 static void
-check (const struct start_watchdog *p, const struct timeout_layer *g, bool has_slept)
+check (const struct start_watchdog *w, const struct timeout_layer *layer, bool has_slept)
 {
-  struct block_device *bdev = &g->file->common;
+  struct block_device *bdev = &layer->file->common;
 
   if (has_slept)
     timeout_excuse (bdev);
-  const struct bdev_silence s = timeout_stall_time (bdev, p->timeout);
+  const struct bdev_silence s = timeout_stall_time (bdev, w->timeout);
 
   if (s.neighbour_hangs && s.unexcused >= ROUND_NSEC && !bdev_is_given_up (bdev) &&
-      another_answers (p, g))
+      another_answers (w, layer))
     timeout_abandon (bdev);
 }
 
 static void *
-watchdog_main (void *start_watchdog)
+watchdog_main (void *watchdog)
 {
-  struct start_watchdog *p = start_watchdog;
+  struct start_watchdog *w = watchdog;
 
   pthread_mutex_lock (&lock);
-  for (uint64_t due = clock_now (); !p->has_ended; clock_wait (&p->ended, &lock, due)) {
-    for (const GSList *l = p->layers; l != NULL; l = l->next)
-      check (p, l->data, clock_now () > due + NSEC_PER_SEC);
+  for (uint64_t due = clock_now (); !w->has_ended; clock_wait (&w->ended, &lock, due)) {
+    for (const GSList *l = w->layers; l != NULL; l = l->next)
+      check (w, l->data, clock_now () > due + NSEC_PER_SEC);
     due = clock_now () + ROUND_NSEC;
   }
   pthread_mutex_unlock (&lock);
@@ -90,38 +93,38 @@ watchdog_main (void *start_watchdog)
 }
 
 static void
-free_watchdog (struct start_watchdog *p)
+free_watchdog (struct start_watchdog *w)
 {
-  pthread_cond_destroy (&p->ended);
-  g_slist_free (p->layers);
-  g_free (p);
+  pthread_cond_destroy (&w->ended);
+  g_slist_free (w->layers);
+  g_free (w);
 }
 
 struct start_watchdog *
 timeout_watchdog_begin (unsigned int timeout)
 {
-  struct start_watchdog *p = g_new0 (struct start_watchdog, 1);
+  struct start_watchdog *w = g_new0 (struct start_watchdog, 1);
 
-  p->timeout = timeout * NSEC_PER_SEC;
-  clock_cond_init (&p->ended);
-  if (create_thread (&p->thread, watchdog_main, p) != 0)
-    g_clear_pointer (&p, free_watchdog);
-  own = p;
-  return p;
+  w->timeout = timeout * NSEC_PER_SEC;
+  clock_cond_init (&w->ended);
+  if (create_thread (&w->thread, watchdog_main, w) != 0)
+    g_clear_pointer (&w, free_watchdog);
+  own = w;
+  return w;
 }
 
 void
-timeout_watchdog_end (struct start_watchdog *p)
+timeout_watchdog_end (struct start_watchdog *w)
 {
-  if (p == NULL)
+  if (w == NULL)
     return;
   own = NULL;
   pthread_mutex_lock (&lock);
-  p->has_ended = true;
-  for (const GSList *l = p->layers; l != NULL; l = l->next)
+  w->has_ended = true;
+  for (const GSList *l = w->layers; l != NULL; l = l->next)
     ((struct timeout_layer *)l->data)->watchdog = NULL;
-  pthread_cond_signal (&p->ended);
+  pthread_cond_signal (&w->ended);
   pthread_mutex_unlock (&lock);
-  pthread_join (p->thread, NULL);
-  free_watchdog (p);
+  pthread_join (w->thread, NULL);
+  free_watchdog (w);
 }

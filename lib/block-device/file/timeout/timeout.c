@@ -11,56 +11,56 @@
 #include "base/path.h"
 #include "block-device/file/timeout/timeout-private.h"
 
-/* Requests that one device has under way (P1). */
+/* One device runs so many reads and writes at a time, and queues the rest (P1). */
 #define MOST_RUNNING 64
-/* Only an errand that is older makes it worth asking whether the medium works. */
+/* Whether the medium takes data is worth asking only when a request is this old. */
 #define LONG_NSEC (NSEC_PER_SEC / 20)
 
 pthread_mutex_t timeout_lock = PTHREAD_MUTEX_INITIALIZER;
 __thread const struct timeout_layer *timeout_running_for;
 
-static GSList *layers;
-
-#define FOR_EACH_LAYER(link)                                                                       \
-  for (const GSList *(link) = layers; (link) != NULL; (link) = (link)->next)
+static struct timeout_layer *layers;
 
 /*----------------------------------------------------------------------
  * The list
  */
 
+/* A file and its sidecars share a timeout that was given for any of them. */
 void
-timeout_enlist (struct timeout_layer *g)
+timeout_enlist (struct timeout_layer *layer)
 {
-  const char *path = g->file->path;
+  const char *path = layer->file->path;
   char *real = realpath (path, NULL);
 
-  g->stem = g_strndup (path, path_stem_length (path));
-  g->real_stem = real != NULL ? g_strndup (real, path_stem_length (real)) : g_strdup (g->stem);
+  layer->stem = g_strndup (path, path_stem_length (path));
+  layer->real_stem =
+    real != NULL ? g_strndup (real, path_stem_length (real)) : g_strdup (layer->stem);
   free (real);
-  g->fds[0] = g->file->fd;
-  g->fds[1] = g->file->file != NULL ? g->file->file->fd : -1;
+  layer->fds[0] = layer->file->fd;
+  layer->fds[1] = layer->file->file != NULL ? layer->file->file->fd : -1;
   pthread_mutex_lock (&timeout_lock);
-  FOR_EACH_LAYER (l)
-  {
-    struct timeout_layer *other = l->data;
-
-    if (strcmp (other->real_stem, g->real_stem) == 0) {
-      g->timeout = g->timeout != 0 ? g->timeout : other->timeout;
-      __atomic_store_n (&other->timeout, g->timeout, __ATOMIC_RELAXED);
+  for (struct timeout_layer *other = layers; other != NULL; other = other->next)
+    if (strcmp (other->real_stem, layer->real_stem) == 0) {
+      layer->timeout = layer->timeout != 0 ? layer->timeout : other->timeout;
+      __atomic_store_n (&other->timeout, layer->timeout, __ATOMIC_RELAXED);
     }
-  }
-  layers = g_slist_prepend (layers, g);
+  layer->next = layers;
+  layers = layer;
   pthread_mutex_unlock (&timeout_lock);
 }
 
 static void
-free_layer (struct timeout_layer *g)
+free_layer (struct timeout_layer *layer)
 {
-  layers = g_slist_remove (layers, g);
-  pthread_cond_destroy (&g->slot_is_free);
-  g_free (g->stem);
-  g_free (g->real_stem);
-  g_free (g);
+  struct timeout_layer **link = &layers;
+
+  while (*link != layer)
+    link = &(*link)->next;
+  *link = layer->next;
+  pthread_cond_destroy (&layer->slot_is_free);
+  g_free (layer->stem);
+  g_free (layer->real_stem);
+  g_free (layer);
 }
 
 bool
@@ -70,55 +70,49 @@ timeout_are_all_closed (void)
 }
 
 static bool
-is_busy (const struct timeout_layer *g)
+is_busy (const struct timeout_layer *layer)
 {
   for (unsigned int i = 0; i < INLINE_SLOTS; i++)
-    if (__atomic_load_n (&g->slots[i].writer, __ATOMIC_SEQ_CST) != NULL)
+    if (__atomic_load_n (&layer->slots[i].writer, __ATOMIC_SEQ_CST) != NULL)
       return true;
-  return g->running.length > 0;
+  return layer->running.length > 0;
 }
 
 bool
-timeout_neighbour_hangs (const struct timeout_layer *g)
+timeout_neighbour_hangs (const struct timeout_layer *layer)
 {
-  FOR_EACH_LAYER (l)
-  {
-    const struct timeout_layer *other = l->data;
-
-    if (other->medium == g->medium && other->hangs && is_busy (other))
+  for (const struct timeout_layer *other = layers; other != NULL; other = other->next)
+    if (other->medium == layer->medium && other->hangs && is_busy (other))
       return true;
-  }
   return false;
 }
 
+/* True if a system call on the device is abandoned or hangs, and has not returned. */
 static bool
-has_left_behind (const struct timeout_layer *g)
+has_stuck_call (const struct timeout_layer *layer)
 {
-  for (const GList *l = g->running.head; l != NULL; l = l->next)
+  for (const GList *l = layer->running.head; l != NULL; l = l->next)
     if (((const struct timed_request *)l->data)->waiter == NULL)
       return true;
-  return !g->is_closed && (g->hangs || bdev_is_given_up (&g->file->common)) && is_busy (g);
+  return !layer->is_closed && (layer->hangs || bdev_is_given_up (&layer->file->common)) &&
+         is_busy (layer);
 }
 
 bool
 timeout_is_any_stuck (void)
 {
-  FOR_EACH_LAYER (l)
-  if (has_left_behind (l->data))
-    return true;
+  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next)
+    if (has_stuck_call (layer))
+      return true;
   return false;
 }
 
 static bool
-is_medium_silent (dev_t medium)
+is_medium_stalled (dev_t medium)
 {
-  FOR_EACH_LAYER (l)
-  {
-    const struct timeout_layer *g = l->data;
-
-    if (g->medium == medium && g->is_stalled && is_busy (g))
+  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next)
+    if (layer->medium == medium && layer->is_stalled && is_busy (layer))
       return true;
-  }
   return false;
 }
 
@@ -127,13 +121,10 @@ timeout_list_stalled (int *fds, unsigned int most)
 {
   unsigned int n = 0;
 
-  FOR_EACH_LAYER (l)
-  {
-    const struct timeout_layer *g = l->data;
-
-    for (size_t i = 0; i < G_N_ELEMENTS (g->fds) && n < most && is_medium_silent (g->medium); i++)
-      fds[n++] = g->fds[i];
-  }
+  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next)
+    for (size_t i = 0;
+         i < G_N_ELEMENTS (layer->fds) && n < most && is_medium_stalled (layer->medium); i++)
+      fds[n++] = layer->fds[i];
   return n;
 }
 
@@ -144,142 +135,142 @@ timeout_find (const char *path, bool *is_stuck, char **real)
   struct timeout_layer *found = NULL;
 
   *is_stuck = false;
-  FOR_EACH_LAYER (l)
-  {
-    struct timeout_layer *g = l->data;
-
-    if (*is_stuck || (strcmp (stem, g->stem) != 0 && strcmp (stem, g->real_stem) != 0))
+  for (struct timeout_layer *layer = layers; layer != NULL && !*is_stuck; layer = layer->next) {
+    if (strcmp (stem, layer->stem) != 0 && strcmp (stem, layer->real_stem) != 0)
       continue;
-    *is_stuck = has_left_behind (g);
-    if (*is_stuck || (!g->is_closed && (found == NULL || strcmp (found->file->path, path) != 0)))
-      found = g;
+    *is_stuck = has_stuck_call (layer);
+    if (*is_stuck ||
+        (!layer->is_closed && (found == NULL || strcmp (found->file->path, path) != 0)))
+      found = layer;
   }
   *real = found != NULL ? g_strconcat (found->real_stem, path + strlen (stem), NULL) : NULL;
   return found;
 }
 
 /*----------------------------------------------------------------------
- * Errands
+ * Requests
  */
 
 static void
-free_request (struct timed_request *e)
+free_request (struct timed_request *req)
 {
-  free (e->buffer);
-  g_free (e);
+  free (req->buffer);
+  g_free (req);
 }
 
 static void
-begin (struct timed_request *e)
+begin (struct timed_request *req)
 {
-  e->link.data = e;
-  e->since = clock_now ();
-  g_queue_push_tail_link (&e->timeout_layer->running, &e->link);
+  req->link.data = req;
+  req->since = clock_now ();
+  g_queue_push_tail_link (&req->layer->running, &req->link);
 }
 
-/* Returns the errand that begins in its place, or NULL.  After the answer the guard may be gone. */
+/* Answers and frees a request that has run.  Returns the request that the caller is to run next, or
+ * NULL.  The layer may be gone after the answer, since the waiter may then close the device.
+ */
 static struct timed_request *
-end (struct timed_request *e)
+end (struct timed_request *req)
 {
-  struct timeout_layer *g = e->timeout_layer;
+  struct timeout_layer *layer = req->layer;
   struct timed_request *next = NULL;
 
   pthread_mutex_lock (&timeout_lock);
-  g_queue_unlink (&g->running, &e->link);
-  if (g->queued.length > 0 && g->running.length < MOST_RUNNING)
-    next = g_queue_pop_head_link (&g->queued)->data;
-  else if (g->running.length == 0)
-    next = g_steal_pointer (&g->closing);
+  g_queue_unlink (&layer->running, &req->link);
+  if (layer->queued.length > 0 && layer->running.length < MOST_RUNNING)
+    next = g_queue_pop_head_link (&layer->queued)->data;
+  else if (layer->running.length == 0)
+    next = g_steal_pointer (&layer->closing);
   if (next != NULL)
     begin (next);
-  else if (g->is_closed && g->running.length == 0)
-    free_layer (g);
+  else if (layer->is_closed && layer->running.length == 0)
+    free_layer (layer);
   pthread_mutex_unlock (&timeout_lock);
-  if (e->waiter != NULL)
-    e->answer (e, true);
-  else if (e->undo != NULL)
-    e->undo (e->buffer);
-  free_request (e);
+  if (req->waiter != NULL)
+    req->answer (req, true);
+  else if (req->undo != NULL)
+    req->undo (req->buffer);
+  free_request (req);
   return next;
 }
 
 static void
 run_requests (struct work *work)
 {
-  for (struct timed_request *e = (struct timed_request *)work; e != NULL; e = end (e)) {
-    timeout_running_for = e->timeout_layer;
-    e->run (e);
+  for (struct timed_request *req = (struct timed_request *)work; req != NULL; req = end (req)) {
+    timeout_running_for = req->layer;
+    req->run (req);
     timeout_running_for = NULL;
   }
 }
 
-/* Without a thread it cannot be left behind, but it is done. */
+/* If no thread can be started, the caller runs the request, and cannot abandon it. */
 void
-timeout_dispatch (struct timed_request *e)
+timeout_dispatch (struct timed_request *req)
 {
-  e->work.run = run_requests;
-  if (!io_thread_start (&e->work))
-    run_requests (&e->work);
+  req->work.run = run_requests;
+  if (!io_thread_start (&req->work))
+    run_requests (&req->work);
 }
 
 void
-timeout_finish (struct timed_request *e)
+timeout_finish (struct timed_request *req)
 {
-  struct timed_request *next = end (e);
+  struct timed_request *next = end (req);
 
   if (next != NULL)
     timeout_dispatch (next);
 }
 
 bool
-timeout_admit (struct timed_request *e)
+timeout_admit (struct timed_request *req)
 {
-  struct timeout_layer *g = e->timeout_layer;
-  const bool is_refused = bdev_is_given_up (&g->file->common);
-  const bool runs = !is_refused && (!e->may_queue || g->running.length < MOST_RUNNING);
+  struct timeout_layer *layer = req->layer;
+  const bool is_refused = bdev_is_given_up (&layer->file->common);
+  const bool runs = !is_refused && (!req->may_queue || layer->running.length < MOST_RUNNING);
 
-  e->link.data = e;
+  req->link.data = req;
   if (runs)
-    begin (e);
+    begin (req);
   else if (!is_refused)
-    g_queue_push_tail_link (&g->queued, &e->link);
+    g_queue_push_tail_link (&layer->queued, &req->link);
   pthread_mutex_unlock (&timeout_lock);
   if (is_refused) {
-    e->answer (e, false);
-    free_request (e);
+    req->answer (req, false);
+    free_request (req);
   }
   return runs;
 }
 
+/* The caller does not wait for a close that has to wait for other requests. */
 void
-timeout_close (struct timed_request *e)
+timeout_close (struct timed_request *req)
 {
-  struct timeout_layer *g = e->timeout_layer;
-  const bool runs = g->running.length == 0;
+  struct timeout_layer *layer = req->layer;
+  const bool runs = layer->running.length == 0;
 
-  g->is_closed = true;
+  layer->is_closed = true;
   if (runs)
-    begin (e);
+    begin (req);
   else {
-    e->answer (e, false);
-    e->waiter = NULL;
-    g->closing = e;
+    req->answer (req, false);
+    req->waiter = NULL;
+    layer->closing = req;
   }
   pthread_mutex_unlock (&timeout_lock);
   if (runs)
-    timeout_dispatch (e);
+    timeout_dispatch (req);
 }
 
 bool
 timeout_abandon_request (const void *waiter)
 {
-  FOR_EACH_LAYER (l)
-  for (const GList *k = ((const struct timeout_layer *)l->data)->running.head; k != NULL;
-       k = k->next)
-    if (((struct timed_request *)k->data)->waiter == waiter) {
-      ((struct timed_request *)k->data)->waiter = NULL;
-      return true;
-    }
+  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next)
+    for (const GList *l = layer->running.head; l != NULL; l = l->next)
+      if (((struct timed_request *)l->data)->waiter == waiter) {
+        ((struct timed_request *)l->data)->waiter = NULL;
+        return true;
+      }
   return false;
 }
 
@@ -287,51 +278,54 @@ timeout_abandon_request (const void *waiter)
  * Hangs
  */
 
-/* Since when the oldest errand runs that TAKES_LONG, or that does not; at most NOW. */
+/* When the oldest running request with this value of TAKES_LONG began; NOW if there is none. Inline
+ * writes count as short requests.
+ */
 static uint64_t
-oldest (const struct timeout_layer *g, bool takes_long, uint64_t now)
+oldest (const struct timeout_layer *layer, bool takes_long, uint64_t now)
 {
-  for (const GList *l = g->running.head; l != NULL; l = l->next)
+  for (const GList *l = layer->running.head; l != NULL; l = l->next)
     if (((const struct timed_request *)l->data)->takes_long == takes_long)
       now = MIN (now, ((const struct timed_request *)l->data)->since);
   for (unsigned int i = 0; i < INLINE_SLOTS && !takes_long; i++) {
-    const uint64_t since = __atomic_load_n (&g->slots[i].since, __ATOMIC_RELAXED);
+    const uint64_t since = __atomic_load_n (&layer->slots[i].since, __ATOMIC_RELAXED);
 
     now = since != 0 ? MIN (now, since) : now;
   }
   return now;
 }
 
-/* A flush of gigabytes is no silence while the medium takes data (P1). */
+/* The stall time is the age of the oldest running request.  But a flush of gigabytes is no stall
+ * while the medium takes data, so a long request counts only from the last progress on (P1).
+ */
 struct bdev_silence
 timeout_stall_time (struct block_device *bdev, uint64_t timeout)
 {
-  struct timeout_layer *g = layer_of (bdev);
+  struct timeout_layer *layer = layer_of (bdev);
   const uint64_t now = clock_now ();
 
   pthread_mutex_lock (&timeout_lock);
-  if (now - oldest (g, true, now) >= LONG_NSEC) {
+  if (now - oldest (layer, true, now) >= LONG_NSEC) {
     pthread_mutex_unlock (&timeout_lock);
-    if (medium_has_worked (g->file->fd, g->medium, &g->work))
-      g->worked_at = now;
+    if (medium_has_worked (layer->file->fd, layer->medium, &layer->work))
+      layer->worked_at = now;
     pthread_mutex_lock (&timeout_lock);
   }
-  const uint64_t of_short = oldest (g, false, now), of_long = oldest (g, true, now);
-  const uint64_t since = MIN (of_short, MAX (of_long, g->worked_at));
+  const uint64_t of_short = oldest (layer, false, now), of_long = oldest (layer, true, now);
+  const uint64_t since = MIN (of_short, MAX (of_long, layer->worked_at));
   struct bdev_silence s = { .age = now - since,
-                            .unexcused = now - MAX (since, g->excused_at),
-                            .timeout = g->timeout != 0 ? g->timeout : timeout,
-                            .is_busy = is_busy (g) };
+                            .unexcused = now - MAX (since, layer->excused_at),
+                            .timeout = layer->timeout != 0 ? layer->timeout : timeout,
+                            .is_busy = is_busy (layer) };
 
-  g->hangs = s.unexcused >= s.timeout;
-  g->is_stalled = s.age >= NSEC_PER_SEC;
-  if (g->is_stalled)
+  layer->hangs = s.unexcused >= s.timeout;
+  layer->is_stalled = s.age >= NSEC_PER_SEC;
+  if (layer->is_stalled)
     timeout_closer_start ();
-  s.neighbour_hangs = timeout_neighbour_hangs (g);
-  FOR_EACH_LAYER (l)
-  if (((const struct timeout_layer *)l->data)->medium == g->medium)
-    __atomic_store_n (&((struct timeout_layer *)l->data)->is_wary, s.neighbour_hangs,
-                      __ATOMIC_RELAXED);
+  s.neighbour_hangs = timeout_neighbour_hangs (layer);
+  for (struct timeout_layer *other = layers; other != NULL; other = other->next)
+    if (other->medium == layer->medium)
+      __atomic_store_n (&other->neighbour_hangs, s.neighbour_hangs, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&timeout_lock);
   return s;
 }
@@ -345,24 +339,24 @@ timeout_excuse (struct block_device *bdev)
 void
 timeout_abandon (struct block_device *bdev)
 {
-  struct timeout_layer *g = layer_of (bdev);
+  struct timeout_layer *layer = layer_of (bdev);
 
   pthread_mutex_lock (&timeout_lock);
   __atomic_store_n (&bdev->given_up, true, __ATOMIC_SEQ_CST);
-  for (const GList *l = g->running.head; l != NULL; l = l->next) {
-    struct timed_request *e = l->data;
+  for (const GList *l = layer->running.head; l != NULL; l = l->next) {
+    struct timed_request *req = l->data;
 
-    if (e->waiter != NULL)
-      e->answer (e, false);
-    e->waiter = NULL;
+    if (req->waiter != NULL)
+      req->answer (req, false);
+    req->waiter = NULL;
   }
-  while (g->queued.length > 0) {
-    struct timed_request *e = g_queue_pop_head_link (&g->queued)->data;
+  while (layer->queued.length > 0) {
+    struct timed_request *req = g_queue_pop_head_link (&layer->queued)->data;
 
-    e->answer (e, false);
-    free_request (e);
+    req->answer (req, false);
+    free_request (req);
   }
-  timeout_call_handlers (g);
+  timeout_call_handlers (layer);
   pthread_mutex_unlock (&timeout_lock);
   bdev_wake_stampers (bdev);
 }

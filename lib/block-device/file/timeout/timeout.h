@@ -3,11 +3,14 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A guard on a file or disk lets its requests be left behind (P2).
+/* The timeout layer lets the user of a file or disk abandon requests that hang (P2).
  *
- * A system call cannot be taken back.  So whatever may wait for the medium is an *errand*: it has
- * memory of its own, and a runner or an io_uring does it.  The guard never decides that a device
- * hangs, since only its user knows whether another is left: see block-device/hangs.h.
+ * A system call cannot be cancelled.  So each call that may wait for the medium becomes a request
+ * with memory of its own, which an I/O thread or an io_uring carries out.  When the device is
+ * abandoned, its callers return with an error, and the requests end whenever the kernel lets them.
+ *
+ * This layer does not decide that a device hangs, since only the user knows whether another device
+ * can stand in for it: see block-device/hangs.h.
  */
 
 #ifndef DMIO_TIMEOUT_H
@@ -15,47 +18,49 @@
 
 #include "block-device/block-device.h"
 
-/* For a device that file_bdev_open has just returned.  What is in memory needs no guard, and gets
- * none.  TIMEOUT is 0, or the seconds after which this one hangs, and its sidecars: then no write
- * to them can be caught.
+/* Put the layer on a device that file_bdev_open has just returned, unless its file is in memory.
+ * TIMEOUT is 0, or a timeout in seconds for this device and its sidecars alone.  A device with a
+ * timeout of its own gets no inline writes.
  */
 extern void timeout_attach (struct block_device *bdev, unsigned int timeout);
 
-/* After bdev_start this thread's io_uring may have errands: submit them; and wait until they have
- * ended or are left behind.
+/* bdev_start may put requests into this thread's io_uring.  timeout_submit submits them, and
+ * timeout_await waits until they have ended or are abandoned.
  */
 extern void timeout_submit (void);
 extern void timeout_await (void);
-/* As bdev_start, for a thread that will do neither. */
+/* As bdev_start, for a thread that will call neither of these. */
 extern void timeout_start_unattended (struct bdev_io *io);
 
-/* A thread with a *deputy* writes to the page cache of a local file system itself.  If the device
- * is given up meanwhile, the thread is *caught*: take_over is called in another, and may use all
- * that the thread holds.  Its dm_io returns only after that, does no more, and fails.
+/* A thread that has a takeover handler writes inline: it makes the system call itself if that only
+ * copies to a local page cache.  If the device is abandoned while the thread is blocked in the
+ * call, take_over runs in another thread, and may use all that the blocked thread holds.  The
+ * blocked thread's dm_io returns only after take_over, does no more I/O, and fails.
  */
 struct timeout_handler {
   void (*take_over) (struct timeout_handler *handler);
-  bool has_taken_over; /* for the thread itself, which has no deputy any more then */
+  bool has_taken_over; /* for the blocked thread to read afterwards; it has no handler then */
 };
-/* Returns the former one.  Both may be NULL. */
+/* Set this thread's handler, and return the former one.  Both may be NULL. */
 extern struct timeout_handler *timeout_set_handler (struct timeout_handler *handler);
 
-/* True if PATH does not answer, or is a sidecar of what does not: a system call with it might never
- * return.  Waits for up to a second for a guarded device; for others see probe.h.  Then *REAL,
- * unless REAL is NULL, is set to where the path has led before, or else to the path, to be freed
- * with g_free.
+/* True if a system call with PATH might never return, because that file or its owner does not
+ * answer.  Then *REAL, unless REAL is NULL, is set to the canonical path if that is known, or else
+ * to PATH, to be freed with g_free.  Waits for up to a second if the file is open with a timeout
+ * layer; for other paths see probe.h.
  */
 extern bool timeout_path_hangs (const char *path, char **real);
 
-/* System calls of one's own, as an errand. */
+/* A function of the caller that makes system calls, and runs as a request. */
 struct timeout_task {
   void (*run) (void *data);
   void *data; /* run gets a copy, which is copied back */
   size_t size;
-  void (*undo) (void *data); /* NULL, or called after run if that was left behind */
+  void (*undo) (void *data); /* NULL, or called after run if the task was abandoned */
 };
-/* Of the guarded device that PATH is, or is a sidecar of; or of BDEV, which stays open for it.  If
- * there is no guard, this thread runs the task.  False if it is left behind, or not begun.
+/* Run TASK as a request of the device that PATH names or is a sidecar of; or of BDEV, which stays
+ * open until the task has ended.  If there is no timeout layer, this thread runs the task.  False
+ * if the task was abandoned, or not begun.
  */
 extern bool timeout_use_path (const char *path, const struct timeout_task *task);
 extern bool timeout_use_device (struct block_device *bdev, const struct timeout_task *task);
@@ -64,7 +69,9 @@ extern bool timeout_use_device (struct block_device *bdev, const struct timeout_
  * waits in the kernel.  After this call it keeps only the files and disks that hang.
  */
 extern void timeout_let_go_at_death (void);
-/* The same for a call that has no guard: once when it is overdue, and once when it has returned. */
+/* Report a system call outside this layer that may keep a killed process alive in that way: with
+ * true when the call is overdue, and with false when it has returned.
+ */
 extern void timeout_note_stuck_thread (bool is_stuck);
 
 /* The mirror's watchdog does not run during a start, so the start has one of its own.  It watches
@@ -72,6 +79,6 @@ extern void timeout_note_stuck_thread (bool is_stuck);
  * that stalls for TIMEOUT seconds while another answers.  NULL if no thread can be started.
  */
 extern struct start_watchdog *timeout_watchdog_begin (unsigned int timeout);
-extern void timeout_watchdog_end (struct start_watchdog *p);
+extern void timeout_watchdog_end (struct start_watchdog *w);
 
 #endif /* DMIO_TIMEOUT_H */
