@@ -16,7 +16,7 @@
 /* A sector of digests stands for so much data. */
 #define UNIT ((uint64_t)REPLICA_DIGEST_UNIT * DM_SUM_BYTES)
 
-/* So many of these are read at once. */
+/* So many units are read at once. */
 #define STEP 4
 
 /* The checksums of so many blocks of a write are noted at once. */
@@ -44,8 +44,8 @@ put_digest (unsigned char *digests, uint64_t block, const void *data)
   memcpy (digests + block * sizeof sum, &sum, sizeof sum);
 }
 
-/* Holes are not read.  Those of blocks that cannot be read stay 0: the mirror finds out why when it
- * reads them.
+/* Holes are not read.  The digests of unreadable blocks stay 0: the mirror finds out why when it
+ * reads those blocks.
  */
 static void
 digest (struct block_device *bdev, uint64_t offset, uint64_t length, bool of_medium,
@@ -73,7 +73,7 @@ digest (struct block_device *bdev, uint64_t offset, uint64_t length, bool of_med
   }
 }
 
-/* Of the blocks of one unit that have these BITS. */
+/* The same for those blocks of one UNIT whose BITS are set. */
 static void
 digest_some (struct block_device *bdev, uint64_t unit, uint64_t bits, bool of_medium,
              unsigned char *buffer, unsigned char *digests)
@@ -95,7 +95,7 @@ digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
 
   if (count > DIGESTS_MAX_REQUEST)
     return EINVAL;
-  unsigned char *buffer = g_try_malloc (STEP * UNIT);
+  g_autofree unsigned char *buffer = g_try_malloc (STEP * UNIT);
   if (buffer == NULL)
     return ENOMEM;
   memset (data, 0, count);
@@ -109,7 +109,6 @@ digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
     else
       digest (bdev, at % half * UNIT, n * UNIT, at >= half, buffer, digests);
   }
-  g_free (buffer);
   return 0;
 }
 

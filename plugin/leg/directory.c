@@ -28,7 +28,7 @@
 /* A copy of the log has room for a volume to grow, whatever its size. */
 #define LOG_ALLOWANCE (UINT64_C (256) << 20)
 
-/* The label of a backup of 128 TiB. */
+/* The size of the backup header of a volume of 128 TiB. */
 #define MAX_TAIL (UINT64_C (1) << 30)
 
 struct entry {
@@ -41,7 +41,7 @@ struct directory {
   int fd; /* has the lock that keeps a second server away */
   pthread_mutex_t lock;
   GHashTable *open; /* struct entry by the name of its export */
-  GHashTable *made; /* likewise, the tokens of those that this process has made */
+  GHashTable *made; /* likewise, the tokens of the exports that this process has made */
 };
 
 static void
@@ -106,7 +106,7 @@ directory_close (struct directory *d)
   g_free (d);
 }
 
-/* The file of the export NAME; NULL if no export can have that name.  So none leads elsewhere. */
+/* The file of the export NAME.  NULL if the name is invalid or could lead out of the directory. */
 static char *
 path_of (const struct directory *d, const char *name)
 {
@@ -122,7 +122,7 @@ path_of (const struct directory *d, const char *name)
   return g_steal_pointer (&path);
 }
 
-/* 0 if there is none. */
+/* 0 if there is no such export. */
 static uint64_t
 size_of (const struct directory *d, const char *name)
 {
@@ -132,7 +132,7 @@ size_of (const struct directory *d, const char *name)
   return path != NULL && stat (path, &st) == 0 ? st.st_size : 0;
 }
 
-/* Called with the lock.  What was deleted is closed as soon as its clients have gone. */
+/* Called with the lock.  An export whose file was deleted is closed when its clients have gone. */
 static struct entry *
 find (struct directory *d, const char *name)
 {
@@ -293,7 +293,7 @@ create (struct directory *d, const char *name, const char *path, const char *num
 static char *
 discard (struct directory *d, const char *name, const char *path, const char *token)
 {
-  static const char *const suffixes[] = { "", FENCE_SUFFIX, LABEL_FILE_SUFFIX };
+  static const char *const suffixes[] = { "", FENCE_SUFFIX, SIDECAR_REPLICA };
   g_autofree char *replica = g_path_get_dirname (path);
   const struct entry *entry = find (d, name);
 
@@ -316,12 +316,13 @@ discard (struct directory *d, const char *name, const char *path, const char *to
   return ANSWER (REPLICA_DONE, "%s\n", name);
 }
 
-/* The write itself makes the file larger, so that it ends with its tail before and after.  Returns
- * 0 or an errno. */
+/* Grow a file from OLD to SIZE bytes by copying its last TAIL bytes to the new end.  The write
+ * itself enlarges the file, so it always ends with its tail.  Returns 0 or an errno.
+ */
 static int
 move_tail (int fd, off_t old, off_t size, ssize_t tail)
 {
-  void *data = g_try_malloc (tail + 1);
+  g_autofree void *data = g_try_malloc (tail + 1);
 
   if (data == NULL)
     return ENOMEM;
@@ -335,7 +336,6 @@ move_tail (int fd, off_t old, off_t size, ssize_t tail)
     err = put == -1 ? errno : ENOSPC;
   else if (ftruncate (fd, size) == -1 || fsync (fd) == -1)
     err = errno;
-  g_free (data);
   return err != 0 && ftruncate (fd, old) == -1 ? errno : err;
 }
 

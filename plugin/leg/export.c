@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The lock owns the label, and is taken before that of the fence.  A new term is durable before the
- * label that comes with it: else a mirror would find its label with the term of another.
+/* The lock owns the replica label, and is taken before that of the fence.  A new term is durable
+ * before the label that comes with it: else a mirror could find its label with another's term.
  */
 
 #include <config.h>
@@ -29,8 +29,7 @@ struct export
   struct written_sums *written;
   uint32_t cache; /* atomic */
   pthread_mutex_t lock;
-  struct label_file *file;
-  struct replica label;
+  struct label_file file;
 };
 
 static bool
@@ -48,7 +47,7 @@ open_device (struct export *e, const char *path, unsigned int direct)
   return e->bdev != NULL && !e->bdev->read_only;
 }
 
-/* The mirror cannot see this from its end of the connection. */
+/* The mirror cannot see from its end of the connection whether the device is mounted here. */
 static bool
 is_unused (const struct export *e, const char *path)
 {
@@ -60,10 +59,11 @@ is_unused (const struct export *e, const char *path)
   return how == NULL;
 }
 
-/* Beside the file itself, so that all of its names lead to the same term.  What is beside a device
- * is gone at a reboot. */
+/* The term is a sidecar of the canonical path, so that all names of the file lead to the same term.
+ * A device can have no sidecar, since /dev is emptied at a reboot.
+ */
 static char *
-terms_beside (const char *path)
+terms_sidecar (const char *path)
 {
   g_autofree char *real = realpath (path, NULL);
   struct stat st;
@@ -79,15 +79,14 @@ terms_beside (const char *path)
 static bool
 open_label (struct export *e, const char *path, const char *given)
 {
-  g_autofree char *terms = given != NULL ? g_strdup (given) : terms_beside (path);
+  g_autofree char *terms = given != NULL ? g_strdup (given) : terms_sidecar (path);
   struct term_report report;
 
   e->fence = terms != NULL ? fence_open (terms) : NULL;
   if (e->fence == NULL)
     return false;
   fence_report (e->fence, &report);
-  e->file = label_file_open (terms, report.term.number > 0, path, e->bdev, &e->label);
-  return e->file != NULL;
+  return label_file_open (&e->file, terms, report.term.number > 0, path, e->bdev);
 }
 
 /* The device is locked first: that keeps a second server from the file of the term, too. */
@@ -108,7 +107,7 @@ export_open (const char *path, const char *terms, unsigned int direct)
 void
 export_seal (struct export *e)
 {
-  label_file_seal (e->file, &e->label, e->bdev);
+  label_file_seal (&e->file, e->bdev);
 }
 
 void
@@ -117,7 +116,7 @@ export_close (struct export *e)
   if (e == NULL)
     return;
   dm_bdev_close (e->bdev);
-  g_clear_pointer (&e->file, label_file_free);
+  g_free (e->file.path);
   fence_close (e->fence);
   recent_writes_free (e->recent);
   written_sums_free (e->written);
@@ -154,31 +153,30 @@ export_list_recent (struct export *e)
 {
   pthread_mutex_lock (&e->lock);
   GBytes *list =
-    recent_writes_list (e->recent, e->label.id, __atomic_load_n (&e->cache, __ATOMIC_RELAXED));
+    recent_writes_list (e->recent, e->file.label.id, __atomic_load_n (&e->cache, __ATOMIC_RELAXED));
   pthread_mutex_unlock (&e->lock);
   return list;
 }
 
-/* It was served by a release without labels, and goes on like that while there is no room (E10). */
+/* An export that an older release served without a label goes on so while no label fits (E10). */
 static bool
 stays_unlabelled (const struct export *e)
 {
-  return e->label.id == 0 && label_file_lacks_room (e->file);
+  return e->file.label.id == 0 && e->file.lacks_room;
 }
 
 static bool
 relabel (struct export *e, const struct replica *label)
 {
-  if (!label_file_set (e->file, label, 1))
-    return stays_unlabelled (e);
+  g_autofree char *what = replica_describe (label->id != 0 ? label : &e->file.label);
 
-  g_autofree char *what = replica_describe (label->id != 0 ? label : &e->label);
+  if (!label_file_set (&e->file, *label, 1))
+    return stays_unlabelled (e);
   if (label->id != 0)
     g_message ("%s: this is %s now", e->bdev->name, what);
   else
     g_message ("%s: this no longer passes for %s, as a client that names no mirror may write it",
                e->bdev->name, what);
-  e->label = *label;
   recent_writes_forget (e->recent);
   written_sums_forget (e->written);
   return true;
@@ -194,7 +192,7 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
   *pass = FENCE_NO_PASS;
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, &report);
-  const enum replica_verdict verdict = replica_judge (wish, &e->label, report.in_use);
+  const enum replica_verdict verdict = replica_judge (wish, &e->file.label, report.in_use);
   if (verdict == REPLICA_HAND_OVER)
     ok = fence_hand_over (e->fence, term);
   if (ok && verdict != REPLICA_REFUSE)
@@ -213,10 +211,10 @@ export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *m
   pthread_mutex_lock (&e->lock);
   if (fence_enter (e->fence, pass)) {
     const bool counts =
-      e->label.id != 0 && mark->cache == __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
+      e->file.label.id != 0 && mark->cache == __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
 
-    if (counts && mark->number > label_file_mark (e->file))
-      label_file_set (e->file, &e->label, mark->number);
+    if (counts && mark->number > e->file.mark)
+      label_file_set (&e->file, e->file.label, mark->number);
     if (counts && mark->checkpoint != 0)
       recent_writes_checkpoint (e->recent, mark->checkpoint, mark->sectors);
     if (counts && mark->checkpoint != 0 && mark->sectors != 0)
@@ -239,8 +237,8 @@ export_report (struct export *e, struct term_report *report)
 {
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, report);
-  report->replica = e->label;
-  report->mark = stays_unlabelled (e) ? 0 : label_file_mark (e->file);
+  report->replica = e->file.label;
+  report->mark = stays_unlabelled (e) ? 0 : e->file.mark;
   report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&e->lock);
 }

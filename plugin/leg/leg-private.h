@@ -10,48 +10,48 @@
 
 #include <glib.h>
 
+#include "base/path.h"
 #include "block-device/block-device.h"
+#include "inspect/identity.h"
 #include "leg/fence.h"
 #include "leg/recent-writes.h"
 #include "leg/written-sums.h"
 
-/* label-file.c: Keeps the label of a leg server (replica.h) in a file beside that of its term.  A
- * label holds only for the file or disk that it was given to, and only if nobody has changed that
- * while this server did not run (L1).  By one thread at a time; false after report_error.
+/* label-file.c: Keeps the replica label (replica.h) in a file next to that of the term.  A label is
+ * valid only for the file or disk that it was given to, and only if nobody has changed that while
+ * this server did not run (L1).  For one thread at a time.  False is returned after report_error.
  */
-#define LABEL_FILE_SUFFIX ".dmlabel"
+struct label_file {
+  char *path;               /* to be freed with g_free */
+  struct identity identity; /* of the served file or disk */
+  struct replica label;
+  uint64_t mark;   /* see bdev_mark */
+  bool lacks_room; /* the last write has failed, as the file system is full */
+};
 
-struct label_file;
-
-/* TERMS is the file of the term, SERVED what BDEV has open.  Sets *LABEL, to none unless HAS_TERM.
- * NULL after report_error.
+/* FILE is all zero.  TERMS is the file of the term, and SERVED the path that BDEV has open.  Unless
+ * HAS_TERM, a stored label is void.
  */
-extern struct label_file *label_file_open (const char *terms, bool has_term, const char *served,
-                                           struct block_device *bdev, struct replica *label);
-extern void label_file_free (struct label_file *file);
+extern bool label_file_open (struct label_file *file, const char *terms, bool has_term,
+                             const char *served, struct block_device *bdev);
 
-/* Durably.  A label whose id is 0 removes the one that is there. */
-extern bool label_file_set (struct label_file *file, const struct replica *label, uint64_t mark);
+/* Store LABEL and MARK durably.  A label whose id is 0 removes the stored one. */
+extern bool label_file_set (struct label_file *file, struct replica label, uint64_t mark);
 
-/* See bdev_mark. */
-extern uint64_t label_file_mark (const struct label_file *file);
-/* True if it could not be written last time, as its file system is full. */
-extern bool label_file_lacks_room (const struct label_file *file);
+/* After the last request: flush BDEV, and record its size and mtime. */
+extern void label_file_seal (struct label_file *file, struct block_device *bdev);
 
-/* After the last request: record how BDEV is left. */
-extern bool label_file_seal (struct label_file *file, const struct replica *label,
-                             struct block_device *bdev);
-
-/* export.c: One file or disk of a leg server, and who may write there: first the label is looked at
- * (Q1), and then the term (T1).  Any thread can call these functions, but for the first three.
+/* export.c: One file or disk of a leg server, and who may write there.  A client has to name the
+ * right replica label (Q1), and then a term that is high enough (T1).  Any thread can call these
+ * functions, except for the first three.
  */
 struct export;
 
-/* PATH and TERMS, the file of the term, are absolute; TERMS NULL: beside PATH.  DIRECT: flags of
- * dm_bdev_open.  NULL after report_error. */
+/* PATH and TERMS, the file of the term, are absolute; TERMS NULL: a sidecar of PATH.  DIRECT:
+ * flags of dm_bdev_open.  NULL after report_error. */
 extern struct export *export_open (const char *path, const char *terms, unsigned int direct);
 
-/* After the last request: record how it is left. */
+/* See label_file_seal. */
 extern void export_seal (struct export *e);
 
 /* E may be NULL. */
@@ -72,14 +72,14 @@ extern bool export_connect (struct export *e, const struct replica_wish *wish,
 /* For a connection with this PASS: see REPLICA_MARK.  Its client sees the result in the report. */
 extern void export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark);
 
-/* A flush has failed: the export no longer passes for one that has kept its cache (Q3). */
+/* A flush has failed, so writes may be lost.  The cache id changes, which clients notice (Q3). */
 extern void export_note_loss (struct export *e);
 
 extern void export_report (struct export *e, struct term_report *report);
 
 /* directory.c: dir=: the replicas of many volumes.  That of the volume NAME is the directory NAME,
  * whose files leg.img and log.img are the exports NAME/leg and NAME/log.  Any thread can call these
- * functions, but for the first three.
+ * functions, except for the first three.
  */
 #define DIRECTORY_MAX_REPLICAS 1000
 #define DIRECTORY_MAX_SIZE (UINT64_C (64) << 40)
@@ -95,7 +95,7 @@ struct directory_options {
 /* OPTIONS must live as long as the result.  NULL after report_error. */
 extern struct directory *directory_open (const struct directory_options *options);
 
-/* As for each export.  D may be NULL. */
+/* Seal or close every export.  D may be NULL. */
 extern void directory_seal (struct directory *d);
 extern void directory_close (struct directory *d);
 
@@ -129,10 +129,10 @@ struct options {
   char *file, *terms;
   struct directory_options dir; /* its direct holds for the file, too */
   bool is_trusted;
-  char *only_for_dir; /* a parameter of that kind, if one was given */
+  char *only_for_dir; /* the first parameter that needs dir=, or NULL */
 };
 
-/* Check and store one; check that they go together.  False after report_error. */
+/* Check and store one parameter; check that all go together.  False after report_error. */
 extern bool options_set (struct options *o, const char *key, const char *value);
 extern bool options_complete (struct options *o);
 
@@ -141,17 +141,16 @@ extern void options_clear (struct options *o);
 /* For .open: may this client be served?  False after report_error. */
 extern bool options_admit (const struct options *o);
 
-/* digests.c: The export REPLICA_DIGESTS: by it a mirror finds the blocks that differ without
- * reading them. */
+/* digests.c: The export REPLICA_DIGESTS, by which a mirror compares legs without reading them. */
 
 /* The most that one request may ask for, in bytes. */
 #define DIGESTS_MAX_REQUEST 65536
 
-/* In bytes, of that export for BDEV. */
+/* The size in bytes of that export for BDEV. */
 extern uint64_t digests_size (const struct block_device *bdev);
 
-/* Read from it; with ONLY, blocks that are not recent get 0.  COUNT and OFFSET are multiples of a
- * sector.  Returns 0 or an errno.
+/* Read from that export.  If ONLY is given, blocks that are not recent get 0.  COUNT and OFFSET are
+ * multiples of a sector.  Returns 0 or an errno.
  */
 extern int digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
                          uint32_t count, uint64_t offset);
@@ -165,7 +164,7 @@ extern int digests_read_written (struct written_sums *written, void *data, uint3
  */
 extern void digests_note_write (struct block_device *bdev, struct written_sums *written,
                                 const void *data, uint32_t count, uint64_t offset);
-/* They may hold anything, as after a write that has failed. */
+/* These bytes may hold anything, as after a write that has failed. */
 extern void digests_note_unknown (struct written_sums *written, uint32_t count, uint64_t offset);
 
 #endif /* DMIO_LEG_PRIVATE_H */

@@ -43,8 +43,7 @@ set_terms (struct options *o, const char *value)
   return false;
 }
 
-/* These return what is wrong with VALUE, or NULL. */
-
+/* The next three return what is wrong with VALUE, or NULL. */
 static const char *
 set_direct (struct options *o, const char *value)
 {

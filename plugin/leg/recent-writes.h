@@ -4,7 +4,7 @@
  */
 
 /* The blocks of an export that were written since the last checkpoint of its mirror (E7), in
- * bounded memory.  Any thread can call these functions, but for the first two.  None does I/O.
+ * bounded memory.  Any thread can call these functions, except the first two.  None does I/O.
  */
 
 #ifndef DMIO_RECENT_WRITES_H
@@ -25,13 +25,13 @@ extern void recent_writes_add (struct recent_writes *r, uint64_t offset, uint64_
 extern void recent_writes_checkpoint (struct recent_writes *r, uint64_t checkpoint,
                                       uint64_t sectors);
 
-/* Nothing is known, as at first. */
+/* Forget all, so that every block counts as written. */
 extern void recent_writes_forget (struct recent_writes *r);
 
 /* The bits of an entry of REPLICA_RECENT; all, if nothing is known. */
 extern uint64_t recent_writes_word (struct recent_writes *r, uint64_t word);
 
-/* The content of REPLICA_RECENT, with these two in its header. */
+/* The content of REPLICA_RECENT, with REPLICA and CACHE in its header. */
 extern GBytes *recent_writes_list (struct recent_writes *r, uint64_t replica, uint32_t cache);
 
 #endif /* DMIO_RECENT_WRITES_H */

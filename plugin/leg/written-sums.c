@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Writes are frequent, and questions come only after a crash.  So each write is appended to a list,
+/* Writes are frequent, and lookups come only after a crash.  So each write is appended to a list,
  * which is searched from its end.  When the list is full it takes the place of the one before it.
  */
 
@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 #include <stdbool.h>
+#include <string.h>
 
 #include <glib.h>
 
@@ -111,15 +112,13 @@ search (const GArray *list, uint64_t first, uint64_t n, uint64_t *sums, bool *is
 void
 written_sums_get (struct written_sums *w, uint64_t first, uint64_t n, uint64_t *sums)
 {
-  bool *is_found = g_new0 (bool, n);
+  g_autofree bool *is_found = g_new0 (bool, n);
 
-  for (uint64_t i = 0; i < n; i++)
-    sums[i] = 0;
+  memset (sums, 0, n * sizeof *sums);
   pthread_mutex_lock (&w->lock);
   search (w->newer, first, n, sums, is_found);
   search (w->older, first, n, sums, is_found);
   pthread_mutex_unlock (&w->lock);
-  g_free (is_found);
 }
 
 void

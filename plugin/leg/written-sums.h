@@ -4,7 +4,7 @@
  */
 
 /* The checksums with which the blocks of an export were last written (REPLICA_WRITTEN), in bounded
- * memory.  Any thread can call these functions, but for the first two.  None does I/O.
+ * memory.  Any thread can call these functions, except the first two.  None does I/O.
  */
 
 #ifndef DMIO_WRITTEN_SUMS_H
@@ -23,7 +23,7 @@ extern void written_sums_fill (struct written_sums *w, uint64_t first, uint64_t 
 /* Blocks of which nothing is remembered get 0. */
 extern void written_sums_get (struct written_sums *w, uint64_t first, uint64_t n, uint64_t *sums);
 
-/* Forget what was set before the last call of this; forget everything. */
+/* Forget the checksums that were set before the previous call of this function. */
 extern void written_sums_age (struct written_sums *w);
 extern void written_sums_forget (struct written_sums *w);
 
