@@ -10,19 +10,22 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include <libnbd.h>
 
 #include "tool/names.h"
 
-/* samples.c: The last writes of a device that were flushed.  A volume that was set back has
- * lost the last one at least (D1).
+/* samples.c: The last flushed writes of a device.  A volume that was rolled back has lost at least
+ * the very last one, which reading them back shows (D1).
  */
 
-/* Half of them are of zeroes, which a discard may write where there were zeroes before. */
+/* Half of the samples are for writes of zeroes.  These prove less: a discard may have written them
+ * over zeroes.
+ */
 #define SAMPLES 8
 
-/* All zero: there is none. */
+/* All zero: there are no samples. */
 struct samples {
   struct sample {
     uint64_t offset;
@@ -36,17 +39,16 @@ struct samples {
 /* Takes DATA over, which is from g_malloc; NULL stands for zeroes. */
 extern void samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *data);
 extern void samples_clear (struct samples *samples);
-/* These bytes may have been changed. */
+/* Drop the samples in a range that may have changed. */
 extern void samples_forget (struct samples *samples, uint64_t offset, uint64_t count);
 
-/* False if the export differs.  *UNREAD is the number of places that could not be read. */
+/* False if the export differs.  *UNREAD is the number of ranges that could not be read. */
 extern bool samples_verify (const struct samples *samples, struct nbd_handle *nbd,
                             unsigned int *unread);
 
-/* state.c: Writes the file of control/attachment.h.  These functions exit with a message if they
- * fail. */
+/* state.c: Writes the state file that control/attachment.h reads. */
 
-/* For the relay: make the file anew, and hold its lock until this process ends. */
+/* For the relay: replace the file with an empty one, and hold its lock until this process ends. */
 extern void attach_state_begin (const struct mirror *mirror);
 
 /* Add a line, if the file is there. */
@@ -54,8 +56,8 @@ extern void attach_state_add (const struct mirror *mirror, const char *key, cons
 
 extern void attach_state_remove (const struct mirror *mirror);
 
-/* upstream.c: The connection of an attached device to its mirror: always to the volume that it had
- * at first. */
+/* upstream.c: Connects an attached device to its server, and only to the volume that it had at
+ * first. */
 
 /* What the device has to know of the volume. */
 struct export_shape {
@@ -64,17 +66,25 @@ struct export_shape {
   uint16_t flags; /* NBD's transmission flags */
 };
 
-struct upstream;
+/* Other files only read it. */
+struct upstream {
+  const struct mirror *mirror;
+  struct export_shape shape;
+  bool is_shared;
+  char *uuid;          /* empty with log=none */
+  char *run_id;        /* NULL if no server has had one */
+  uint64_t term;       /* of the last server */
+  struct stat checked; /* the control socket of the last server that had this UUID */
+  bool is_new;         /* that server has not shown yet that it has the samples */
+  char *problem;       /* the last one that was printed; NULL while the server answers */
+};
 
-/* Looks at the volume, and exits with a message if it cannot.  MIRROR must outlive the result. */
-extern struct upstream *upstream_new (const struct mirror *mirror);
-extern void upstream_free (struct upstream *upstream);
+/* Asks the server about the volume.  UPSTREAM is all zero, and lives until the process ends. */
+extern void upstream_init (struct upstream *upstream, const struct mirror *mirror);
 
-extern const struct export_shape *upstream_shape (const struct upstream *upstream);
-extern bool upstream_is_shared (const struct upstream *upstream);
-
-/* Returns a new connection; or, after a pause, NULL.  It tells when the server goes and comes, and
- * ends the process if the run of the volume has ended, or a new server lacks the SAMPLES (D1). */
+/* Returns a new connection; or, after a pause, NULL.  It prints when the server goes and returns,
+ * and ends the process if the run of the volume has ended, or a new server lacks the SAMPLES (D1).
+ */
 extern struct nbd_handle *upstream_connect (struct upstream *upstream,
                                             const struct samples *samples);
 
@@ -94,8 +104,7 @@ extern void upstream_say (const struct upstream *upstream, const char *message);
  */
 extern bool relay_run (struct upstream *upstream, int client, bool trim_zeroes);
 
-/* fuse.c: A file by nbdfuse, and a loop device on it.  Functions that can fail exit with a message.
- */
+/* fuse.c: The volume as a file of nbdfuse, and a loop device on that file. */
 
 /* Exits unless this user can run nbdfuse. */
 extern void fuse_require (void);
@@ -104,7 +113,7 @@ extern void fuse_require (void);
 extern GBytes *fuse_greeting (const struct export_shape *shape, bool for_loop);
 
 /* Starts nbdfuse on SOCKET, and mounts it on DIRECTORY, which is made.  Returns the path of the one
- * file there, by which udev can tell the mirror's NAME; to be freed with g_free.
+ * file there, whose name shows udev the mirror's NAME; to be freed with g_free.
  */
 extern char *fuse_mount_volume (const char *name, int socket, const char *directory);
 
@@ -116,7 +125,7 @@ extern void fuse_unmount_volume (const char *directory);
  */
 extern int loop_open_device (const char *file, const struct export_shape *shape, char **path);
 
-/* True if the device at PATH is one of these, for the mirror NAME. */
+/* True if the device at PATH is such a loop device of the mirror NAME. */
 extern bool loop_is_device (const char *name, const char *path);
 
 /* Returns 0 or an error number. */
@@ -127,17 +136,18 @@ extern int loop_resize (const char *path, uint64_t size);
 /* Whether the kernel has that client; its module is loaded unless it is blacklisted. */
 extern bool kernel_has_nbd (void);
 
-/* Gives SOCKET, in NBD's transmission phase, to a free device, by which udev can tell the mirror's
- * NAME.  Returns an open descriptor of it, and its path, to be freed with g_free.  The device is
+/* Gives SOCKET, in NBD's transmission phase, to a free device, and shows udev the mirror's NAME.
+ * Returns an open descriptor of it, and its path, to be freed with g_free.  The device is
  * disconnected when its last user closes it.  Exits with a message if that fails.
  */
 extern int kernel_open_device (const char *name, int socket, const struct export_shape *shape,
                                char **path);
 
-/* True if the device at PATH is one of these, for the mirror NAME.  The rest acts only on those. */
+/* True if the device at PATH is an NBD device of the mirror NAME.  The next two act on no other. */
 extern bool kernel_is_device (const char *name, const char *path);
 
-/* Let all its requests fail.  Those that a dead relay has not answered would wait for ever. */
+/* Make all requests of the device fail.  Those that a dead relay has not answered would wait for
+ * ever. */
 extern void kernel_disconnect (const char *name, const char *path);
 
 /* Returns 0 or an error number. */

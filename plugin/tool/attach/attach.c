@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'dmioctl attach' and 'detach'.  They start and end the keeper of the device, which is
+/* 'dmioctl attach' and 'detach'.  They start and end the device supervisor, which is
  * 'dmioctl attach --foreground': as dmio-attach@.service, or else in the background.
  */
 
@@ -36,7 +36,7 @@
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define SUPERVISOR_SECONDS 120
-#define GLANCE_SECONDS 1 /* udev has a device open for a moment after each change */
+#define UDEV_SECONDS 1 /* udev has a device open for a moment after each change */
 
 static int64_t
 in_seconds (unsigned int seconds)
@@ -72,7 +72,7 @@ attach_find_device (const struct mirror *mirror)
  * systemd
  */
 
-/* The error, to be freed with g_free, or NULL. */
+/* Runs systemctl on the device's unit.  Returns its error, to be freed with g_free, or NULL. */
 static char *
 try_systemctl (const char *verb, const struct mirror *mirror)
 {
@@ -97,9 +97,9 @@ systemctl (const char *verb, const struct mirror *mirror)
 }
 
 static bool
-is_remembered (const struct mirror *mirror)
+systemctl_succeeds (const char *verb, const struct mirror *mirror)
 {
-  g_autofree char *error = try_systemctl ("is-enabled", mirror);
+  g_autofree char *error = try_systemctl (verb, mirror);
 
   return error == NULL;
 }
@@ -183,7 +183,7 @@ leave_session (void *unused)
   setsid ();
 }
 
-/* The keeper has failed: its words are ours. */
+/* The supervisor has failed: print what it has written to MESSAGES since the offset FROM. */
 static void
 repeat_and_exit (int messages, off_t from)
 {
@@ -247,14 +247,14 @@ start_supervisor (const struct mirror *mirror)
   supervisor_refuse_if_failed_in_use (mirror);
   service_start (mirror, false);
   if (mirrors_use_systemd ()) {
-    g_free (try_systemctl ("reset-failed", mirror)); /* fails unless it is loaded */
+    systemctl_succeeds ("reset-failed", mirror); /* fails unless it is loaded */
     systemctl ("start", mirror);
   }
   else
     start_in_background (mirror);
 }
 
-/* The server knows that before an idle device does. */
+/* The server knows of a failure before an idle device does. */
 static bool
 has_failed (GVariant *status)
 {
@@ -331,7 +331,7 @@ has_open (const char *pid, const char *device)
   return false;
 }
 
-/* Returns a process other than KEEPER that has DEVICE open, or 0. */
+/* Returns a process other than SUPERVISOR that has DEVICE open, or 0. */
 static pid_t
 find_opener (const char *device, pid_t supervisor)
 {
@@ -347,11 +347,12 @@ find_opener (const char *device, pid_t supervisor)
   return 0;
 }
 
-static void
-refuse_if_in_use (const struct mirror *mirror, const char *link)
+void
+attach_refuse_if_in_use (const struct mirror *mirror)
 {
-  g_autofree char *device = realpath (link, NULL);
-  const int64_t end = in_seconds (GLANCE_SECONDS);
+  g_autofree char *link = attach_find_device (mirror);
+  g_autofree char *device = link != NULL ? realpath (link, NULL) : NULL;
+  const int64_t end = in_seconds (UDEV_SECONDS);
   pid_t pid;
 
   if (device == NULL)
@@ -374,7 +375,7 @@ send_signal (pid_t pid, int signal)
     die ("cannot end process %d: %m", (int)pid);
 }
 
-/* A keeper of an earlier release names no relay, but has it in its process group. */
+/* A supervisor of an earlier release names no relay, but has it in its process group. */
 static void
 kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
 {
@@ -388,14 +389,6 @@ kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
                SIGKILL);
   if (a.device != NULL || device != NULL)
     kernel_disconnect (mirror->name, a.device ?: device);
-}
-
-static bool
-is_unit_active (const struct mirror *mirror)
-{
-  g_autofree char *error = try_systemctl ("is-active", mirror);
-
-  return error == NULL;
 }
 
 static void
@@ -423,7 +416,8 @@ stop_supervisor (const struct mirror *mirror, bool by_force)
   supervisor_clean_up (mirror);
   attach_state_remove (mirror);
   /* A start that follows must not find the unit active. */
-  while (pid != 0 && mirrors_use_systemd () && is_unit_active (mirror) && pause_until (end))
+  while (pid != 0 && mirrors_use_systemd () && systemctl_succeeds ("is-active", mirror) &&
+         pause_until (end))
     continue;
 }
 
@@ -434,22 +428,13 @@ attach_suspend (const struct mirror *mirror)
   stop_supervisor (mirror, false);
 }
 
-void
-attach_refuse_if_in_use (const struct mirror *mirror)
-{
-  g_autofree char *link = attach_find_device (mirror);
-
-  if (link != NULL)
-    refuse_if_in_use (mirror, link);
-}
-
 static void
-forget (const struct mirror *mirror)
+disable_at_boot (const struct mirror *mirror)
 {
-  if (!mirrors_use_systemd () || !is_remembered (mirror))
+  if (!mirrors_use_systemd () || !systemctl_succeeds ("is-enabled", mirror))
     return;
   systemctl ("disable", mirror);
-  g_free (try_systemctl ("reset-failed", mirror));
+  systemctl_succeeds ("reset-failed", mirror);
   if (is_in_fstab (mirror))
     fprintf (stderr, "dmioctl: remove %s from /etc/fstab, or the next boot waits for it\n",
              mirror->device);
@@ -459,7 +444,7 @@ void
 attach_detach (const struct mirror *mirror)
 {
   attach_suspend (mirror);
-  forget (mirror);
+  disable_at_boot (mirror);
 }
 
 void
@@ -473,6 +458,6 @@ command_detach (char **arguments)
     confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
              "End it?");
   stop_supervisor (mirror, options.force);
-  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS); /* so that it looks */
-  forget (mirror);
+  supervisor_notify_server (mirror);
+  disable_at_boot (mirror);
 }

@@ -24,8 +24,7 @@
 
 #define MOUNT_SECONDS 60
 #define LOOP_ATTEMPTS 64
-/* The file of nbdfuse cannot grow.  So that of a loop device has this size, and the device a limit.
- */
+/* The file of nbdfuse cannot grow.  So for a loop device it is huge, and the device is limited. */
 #define LOOP_FILE_BYTES (UINT64_C (1) << 62)
 
 void
@@ -46,7 +45,7 @@ fuse_require (void)
     die ("%s, and nbdfuse cannot use /dev/fuse: %m; give 'dmioctl uri' to an NBD client", why);
 }
 
-/* That of the old style needs no answer. */
+/* NBD's oldstyle greeting needs no answer. */
 GBytes *
 fuse_greeting (const struct export_shape *shape, bool for_loop)
 {
@@ -88,7 +87,7 @@ fuse_mount_volume (const char *name, int socket, const char *directory)
   g_autoptr (GError) error = NULL;
   GPid pid;
 
-  fuse_unmount_volume (directory); /* that of an nbdfuse that was killed */
+  fuse_unmount_volume (directory); /* a killed nbdfuse leaves its mount */
   if (mkdir (directory, 0700) == -1)
     die ("%s: %m", directory);
   if (!g_spawn_async_with_pipes_and_fds (NULL, nbdfuse, NULL, flags, NULL, NULL, -1, -1, -1,

@@ -20,6 +20,9 @@
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
+#define DEVICE "/dev/nbd"
+#define BACKEND "dmio/"
+
 struct message {
   struct nlmsghdr header;
   struct genlmsghdr generic;
@@ -152,20 +155,29 @@ kernel_has_nbd (void)
   return find_family () != 0;
 }
 
+/* The backend identifier names the mirror.  udev and kernel_is_device read it from sysfs. */
+static void
+begin_for_mirror (struct message *message, uint8_t command, const char *name)
+{
+  g_autofree char *backend = g_strconcat (BACKEND, name, NULL);
+
+  begin (message, find_family (), command);
+  put_string (message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
+}
+
 /* Returns the number of the device. */
 static uint32_t
-connect_device (uint16_t family, const char *backend, int socket, const struct export_shape *shape)
+connect_device (const char *name, int socket, const struct export_shape *shape)
 {
   struct message message;
   uint32_t index;
   int error;
 
-  begin (&message, family, NBD_CMD_CONNECT);
+  begin_for_mirror (&message, NBD_CMD_CONNECT, name);
   put_u64 (&message, NBD_ATTR_SIZE_BYTES, shape->size - shape->size % shape->sector_size);
   put_u64 (&message, NBD_ATTR_BLOCK_SIZE_BYTES, shape->sector_size);
   put_u64 (&message, NBD_ATTR_SERVER_FLAGS, shape->flags);
   put_u64 (&message, NBD_ATTR_TIMEOUT, 0); /* requests wait for as long as it takes */
-  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
   put_socket (&message, socket);
   error = exchange (&message);
   if (error != 0 || !get (&message, NBD_ATTR_INDEX, &index, sizeof index))
@@ -174,82 +186,64 @@ connect_device (uint16_t family, const char *backend, int socket, const struct e
   return index;
 }
 
+/* Sends COMMAND with one attribute of this TYPE and VALUE.  Returns 0 or an error number. */
 static int
-send_to_device (uint16_t family, uint8_t command, uint32_t index, const char *backend)
+send_to_device (const char *name, const char *path, uint8_t command, uint16_t type, uint64_t value)
 {
+  const uint32_t index = g_ascii_strtoull (path + strlen (DEVICE), NULL, 10);
   struct message message;
 
-  begin (&message, family, command);
+  begin_for_mirror (&message, command, name);
   put (&message, NBD_ATTR_INDEX, &index, sizeof index);
-  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
-  put_u64 (&message, NBD_ATTR_CLIENT_FLAGS, NBD_CFLAG_DISCONNECT_ON_CLOSE);
+  put_u64 (&message, type, value);
   return exchange (&message);
+}
+
+static int
+send_with_close_flag (const char *name, const char *path, uint8_t command)
+{
+  return send_to_device (name, path, command, NBD_ATTR_CLIENT_FLAGS, NBD_CFLAG_DISCONNECT_ON_CLOSE);
 }
 
 int
 kernel_open_device (const char *name, int socket, const struct export_shape *shape, char **path)
 {
-  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
-  const uint16_t family = find_family ();
-  const uint32_t index = connect_device (family, backend, socket, shape);
-  int fd, error;
+  *path = g_strdup_printf (DEVICE "%u", connect_device (name, socket, shape));
 
-  *path = g_strdup_printf ("/dev/nbd%u", index);
-  fd = open (*path, O_RDONLY | O_CLOEXEC);
+  const int fd = open (*path, O_RDONLY | O_CLOEXEC);
   /* The flag is set only now, or else udev's first look at the device would disconnect it. */
-  error = fd == -1 ? errno : send_to_device (family, NBD_CMD_RECONFIGURE, index, backend);
+  const int error = fd == -1 ? errno : send_with_close_flag (name, *path, NBD_CMD_RECONFIGURE);
+
   if (error != 0) {
-    send_to_device (family, NBD_CMD_DISCONNECT, index, backend);
+    send_with_close_flag (name, *path, NBD_CMD_DISCONNECT);
     die ("%s: %s", *path, g_strerror (error));
   }
   return fd;
 }
 
-/* Returns false unless the device at PATH is an NBD device with this BACKEND. */
-static bool
-find_index (const char *path, const char *backend, uint32_t *index)
-{
-  g_autofree char *name = g_path_get_basename (path), *text = NULL;
-  g_autofree char *file = g_strdup_printf ("/sys/block/%s/backend", name);
-
-  if (!g_str_has_prefix (path, "/dev/nbd") || !g_file_get_contents (file, &text, NULL, NULL))
-    return false;
-  *index = g_ascii_strtoull (name + strlen ("nbd"), NULL, 10);
-  return strcmp (g_strchomp (text), backend) == 0;
-}
-
 bool
 kernel_is_device (const char *name, const char *path)
 {
-  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
-  uint32_t index;
+  g_autofree char *device = g_path_get_basename (path), *text = NULL;
+  g_autofree char *file = g_strdup_printf ("/sys/block/%s/backend", device);
 
-  return find_index (path, backend, &index);
+  return g_str_has_prefix (path, DEVICE) && g_file_get_contents (file, &text, NULL, NULL) &&
+         g_str_has_prefix (text, BACKEND) &&
+         strcmp (g_strchomp (text) + strlen (BACKEND), name) == 0;
 }
 
 void
 kernel_disconnect (const char *name, const char *path)
 {
-  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
-  uint32_t index;
-
   /* It fails if the device is disconnected already. */
-  if (find_index (path, backend, &index))
-    send_to_device (find_family (), NBD_CMD_DISCONNECT, index, backend);
+  if (kernel_is_device (name, path))
+    send_with_close_flag (name, path, NBD_CMD_DISCONNECT);
 }
 
 int
 kernel_resize (const char *name, const char *path, uint64_t size)
 {
-  g_autofree char *backend = g_strconcat ("dmio/", name, NULL);
-  struct message message;
-  uint32_t index;
-
-  if (!find_index (path, backend, &index))
+  if (!kernel_is_device (name, path))
     return ENODEV;
-  begin (&message, find_family (), NBD_CMD_RECONFIGURE);
-  put (&message, NBD_ATTR_INDEX, &index, sizeof index);
-  put_string (&message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
-  put_u64 (&message, NBD_ATTR_SIZE_BYTES, size);
-  return exchange (&message);
+  return send_to_device (name, path, NBD_CMD_RECONFIGURE, NBD_ATTR_SIZE_BYTES, size);
 }

@@ -8,8 +8,8 @@
  * A request that the server does not answer, or answers with ESHUTDOWN, is sent again on a new
  * connection.  A write stays here from its acknowledgement until a flush has covered it; a new
  * connection first gets all of these again, in their order.  The relay's own flushes keep them few
- * and young.  After a flush that fails they are sent again, too.  If it fails again, so does the
- * client's next.
+ * and young.  After a flush that fails they are sent again, too.  If the second flush fails as
+ * well, so does the client's next flush.
  *
  * An idle relay has no connection, since nbdkit does not end while it has one.
  */
@@ -35,7 +35,7 @@
  */
 #define FLUSH_BYTES ((uint64_t)64 << 20)
 #define PARTS_OF_MEMORY 64
-/* It also does when a write is this old, and disconnects after so long without requests. */
+/* It also flushes when a write is this old, and disconnects after so long without requests. */
 #define LINGER_USEC (2 * G_USEC_PER_SEC)
 
 struct request {
@@ -57,7 +57,7 @@ struct request {
 struct relay {
   struct upstream *upstream;
   struct nbd_handle *nbd; /* NULL while there is no connection */
-  bool is_ending;         /* the server is: it gets no more requests on this connection */
+  bool is_ending;         /* this connection is to be closed, and gets no more requests */
   int client;
   bool client_has_gone, trim_zeroes;
   GQueue waiting;        /* to be sent */
@@ -67,9 +67,9 @@ struct relay {
   bool has_written; /* on this connection */
   GQueue unflushed; /* acknowledged writes, oldest first */
   uint64_t unflushed_bytes, flush_bytes;
-  unsigned int unsure; /* this many at its head came before a write that has failed */
+  unsigned int unsure; /* this many at the head of unflushed came before a failed write */
   struct samples samples;
-  bool has_lost; /* writes may be lost, and the client has not been told */
+  bool has_lost; /* writes may be lost, and the client does not know yet */
   int64_t answered_at;
 };
 
@@ -129,12 +129,6 @@ answer (struct relay *relay, const struct request *request, int error)
     transmit (relay, (const char *)request->data + request->skip, request->asked);
 }
 
-static uint32_t
-sector_size (const struct relay *relay)
-{
-  return upstream_shape (relay->upstream)->sector_size;
-}
-
 static void
 widen_read (struct request *read, uint32_t sector)
 {
@@ -162,7 +156,7 @@ take_request (struct relay *relay)
       (request->type <= NBD_CMD_WRITE && request->count > MAX_PAYLOAD))
     die ("the device has sent something that is no NBD request");
   if (request->type == NBD_CMD_READ)
-    widen_read (request, sector_size (relay));
+    widen_read (request, relay->upstream->shape.sector_size);
   if (request->type <= NBD_CMD_WRITE)
     request->data = g_malloc (request->count);
   if (request->type == NBD_CMD_TRIM && relay->trim_zeroes)
@@ -283,7 +277,7 @@ end_request (struct relay *relay, struct request *request, int error)
     request_free (request);
     return;
   }
-  /* Also with FUA, or else an older write to its place would be sent again without it. */
+  /* Also with FUA, or else an older write to its range would be sent again without it. */
   keep_unflushed (relay, request);
 }
 
@@ -329,13 +323,13 @@ send_and_wait (struct nbd_handle *nbd, const struct request *request)
   return done == 1 ? 0 : last_error ();
 }
 
-/* On machines, the first flush of a connection may fail for writes of earlier ones (Q3).  The relay
- * repeats its own, so it spends that flush before it writes.
+/* With leg servers, the first flush of a connection may fail for lost writes of earlier connections
+ * (Q3).  The relay repeats its writes anyway, so it uses up that flush before it writes.
  */
 static void
 prepare_to_write (struct relay *relay)
 {
-  if (!relay->has_written && upstream_is_shared (relay->upstream))
+  if (!relay->has_written && relay->upstream->is_shared)
     send_and_wait (relay->nbd, &(struct request){ .type = NBD_CMD_FLUSH });
   relay->has_written = true;
 }
@@ -353,12 +347,12 @@ send_request (struct relay *relay, struct request *request)
 }
 
 /* Carries out the COUNT bytes of a change that begin at OFFSET and lie in one sector, by reading
- * and writing that.  Returns 0 or an error number.
+ * and writing that sector.  Returns 0 or an error number.
  */
 static int
 change_part (struct relay *relay, const struct request *change, uint64_t offset, uint32_t count)
 {
-  const uint32_t size = sector_size (relay);
+  const uint32_t size = relay->upstream->shape.sector_size;
   struct request *sector = g_new (struct request, 1);
   char *data = g_malloc (size);
 
@@ -383,11 +377,11 @@ change_part (struct relay *relay, const struct request *change, uint64_t offset,
   return error;
 }
 
-/* A file takes any write.  Nothing else may be in flight. */
+/* The file of nbdfuse accepts writes of parts of sectors.  Nothing else may be in flight. */
 static void
 send_unaligned (struct relay *relay, struct request *change)
 {
-  const uint32_t size = sector_size (relay);
+  const uint32_t size = relay->upstream->shape.sector_size;
   const uint32_t head = MIN ((size - change->offset % size) % size, change->count);
   const uint32_t tail = (change->count - head) % size;
   int error = 0;
@@ -409,7 +403,7 @@ send_unaligned (struct relay *relay, struct request *change)
     send_request (relay, change);
 }
 
-/* Changes of one place are sent one at a time, so that the order of the answers is theirs. */
+/* Overlapping changes are sent one at a time, so the answers come in the order of the writes. */
 static gboolean
 conflicts (void *cookie, void *in_flight, void *next)
 {
@@ -424,9 +418,9 @@ static bool
 send_next (struct relay *relay)
 {
   struct request *next = g_queue_peek_head (&relay->waiting);
-  const bool is_aligned = (next->offset | next->count) % sector_size (relay) == 0;
+  const bool is_aligned = (next->offset | next->count) % relay->upstream->shape.sector_size == 0;
 
-  if (next->offset + next->count > upstream_shape (relay->upstream)->size && !next->has_waited) {
+  if (next->offset + next->count > relay->upstream->shape.size && !next->has_waited) {
     next->has_waited = relay->is_ending = true;
     return false;
   }
@@ -439,7 +433,7 @@ send_next (struct relay *relay)
   return true;
 }
 
-/* Later changes replace all of this one, so that the room for it may be gone. */
+/* True if later changes overwrite all of this write.  Its repeat may then fail for lack of room. */
 static bool
 is_superseded (const GList *link)
 {
@@ -536,16 +530,10 @@ collect_answers (struct relay *relay)
  */
 
 static bool
-has_requests (const struct relay *relay)
-{
-  return relay->waiting.length > 0 || relay->flushes.length > 0 ||
-         g_hash_table_size (relay->in_flight) > 0;
-}
-
-static bool
 is_idle (const struct relay *relay)
 {
-  return !has_requests (relay) && relay->unflushed.length == 0;
+  return relay->waiting.length == 0 && relay->flushes.length == 0 &&
+         g_hash_table_size (relay->in_flight) == 0 && relay->unflushed.length == 0;
 }
 
 /* When the relay has to flush or to disconnect; G_MAXINT64 for never. */
@@ -564,17 +552,14 @@ next_deadline (const struct relay *relay)
 static void
 meet_deadline (struct relay *relay)
 {
-  struct request *flush;
+  static const struct request flush = { .is_own = true, .type = NBD_CMD_FLUSH };
 
   if (next_deadline (relay) > g_get_monotonic_time ())
     return;
-  if (is_idle (relay)) {
+  if (is_idle (relay))
     disconnect (relay);
-    return;
-  }
-  flush = g_new (struct request, 1);
-  *flush = (struct request){ .is_own = true, .type = NBD_CMD_FLUSH };
-  g_queue_push_tail (&relay->flushes, flush);
+  else
+    g_queue_push_tail (&relay->flushes, g_memdup2 (&flush, sizeof flush));
 }
 
 /* In milliseconds, for poll. */

@@ -15,7 +15,7 @@
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
-/* The relay's.  To close any other descriptor of the file would end its lock. */
+/* The relay keeps this open.  To close any other descriptor of the file would end its lock. */
 static int locked = -1;
 
 void

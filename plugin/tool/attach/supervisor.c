@@ -5,12 +5,13 @@
 
 /* The two processes behind an attached device.
  *
- * The keeper makes the device and holds it open; its child, the relay, serves it.  They are two
+ * The supervisor makes the device and holds it open; its child, the relay, serves it.  They are two
  * because a process that is killed cannot close a device which waits for that process.  The kernel
  * takes the device away when nobody has it open, which ends the relay.  So a mounted file system
- * outlives the keeper, and nothing has to be undone after a crash.
+ * outlives the supervisor, and nothing has to be undone after a crash.
  *
- * RUNTIME/NAME@attach/lock has a flock of both, and a record lock of the keeper.
+ * Both hold a flock on RUNTIME/NAME@attach/lock.  The supervisor also holds a record lock there,
+ * which shows its process id.
  */
 
 #include <config.h>
@@ -35,7 +36,7 @@
 #include "tool/rpc-client.h"
 
 #define LOCK_ATTEMPTS 50
-#define GLANCE_SECONDS 1
+#define STATUS_SECONDS 1
 
 enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 
@@ -78,7 +79,7 @@ open_lock (const struct mirror *mirror, int flags)
   return fd;
 }
 
-/* For the life of the process.  Those who only look at the lock have it for a moment. */
+/* For the life of the process.  It tries again, since others test the lock by taking it. */
 static void
 take_lock (const struct mirror *mirror)
 {
@@ -138,7 +139,7 @@ supervisor_remove_dead_links (const struct mirror *own)
 
   for (guint i = 0; mirrors != NULL && i < mirrors->len; i++) {
     const struct mirror *other = mirrors->pdata[i];
-    /* To close its own lock file would end the keeper's record lock. */
+    /* To close its own lock file would end the supervisor's record lock. */
     const int fd =
       own == NULL || strcmp (other->name, own->name) != 0 ? open_lock (other, O_RDONLY) : -1;
 
@@ -177,7 +178,7 @@ supervisor_clean_up (const struct mirror *mirror)
 
   if (fd == -1)
     return;
-  /* A file goes only when it is unmounted, which its keeper would have done. */
+  /* A file goes only when it is unmounted, which its supervisor would have done. */
   if (flock (fd, LOCK_SH | LOCK_NB) == 0 || (geteuid () != 0 && supervisor_pid (mirror) == 0)) {
     AUTO_ATTACHMENT a;
 
@@ -218,18 +219,18 @@ supervisor_refuse_if_failed_in_use (const struct mirror *mirror)
 }
 
 /*----------------------------------------------------------------------
- * Telling others.  Neither udev nor systemd need be there.
+ * Notifications.  Neither udev nor systemd need be there.
  */
 
-/* The server looks at the device whenever it is asked something, and tells of a change. */
-static void
-tell_server (const struct mirror *mirror)
+/* The server checks the device whenever it is asked something. */
+void
+supervisor_notify_server (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = survey_status (mirror, GLANCE_SECONDS);
+  g_autoptr (GVariant) status = survey_status (mirror, STATUS_SECONDS);
 }
 
 static void
-tell_udev (const char *device, const char *action)
+notify_udev (const char *device, const char *action)
 {
   g_autofree char *path = g_strconcat ("/sys/block", strrchr (device, '/'), "/uevent", NULL);
   const int fd = open (path, O_WRONLY | O_CLOEXEC);
@@ -242,7 +243,7 @@ tell_udev (const char *device, const char *action)
 }
 
 static void
-tell_systemd (const char *state)
+notify_systemd (const char *state)
 {
   const char *path = g_getenv ("NOTIFY_SOCKET");
   struct sockaddr_un address = { .sun_family = AF_UNIX };
@@ -272,26 +273,24 @@ send_all (int socket, const void *buffer, size_t count)
     die ("cannot reach the device: %m");
 }
 
-/* The keeper learns the shape of the volume from the socket, before it gives that to the device. */
+/* The supervisor reads the shape of the volume from the socket before the device gets that. */
 static bool
 serve (const struct mirror *mirror, enum way way, int socket)
 {
+  static struct upstream upstream;
+
   attach_state_begin (mirror);
+  upstream_init (&upstream, mirror);
+  g_autoptr (GBytes) greeting = fuse_greeting (&upstream.shape, way == BY_LOOP);
 
-  struct upstream *upstream = upstream_new (mirror);
-  const struct export_shape *shape = upstream_shape (upstream);
-  g_autoptr (GBytes) greeting = fuse_greeting (shape, way == BY_LOOP);
-  bool is_flushed;
-
-  send_all (socket, shape, sizeof *shape);
+  send_all (socket, &upstream.shape, sizeof upstream.shape);
   if (way != BY_KERNEL)
     send_all (socket, g_bytes_get_data (greeting, NULL), g_bytes_get_size (greeting));
   /* nbdfuse trims where a hole is punched, and a loop device punches holes to write zeroes. */
-  is_flushed = relay_run (upstream, socket, way != BY_KERNEL);
+  const bool is_flushed = relay_run (&upstream, socket, way != BY_KERNEL);
   if (!is_flushed)
-    upstream_say (upstream, "it is detached, but its last writes may be lost");
+    upstream_say (&upstream, "it is detached, but its last writes may be lost");
   remove_link (mirror);
-  upstream_free (upstream);
   return is_flushed;
 }
 
@@ -313,7 +312,7 @@ start_relay (const struct mirror *mirror, enum way way, int *socket)
 }
 
 /*----------------------------------------------------------------------
- * The keeper's
+ * The supervisor's process
  */
 
 static enum way
@@ -351,7 +350,7 @@ make_device (const struct mirror *mirror, enum way way, int socket, char **path)
   return fd;
 }
 
-/* Returns true after a signal to end; false if the relay has ended.  That is not reaped. */
+/* Returns true after a signal to end; false if the relay has ended.  The relay is not reaped. */
 static bool
 await_signal (const sigset_t *signals, pid_t relay)
 {
@@ -376,7 +375,7 @@ close_device (void *device)
 
 /* Returns the status of the relay.  A close waits for requests, which may have to be ended. */
 static int
-let_go (const struct mirror *mirror, int device, const char *path, pid_t relay)
+close_and_reap (const struct mirror *mirror, int device, const char *path, pid_t relay)
 {
   GThread *closer = g_thread_new ("close", close_device, GINT_TO_POINTER (device));
   int status = 0;
@@ -386,16 +385,16 @@ let_go (const struct mirror *mirror, int device, const char *path, pid_t relay)
     kernel_disconnect (mirror->name, path);
   g_thread_join (closer);
   if (device != -1)
-    tell_udev (path, "change");
+    notify_udev (path, "change");
   return status;
 }
 
 /* Children inherit all this.  They must neither wait for the writeback that they serve, nor be
- * killed for want of memory; only root can ask for that.  And a signal to all of them is for the
- * keeper alone.
+ * killed for want of memory; only root can ask for that.  And only the supervisor acts on a
+ * signal that is sent to all of them.
  */
 static void
-shield (sigset_t *signals)
+protect_processes (sigset_t *signals)
 {
   prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
   daemon_adjust_oom_score ("-1000");
@@ -419,7 +418,7 @@ supervisor_run (const struct mirror *mirror)
   supervisor_refuse_if_failed_in_use (mirror);
   remove_files (mirror);
   supervisor_remove_dead_links (mirror);
-  shield (&signals);
+  protect_processes (&signals);
 
   const pid_t relay = start_relay (mirror, way, &socket);
   const int device = make_device (mirror, way, socket, &path);
@@ -429,21 +428,21 @@ supervisor_run (const struct mirror *mirror)
   attach_state_add (mirror, ATTACHMENT_DEVICE, path);
   make_link (mirror, path);
   if (device != -1) {
-    tell_udev (path, "change");
-    tell_udev (path, "add"); /* LVM looks at an NBD device only then */
+    notify_udev (path, "change");
+    notify_udev (path, "add"); /* LVM looks at an NBD device only then */
   }
-  tell_systemd ("READY=1");
-  tell_server (mirror);
+  notify_systemd ("READY=1");
+  supervisor_notify_server (mirror);
 
   const bool is_asked = await_signal (&signals, relay);
 
   if (is_asked)
     attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
   else
-    tell_server (mirror);
+    supervisor_notify_server (mirror);
   remove_files (mirror);
 
-  const int status = let_go (mirror, device, path, relay);
+  const int status = close_and_reap (mirror, device, path, relay);
 
   if (!is_asked)
     die ("the device of %s has failed; unmount it, and attach it again", mirror->name);

@@ -24,13 +24,13 @@ extern void supervisor_run (const struct mirror *mirror);
  */
 extern char *supervisor_link (const struct mirror *mirror);
 
-/* Remove the links of devices whose processes were killed.  OWN is NULL but in a keeper. */
+/* Remove the links of devices whose processes were killed.  OWN is NULL except in a supervisor. */
 extern void supervisor_remove_dead_links (const struct mirror *own);
 
 /* Whether the device exists, or is being made or ended. */
 extern bool supervisor_is_there (const struct mirror *mirror);
 
-/* The process that takes the signal; 0 if there is none, or it is in another PID namespace. */
+/* The process of the supervisor; 0 if there is none, or it is in another PID namespace. */
 extern pid_t supervisor_pid (const struct mirror *mirror);
 
 /* Removes what processes that were killed have left. */
@@ -39,7 +39,10 @@ extern void supervisor_clean_up (const struct mirror *mirror);
 /* True if a file system, swap or another device has the block device at this path. */
 extern bool supervisor_is_claimed (const char *device);
 
-/* Exits with a message while that is so of a device that has failed: a new one would hide it. */
+/* Exits with a message while a failed device is claimed in that way: a new one would hide it. */
 extern void supervisor_refuse_if_failed_in_use (const struct mirror *mirror);
+
+/* Make the server check the device, and report a change as an event. */
+extern void supervisor_notify_server (const struct mirror *mirror);
 
 #endif /* DMIO_TOOL_ATTACH_SUPERVISOR_H */

@@ -9,7 +9,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include <linux/nbd.h>
 
@@ -20,18 +19,6 @@
 
 #define RETRY_USEC (G_USEC_PER_SEC / 5)
 #define FLAG_SEND_WRITE_ZEROES (1 << 6) /* only in the headers of Linux 6.12 and later */
-
-struct upstream {
-  const struct mirror *mirror;
-  struct export_shape shape;
-  bool is_shared;
-  char *uuid;          /* empty with log=none */
-  char *run_id;        /* NULL if no server has had one */
-  uint64_t term;       /* of the last server */
-  struct stat checked; /* the control socket of the last server that had this UUID */
-  bool is_new;         /* that server has not shown yet that it has the samples */
-  char *problem;       /* the last one that was told; NULL while the server answers */
-};
 
 void
 upstream_say (const struct upstream *upstream, const char *message)
@@ -74,17 +61,15 @@ open_export (const struct mirror *mirror, struct export_shape *shape, char **err
   return nbd;
 }
 
-struct upstream *
-upstream_new (const struct mirror *mirror)
+void
+upstream_init (struct upstream *upstream, const struct mirror *mirror)
 {
-  struct upstream *upstream = g_new0 (struct upstream, 1);
   g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL;
   struct nbd_handle *nbd;
 
   upstream->mirror = mirror;
-  /* This comes first, as a connection to the other socket makes systemd try a refused start again.
-   */
+  /* The status comes first: a connection to the NBD socket makes systemd retry a refused start. */
   stat (mirror->control, &upstream->checked);
   status = try_to_call_mirror (mirror, "status", no_params (), &error);
   if (status == NULL)
@@ -97,28 +82,6 @@ upstream_new (const struct mirror *mirror)
     die ("%s", error);
   nbd_shutdown (nbd, 0);
   nbd_close (nbd);
-  return upstream;
-}
-
-void
-upstream_free (struct upstream *upstream)
-{
-  g_free (upstream->uuid);
-  g_free (upstream->run_id);
-  g_free (upstream->problem);
-  g_free (upstream);
-}
-
-const struct export_shape *
-upstream_shape (const struct upstream *upstream)
-{
-  return &upstream->shape;
-}
-
-bool
-upstream_is_shared (const struct upstream *upstream)
-{
-  return upstream->is_shared;
 }
 
 static bool
@@ -128,7 +91,10 @@ is_same_file (const struct stat *a, const struct stat *b)
          a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
-/* D1.  A server of an earlier release has no id for the run; then its term has to tell. */
+/* True if the server continues the run of the volume that this device has seen, so that the cache
+ * of the device is still right (D1).  A server of an earlier release has no run id; then its term
+ * decides.
+ */
 static bool
 is_same_run (const struct upstream *upstream, GVariant *status)
 {
@@ -179,23 +145,24 @@ has_same_volume (struct upstream *upstream, char **error)
   return true;
 }
 
-/* After a read that has failed: it has met data that no leg has as it was written. */
+/* After a failed read: true if the server knows of blocks that are lost on all legs. */
 static bool
 has_lost_data (const struct upstream *upstream)
 {
   g_autofree char *error = NULL;
   g_autoptr (GVariant) status =
     try_to_call_mirror (upstream->mirror, "status", no_params (), &error);
-  g_autoptr (GPtrArray) places = status != NULL ? value_get_list (status, "damage") : NULL;
+  g_autoptr (GPtrArray) ranges = status != NULL ? value_get_list (status, "damage") : NULL;
 
-  for (guint i = 0; places != NULL && i < places->len; i++)
-    if (g_strcmp0 (value_get_string (places->pdata[i], "kind"), "lost") == 0)
+  for (guint i = 0; ranges != NULL && i < ranges->len; i++)
+    if (g_strcmp0 (value_get_string (ranges->pdata[i], "kind"), "lost") == 0)
       return true;
   return false;
 }
 
-/* Legs and logs that were set back together leave no other trace.  If only the legs were, their
- * checksums make the samples unreadable until a repair; but one such may be a bad block.
+/* Legs and logs that were rolled back together show only in the samples.  If only the legs were,
+ * their checksums make the samples unreadable until a repair.  But a single unreadable sample may
+ * be just a bad block.
  */
 static bool
 has_samples (struct upstream *upstream, struct nbd_handle *nbd, const struct samples *samples,
@@ -225,7 +192,7 @@ can_serve (const struct export_shape *now, const struct export_shape *device, ch
 }
 
 static void
-tell_problem (struct upstream *upstream, const char *problem)
+report_problem (struct upstream *upstream, const char *problem)
 {
   g_autofree char *waiting = g_strconcat ("requests wait for the server: ", problem, NULL);
 
@@ -251,7 +218,7 @@ upstream_connect (struct upstream *upstream, const struct samples *samples)
   }
   if (nbd != NULL)
     upstream->shape.size = shape.size; /* the device may follow at any moment */
-  tell_problem (upstream, error);
+  report_problem (upstream, error);
   if (nbd == NULL)
     g_usleep (RETRY_USEC);
   return nbd;
