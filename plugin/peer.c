@@ -25,7 +25,7 @@
 /* Of the fields of /proc/PID/stat that follow the name, counted from 0. */
 #define START_FIELD 19
 
-/* For any other, nbdkit_peer_pid would log an error. */
+/* For any other kind of socket, nbdkit_peer_pid would log an error. */
 static bool
 is_on_unix_socket (void)
 {

@@ -15,28 +15,29 @@
 
 /* peer.c: What is known of the program at the other end of a connection. */
 
-/* When its process began, at the earliest, in nsec of CLOCK_BOOTTIME; 0 unless it is on a Unix
- * socket, and this process can see it.  For the thread of the connection.
+/* The earliest time at which the client's process can have begun, in nsec of CLOCK_BOOTTIME; 0
+ * unless it is on a Unix socket, and visible to this process.  For the thread of the connection.
  */
 extern uint64_t peer_birth (void);
 
-/* Who it is.  Likewise for that thread. */
+/* The client's process, user or address.  Likewise for the thread of the connection. */
 extern struct client peer_describe (void);
 
-/* shutdown.c: A server with a majority log answers no request with an error because it ends or has
- * to wait: it hangs up (Q6), so that clients send their requests to the next server.  nbdkit would
- * answer them with ESHUTDOWN after SIGTERM, and run until they leave.
+/* shutdown.c: A server with a majority log that is shutting down hangs up instead of
+ * failing requests, so that clients send them to the next server (Q6).  nbdkit would answer them
+ * with ESHUTDOWN after SIGTERM, and run until the clients leave.
  */
 
 /* For .after_fork.  If the process is told to end while HAS_CLIENTS is true, END is called once no
  * request is under way, and the process ends.  Returns 0 or an errno. */
 extern int shutdown_prepare (bool (*has_clients) (void), void (*end) (void));
 
-/* For .cleanup: nbdkit ends by itself.  Does not return if the above has begun. */
+/* For .cleanup: nbdkit ends by itself.  Does not return if that shutdown has begun. */
 extern void shutdown_cancel (void);
 
-/* Around all that uses the volume for a client.  They do not return once the process is ending; the
- * second only if the request has not SUCCEEDED. */
+/* Call these around every use of the volume for a client.  Once the process is ending, the first
+ * never returns, and the second returns only if the request has SUCCEEDED.
+ */
 extern void shutdown_enter (void);
 extern void shutdown_leave (bool succeeded);
 

@@ -27,20 +27,20 @@ static struct {
   bool is_prepared;
   bool (*has_clients) (void);
   void (*end) (void);
-  struct sigaction nbdkit; /* what it does on these signals */
-  sem_t told;
+  struct sigaction nbdkit; /* nbdkit's own action for these signals */
+  sem_t signalled;
   enum stage stage;        /* atomic */
-  unsigned int active;     /* atomic: requests */
-  pthread_mutex_t turn;    /* of requests whose client has gone; a leaf */
-  pthread_mutex_t passing; /* while nbdkit gets the signal, by a pipe that it closes at its end */
-} farewell = { .turn = PTHREAD_MUTEX_INITIALIZER, .passing = PTHREAD_MUTEX_INITIALIZER };
+  unsigned int active;     /* atomic: requests under way */
+  pthread_mutex_t turn;    /* spaces out the replies to clients that have gone; a leaf */
+  pthread_mutex_t passing; /* held over nbdkit's handler, whose pipe is closed at cleanup */
+} state = { .turn = PTHREAD_MUTEX_INITIALIZER, .passing = PTHREAD_MUTEX_INITIALIZER };
 
-static __thread bool has_given_up;
+static __thread bool has_stopped_waiting;
 
 static bool
 is_ending (void)
 {
-  return __atomic_load_n (&farewell.stage, __ATOMIC_SEQ_CST) == ENDING;
+  return __atomic_load_n (&state.stage, __ATOMIC_SEQ_CST) == ENDING;
 }
 
 static bool
@@ -48,7 +48,7 @@ begin_stage (enum stage stage)
 {
   enum stage serving = SERVING;
 
-  return __atomic_compare_exchange_n (&farewell.stage, &serving, stage, false, __ATOMIC_SEQ_CST,
+  return __atomic_compare_exchange_n (&state.stage, &serving, stage, false, __ATOMIC_SEQ_CST,
                                       __ATOMIC_SEQ_CST);
 }
 
@@ -64,25 +64,25 @@ on_signal (int number)
 {
   const int err = errno;
 
-  sem_post (&farewell.told);
+  sem_post (&state.signalled);
   errno = err;
 }
 
 static void *
 await_signal (void *unused)
 {
-  while (sem_wait (&farewell.told) == -1)
+  while (sem_wait (&state.signalled) == -1)
     ;
-  if (!farewell.has_clients () || !begin_stage (ENDING)) {
-    pthread_mutex_lock (&farewell.passing);
-    if (__atomic_load_n (&farewell.stage, __ATOMIC_SEQ_CST) == SERVING)
-      farewell.nbdkit.sa_handler (SIGTERM);
-    pthread_mutex_unlock (&farewell.passing);
+  if (!state.has_clients () || !begin_stage (ENDING)) {
+    pthread_mutex_lock (&state.passing);
+    if (__atomic_load_n (&state.stage, __ATOMIC_SEQ_CST) == SERVING)
+      state.nbdkit.sa_handler (SIGTERM);
+    pthread_mutex_unlock (&state.passing);
     return NULL;
   }
-  while (__atomic_load_n (&farewell.active, __ATOMIC_SEQ_CST) > 0)
+  while (__atomic_load_n (&state.active, __ATOMIC_SEQ_CST) > 0)
     g_usleep (PAUSE_USEC / 10);
-  farewell.end ();
+  state.end ();
   _exit (EXIT_SUCCESS);
 }
 
@@ -92,11 +92,11 @@ shutdown_prepare (bool (*has_clients) (void), void (*end) (void))
   const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
   pthread_t thread;
 
-  farewell.has_clients = has_clients;
-  farewell.end = end;
-  sem_init (&farewell.told, 0, 0);
-  sigaction (SIGTERM, NULL, &farewell.nbdkit);
-  if (farewell.nbdkit.sa_handler == SIG_DFL || farewell.nbdkit.sa_handler == SIG_IGN)
+  state.has_clients = has_clients;
+  state.end = end;
+  sem_init (&state.signalled, 0, 0);
+  sigaction (SIGTERM, NULL, &state.nbdkit);
+  if (state.nbdkit.sa_handler == SIG_DFL || state.nbdkit.sa_handler == SIG_IGN)
     return 0;
 
   const int err = pthread_create (&thread, NULL, await_signal, NULL);
@@ -105,16 +105,16 @@ shutdown_prepare (bool (*has_clients) (void), void (*end) (void))
   pthread_detach (thread);
   for (size_t i = 0; i < G_N_ELEMENTS (signals); i++)
     sigaction (signals[i], &action, NULL);
-  farewell.is_prepared = true;
+  state.is_prepared = true;
   return 0;
 }
 
 void
 shutdown_cancel (void)
 {
-  pthread_mutex_lock (&farewell.passing);
+  pthread_mutex_lock (&state.passing);
   begin_stage (CANCELLED);
-  pthread_mutex_unlock (&farewell.passing);
+  pthread_mutex_unlock (&state.passing);
   if (is_ending ())
     await_exit ();
 }
@@ -122,11 +122,11 @@ shutdown_cancel (void)
 void
 shutdown_enter (void)
 {
-  if (!farewell.is_prepared)
+  if (!state.is_prepared)
     return;
-  __atomic_add_fetch (&farewell.active, 1, __ATOMIC_SEQ_CST);
+  __atomic_add_fetch (&state.active, 1, __ATOMIC_SEQ_CST);
   if (is_ending ()) {
-    __atomic_sub_fetch (&farewell.active, 1, __ATOMIC_SEQ_CST);
+    __atomic_sub_fetch (&state.active, 1, __ATOMIC_SEQ_CST);
     await_exit ();
   }
 }
@@ -135,22 +135,22 @@ shutdown_enter (void)
 void
 shutdown_leave (bool succeeded)
 {
-  if (!farewell.is_prepared)
+  if (!state.is_prepared)
     return;
-  __atomic_sub_fetch (&farewell.active, 1, __ATOMIC_SEQ_CST);
+  __atomic_sub_fetch (&state.active, 1, __ATOMIC_SEQ_CST);
   if (!succeeded && is_ending ())
     await_exit ();
-  if (has_given_up) {
-    has_given_up = false;
-    pthread_mutex_lock (&farewell.turn);
+  if (has_stopped_waiting) {
+    has_stopped_waiting = false;
+    pthread_mutex_lock (&state.turn);
     g_usleep (PAUSE_USEC);
-    pthread_mutex_unlock (&farewell.turn);
+    pthread_mutex_unlock (&state.turn);
   }
 }
 
 bool
 shutdown_pause (void *unused)
 {
-  has_given_up = is_ending () || nbdkit_nanosleep (0, PAUSE_USEC * 1000) == -1;
-  return !has_given_up;
+  has_stopped_waiting = is_ending () || nbdkit_nanosleep (0, PAUSE_USEC * 1000) == -1;
+  return !has_stopped_waiting;
 }

@@ -13,7 +13,7 @@
 
 #include <glib.h>
 
-/* An empty one, to be freed with g_array_unref. */
+/* An empty list, to be freed with g_array_unref. */
 extern GArray *block_list_new (void);
 
 /* Add the blocks from FIRST to END, in any order.  block_list_sort has to follow. */

@@ -3,8 +3,6 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See damage.h. */
-
 #include <config.h>
 
 #include <string.h>

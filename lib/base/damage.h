@@ -22,7 +22,7 @@ enum damage_kind {
   DAMAGE_REPAIRABLE = 1, /* some legs are wrong, and it is known which are right */
   DAMAGE_UNDECIDED = 2,  /* the legs differ, and nothing shows which is right */
   DAMAGE_UNREADABLE = 3, /* no leg in sync can read it */
-  DAMAGE_LOST = 4,       /* no leg in sync has its checksum */
+  DAMAGE_LOST = 4,       /* no leg in sync has data that matches its checksum */
   DAMAGE_KINDS
 };
 

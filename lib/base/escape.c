@@ -8,7 +8,6 @@
 #include <config.h>
 
 #include <stdbool.h>
-#include <string.h>
 
 #include <glib.h>
 

@@ -10,8 +10,8 @@
 #ifndef DMIO_ESCAPE_H
 #define DMIO_ESCAPE_H
 
-/* escape_name makes a string for a JSON message of a name, in UTF-8; escape_undo
- * turns it back into the same name.  To be freed with g_free.
+/* escape_name turns NAME into valid UTF-8 for a JSON message; escape_undo turns that back into the
+ * same name.  To be freed with g_free.
  */
 extern char *escape_name (const char *name);
 extern char *escape_undo (const char *text);

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The messages about failed requests.  The first failure with the same region, operation and errno
+/* The messages about failed requests.  The first failure with the same leg, operation and errno
  * is logged in full; repeats are summed up (ratelimit.h).
  */
 
@@ -14,12 +14,12 @@
 #include "dm-io.h"
 
 struct failure {
-  unsigned int number; /* of the region, as the user knows it */
+  unsigned int number; /* of the leg, as the user knows it */
   const char *name;
   enum dm_io_op op;
   uint64_t offset, length; /* bytes */
   int error;               /* errno, positive */
-  const char *consequence; /* what happens to the region now */
+  const char *consequence; /* what happens to the leg now */
 };
 
 /* To be freed with ratelimit_free. */

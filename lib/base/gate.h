@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A lock that many share, and one can have alone, who goes before those that come later.  Unlike
- * with a pthread_rwlock_t, one thread may leave in the place of another.
+/* A shared lock that one thread can have alone by shutting it.  That thread goes before those that
+ * come later.  Unlike with a pthread_rwlock_t, one thread may leave in the place of another.
  */
 
 #ifndef DMIO_GATE_H

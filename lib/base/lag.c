@@ -17,7 +17,7 @@
 #define RELAPSE_NSEC (600 * NSEC_PER_SEC)
 
 /* So many seconds without a loss make up for one that was lost. */
-#define AMENDS 3
+#define REPAY_SECONDS 3
 #define MOST_DEBT (10 * NSEC_PER_SEC)
 #define MOST_WEIGHT_OF_ONE NSEC_PER_SEC
 #define TOO_MUCH_WEIGHT (4 * NSEC_PER_SEC)
@@ -52,21 +52,21 @@ lag_limit (uint64_t others)
 }
 
 uint64_t
-lag_next_backoff (uint64_t ban, uint64_t back_since, uint64_t first)
+lag_next_backoff (uint64_t last, uint64_t back_since, uint64_t first)
 {
-  const bool is_relapse = back_since != 0 && clock_now () < back_since + MAX (RELAPSE_NSEC, ban);
+  const bool is_relapse = back_since != 0 && clock_now () < back_since + MAX (RELAPSE_NSEC, last);
 
-  return is_relapse ? CLAMP (ban * BACKOFF_GROWTH, LAG_BACKOFF_NSEC, LAST_BACKOFF_NSEC) : first;
+  return is_relapse ? CLAMP (last * BACKOFF_GROWTH, LAG_BACKOFF_NSEC, LAST_BACKOFF_NSEC) : first;
 }
 
-/* What requests lose at the same time counts once. */
+/* Time that several requests lose together counts once. */
 bool
 lag_meter_note (struct lag_meter *meter, uint64_t lost)
 {
   const uint64_t now = clock_now (), passed = now - meter->noted_at;
 
   lost = MIN (lost, passed);
-  meter->debt -= MIN (meter->debt, (passed - lost) / AMENDS);
+  meter->debt -= MIN (meter->debt, (passed - lost) / REPAY_SECONDS);
   meter->weight = (meter->debt > 0 ? meter->weight : 0) + MIN (lost, MOST_WEIGHT_OF_ONE);
   meter->debt = MIN (meter->debt + lost, MOST_DEBT);
   meter->noted_at = now;

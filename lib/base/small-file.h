@@ -17,7 +17,7 @@
  * empty lines at its end, and tear a text of more than 512 bytes.  False with *ERROR.
  */
 extern bool small_file_write (const char *path, const char *text, int mode, GError **error);
-/* True if that is why it has failed. */
+/* True if ERROR says that the file system or the quota is full. */
 extern bool small_file_lacks_room (const GError *error);
 
 #endif /* DMIO_SMALL_FILE_H */

@@ -3,12 +3,13 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The label of what a leg server serves, and who may use that (Q1).  Nothing here does I/O or takes
- * a lock.
+/* The replica label says which leg or log copy an export of a leg server holds, and so who may use
+ * the export (Q1).  Nothing here does I/O or takes a lock.
  *
- * A mirror gives the label, and names it in each connection, before its term: the export name ends
- * in "@replica=ID,leg=UUID@TERM".  Leg servers that know no labels ignore that, and report none.
- * Others report theirs to a client that names one, or whose export name ends in REPLICA_QUESTION.
+ * A mirror assigns the label, and names it in each connection, before its term: the export name
+ * ends in "@replica=ID,leg=UUID@TERM".  Leg servers that know no labels ignore that, and report
+ * none.  Others report their label to a client that names one, or whose export name ends in
+ * REPLICA_QUESTION.
  */
 
 #ifndef DMIO_REPLICA_H
@@ -34,9 +35,9 @@ struct replica_mark {
   uint64_t checkpoint, sectors;
 };
 
-/* This export lists the blocks that were written since the last checkpoint that has ended began:
- * a header, and its entries.  All numbers are little-endian.  Where the server does not know those
- * blocks, it has no magic.  An older server takes it for the export itself.
+/* This export lists the blocks that were written since the last completed checkpoint began: a
+ * header, and its entries.  All numbers are little-endian.  If the server does not know those
+ * blocks, the magic is missing.  An older server ignores the suffix, and serves the data.
  */
 #define REPLICA_RECENT "@recent"
 #define REPLICA_RECENT_MAGIC "DMIO NEW"
@@ -53,23 +54,23 @@ struct replica_recent_entry {
   uint64_t word, bits; /* bit i stands for block 64 * WORD + i */
 };
 
-/* This export has dm_sum_of each whole block, in 8 bytes, little-endian; in its second half the
- * same of what the medium has, or 0 where that cannot be read past the cache.  Each half has a
- * multiple of REPLICA_DIGEST_UNIT.  After REPLICA_RECENT, it may have 0 for blocks that are not
- * recent.
+/* This export has the checksum (dm_sum_of) of each whole block, in 8 bytes, little-endian.  Its
+ * second half has the checksums of what is on the medium, or 0 where that cannot be read past the
+ * cache.  Each half has a multiple of REPLICA_DIGEST_UNIT checksums.  If REPLICA_RECENT precedes
+ * this suffix, blocks that are not recent may have 0.
  */
 #define REPLICA_DIGESTS "@digests"
 #define REPLICA_DIGEST_UNIT 64 /* blocks */
 
-/* After this, it has instead that of the data with which the block was last written, whatever it
- * holds now.  Where the server does not remember that, it has 0 (or, if it is old, a value
- * that matches nothing).
+/* If this precedes REPLICA_DIGESTS, each checksum is that of the data last written to the block,
+ * whatever the block holds now.  Where the server does not remember that, the checksum is 0 (or, on
+ * an old server, a value that matches nothing).
  */
 #define REPLICA_WRITTEN "@written"
 
-/* A server with dir= has the exports NAME/leg and NAME/log for each volume.  These ask it
- * something; the answer is the content of the export: REPLICA_ANSWER, and lines that begin with one
- * of the words below.
+/* A server with dir= has the exports NAME/leg and NAME/log for each volume.  These suffixes ask
+ * it to do something.  The answer is the content of the export: REPLICA_ANSWER, and lines that
+ * begin with one of the last three words.
  */
 #define REPLICA_LEG "/leg"
 #define REPLICA_LOG "/log"
@@ -87,7 +88,7 @@ struct replica {
   char use[REPLICA_USE]; /* "leg=UUID" or "log=UUID", with the UUID of the mirror */
 };
 
-/* What else than the replica that it names a client takes, and gives that label. */
+/* Which other replica a client accepts, and relabels, if the server lacks the one that it names. */
 enum replica_take { REPLICA_TAKE_NONE, REPLICA_TAKE_UNLABELLED, REPLICA_TAKE_ANY };
 
 struct replica_wish {
@@ -105,7 +106,7 @@ extern char *replica_describe (const struct replica *replica);
 
 extern bool replica_is_log (const struct replica *replica);
 extern bool replica_equal (const struct replica *a, const struct replica *b);
-/* True if it has a label, and that is for something else than USE, which is not empty. */
+/* True if REPLICA has a label for another mirror or role than USE.  False if USE is empty. */
 extern bool replica_is_foreign (const struct replica *replica, const char *use);
 
 /* One word, to be freed with g_free; and back, false if TEXT is something else. */
@@ -116,12 +117,13 @@ extern bool replica_parse (const char *text, struct replica_wish *wish);
 extern char *replica_format_mark (const struct replica_mark *mark);
 extern bool replica_parse_mark (const char *text, struct replica_mark *mark);
 
-/* What a leg server that has THERE does with a connection, before it looks at its term. */
+/* What a leg server whose replica label is THERE does with a connection, before it checks the term.
+ */
 enum replica_verdict {
   REPLICA_REFUSE, /* as if its term were too low */
   REPLICA_SERVE,
-  REPLICA_LABEL,     /* if its term is obeyed, it gives the label */
-  REPLICA_HAND_OVER, /* the same whatever its term is, since that counts within another mirror */
+  REPLICA_LABEL,     /* serve it if its term is obeyed, and take the label that it names */
+  REPLICA_HAND_OVER, /* the same with any term: the old term belongs to another mirror */
 };
 extern enum replica_verdict replica_judge (const struct replica_wish *wish,
                                            const struct replica *there, bool in_use);

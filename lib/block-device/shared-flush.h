@@ -6,8 +6,7 @@
 #ifndef DMIO_SHARED_FLUSH_H
 #define DMIO_SHARED_FLUSH_H
 
-/* The flushes that have failed on any of the devices that use parts of one file.  Both are atomic.
- */
+/* The failed flushes of all devices that use parts of one file.  Both fields are atomic. */
 struct shared_flush {
   int error; /* of the last, negative */
   unsigned int failures;

@@ -21,7 +21,7 @@ sparse_zero_is_for (const struct bdev_io *io)
 }
 
 /* Make the range read as zero, whether or not the server can do that fast, and write nothing where
- * it does already.  A fast zero may return -BDEV_DONE_SLOWLY.
+ * it is zero already.  A fast zero may return -BDEV_DONE_SLOWLY.
  */
 extern int sparse_zero (const struct bdev_io *io);
 

@@ -10,8 +10,9 @@
 
 #include "block-device/block-device.h"
 
-/* Set DIGESTS to those that BDEV, such an export, has for N blocks from FIRST on: as the server
- * would serve them, or OF_MEDIUM.  False if they cannot be read.
+/* Read the checksums of N blocks from FIRST on into DIGESTS.  BDEV is such an export.  They are
+ * those of the data that the server would serve, or with OF_MEDIUM of its medium.  False after an
+ * error.
  */
 extern bool digests_fetch (struct block_device *bdev, bool of_medium, uint64_t first, uint64_t n,
                            uint64_t *digests);

@@ -31,7 +31,7 @@ struct overlay {
   pthread_mutex_t lock;
   GTree *patches; /* each is its own key, ordered by its end */
   uint64_t held;  /* bytes of their data */
-  bool told_full;
+  bool has_warned;
 };
 
 static struct overlay *
@@ -108,8 +108,8 @@ clear_range (struct overlay *o, uint64_t start, uint64_t end)
 
 enum source { FROM_PARENT, FROM_PATCH, FROM_ZEROES };
 
-/* Where the bytes at OFFSET are; *LENGTH is cut to those that are there.  Unless that is the
- * parent, they are copied to BUFFER, which may be NULL.
+/* Returns where the bytes at OFFSET come from, and cuts *LENGTH to those of that source.  Unless
+ * the source is the parent, they are copied to BUFFER, which may be NULL.
  */
 static enum source
 look_up (struct overlay *o, uint64_t offset, uint64_t *length, void *buffer)
@@ -160,25 +160,26 @@ overlay_readv (struct block_device *bdev, const struct iovec *iov, int iovcnt, u
 static int
 store (struct overlay *o, uint64_t offset, uint64_t length, const void *data)
 {
-  void *copy = data != NULL ? g_try_malloc (length) : NULL;
+  GBytes *bytes = NULL;
 
-  if (data != NULL && copy == NULL)
-    return -ENOMEM;
-  if (data != NULL)
-    memcpy (copy, data, length);
-  GBytes *bytes = data != NULL ? g_bytes_new_take (copy, length) : NULL;
+  if (data != NULL) {
+    void *copy = g_try_malloc (length);
 
+    if (copy == NULL)
+      return -ENOMEM;
+    bytes = g_bytes_new_take (memcpy (copy, data, length), length);
+  }
   pthread_mutex_lock (&o->lock);
-  const bool is_full = o->held >= o->limit, tell = is_full && !o->told_full;
+  const bool is_full = o->held >= o->limit, must_warn = is_full && !o->has_warned;
 
-  o->told_full |= is_full;
+  o->has_warned |= is_full;
   if (!is_full) {
     clear_range (o, offset, offset + length);
     add_patch (o, offset, offset + length, g_steal_pointer (&bytes));
   }
   pthread_mutex_unlock (&o->lock);
   g_bytes_unref (bytes);
-  if (tell)
+  if (must_warn)
     g_warning ("%s: is only read, and more than %" PRIu64 " bytes of it would have to be corrected "
                "in memory",
                o->common.name, o->limit);
@@ -222,7 +223,7 @@ overlay_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
  * Like the parent
  */
 
-/* Writing again what a cache shows would make nothing more certain here. */
+/* Always succeeds: after a failure the caller would rewrite cached data, which is useless here. */
 static bool
 overlay_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 {

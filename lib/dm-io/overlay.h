@@ -5,7 +5,7 @@
 
 /* An overlay is a writable device on top of one that is open read-only, its parent.  What is
  * written stays in memory, and hides the data of the parent until the overlay is closed.  In all
- * else, such as stamps, locks and whether it can be reached, it is like the parent.  Any thread can
+ * else, such as mtime, locks and whether it can be reached, it is like the parent.  Any thread can
  * call these functions.
  */
 
@@ -19,7 +19,7 @@
  */
 extern struct block_device *overlay_open (struct block_device *parent, uint64_t limit);
 
-/* It has so many sectors from now on, if that is more.  Those beyond its parent read as zero. */
+/* Grow to SECTORS, if that is more.  The sectors beyond the parent read as zero. */
 extern void overlay_enlarge (struct block_device *overlay, sector_t sectors);
 
 #endif /* DMIO_OVERLAY_H */

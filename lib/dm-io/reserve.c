@@ -12,7 +12,7 @@
 #define PAGE_SECTORS ((sector_t)DM_IO_PAGE_SIZE / DM_IO_SECTOR_SIZE)
 #define MOST_SECTORS (256 * PAGE_SECTORS)
 
-/* Returns 0 or an errno, positive.  It is read, since some servers call data a hole. */
+/* Returns 0 or a positive errno.  The range is read first, since some servers call data a hole. */
 static int
 rewrite (const struct io_region *where)
 {
@@ -34,7 +34,7 @@ rewrite (const struct io_region *where)
   return error;
 }
 
-/* The sectors of WHERE, in whole pages, that are like its first: *IS_HOLE, or not. */
+/* How many sectors at the start of WHERE, in whole pages, are all hole (*IS_HOLE) or all data. */
 static sector_t
 count_alike (const struct io_region *where, bool *is_hole)
 {

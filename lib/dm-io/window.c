@@ -16,8 +16,8 @@
 struct window {
   struct block_device common;
   struct block_device *parent;
-  uint64_t start; /* bytes */
-  bool told;      /* atomic: a change or flush has failed since bdev_flush_again */
+  uint64_t start;  /* bytes */
+  bool has_failed; /* atomic: a change or flush has failed since bdev_flush_again */
 };
 
 static struct window *
@@ -41,7 +41,7 @@ forward (struct block_device *bdev, struct dm_io_request request, uint64_t offse
   if (result.error == 0 && window_is_stale (bdev))
     result.error = EIO;
   if (result.error != 0 && request.op != DM_IO_READ && !bdev_lacks_room (result.error))
-    __atomic_store_n (&w->told, true, __ATOMIC_SEQ_CST);
+    __atomic_store_n (&w->has_failed, true, __ATOMIC_SEQ_CST);
   return -result.error;
 }
 
@@ -126,7 +126,7 @@ window_flush_again (struct block_device *bdev)
 {
   struct window *w = window_of (bdev);
 
-  if (__atomic_exchange_n (&w->told, false, __ATOMIC_SEQ_CST))
+  if (__atomic_exchange_n (&w->has_failed, false, __ATOMIC_SEQ_CST))
     __atomic_store_n (&w->common.losses, __atomic_load_n (&w->parent->losses, __ATOMIC_SEQ_CST),
                       __ATOMIC_SEQ_CST);
 }

@@ -23,18 +23,18 @@
  */
 extern struct block_device *window_open (const struct io_region *region);
 
-/* It has so many sectors of its parent from now on, if that is more. */
+/* Grow to SECTORS of the parent, if that is more. */
 extern void window_enlarge (struct block_device *window, sector_t sectors);
 
-/* For the owner of PARENT, before it revives a device that may have lost writes, or be another. */
+/* For the owner of PARENT, before it revives a device that may have lost writes, or was replaced.
+ */
 static inline void
 window_tell_loss (struct block_device *parent)
 {
   __atomic_add_fetch (&parent->losses, 1, __ATOMIC_SEQ_CST);
 }
 
-/* True of a window whose I/O fails for that.  Its own count is of the losses that its user knows.
- */
+/* True while a window's I/O fails: its parent has more losses than the window's user knows of. */
 static inline bool
 window_is_stale (const struct block_device *bdev)
 {

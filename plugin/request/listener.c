@@ -28,7 +28,7 @@ struct address {
   const char *path, *host, *port;
   const char *tls, *psk;
   bool verifies; /* the certificates of clients */
-  bool is_other; /* it is none of these kinds */
+  bool is_other; /* neither a path nor a port, or not known */
   bool runs;     /* with --run, the default depends on the version of nbdkit */
 };
 
@@ -117,7 +117,7 @@ try_port (const char *host, const char *port)
   return err;
 }
 
-/* *WORDS has its strings, and is to be freed with g_free. */
+/* *WORDS holds the strings of the result, and is to be freed with g_free. */
 static struct address
 read_address (char **words)
 {

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Where and how nbdkit listens.  It tells a plugin nothing of that, so its command line is read. */
+/* Where and how nbdkit listens.  A plugin cannot ask for that, so the command line is read. */
 
 #ifndef DMIO_LISTENER_H
 #define DMIO_LISTENER_H
@@ -11,10 +11,10 @@
 #include <stdbool.h>
 
 /* nbdkit binds its address only after the plugin is ready, and a takeover has then ended the old
- * server.  So try that before (Q5).  False after report_error. */
+ * server.  So try to bind the address first (Q5).  False after report_error. */
 extern bool listener_probe (void);
 
-/* True if it is going to listen on TCP; and if it admits only clients that have a key. */
+/* Whether nbdkit is going to listen on TCP; whether it admits only clients that have a key. */
 extern bool listener_is_tcp (void);
 extern bool listener_authenticates (void);
 

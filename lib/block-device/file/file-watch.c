@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* bdev_look for regular files: their times, and what inotify says of those who open and close them.
- * It is not asked about writes, as it would tell of our own, too, and slow them down.
+/* bdev_look for regular files: their times, and whether inotify has seen them opened or closed.
+ * Writes are not watched, since inotify would report our own, too, and slow them down.
  *
  * A user has few instances of inotify, so all files of the process share one.  lock owns it, the
  * list and each struct file_watch; it is a leaf, and is not held over I/O.
@@ -55,7 +55,7 @@ read_events (void)
   } while (n == sizeof buffer);
 }
 
-/* Put F on the list, so that the instance stays, and return that. */
+/* Returns the inotify instance, which stays open while F is on the list. */
 static int
 enlist (struct file_bdev *f)
 {
@@ -111,9 +111,9 @@ file_end_watch (struct file_bdev *f)
     close (unused);
 }
 
-/* False if it is not watched yet. */
+/* False if the file is not watched yet. */
 static bool
-take_news (struct file_bdev *f, struct bdev_look *look)
+take_events (struct file_bdev *f, struct bdev_look *look)
 {
   struct file_watch *w = &f->watch;
 
@@ -126,13 +126,6 @@ take_news (struct file_bdev *f, struct bdev_look *look)
   w->opened = w->closed = false;
   pthread_mutex_unlock (&lock);
   return begun;
-}
-
-/* Tests let a medium rot by writing to its file, and say so in the environment. */
-static bool
-is_ignored (void)
-{
-  return g_getenv ("DMIO_IGNORE_EDITS") != NULL;
 }
 
 static bool
@@ -150,14 +143,15 @@ file_look (struct block_device *bdev, struct bdev_look *look)
 
   if (!is_alone (f))
     return false;
-  if (!take_news (f, look)) {
-    if (is_ignored ())
+  if (!take_events (f, look)) {
+    /* Tests set this when they imitate silent corruption by writing to the file. */
+    if (g_getenv ("DMIO_IGNORE_EDITS") != NULL)
       return false;
     pthread_mutex_lock (&f->choice);
     if (!bdev_is_released (bdev))
       begin_watch (f);
     pthread_mutex_unlock (&f->choice);
-    take_news (f, look);
+    take_events (f, look);
   }
   if (!file_status (f, &st))
     return false;

@@ -4,7 +4,7 @@
  */
 
 /* What the server of a device offers.  That may change with each new connection, as the server may
- * have been configured anew, or be another program on the same file.
+ * have been reconfigured, or be another program on the same file.
  */
 
 #include <config.h>

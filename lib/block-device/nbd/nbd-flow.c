@@ -60,8 +60,8 @@ target_latency (const struct nbdev_flow *flow)
   return MIN (target, flow->timeout / 4);
 }
 
-/* What has ended while the command was in flight gives a rate.  A quick answer never lowers the
- * limit, as there may have been no more to send, and raises it to at most twice what was tried.
+/* The bytes that ended while the command was in flight give a rate.  A quick answer never lowers
+ * the limit, as there may have been no more to send, and raises it to at most twice what was tried.
  */
 void
 nbdev_flow_ended (struct nbdev_flow *flow, size_t bytes, uint64_t ticket, uint64_t latency)

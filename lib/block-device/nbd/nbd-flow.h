@@ -27,11 +27,13 @@ struct nbdev_flow {
 /* For new connections, with nothing in flight; or for the first, when *FLOW is all zero. */
 extern void nbdev_flow_restart (struct nbdev_flow *flow, uint64_t timeout);
 
-/* Does the next command with data have to wait?  And the most that it may have: a power of two. */
+/* True if the next command with data has to wait. */
 extern bool nbdev_flow_is_full (const struct nbdev_flow *flow);
+/* The most bytes that one command may have: a power of two. */
 extern size_t nbdev_flow_piece (const struct nbdev_flow *flow);
 
-/* A command with so much data, or none, was sent; it has ended.  The first returns the TICKET. */
+/* Report that a command with BYTES of data was sent, and with the returned TICKET that it has
+ * ended. */
 extern uint64_t nbdev_flow_sent (struct nbdev_flow *flow, size_t bytes);
 extern void nbdev_flow_ended (struct nbdev_flow *flow, size_t bytes, uint64_t ticket,
                               uint64_t latency);

@@ -4,7 +4,7 @@
  */
 
 /* While a device has one operation at a time, its first connection is lent to the thread that waits
- * for that.  This thread reads the answer itself, which saves waking the owner thread of each leg.
+ * for it.  That thread reads the answer itself, which saves waking the owner thread of each leg.
  *
  * Meanwhile the owner thread watches only for the end of that connection.  Anything unusual recalls
  * the loan: a second operation, a failure, a deadline.  The borrower then no longer touches the

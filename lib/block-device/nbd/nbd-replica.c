@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Labels of leg servers on the side of the client: see replica.h.  A device never comes to use
- * another replica by itself: it fails, and its user decides (bdev_welcome).
+/* The client's side of replica labels: see replica.h.  A device never switches to another replica
+ * by itself: it fails, and its user decides (bdev_welcome).
  */
 
 #include <config.h>
@@ -16,7 +16,7 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 
-/* Name what the server has if it is for USE, and else a new label. */
+/* Choose the label to name: the server's if that is for USE, and else a new one. */
 static void
 wish_for (struct nbdev *nbd, const struct term_report *report, const char *use)
 {
@@ -68,7 +68,7 @@ is_set_back (const struct nbdev *nbd, const struct term_report *report)
          report->mark < bdev_mark (&nbd->common);
 }
 
-/* A server that knows no labels is taken for one that has none yet. */
+/* A server that knows no replica labels counts as having none yet. */
 bool
 nbdev_is_wished (const struct nbdev *nbd, const struct term_report *report)
 {
@@ -110,9 +110,9 @@ nbdev_take_replica (struct nbdev *nbd)
   __atomic_store_n (&nbd->common.has_met_other, false, __ATOMIC_RELAXED);
 }
 
-/* What is released has no connections, and so has met nothing. */
+/* A released device has no connections, so its server has to be asked which replica it has. */
 static void
-look (struct nbdev *nbd)
+ask_server (struct nbdev *nbd)
 {
   struct nbdev_export export;
 
@@ -124,8 +124,8 @@ look (struct nbdev *nbd)
   pthread_mutex_unlock (&nbd->lock);
 }
 
-/* Even if by this mirror: it may be a member at another address, whose connections would be shut
- * out (T2).  But a server that knows no labels has counted the connection that has met it.
+/* Use by this mirror counts, too: the replica may be a member at another address, whose connections
+ * would be shut out (T2).  But a server that knows no labels reports this device's own connection.
  */
 static bool
 is_other_in_use (const struct nbdev *nbd)
@@ -141,7 +141,7 @@ nbdev_welcome (struct block_device *bdev, bool overwrite)
   struct nbdev *nbd = (struct nbdev *)bdev;
 
   if (bdev_is_released (bdev))
-    look (nbd);
+    ask_server (nbd);
   pthread_mutex_lock (&nbd->lock);
   if (nbd->claim == NULL)
     nbd->may_overwrite = overwrite;

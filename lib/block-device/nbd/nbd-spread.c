@@ -108,7 +108,7 @@ nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c)
   s->answered_at[c->connection] = MAX (previous, c->ended_at);
 }
 
-/* The device works without them. */
+/* The device works without extra connections. */
 static void
 do_without (struct nbdev *nbd, const char *why)
 {

@@ -82,8 +82,7 @@ await_thaw (const char *path)
   rmdir (nothing);
 }
 
-/* No cache answers statfs.  The log copy is read because, unlike a leg, it never begins with a
- * hole. */
+/* No cache answers statfs.  The log copy is read, as it never begins with a hole; a leg may. */
 static void
 ask_path (const struct probe *p)
 {

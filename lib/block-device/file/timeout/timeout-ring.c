@@ -147,8 +147,7 @@ drain_and_free (struct work *work)
   free_ring (r);
 }
 
-/* Gives the ring to an I/O thread.  Requests that are not submitted yet get threads of their own.
- */
+/* Gives the ring to an I/O thread.  Requests not submitted yet get threads of their own. */
 static void
 hand_over_own (void)
 {

@@ -27,8 +27,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 /* The watchdog of the start that this thread is running, or NULL. */
 static __thread struct start_watchdog *own;
 
-/* A file that a task opens, such as that of the checksums, joins the watchdog of the task's device.
- */
+/* A file that a task opens, such as the checksums, joins the watchdog of the task's device. */
 void
 timeout_watchdog_add (struct timeout_layer *layer)
 {
