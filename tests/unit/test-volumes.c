@@ -10,9 +10,12 @@
 #include <config.h>
 
 #include <fcntl.h>
+#include <sys/syscall.h>
 
 #include <libnbd.h>
 
+#include "block-device/file/timeout/probe.h"
+#include "block-device/file/timeout/timeout-private.h"
 #include "nbdkit-server.h"
 #include "test-files.h"
 #include "volume/events.h"
@@ -263,10 +266,20 @@ static sem_t stopped, resumed;
 /* While this is set, each such call of any thread waits. */
 static gint disk_is_dead;
 
+/* The same for the calls about this one path.  It is atomic, and may be NULL. */
+static const char *held_path;
+
+static bool
+is_held (const char *path)
+{
+  return (g_atomic_int_get (&disk_is_dead) && strstr (path, "/hung") != NULL) ||
+         g_strcmp0 (g_atomic_pointer_get (&held_path), path) == 0;
+}
+
 static void
 maybe_hang (const char *path)
 {
-  for (int i = 0; g_atomic_int_get (&disk_is_dead) && strstr (path, "/hung") != NULL; i++) {
+  for (int i = 0; is_held (path); i++) {
     g_assert_cmpint (i, <, 100 * WAIT_SECONDS / 2);
     g_usleep (10000);
   }
@@ -282,7 +295,8 @@ static void
 maybe_hang_fd (int fd)
 {
   g_autofree char *link = g_strdup_printf ("/proc/self/fd/%d", fd);
-  g_autofree char *path = hang_at > 0 ? g_file_read_link (link, NULL) : NULL;
+  const bool may_hang = hang_at > 0 || g_atomic_pointer_get (&held_path) != NULL;
+  g_autofree char *path = may_hang ? g_file_read_link (link, NULL) : NULL;
 
   if (path != NULL)
     maybe_hang (path);
@@ -408,6 +422,159 @@ test_dead_disk (struct files *f, gconstpointer unused)
   volume_free (o.v);
 }
 
+/*----------------------------------------------------------------------
+ * The timeout layer
+ */
+
+static void
+end_probes (void)
+{
+  g_atomic_pointer_set (&held_path, NULL);
+  while (probe_is_under_way ())
+    g_usleep (10000);
+}
+
+/* A leg whose name only resembles a sidecar's is probed itself, also for its own sidecars. */
+static void
+test_sidecar_names (struct files *f, gconstpointer unused)
+{
+  const char *leg = new_file (f, "a.dmg", SIZE);
+
+  probe_set_timeout (1, true);
+  g_atomic_pointer_set (&held_path, leg);
+  g_assert_true (probe_path_hangs (leg));
+  g_assert_true (probe_path_hangs (new_file (f, "a.dmg.dmlog", SIZE)));
+  g_assert_true (probe_path_hangs (new_file (f, "a.dmg.dmsum", SIZE)));
+  end_probes ();
+}
+
+static void *
+release_path (void *msec)
+{
+  g_usleep (GPOINTER_TO_UINT (msec) * 1000UL);
+  g_atomic_pointer_set (&held_path, NULL);
+  return NULL;
+}
+
+/* Calls about PATH wait for MSEC from now on.  The result is to be joined. */
+static GThread *
+hold_path (const char *path, unsigned int msec)
+{
+  g_atomic_pointer_set (&held_path, path);
+  return g_thread_new ("release", release_path, GUINT_TO_POINTER (msec));
+}
+
+static void *
+start_with_short_timeout (void *files)
+{
+  const struct files *f = files;
+  struct owned o;
+
+  start (&o, f->path[2], "init=clean", "timeout=1");
+  volume_free (o.v);
+  return NULL;
+}
+
+/* A new leg that is slow to answer gets the timeout of its own volume. */
+static void
+test_own_probe_timeout (struct files *f, gconstpointer unused)
+{
+  const char *leg = new_file (f, "slow", SIZE);
+  struct owned o;
+
+  start (&o, f->path[0], f->path[1], "init=clean", "timeout=60");
+  g_thread_join (g_thread_new ("other", start_with_short_timeout, f));
+  GThread *holder = hold_path (leg, 2000);
+  g_assert_true (run (&o, volume_leg_add, leg));
+  g_thread_join (holder);
+  volume_free (o.v);
+}
+
+struct opening {
+  const char *path;
+  struct block_device *bdev;
+};
+
+static void
+open_with_timeout (void *opening)
+{
+  struct opening *o = opening;
+
+  o->bdev = open_ok (o->path, BDEV_GUARDED);
+}
+
+/* Opens a leg, and a second file from an I/O thread, as a start does with the checksums. */
+static void *
+start_with_watchdog (void *path)
+{
+  struct start_watchdog *watchdog = timeout_watchdog_begin (60);
+  g_autofree char *sums = g_strconcat (path, ".1.dmsum", NULL);
+  struct block_device *leg = open_ok (path, BDEV_GUARDED);
+  struct opening o = { .path = sums };
+
+  g_assert_nonnull (watchdog);
+  g_assert_true (
+    timeout_use_device (leg, &(struct timeout_task){ open_with_timeout, &o, .size = sizeof o }));
+  g_assert_true (!bdev_is_guarded (leg) ||
+                 (layer_of (leg)->watchdog == watchdog && layer_of (o.bdev)->watchdog == watchdog));
+  dm_bdev_close (o.bdev);
+  timeout_watchdog_end (watchdog);
+  dm_bdev_close (leg);
+  return NULL;
+}
+
+static void
+test_own_watchdog (struct files *f, gconstpointer unused)
+{
+  struct start_watchdog *first = timeout_watchdog_begin (1);
+
+  new_file (f, "leg.1.dmsum", SIZE);
+  g_thread_join (g_thread_new ("other", start_with_watchdog, new_file (f, "leg", SIZE)));
+  timeout_watchdog_end (first);
+}
+
+/* This thread reads a date that is so many seconds ahead of the kernel's.  For a wait it is as if
+ * the date were set back by as much right after the reading.
+ */
+static __thread time_t date_ahead;
+
+int
+clock_gettime (clockid_t clock, struct timespec *time)
+{
+  const int r = (int)syscall (SYS_clock_gettime, clock, time);
+
+  time->tv_sec += clock == CLOCK_REALTIME ? date_ahead : 0;
+  return r;
+}
+
+static void
+test_date_set_back (struct files *f, gconstpointer unused)
+{
+  probe_set_timeout (1, true);
+  g_atomic_pointer_set (&held_path, f->path[0]);
+  date_ahead = 3600;
+  g_assert_true (probe_path_hangs (f->path[0]));
+  date_ahead = 0;
+  end_probes ();
+}
+
+/* The second device stays open, since closing the last one waits for all I/O threads. */
+static void
+test_date_set_forward (struct files *f, gconstpointer unused)
+{
+  struct block_device *slow = open_ok (f->path[0], BDEV_GUARDED);
+  struct block_device *other = open_ok (f->path[1], BDEV_GUARDED);
+  g_autofree char *real = realpath (f->path[0], NULL);
+  GThread *holder = hold_path (real, 500);
+
+  date_ahead = -3600;
+  dm_bdev_close (slow);
+  date_ahead = 0;
+  g_assert_null (g_atomic_pointer_get (&held_path));
+  g_thread_join (holder);
+  dm_bdev_close (other);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -419,6 +586,11 @@ main (int argc, char *argv[])
   add_files_test ("/volumes/hanging-log-copy", test_hanging_log_copy);
   add_files_test ("/volumes/dead-disk", test_dead_disk);
   add_files_test ("/volumes/hanging-leg", test_hanging_leg);
+  add_files_test ("/volumes/sidecar-names", test_sidecar_names);
+  add_files_test ("/volumes/own-probe-timeout", test_own_probe_timeout);
+  add_files_test ("/volumes/own-watchdog", test_own_watchdog);
+  add_files_test ("/volumes/date-set-back", test_date_set_back);
+  add_files_test ("/volumes/date-set-forward", test_date_set_forward);
   if (g_strcmp0 (g_getenv ("DMIO_PRELOAD"), "") <= 0) /* nbdkit is built without sanitizers */
     add_files_test ("/volumes/takeover", test_takeover);
   return g_test_run ();

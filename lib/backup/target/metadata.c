@@ -100,7 +100,8 @@ backup_sidecar_lags (struct task *task, const char *path)
   m.region = inspect_open (sidecar, NULL);
 
   const bool lags = m.region.bdev != NULL && read_header (&m, &m.header) &&
-                    m.header.state == BACKUP_CONSISTENT && m.header.mtime == clock_nsec (st.st_mtim);
+                    m.header.state == BACKUP_CONSISTENT &&
+                    m.header.mtime == clock_nsec (st.st_mtim);
   backup_close (&m);
   return lags;
 }

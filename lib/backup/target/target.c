@@ -268,7 +268,8 @@ await_late_writes (const struct target *t)
 {
   const uint64_t late = t->image->bdev->late;
 
-  if (late == 0 || t->meta.header.state == BACKUP_CONSISTENT || t->meta.header.state == BACKUP_CHANGED)
+  if (late == 0 || t->meta.header.state == BACKUP_CONSISTENT ||
+      t->meta.header.state == BACKUP_CHANGED)
     return;
   t->task->report (
     "the last backup there has not ended, and its writes may still land: waiting %" PRIu64
@@ -449,8 +450,9 @@ target_begin (struct target *t)
   if (!check_sidecar_stays (t))
     return false;
 
-  g_autofree char *clone =
-    t->path != NULL && state == BACKUP_CONSISTENT ? clone_make (t->task, t->path, t->image->bdev) : NULL;
+  g_autofree char *clone = t->path != NULL && state == BACKUP_CONSISTENT ?
+                             clone_make (t->task, t->path, t->image->bdev) :
+                             NULL;
   const bool has_table =
     clone == NULL && !t->is_resized && state != BACKUP_NEW && state != BACKUP_CHANGED;
 

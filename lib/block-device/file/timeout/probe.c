@@ -18,42 +18,41 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "base/worker.h"
+#include "base/io-thread.h"
+#include "base/path.h"
 #include "block-device/file/timeout/probe.h"
 
 #define LOOP_NSEC (2 * NSEC_PER_SEC)
-/* How long an answer holds. */
+/* A path that has answered is not probed again for so long. */
 #define FRESH_NSEC (NSEC_PER_SEC / 2)
-#define LOOK_USEC 10000
+#define POLL_USEC 10000
 #define BLOCK 4096
+
+struct settings {
+  _Alignas (8) unsigned int seconds; /* 0: no path is probed */
+  bool will_write;
+};
 
 struct probe {
   void (*ask) (const struct probe *p);
   char *path, *file;
-  pid_t process; /* a child has not its thread */
+  bool will_write;
+  pid_t process; /* that has the thread; a forked child does not */
   uint64_t since;
   uint64_t ended_at; /* atomic; or 0 */
+  sem_t ended;
+  bool is_awaited; /* by the thread that has started it, so it must not be freed */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
 static GSList *probes;
-/* Atomic. */
-static unsigned int path_patience, hangs;
-static bool writes;
-static void (*on_hang) (void);
-
-size_t
-probe_stem_length (const char *path)
-{
-  const char *suffix = strrchr (path, '.');
-
-  return suffix != NULL && g_str_has_prefix (suffix, ".dm") && strchr (suffix, '/') == NULL ?
-           (size_t)(suffix - path) :
-           strlen (path);
-}
+static void (*on_hang) (void);        /* atomic */
+static struct settings last_settings; /* atomic; for threads that have none of their own */
+static __thread struct settings own_settings;
+static __thread unsigned int hangs;
 
 /*----------------------------------------------------------------------
- * Questions.  Only their return matters.
+ * What a probe does.  It only matters that these calls return, not what they return.
  */
 
 static bool
@@ -70,7 +69,9 @@ read_medium (const char *path)
   return ok;
 }
 
-/* Removing a directory that is not there changes nothing, but waits for a thaw. */
+/* Removing a directory that does not exist changes nothing, but waits while the file system is
+ * frozen.
+ */
 static void
 await_thaw (const char *path)
 {
@@ -81,11 +82,11 @@ await_thaw (const char *path)
   rmdir (nothing);
 }
 
-/* No cache answers statfs.  Unlike a leg, a copy of the log never begins with a hole. */
+/* No cache answers statfs.  The log copy is read, as it never begins with a hole; a leg may. */
 static void
 ask_path (const struct probe *p)
 {
-  g_autofree char *log = g_strconcat (p->path, ".dmlog", NULL);
+  g_autofree char *log = g_strconcat (p->path, SIDECAR_LOG, NULL);
   struct statfs fs;
   struct stat st;
 
@@ -96,7 +97,7 @@ ask_path (const struct probe *p)
   }
   if (stat (log, &st) == 0 && S_ISREG (st.st_mode))
     read_medium (log);
-  if (__atomic_load_n (&writes, __ATOMIC_RELAXED))
+  if (p->will_write)
     await_thaw (p->path);
 }
 
@@ -125,11 +126,12 @@ probe_main (void *probe)
   struct probe *p = probe;
 
   p->ask (p);
+  sem_post (&p->ended);
   __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   return NULL;
 }
 
-/* With the lock.  Frees those that say nothing any more. */
+/* With the lock.  Returns the probe of the same kind and path, or NULL.  Frees outdated probes. */
 static const struct probe *
 find (const struct probe *like)
 {
@@ -140,8 +142,10 @@ find (const struct probe *like)
     const uint64_t ended_at = __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE);
 
     next = l->next;
-    if (p->process != getpid () || (ended_at != 0 && clock_now () >= ended_at + FRESH_NSEC)) {
+    if (p->process != getpid () ||
+        (ended_at != 0 && !p->is_awaited && clock_now () >= ended_at + FRESH_NSEC)) {
       probes = g_slist_delete_link (probes, l);
+      sem_destroy (&p->ended);
       g_free (p->path);
       g_free (p->file);
       g_free (p);
@@ -152,73 +156,80 @@ find (const struct probe *like)
   return found;
 }
 
-/* With the lock, which it releases meanwhile.  Without a thread the path is taken to answer. */
+/* With the lock, which it releases meanwhile.  If no thread can be started, the path counts as
+ * answering.
+ */
 static void
-run (const struct probe *like, uint64_t patience)
+run (const struct probe *like, uint64_t timeout)
 {
   struct probe *p = g_new (struct probe, 1);
   pthread_t thread;
 
-  *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), getpid (),
-                       .since = clock_now () };
+  *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), like->will_write,
+                       getpid (), .since = clock_now (), .is_awaited = true };
+  sem_init (&p->ended, 0, 0);
   probes = g_slist_prepend (probes, p);
   pthread_mutex_unlock (&lock);
-  const struct timespec until = clock_timespec (clock_date () + patience);
-
   if (create_thread (&thread, probe_main, p) != 0)
     __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
-  else if (pthread_timedjoin_np (thread, NULL, &until) != 0) {
-    void (*const tell) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
+  else if (semaphore_wait (&p->ended, p->since + timeout))
+    pthread_join (thread, NULL);
+  else {
+    void (*const report) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
 
     pthread_detach (thread);
-    if (tell != NULL)
-      tell ();
+    if (report != NULL)
+      report ();
   }
   pthread_mutex_lock (&lock);
+  p->is_awaited = false;
 }
 
 static bool
-is_overdue (const struct probe *like, uint64_t patience)
+is_overdue (const struct probe *like, uint64_t timeout)
 {
   bool is_stalled;
 
   pthread_mutex_lock (&lock);
   if (find (like) == NULL)
-    run (like, patience);
+    run (like, timeout);
   for (;;) {
     const struct probe *p = find (like);
 
     is_stalled = p != NULL && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0;
-    if (!is_stalled || clock_now () >= p->since + patience)
+    if (!is_stalled || clock_now () >= p->since + timeout)
       break;
     pthread_mutex_unlock (&lock);
-    g_usleep (LOOK_USEC);
+    g_usleep (POLL_USEC);
     pthread_mutex_lock (&lock);
   }
   pthread_mutex_unlock (&lock);
-  __atomic_add_fetch (&hangs, is_stalled, __ATOMIC_RELAXED);
+  hangs += is_stalled;
   return is_stalled;
 }
 
 void
 probe_set_timeout (unsigned int seconds, bool will_write)
 {
-  __atomic_store_n (&path_patience, seconds, __ATOMIC_RELAXED);
-  __atomic_store_n (&writes, will_write, __ATOMIC_RELAXED);
+  own_settings = (struct settings){ seconds, will_write };
+  __atomic_store (&last_settings, &own_settings, __ATOMIC_RELAXED);
 }
 
 bool
 probe_path_hangs (const char *path)
 {
-  const uint64_t patience = __atomic_load_n (&path_patience, __ATOMIC_RELAXED) * NSEC_PER_SEC;
+  struct settings s = own_settings;
 
-  if (patience == 0 || strstr (path, "://") != NULL)
+  if (s.seconds == 0)
+    __atomic_load (&last_settings, &s, __ATOMIC_RELAXED);
+  if (s.seconds == 0 || strstr (path, "://") != NULL)
     return false;
-  g_autofree char *given = g_strndup (path, probe_stem_length (path));
+  g_autofree char *given = g_strndup (path, path_stem_length (path));
   g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
   g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
 
-  return is_overdue (&(struct probe){ ask_path, .path = stem }, patience);
+  return is_overdue (&(struct probe){ ask_path, .path = stem, .will_write = s.will_write },
+                     s.seconds * NSEC_PER_SEC);
 }
 
 bool
@@ -228,9 +239,9 @@ probe_loop_hangs (const char *device, const char *file)
 }
 
 void
-probe_report_hangs (void (*tell) (void))
+probe_report_hangs (void (*report) (void))
 {
-  __atomic_store_n (&on_hang, tell, __ATOMIC_RELAXED);
+  __atomic_store_n (&on_hang, report, __ATOMIC_RELAXED);
 }
 
 bool
@@ -251,5 +262,5 @@ probe_is_under_way (void)
 unsigned int
 probe_count_hangs (void)
 {
-  return __atomic_load_n (&hangs, __ATOMIC_RELAXED);
+  return hangs;
 }
