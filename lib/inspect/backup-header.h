@@ -10,11 +10,10 @@
 #ifndef DMIO_BACKUP_HEADER_H
 #define DMIO_BACKUP_HEADER_H
 
+#include "base/path.h"
 #include "dm-mirror/extents.h"
 #include "config/spec.h"
 
-#define BACKUP_SIDECAR ".dmbackup"
-#define BACKUP_CLONE ".dmnew"
 #define BACKUP_BLOCK 4096
 #define BACKUP_SECTORS ((sector_t)BACKUP_BLOCK / DM_IO_SECTOR_SIZE)
 

@@ -12,14 +12,9 @@
 #ifndef DMIO_INSPECT_SIDECAR_H
 #define DMIO_INSPECT_SIDECAR_H
 
+#include "base/path.h"
 #include "config/spec.h"
 #include "dm-sum/dm-sum.h"
-
-#define SIDECAR_LOG ".dmlog"
-#define SIDECAR_SUMS ".dmsum"
-#define SIDECAR_SCRUB ".dmscrub"
-#define SIDECAR_TERM ".dmterm"
-#define SIDECAR_REPLICA ".dmlabel"
 
 /* A copy of the log that is no file has the checksums in its own area, from this sector on.  No log
  * reaches that far, so neither ever has to move for the other.

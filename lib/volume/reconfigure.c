@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
 #include "devices/overwrite.h"
@@ -32,6 +33,14 @@ volume_is_writable (const struct volume *v, char **error)
                         "without that first");
 }
 
+void
+volume_set_probe_timeout (void *volume)
+{
+  const struct params *p = &((const struct volume *)volume)->params;
+
+  probe_set_timeout (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT, !p->readonly);
+}
+
 bool
 volume_may_change (struct volume *v, bool needs_copy, char **error)
 {
@@ -39,6 +48,7 @@ volume_may_change (struct volume *v, bool needs_copy, char **error)
 
   if (!volume_is_writable (v, error))
     return false;
+  volume_set_probe_timeout (v);
   dm_mirror_rouse (v->mirror); /* for its watchdog */
   if (v->log == NULL)
     return refuse (

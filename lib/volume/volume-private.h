@@ -60,6 +60,8 @@ struct volume {
 
 /* False if no command may begin.  With NEEDS_COPY, a copy of the log must be writable. */
 extern bool volume_may_change (struct volume *v, bool needs_copy, char **error);
+/* From now on this thread probes paths with the timeout of VOLUME. */
+extern void volume_set_probe_timeout (void *volume);
 extern bool volume_is_writable (const struct volume *v, char **error);
 /* End a command: wake the jobs of an idle mirror, so that they see the change.  Returns OK. */
 extern bool volume_end_change (struct volume *v, bool ok);

@@ -100,6 +100,7 @@ volume_start_jobs (struct volume *v, char **error)
     scrub_reserve (v->scrub);
   if (!v->params.readonly && v->log != NULL)
     closing_start (v->closing, v->scheduler);
+  scheduler_set_up_threads (v->scheduler, volume_set_probe_timeout, v);
   r = scheduler_start (v->scheduler);
   if (r == 0)
     r = dm_mirror_start (v->mirror);

@@ -117,7 +117,7 @@ struct sim_fiber;
 
 /* What each fiber has for itself; zero at first. */
 struct sim_locals {
-  struct timeout_handler *deputy;
+  struct timeout_handler *handler;
   struct nbdkit_call *call;
   struct sim_request *request;
 };

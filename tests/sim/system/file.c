@@ -283,9 +283,9 @@ run_errand (void *arg)
 }
 
 static void *
-relieve (void *deputy)
+relieve (void *handler)
 {
-  ((struct timeout_handler *)deputy)->take_over (deputy);
+  ((struct timeout_handler *)handler)->take_over (handler);
   return NULL;
 }
 
@@ -294,7 +294,7 @@ is_seated (const struct bdev_io *io)
 {
   const struct file *f = file_of (io->bdev);
 
-  return io->op == DM_IO_WRITE && io->flags == 0 && sim_locals ()->deputy != NULL &&
+  return io->op == DM_IO_WRITE && io->flags == 0 && sim_locals ()->handler != NULL &&
          f->medium->drive->disk == NULL && f->timeout == 0;
 }
 
@@ -321,7 +321,7 @@ hang (struct file *f, struct bdev_io *io, uint64_t until)
   if (!is_seated (io))
     return ETIMEDOUT;
   sim_count ("a client is caught in a write");
-  sim_join (sim_spawn (f->process, relieve, sim_locals ()->deputy, "deputy"));
+  sim_join (sim_spawn (f->process, relieve, sim_locals ()->handler, "deputy"));
   while (!e->has_ended)
     sim_block (f, SIM_NEVER, "an errand");
   timeout_set_handler (NULL)->has_taken_over = true;

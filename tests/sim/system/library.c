@@ -154,9 +154,9 @@ timeout_start_unattended (struct bdev_io *io)
 struct timeout_handler *
 timeout_set_handler (struct timeout_handler *handler)
 {
-  struct timeout_handler *former = sim_locals ()->deputy;
+  struct timeout_handler *former = sim_locals ()->handler;
 
-  sim_locals ()->deputy = handler;
+  sim_locals ()->handler = handler;
   return former;
 }
 
