@@ -158,7 +158,7 @@ leaves_only_data ()
   find /etc /var/lib /usr -xdev \( -path /etc/dmio -o -path /var/lib/dmio-leg \) -prune -o \
        -name '*dmio*' ! -name '*libdmio*' -print > /run/left
   ! grep . /run/left || return 1
-  [ "$(echo /etc/dmio/*)" = "/etc/dmio/key.psk /etc/dmio/vol.conf" ]
+  [ "$(echo /etc/dmio/*)" = "/etc/dmio/key.psk /etc/dmio/vol.conf /etc/dmio/vol.places" ]
 }
 
 step_machines_late ()
