@@ -127,10 +127,14 @@ class Machines(Created):
         self.doubt_after_crash()
 
     def replace_disk(self) -> None:
-        """A machine that is away comes back empty, and gets its replica again."""
-        if not self.away:
+        """A machine that is away comes back empty, and gets its replica again.
+
+        A leg that the user has failed does not: it waits for 'dmioctl add'.
+        """
+        failed = {self.name_of(leg) for leg in self.status["legs"] if leg["by_user"]}
+        if not self.away - failed:
             return
-        machine = min(self.away)
+        machine = min(self.away - failed)
         self.say(f"{machine} gets a new disk")
         with self.behind_its_back():
             shutil.rmtree(machine)
