@@ -32,3 +32,16 @@ find_attached (const char *uuid, char **name)
 }
 
 struct task tool_task = { note, show_progress, die_is_interrupted, .find_attached = find_attached };
+
+static void
+forget_error (void *unused)
+{
+  g_clear_pointer (&tool_task.error, g_free);
+}
+
+void
+tool_task_add_undo (void (*undo) (void *context), void *context)
+{
+  die_add_undo (undo, context);
+  die_add_undo (forget_error, NULL);
+}

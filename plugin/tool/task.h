@@ -16,4 +16,7 @@ extern struct task tool_task;
 /* Unless OK, die with the error of that task. */
 #define must(ok) ((ok) ? (void)0 : die ("%s", (char *)g_steal_pointer (&tool_task.error)))
 
+/* As die_add_undo, for an UNDO that uses the task.  A pending error would make its steps fail. */
+extern void tool_task_add_undo (void (*undo) (void *context), void *context);
+
 #endif /* DMIO_TOOL_TASK_H */

@@ -221,7 +221,7 @@ open_target (struct run *r, const char *text)
   g_autofree char *spec = resolve (text, &o);
 
   must (target_open (&r->target, &tool_task, spec, &o));
-  die_add_undo (undo_target, r->target);
+  tool_task_add_undo (undo_target, r->target);
 }
 
 struct transfer {

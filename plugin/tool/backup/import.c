@@ -120,7 +120,7 @@ adopt (const char *text, struct mirror *mirror)
   must (location_claim (a.image) && backup_attach (&a.meta, a.path, &a.image->dev.region) &&
         backup_erase (&a.meta));
   location_close (a.image, a.devices);
-  die_add_undo (undo, &a);
+  tool_task_add_undo (undo, &a);
   create_as_it_is (mirror, &r);
   note ("%s is no backup any more, but the only leg of a new mirror; 'dmioctl -m %s add SPEC' adds "
         "another",

@@ -188,7 +188,7 @@ command_create (char **arguments)
   }
   if (!add_machines (&c, arguments + 1))
     add_locations (&c, mirror, arguments + 1);
-  die_add_undo (undo_locations, &c);
+  tool_task_add_undo (undo_locations, &c);
   must (creation_prepare (&c));
   make_and_start (mirror, &c, &r);
   if (c.num_legs == 1)
