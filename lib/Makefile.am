@@ -43,14 +43,14 @@ libdmio_core_la_SOURCES = \
 	base/small-file.h \
 	base/worker.c \
 	base/worker.h \
-	block-device/attend.c \
-	block-device/attend.h \
 	block-device/block-device-extents.c \
 	block-device/block-device.c \
 	block-device/block-device.h \
 	block-device/flush.c \
 	block-device/hangs.c \
 	block-device/hangs.h \
+	block-device/poll-devices.c \
+	block-device/poll-devices.h \
 	block-device/replica.c \
 	block-device/replica.h \
 	block-device/request-age.h \
@@ -109,7 +109,7 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-disconnect.h \
 	block-device/nbd/nbd-flow.c \
 	block-device/nbd/nbd-flow.h \
-	block-device/nbd/nbd-loan.c \
+	block-device/nbd/nbd-lend-connection.c \
 	block-device/nbd/nbd-losses.c \
 	block-device/nbd/nbd-reconnect.c \
 	block-device/nbd/nbd-release.c \
@@ -252,7 +252,6 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/monitor/watchdog.c \
 	dm-mirror/repair/compare.c \
 	dm-mirror/repair/compare.h \
-	dm-mirror/repair/evidence.c \
 	dm-mirror/repair/mirror-damage.c \
 	dm-mirror/repair/mirror-damage.h \
 	dm-mirror/repair/recent-set.c \
@@ -260,6 +259,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/reclaim.c \
 	dm-mirror/repair/reconcile.c \
 	dm-mirror/repair/reconcile.h \
+	dm-mirror/repair/record-findings.c \
 	dm-mirror/repair/remote-compare.c \
 	dm-mirror/repair/remote-compare.h \
 	dm-mirror/repair/repair-io.c \
@@ -438,6 +438,7 @@ libdmio_offline_la_SOURCES = \
 	backup/target/target-private.h \
 	backup/target/target.c \
 	backup/target/target.h \
+	backup/target/verify.c \
 	create/create-private.h \
 	create/create.c \
 	create/create.h \

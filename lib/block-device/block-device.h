@@ -143,7 +143,7 @@ struct bdev_ops {
   /* See bdev_start and bdev_activate. */
   void (*start) (struct bdev_io *io);
   int (*activate) (struct block_device *bdev);
-  /* Optional, see attend.h.  Act on what poll has found.  True, with FDS filled in anew, to be polled again. */
+  /* Optional, see poll-devices.h.  Act on what poll has found.  True, with FDS filled in anew, to be polled again. */
   bool (*attend) (struct block_device *bdev, struct pollfd *fds);
 
   /* Only of a guarded device.  See bdev_way and bdev_run; and hangs.h, for one thread at a time. */
@@ -343,7 +343,7 @@ struct bdev_io {
    * wait for I/O, start any, or take a lock that is held when bdev_start is called.
    */
   void (*done) (struct bdev_io *io, int error);
-  struct bdev_attendance *attendance; /* for bdev_start: NULL, or see attend.h */
+  struct bdev_attendance *attendance; /* for bdev_start: NULL, or see poll-devices.h */
   /* The rest belongs to the device from bdev_start until done is called. */
   struct bdev_io *next;
   bool waiting, examines;

@@ -31,7 +31,7 @@
 
 #include <glib.h>
 
-#include "block-device/attend.h"
+#include "block-device/poll-devices.h"
 #include "block-device/sparse-zero.h"
 
 /* A server has no reason to refuse multiples of this: the largest cluster of qcow2. */

@@ -40,7 +40,7 @@
 #include "base/memory.h"
 #include "base/mempool.h"
 #include "base/worker.h"
-#include "block-device/attend.h"
+#include "block-device/poll-devices.h"
 #include "block-device/block-device.h"
 #include "block-device/file/timeout/timeout.h"
 #include "block-device/file/ring.h"

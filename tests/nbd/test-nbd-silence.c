@@ -232,7 +232,7 @@ test_release_leg_server (struct nbd *f, gconstpointer unused)
   close (listener.fd);
 }
 
-/* One write after another, until this thread reads its own answers (nbd-loan.c). */
+/* One write after another, until this thread reads its own answers (nbd-lend-connection.c). */
 static void
 begin_to_borrow (struct nbd *f)
 {

@@ -53,6 +53,10 @@ extern bool backup_sidecar_lags (struct task *task, const char *path);
 enum backup_sidecar { SIDECAR_IS_ABSENT, SIDECAR_IS_OURS, SIDECAR_IS_OTHER };
 extern enum backup_sidecar backup_sidecar_at (const char *path);
 
+/*----------------------------------------------------------------------
+ * verify.c
+ */
+
 /* Quick checks for an outside write to IMAGE (B5): by state, mtime and samples; by samples alone.
  */
 extern bool backup_is_suspect (const struct backup_metadata *m, const struct io_region *image);

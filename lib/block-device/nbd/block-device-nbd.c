@@ -12,7 +12,7 @@
  * device: it polls, receives, calls io->done when all commands of an operation have
  * ended, watches deadlines and connects again.  The first operation or bdev_activate
  * starts it, not the opening of the device, since the process may fork after that.
- * But a thread whose operation is the only one may receive for itself (nbd-loan.c).
+ * But a thread whose operation is the only one may receive for itself (nbd-lend-connection.c).
  *
  * Locks: nbd->lock owns the fields below it in struct nbdev.  That includes the
  * connections: libnbd is called for them only with the lock held, but poll without
@@ -41,7 +41,7 @@
 #include <libnbd.h>
 
 #include "base/worker.h"
-#include "block-device/attend.h"
+#include "block-device/poll-devices.h"
 #include "block-device/nbd/block-device-nbd.h"
 #include "block-device/nbd/nbd-bdev.h"
 #include "block-device/nbd/nbd-uri.h"

@@ -15,7 +15,7 @@
  * nbd-abilities.c       takes note of what the server offers, with each new connection
  * nbd-losses.c          notes from the ends of commands which changes may be lost
  * nbd-spread.c          chooses the connection for a command; makes more for a slow disk
- * nbd-loan.c            lets a thread that waits alone read its answer itself
+ * nbd-lend-connection.c            lets a thread that waits alone read its answer itself
  * nbd-commands.c        turns operations into commands
  * nbd-waited.c          block status and prefetch, whose callers wait
  * nbd-reconnect.c       gives up connections, and connects again
@@ -108,7 +108,7 @@ struct nbdev_spread {
   uint64_t retry_at;
 };
 
-/* Of nbd-loan.c. */
+/* Of nbd-lend-connection.c. */
 struct nbdev_loan {
   bool is_offered;              /* the owner thread does not read from the first connection */
   unsigned int lone;            /* operations in a row that could have borrowed it */
@@ -302,7 +302,7 @@ extern void nbdev_leave (struct nbdev *nbd);
 extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *connections);
 
 /*----------------------------------------------------------------------
- * nbd-spread.c and nbd-loan.c: called with nbd->lock held
+ * nbd-spread.c and nbd-lend-connection.c: called with nbd->lock held
  */
 
 /* The connection for the next command.  Each that is sent has to be told, and its end. */

@@ -11,13 +11,13 @@
 #include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/compare.h"
 
-/* evidence.c, which has no state, keeps the findings of a comparison in the checksums (E3) and the
+/* record-findings.c, which has no state, keeps the findings of a comparison in the checksums (E3) and the
  * list of damage (H3).  It is called with the range still locked.
  */
 
 /* True if the data of the finding may replace other data on a leg in sync. */
 static inline bool
-evidence_is_conclusive (const struct finding *f)
+findings_is_conclusive (const struct finding *f)
 {
   return f->verdict == VERDICT_PROVED ||
          (f->verdict >= VERDICT_AGREED && f->verdict <= VERDICT_CHOSEN);
@@ -26,12 +26,12 @@ evidence_is_conclusive (const struct finding *f)
 /* The data is the volume's from now on: compute its checksums, or confirm them.  SERVED: a client
  * gets the data, so no older data may come back; false if that cannot be ensured now.
  */
-extern bool evidence_learn (const struct comparison *s, const struct finding *f, bool served);
+extern bool findings_learn (const struct comparison *s, const struct finding *f, bool served);
 /* The same for N blocks of a dirty chunk that have had these DIGESTS on LEGS, all legs in sync,
  * since TICKET was taken.  A digest of 0 leaves a block out.  Sets IS_OPEN for the blocks that need
  * a comparison, and may clear their digests.
  */
-extern void evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
+extern void findings_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
                                     sector_t sector, unsigned int n, uint64_t *digests,
                                     bool *is_open);
 
@@ -39,20 +39,20 @@ extern void evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsign
  * checksum contradicts that.  Confirm their checksums; with ALL, also set the missing ones.
  * Returns how many sectors are dealt with.
  */
-extern sector_t evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
+extern sector_t findings_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs,
                                       sector_t sector, sector_t count, bool all);
 
 /* Update the list of damage.  REPAIRED: the legs that were wrong have been written again. */
-extern void evidence_list (const struct comparison *s, const struct finding *f, bool repaired);
+extern void findings_list (const struct comparison *s, const struct finding *f, bool repaired);
 /* Report data that fails its checksums, before it is taken (E8).  IS_USED: it is served or copied.
  */
-extern void evidence_report_unverified (const struct comparison *s, const struct finding *f,
+extern void findings_report_unverified (const struct comparison *s, const struct finding *f,
                                         bool is_used);
 
 /* Report blocks that are needed, and that no leg has right. */
-extern void evidence_report_lost (const struct comparison *s, const struct finding *f);
+extern void findings_report_lost (const struct comparison *s, const struct finding *f);
 /* The legs that were wrong have got the data, though they may only have had a newer write. */
-extern void evidence_note_overruled (const struct comparison *s, const struct finding *f);
+extern void findings_note_overruled (const struct comparison *s, const struct finding *f);
 
 /* reclaim.c: a resync goes from the beginning of the volume to its end.  A leg that has run out of
  * room may still hold data further on which the volume has trimmed.  That room is reclaimed first

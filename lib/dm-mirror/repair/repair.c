@@ -115,7 +115,7 @@ scans (const struct repair *r)
 static unsigned long
 find_overruled (const struct repair *r, const struct finding *f)
 {
-  if (f->wrong == 0 || !evidence_is_conclusive (f))
+  if (f->wrong == 0 || !findings_is_conclusive (f))
     return 0;
   if (r->kind == REPAIR_SCRUB)
     return r->scrub->repair ? f->wrong : 0;
@@ -141,10 +141,10 @@ make_right (struct repair *r, const struct finding *f, int *result)
   const unsigned long overruled = find_overruled (r, f);
   const unsigned long unreadable = s->bad | ((f->right & ~r->unreadable) != 0 ? r->unreadable : 0);
   const unsigned long bad =
-    evidence_is_conclusive (f) && overruled == f->wrong ? unreadable & s->legs : 0;
+    findings_is_conclusive (f) && overruled == f->wrong ? unreadable & s->legs : 0;
   const unsigned long faulty = find_faulty (r, f, overruled) | bad;
   const unsigned long at_once = equalizes (r) ? faulty : overruled | bad;
-  const unsigned long later = equalizes (r) && evidence_is_conclusive (f) ?
+  const unsigned long later = equalizes (r) && findings_is_conclusive (f) ?
                                 (overruled | (s->forced & s->legs)) & ~at_once :
                                 0;
   bool ok = at_once == 0 || repair_io_write_durably (s, f, at_once, faulty);
@@ -164,7 +164,7 @@ make_right (struct repair *r, const struct finding *f, int *result)
   if (f->verdict == VERDICT_CHOSEN)
     count_chosen (r->mirror, f);
   if ((overruled & ~faulty) != 0)
-    evidence_note_overruled (s, f);
+    findings_note_overruled (s, f);
   return ok && (overruled | bad) != 0 && overruled == f->wrong;
 }
 
@@ -224,7 +224,7 @@ settle_unread (struct repair *r, struct finding f)
     const int result = repair_part (r, f.sector, half);
     return worse_result (result, repair_part (r, f.sector + half, f.count - half));
   }
-  evidence_list (s, &f, false);
+  findings_list (s, &f, false);
   if (f.sector >= r->end || f.sector + f.count <= r->first)
     return 0;
   return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
@@ -247,17 +247,17 @@ settle (struct repair *r, struct finding *f)
       s->read & 1UL << r->scrub->from)
     compare_overrule (s, f, r->scrub->from);
   if (!scans (r) && f->wrong != 0 && (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED))
-    evidence_report_lost (s, f);
+    findings_report_lost (s, f);
   if (f->verdict == VERDICT_UNPROVED && r->kind == REPAIR_SCRUB && f->wrong != 0) {
     note_difference (r, f, f->wrong, true, false);
-    evidence_list (s, f, false);
+    findings_list (s, f, false);
     return 0;
   }
   if (f->verdict == VERDICT_UNREAD || f->verdict == VERDICT_UNPROVED)
     return settle_unread (r, *f);
   if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
     return scans (r) ? -EAGAIN : -EIO;
-  evidence_report_unverified (s, f, r->data != NULL || f->stale != 0);
+  findings_report_unverified (s, f, r->data != NULL || f->stale != 0);
 
   const bool repaired = make_right (r, f, &result);
 
@@ -268,11 +268,11 @@ settle (struct repair *r, struct finding *f)
                                                        f->wrong,
                      by_sum, repaired || f->wrong == 0);
   r->undecided += f->verdict == VERDICT_UNDECIDED ? f->count : 0;
-  evidence_list (s, f, repaired);
+  findings_list (s, f, repaired);
   /* A leg that is behind may have a write that has failed, and may leave with it. */
   if (result == 0 &&
       (repaired || (f->right & s->legs && (f->wrong == 0 || r->kind != REPAIR_SCRUB))) &&
-      !evidence_learn (s, f, r->kind == REPAIR_READ))
+      !findings_learn (s, f, r->kind == REPAIR_READ))
     result = -EIO;
   result = worse_result (result, write_stale (r, f));
   if (r->kind == REPAIR_READ && f->verdict == VERDICT_LOST)
@@ -535,7 +535,7 @@ find_open_blocks (struct repair *r, sector_t sector, sector_t count, bool *is_op
     is_open[i] = is_open[i] && digests[i] == 0;
   }
   if (ticket != DM_SUM_NO_TICKET)
-    evidence_learn_digests (m, ticket, legs, sector, n, digests, is_open);
+    findings_learn_digests (m, ticket, legs, sector, n, digests, is_open);
 }
 
 static int
@@ -670,7 +670,7 @@ repair_skip_holes (struct repair *r, sector_t sector, sector_t count)
   if ((sources & ~members_in_sync (m)) != 0 || (scans (r) && !may_scan (r, sources, sector, count)))
     count = 0; /* one that was dropped may have lost writes */
   if (count > 0 && r->kind != REPAIR_RESYNC)
-    count = evidence_learn_holes (m, ticket, sources, sector, count, scans (r));
+    count = findings_learn_holes (m, ticket, sources, sector, count, scans (r));
   range_unlock (m->ranges, &range);
   r->sources |= sources;
   return count;

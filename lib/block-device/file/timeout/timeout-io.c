@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "block-device/attend.h"
+#include "block-device/poll-devices.h"
 #include "block-device/file/timeout/timeout-private.h"
 
 static bool

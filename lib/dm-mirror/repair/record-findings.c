@@ -38,14 +38,14 @@ is_proved (const struct comparison *s, const struct finding *f)
 }
 
 bool
-evidence_learn (const struct comparison *s, const struct finding *f, bool served)
+findings_learn (const struct comparison *s, const struct finding *f, bool served)
 {
   struct dm_mirror *m = s->mirror;
   const bool replaces = f->trust != DM_SUM_UNKNOWN && !f->matches;
   struct dm_sum_entry before[COMPARE_BLOCKS];
   uint64_t sums[COMPARE_BLOCKS];
 
-  if (s->ticket == DM_SUM_NO_TICKET || !evidence_is_conclusive (f) || f->unverified ||
+  if (s->ticket == DM_SUM_NO_TICKET || !findings_is_conclusive (f) || f->unverified ||
       (f->matches && f->trust == DM_SUM_SURE))
     return true;
   /* What a client has got after a crash is the content of the block, whatever other legs have. */
@@ -120,7 +120,7 @@ open_damaged (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned
 }
 
 void
-evidence_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
+findings_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
                         unsigned int n, uint64_t *digests, bool *is_open)
 {
   const uint64_t first = sector / DM_SUM_SECTORS;
@@ -159,7 +159,7 @@ learn_zeroes (struct dm_mirror *m, uint64_t ticket, uint64_t first, uint64_t end
 
 /* A hole on one leg alone gives no checksum: a weak checksum would only take room. */
 sector_t
-evidence_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
+findings_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, sector_t sector,
                       sector_t count, bool all)
 {
   const bool alone = COUNT (legs) == 1 && legs != members_all (m);
@@ -213,7 +213,7 @@ damage_of (const struct comparison *s, const struct finding *f)
  * just been written does not prove the block right either.
  */
 void
-evidence_list (const struct comparison *s, const struct finding *f, bool repaired)
+findings_list (const struct comparison *s, const struct finding *f, bool repaired)
 {
   const enum damage_kind kind = repaired ? DAMAGE_NONE : damage_of (s, f);
   const unsigned long right = (repaired ? s->read | s->bad : f->right) & s->legs;
@@ -229,7 +229,7 @@ evidence_list (const struct comparison *s, const struct finding *f, bool repaire
  * with that data may have lost a write that was flushed just before the crash.
  */
 void
-evidence_report_unverified (const struct comparison *s, const struct finding *f, bool is_used)
+findings_report_unverified (const struct comparison *s, const struct finding *f, bool is_used)
 {
   if (f->unverified && is_used)
     unverified_add (s->mirror, UNVERIFIED_UNREAD, f->right, f->sector, f->count);
@@ -240,7 +240,7 @@ evidence_report_unverified (const struct comparison *s, const struct finding *f,
 }
 
 void
-evidence_report_lost (const struct comparison *s, const struct finding *f)
+findings_report_lost (const struct comparison *s, const struct finding *f)
 {
   mirror_damage_count_hit (s->mirror);
   members_notify (
@@ -259,7 +259,7 @@ evidence_report_lost (const struct comparison *s, const struct finding *f)
  * acknowledged write (E2), unless the journal has all writes.
  */
 void
-evidence_note_overruled (const struct comparison *s, const struct finding *f)
+findings_note_overruled (const struct comparison *s, const struct finding *f)
 {
   struct dm_mirror *m = s->mirror;
   const unsigned long kept = members_kept_cache (m);

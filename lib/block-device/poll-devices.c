@@ -7,7 +7,7 @@
 
 #include <semaphore.h>
 
-#include "block-device/attend.h"
+#include "block-device/poll-devices.h"
 
 /* If poll fails, each device is called without an event, and leaves the rest to its own thread. */
 void

@@ -8,8 +8,8 @@
  * so a slow one delays no other.
  */
 
-#ifndef DMIO_ATTEND_H
-#define DMIO_ATTEND_H
+#ifndef DMIO_POLL_DEVICES_H
+#define DMIO_POLL_DEVICES_H
 
 #include <poll.h>
 
@@ -32,4 +32,4 @@ extern void bdev_attend (struct bdev_attendance *a);
  */
 extern int bdev_start_and_wait (const struct bdev_io *io, void (*start) (struct bdev_io *io));
 
-#endif /* DMIO_ATTEND_H */
+#endif /* DMIO_POLL_DEVICES_H */

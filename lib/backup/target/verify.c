@@ -1,0 +1,78 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Compares the image of a backup with its table of digests, to find outside writes (B5). */
+
+#include <config.h>
+
+#include <sys/stat.h>
+
+#include "backup/target/target-private.h"
+#include "base/clock.h"
+
+#define RANDOM_SAMPLES 16
+
+static bool
+differs (const struct backup_metadata *m, const struct io_region *image, uint64_t index)
+{
+  return index < extents_count (m->header.extents) && m->digests[index] != DIGEST_UNKNOWN &&
+         m->digests[index] != backup_io_digest (m->task, image, m->header.extents, index);
+}
+
+static bool
+has_recorded_mtime (const struct backup_metadata *m, const struct io_region *image)
+{
+  struct stat st;
+
+  return stat (image->bdev->name, &st) == 0 && clock_nsec (st.st_mtim) == m->header.mtime;
+}
+
+bool
+backup_samples_differ (const struct backup_metadata *m, const struct io_region *image)
+{
+  const struct extents extents = m->header.extents;
+  const double stride = (double)extents_count (extents) / RANDOM_SAMPLES;
+  /* Partition tables, and superblocks on the whole device or in its first partition. */
+  const sector_t likely[] = { 0, 128, 2048, 2048 + 128, extents.volume - 1 };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (likely); i++)
+    if (differs (m, image, likely[i] / extents.each))
+      return true;
+  for (unsigned int i = 0; i < RANDOM_SAMPLES; i++)
+    if (differs (m, image, (uint64_t)((i + g_random_double ()) * stride)))
+      return true;
+  return false;
+}
+
+bool
+backup_is_suspect (const struct backup_metadata *m, const struct io_region *image)
+{
+  return m->header.state == BACKUP_CHANGED ||
+         (m->header.state != BACKUP_CONSISTENT && !bdev_is_on_server (image->bdev)) ||
+         (m->is_sidecar && !has_recorded_mtime (m, image)) || backup_samples_differ (m, image);
+}
+
+bool
+backup_verify (struct backup_metadata *m, const struct io_region *image, uint64_t *changed)
+{
+  *changed = 0;
+  for (uint64_t i = 0; i < extents_count (m->header.extents) && task_may_continue (m->task); i++)
+    if (differs (m, image, i)) {
+      backup_set_digest (m, i, DIGEST_UNKNOWN);
+      *changed += extents_sectors (m->header.extents, i) * DM_IO_SECTOR_SIZE;
+    }
+  return task_is_ok (m->task);
+}
+
+bool
+backup_is_consistent (struct backup_metadata *m, const struct io_region *image, bool full)
+{
+  uint64_t changed;
+
+  if (backup_load_table (m) && m->header.state == BACKUP_CONSISTENT &&
+      (full || backup_is_suspect (m, image)) && backup_verify (m, image, &changed) && changed > 0)
+    m->header.state = BACKUP_CHANGED;
+  return task_is_ok (m->task) && m->header.state == BACKUP_CONSISTENT;
+}
