@@ -203,6 +203,7 @@ set_name (struct params *p, const char *value, char **error)
 {
   const size_t n = replica_name_length (value);
 
+  g_free (p->name); /* a start inherits the settings twice */
   p->name = g_strdup (value);
   return (n > 0 && value[n] == '\0') ||
          refuse (error,

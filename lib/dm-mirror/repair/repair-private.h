@@ -11,8 +11,8 @@
 #include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/compare.h"
 
-/* record-findings.c, which has no state, keeps the findings of a comparison in the checksums (E3) and the
- * list of damage (H3).  It is called with the range still locked.
+/* record-findings.c, which has no state, keeps the findings of a comparison in the checksums (E3)
+ * and the list of damage (H3).  It is called with the range still locked.
  */
 
 /* True if the data of the finding may replace other data on a leg in sync. */
