@@ -39,6 +39,7 @@ struct command_context {
   bool ask;           /* stop before something known is overwritten */
   bool asked;         /* set if it has stopped for that: then the error says what is there */
   GPtrArray *remarks; /* NULL, or gets what the user has to hear: strings that g_free frees */
+  bool needs_empty;   /* --overwrite is no remedy, as for a spare */
 };
 
 /* Log a line, and append it to the remarks of CMD, which may be NULL. */

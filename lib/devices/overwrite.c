@@ -158,9 +158,10 @@ check_consent (const struct device *t, const findings *f, struct command_context
   if (cmd->overwrite)
     return true;
   if (f->foreign.uuid != NULL)
-    return spec_refuse (error, t->spec,
-                        "%s; name another place, or say --overwrite if what it holds may be lost",
-                        f->foreign.evidence);
+    return spec_refuse (error, t->spec, "%s; %s", f->foreign.evidence,
+                        cmd->needs_empty ?
+                          "empty it first if what it holds may be lost, or name another" :
+                          "name another place, or say --overwrite if what it holds may be lost");
   cmd->asked = cmd->ask && f->holds != NULL;
   if (cmd->asked)
     *error = g_strdup_printf ("%s '%s' holds %s", t->spec->what, t->spec->text, f->holds);

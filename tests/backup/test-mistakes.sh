@@ -25,7 +25,7 @@ taken_as_leg ()
     refused 'backup of mirror.*--overwrite' -m other add $target
     refused 'backup of mirror' -m other add $target,count=8192
     refused 'backup of mirror' -m other replace 0 $target
-    refused 'backup of mirror' -m other spare add $target
+    refused 'backup of mirror.*empty it first' -m other spare add $target
     refused 'backup of mirror' -m m add $target
     refused 'backup of mirror' create third $target
     dmioctl -m other add --overwrite $target

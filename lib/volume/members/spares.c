@@ -125,7 +125,7 @@ static bool
 is_fit (const struct spares *s, struct spec *spec, struct permit permit, char **error)
 {
   struct device *d = devices_try (s->v->devices, spec, permit, error);
-  struct command_context cmd = { .ask = true };
+  struct command_context cmd = { .ask = true, .needs_empty = true };
   g_autofree char *lost = NULL;
 
   if (d == NULL)
