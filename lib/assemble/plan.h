@@ -65,8 +65,8 @@ struct plan {
 
 /* FOR_EACH_PLANNED (leg, plan->legs), or (copy, plan->copies).  The array must not grow. */
 #define FOR_EACH_PLANNED(item, array)                                                              \
-  for (struct planned_##item *item = &g_array_index (array, struct planned_##item, 0);             \
-       item < &g_array_index (array, struct planned_##item, (array)->len); item++)
+  for (struct planned_##item * (item) = &g_array_index (array, struct planned_##item, 0);          \
+       (item) < &g_array_index (array, struct planned_##item, (array)->len); (item)++)
 
 /* Does no I/O: see inspected() in inspect.h.  The plan points into SEEN. */
 extern struct plan *plan_make (const struct named_members *given, struct inspections *seen);

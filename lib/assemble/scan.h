@@ -12,10 +12,9 @@
 
 #include "assemble/plan.h"
 
-/* Reads the file of state=.  *GIVEN is to be cleared in any case. */
-extern bool scan_read_named (struct named_members *given, const struct params *params,
-                             char **error);
-extern void scan_clear_named (struct named_members *given);
+/* Reads the file of state=.  *S is to be cleared in any case. */
+extern bool scan_read_named (struct named_members *s, const struct params *p, char **error);
+extern void scan_clear_named (struct named_members *s);
 
 /* Returns the plan for what is there.  With IS_FIRST it waits for a member that hangs, as long as
  * timeout= says; and with degraded=auto for disks that are still appearing.

@@ -95,7 +95,7 @@ digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
 
   if (count > DIGESTS_MAX_REQUEST)
     return EINVAL;
-  g_autofree unsigned char *buffer = g_try_malloc (STEP * UNIT);
+  unsigned char *buffer = g_try_malloc (STEP * UNIT);
   if (buffer == NULL)
     return ENOMEM;
   memset (data, 0, count);
@@ -109,6 +109,7 @@ digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
     else
       digest (bdev, at % half * UNIT, n * UNIT, at >= half, buffer, digests);
   }
+  g_free (buffer);
   return 0;
 }
 

@@ -112,13 +112,14 @@ search (const GArray *list, uint64_t first, uint64_t n, uint64_t *sums, bool *is
 void
 written_sums_get (struct written_sums *w, uint64_t first, uint64_t n, uint64_t *sums)
 {
-  g_autofree bool *is_found = g_new0 (bool, n);
+  bool *is_found = g_new0 (bool, n);
 
   memset (sums, 0, n * sizeof *sums);
   pthread_mutex_lock (&w->lock);
   search (w->newer, first, n, sums, is_found);
   search (w->older, first, n, sums, is_found);
   pthread_mutex_unlock (&w->lock);
+  g_free (is_found);
 }
 
 void

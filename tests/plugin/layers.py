@@ -4,13 +4,15 @@
 
 """layers.py SOURCE BUILD: check the structure of lib/ and plugin/, by nm on the built objects.
 
-A layer is a directory, with its FOLDERS.  A module is a header X.h with X.c and each X-*.c that has no header of its
-own; any other .c file is a module by itself.  X-private.h is part of X.  These are faults:
+A layer is a directory, with its FOLDERS.  A module is a header X.h with X.c and each X-*.c that
+has no header of its own; any other .c file is a module by itself.  X-private.h is part of X.  These
+are faults:
 
 - a call or an #include of a layer above; modules that call, or files that include, in a circle;
 - a directory with more than MOST_FILES files;
 - a name of ours that begins with nbd_, as the next libnbd may have it; nbdkit's names in lib/;
-- writable global data, exit, printing and asking in the layers of which a process can have many instances;
+- writable global data, exit, printing and asking in the layers of which a process can have many
+  instances;
 - a call that can open a member for writing, or make, rename or delete a file, beside the gate (L7).
 
 To take the address of a function, or to use a variable, counts as a call.  $CC is the compiler of

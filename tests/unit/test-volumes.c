@@ -539,11 +539,11 @@ test_own_watchdog (struct files *f, gconstpointer unused)
 static __thread time_t date_ahead;
 
 int
-clock_gettime (clockid_t clock, struct timespec *time)
+clock_gettime (clockid_t clock_id, struct timespec *tp)
 {
-  const int r = (int)syscall (SYS_clock_gettime, clock, time);
+  const int r = (int)syscall (SYS_clock_gettime, clock_id, tp);
 
-  time->tv_sec += clock == CLOCK_REALTIME ? date_ahead : 0;
+  tp->tv_sec += clock_id == CLOCK_REALTIME ? date_ahead : 0;
   return r;
 }
 
