@@ -11,6 +11,7 @@
 # shellcheck source=disks/disks.sh
 . "$srcdir/disks/disks.sh"
 requires strace strace
+export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 # that check does not work under strace
 set -x
 
 trace_start ()
