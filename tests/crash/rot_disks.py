@@ -25,12 +25,12 @@ from rot_server import PATIENCE, Programs
 
 ROOM = 80 << 20  # for label, log and checksums
 LOOP_SET_STATUS64, LOOP_GET_STATUS64 = 0x4C04, 0x4C05
-LOOP_INFO_SIZE, LOOP_INFO_OFFSET = 232, 24
+LOOP_INFO_SIZE, LOOP_INFO_SIZE_LIMIT = 232, 32
 
 
 class Disk:
     def __init__(self, name: str, size: int) -> None:
-        self.file, self.size = os.path.abspath(name + ".disk"), size
+        self.file = os.path.abspath(name + ".disk")
         self.node = Path(os.environ["DMIO_NODES"], name)
         self.data_at = 0
         with open(self.file, "wb") as file:
@@ -62,9 +62,10 @@ class Disk:
             time.sleep(0.01)
 
     def set_present(self, is_present: bool) -> None:
+        """By a size limit below one sector.  A new offset would misdirect a write in flight."""
         info = bytearray(LOOP_INFO_SIZE)
         fcntl.ioctl(self.fd, LOOP_GET_STATUS64, info)
-        struct.pack_into("Q", info, LOOP_INFO_OFFSET, 0 if is_present else self.size)
+        struct.pack_into("Q", info, LOOP_INFO_SIZE_LIMIT, 0 if is_present else 1)
         fcntl.ioctl(self.fd, LOOP_SET_STATUS64, info)
 
 

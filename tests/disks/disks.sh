@@ -48,7 +48,7 @@ unplug ()
 # pull NAME: while it may be in use.
 pull ()
 {
-  "$python" -S "$srcdir/disks/loop.py" pull "${dev[$1]}"
+  pull_disk "${dev[$1]}"
   unplug "$1"
 }
 

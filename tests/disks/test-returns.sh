@@ -96,7 +96,7 @@ for disk in a b; do
   new_disks a b
   create_on a b
   write_new data
-  "$python" -S "$srcdir/disks/loop.py" pull "${dev[a]}" "${dev[b]}"
+  pull_disk "${dev[a]}" "${dev[b]}"
   unplug a b
   plug $disk
   wait_for has_causes leg-not-in-sync log-copy-unused

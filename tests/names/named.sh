@@ -118,4 +118,10 @@ new_disk ()
   printf -v "$1" %s "$device"
 }
 
+# pull_disk DEVICE...: in one step.  A write in flight would lengthen a backing file that was emptied.
+pull_disk ()
+{
+  python3 -S "$srcdir/disks/loop.py" pull "$@"
+}
+
 mkdir legs "$DMIO_ROOT"

@@ -179,9 +179,8 @@ has_it
 plug "$c" b.disk
 dmioctl -m m wait --timeout 120
 [ "$(status m '.legs[1].spec | sub(",.*"; "")')" = "$c" ]
+pull_disk "$c"
 cp --sparse=always b.disk b.back
-truncate -s 0 b.disk
-losetup --set-capacity "$c"
 bounded qemu-io -f raw -c "write 0 4096" -c flush "$(dmioctl uri m)"
 mv b.back b.disk
 plug "$b" b.disk

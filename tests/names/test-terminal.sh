@@ -63,8 +63,7 @@ grep -F $'health: \033[32mok' screen
 typed '' status -v
 grep '^log .*2 of 2 copies in use' screen
 
-truncate -s 0 legs/two
-losetup --set-capacity "$two"
+pull_disk "$two"
 put mnt/file 0 1
 wait_for told data leg-failed 1
 wait_for sh -c "'$DMIOCTL' status | grep 'has been removed'"
