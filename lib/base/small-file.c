@@ -7,11 +7,52 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/small-file.h"
+
+static int
+read_all (int fd, size_t size, char **text, size_t *length)
+{
+  GString *bytes = g_string_sized_new (size);
+  ssize_t n;
+
+  while ((n = read (fd, bytes->str + bytes->len, size - bytes->len)) > 0)
+    g_string_set_size (bytes, bytes->len + n);
+
+  const int r = n == -1 ? -errno : 0;
+  *length = bytes->len;
+  *text = g_string_free (bytes, r < 0);
+  return r;
+}
+
+/* Only a regular file is opened: a FIFO would wait for a writer, and a device may never end. */
+int
+small_file_read (const char *path, size_t max_bytes, char **text, size_t *length)
+{
+  const int flags = O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+  struct stat st;
+
+  if (stat (path, &st) == -1)
+    return -errno;
+  if (!S_ISREG (st.st_mode))
+    return -EINVAL;
+  if ((uint64_t)st.st_size > max_bytes)
+    return -EFBIG;
+
+  int fd = open (path, flags | O_NOATIME);
+  if (fd == -1 && errno == EPERM)
+    fd = open (path, flags);
+  if (fd == -1)
+    return -errno;
+
+  const int r = read_all (fd, max_bytes, text, length);
+  close (fd);
+  return r;
+}
 
 /* GLib has no code for a quota. */
 bool

@@ -5,9 +5,11 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/small-file.h"
 #include "config/record.h"
 #include "inspect/state-file.h"
 
@@ -51,28 +53,23 @@ take_line (struct state_file *state, const char *line)
 bool
 state_file_read (const char *path, struct state_file *state, char **error)
 {
-  g_autoptr (GError) why = NULL;
   g_autofree char *text = NULL;
   g_auto (GStrv) lines = NULL;
-  struct stat st;
-  size_t length;
+  size_t length = 0;
+  const int r = path != NULL ? small_file_read (path, MAX_BYTES, &text, &length) : -ENOENT;
 
   *state = (struct state_file){
     .regions = spec_array_new (),
     .logs = spec_array_new (),
     .hardware = g_string_new (NULL),
   };
-  if (path == NULL || !g_file_test (path, G_FILE_TEST_EXISTS))
+  if (r == -ENOENT || r == -ENOTDIR || (r == 0 && length == 0))
     return true;
-  if (!g_file_test (path, G_FILE_TEST_IS_REGULAR))
+  if (r == -EINVAL)
     return refuse (error, "state=%s: is no regular file; name another", path);
-  if (stat (path, &st) == 0 && st.st_size > MAX_BYTES)
-    return refuse (error, "state=%s: holds something else; move it away, or name another", path);
-  if (!g_file_get_contents (path, &text, &length, &why))
-    return refuse (error, "state=%s: %s", path, why->message);
-  if (length == 0)
-    return true;
-  if (!g_str_has_prefix (text, STATE_FILE_VOLUME))
+  if (r < 0 && r != -EFBIG)
+    return refuse (error, "state=%s: %s", path, g_strerror (-r));
+  if (r < 0 || !g_str_has_prefix (text, STATE_FILE_VOLUME))
     return refuse (error, "state=%s: holds something else; move it away, or name another", path);
   lines = g_strsplit (text, "\n", -1);
   state->uuid = g_strdup (lines[0] + strlen (STATE_FILE_VOLUME));

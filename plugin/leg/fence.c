@@ -15,9 +15,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include <glib.h>
 
@@ -46,44 +44,25 @@ record (struct fence *fence, const struct term *term)
   return false;
 }
 
-/* Read the file, which is regular.  False after report_error. */
-static bool
-load (struct fence *fence)
-{
-  char text[FENCE_MAX_FILE + 2];
-  FILE *file = fopen (fence->path, "re");
-  size_t size = file != NULL ? fread (text, 1, FENCE_MAX_FILE + 1, file) : 0;
-  bool ok = file != NULL && !ferror (file);
-
-  if (!ok)
-    report_error ("%s: %s; make it readable, or name another file with terms=", fence->path, g_strerror (errno));
-  if (file != NULL)
-    fclose (file);
-  text[size] = '\0';
-  if (ok && (size > FENCE_MAX_FILE || strlen (text) != size || !term_parse (g_strchomp (text), &fence->highest))) {
-    report_error ("%s: holds no term, which is one line in a file of at most %d bytes; name another file with terms=, "
-                  "or move this one away if no old server of the mirror can be running", fence->path, FENCE_MAX_FILE);
-    return false;
-  }
-  return ok;
-}
-
-/* Only a regular file is opened: a FIFO would wait for a writer, and a device may never end. */
+/* False after report_error. */
 static bool
 open_file (struct fence *fence, const char *path)
 {
-  struct stat st;
-  bool exists;
+  g_autofree char *text = NULL;
+  size_t size;
+  const int r = small_file_read (path, FENCE_MAX_FILE, &text, &size);
 
-  exists = stat (path, &st) == 0;
-  if (!exists && errno == ENOENT)
+  if (r == -ENOENT || (r == 0 && strlen (text) == size && term_parse (g_strchomp (text), &fence->highest)))
     return record (fence, &fence->highest);
-  if (exists && !S_ISREG (st.st_mode)) {
+  if (r == -EINVAL)
     report_error ("%s: holds no term, since it is no regular file; name a regular file with terms=, the one that this "
                   "server had before if there is one", path);
-    return false;
-  }
-  return load (fence) && record (fence, &fence->highest);
+  else if (r == 0 || r == -EFBIG)
+    report_error ("%s: holds no term, which is one line in a file of at most %d bytes; name another file with terms=, "
+                  "or move this one away if no old server of the mirror can be running", path, FENCE_MAX_FILE);
+  else
+    report_error ("%s: %s; make it readable, or name another file with terms=", path, g_strerror (-r));
+  return false;
 }
 
 struct fence *

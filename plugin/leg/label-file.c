@@ -87,20 +87,17 @@ why_void (const struct label_file *file, GKeyFile *keys, struct block_device *bd
   return NULL;
 }
 
-/* Only a regular file is opened: a FIFO would wait for a writer. */
 static bool
 load (struct label_file *file, GKeyFile *keys)
 {
   struct replica_wish found = { .replica.id = 0 };
-  g_autoptr (GError) error = NULL;
-  g_autofree char *word = NULL;
-  struct stat st;
-  const bool exists = stat (file->path, &st) == 0;
+  g_autofree char *text = NULL, *word = NULL;
+  size_t length;
+  const int r = small_file_read (file->path, FENCE_MAX_FILE, &text, &length);
 
-  if (!exists && errno == ENOENT)
+  if (r == -ENOENT)
     return true;
-  if (exists && S_ISREG (st.st_mode) && st.st_size <= FENCE_MAX_FILE &&
-      g_key_file_load_from_file (keys, file->path, G_KEY_FILE_NONE, &error))
+  if (r == 0 && g_key_file_load_from_data (keys, text, length, G_KEY_FILE_NONE, NULL))
     word = g_key_file_get_string (keys, GROUP, "label", NULL);
   if (word != NULL && (*word == '\0' || replica_parse (word, &found))) {
     file->label = found.replica;
@@ -108,7 +105,7 @@ load (struct label_file *file, GKeyFile *keys)
   }
   report_error ("%s: %s; move it away, and the mirror compares all of what is served here",
                 file->path,
-                error != NULL && error->domain == G_FILE_ERROR ? error->message : "holds no label");
+                r == 0 || r == -EINVAL || r == -EFBIG ? "holds no label" : g_strerror (-r));
   return false;
 }
 

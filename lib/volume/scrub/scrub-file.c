@@ -6,10 +6,10 @@
 #include <config.h>
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/small-file.h"
 #include "block-device/file/timeout/timeout.h"
 #include "inspect/sidecar.h"
 #include "volume/scrub/scrub-record.h"
@@ -37,24 +37,6 @@ find_paths (struct dm_log *log)
   return paths;
 }
 
-/* Read the whole file into TEXT, of SCRUB_RECORD_MAX bytes.  Returns NULL, or why that fails. */
-static const char *
-read_text (int fd, char *text, size_t *length)
-{
-  struct stat st;
-  ssize_t n;
-
-  if (fd == -1 || fstat (fd, &st) == -1)
-    return g_strerror (errno);
-  if (!S_ISREG (st.st_mode))
-    return "it is not a regular file";
-  if (st.st_size > SCRUB_RECORD_MAX)
-    return "it has more than 1 MiB";
-  while ((n = read (fd, text + *length, SCRUB_RECORD_MAX - *length)) > 0)
-    *length += n;
-  return n == -1 ? g_strerror (errno) : NULL;
-}
-
 /* Take TEXT, unless it is of another mirror, or not newer than RECORD. */
 static void
 take (const struct scrub_files *files, const char *text, size_t length, struct scrub_record *record)
@@ -71,25 +53,18 @@ take (const struct scrub_files *files, const char *text, size_t length, struct s
 static void
 load (const struct scrub_files *files, const char *path, struct scrub_record *record)
 {
-  const int flags = O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
-  int fd = open (path, flags | O_NOATIME);
-  size_t length = 0;
+  g_autofree char *text = NULL;
+  size_t length;
+  const int r = small_file_read (path, SCRUB_RECORD_MAX, &text, &length);
 
-  if (fd == -1 && errno == EPERM)
-    fd = open (path, flags);
-  if (fd == -1 && errno == ENOENT)
-    return;
-  char *text = g_malloc (SCRUB_RECORD_MAX);
-  const char *why = read_text (fd, text, &length);
-
-  if (fd != -1)
-    close (fd);
-  if (why != NULL)
-    remark (files->owner, NULL, G_LOG_LEVEL_WARNING, "scrub file %s is ignored: %s; move it away",
-            path, why);
-  else
+  if (r == 0)
     take (files, text, length, record);
-  g_free (text);
+  else if (r != -ENOENT)
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING, "scrub file %s is ignored: %s; move it away",
+            path,
+            r == -EINVAL ? "it is not a regular file" :
+            r == -EFBIG  ? "it has more than 1 MiB" :
+                           g_strerror (-r));
 }
 
 struct scrub_files *
