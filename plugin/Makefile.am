@@ -47,6 +47,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/device.h \
 	control/exchange.c \
 	control/exchange.h \
+	control/fields.c \
 	control/frame.c \
 	control/frame.h \
 	control/message.c \

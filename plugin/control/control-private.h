@@ -29,6 +29,24 @@ extern void backup_streams_free (struct backup_streams *all);
 extern void backup_streams_add (struct backup_streams *all, struct rpc_call *call,
                                 GVariant *params);
 
+/* fields.c: What the status and the metrics are made of. */
+enum field_type { FIELD_GAUGE, FIELD_FLAG, FIELD_COUNTER, FIELD_HISTOGRAM };
+
+#define FIELD_UNKNOWN UINT64_MAX /* the metric has no sample */
+
+struct field {
+  const char *key; /* in the status; or NULL */
+  enum field_type type;
+  uint64_t value;
+  const char *metric, *help; /* or NULL */
+};
+
+/* Each returns an array of struct field, to be released. */
+extern GArray *fields_of_volume (const struct dm_mirror_status *s);
+extern GArray *fields_of_log (const struct dm_mirror_status *s);
+extern GArray *fields_of_checksums (const struct dm_mirror_status *s);
+extern GArray *fields_of_leg (const struct dm_mirror_leg_status *leg);
+
 /* status.c: The status of a mirror; an object, floating. */
 extern GVariant *status_as_variant (struct volume *volume);
 
@@ -36,9 +54,6 @@ extern GVariant *status_as_variant (struct volume *volume);
  * there was no scrub yet.  Floating.
  */
 extern GVariant *status_scrub_as_variant (struct volume *volume, bool findings);
-
-/* True if the leg is used, and its device answers. */
-extern bool status_is_reachable (const struct dm_mirror_leg_status *leg);
 
 /* metrics.c: The metrics in the text format of OpenMetrics 1.0, to be freed with g_free. */
 extern char *metrics_as_text (struct volume *volume);

@@ -20,23 +20,19 @@
 #include "volume/events.h"
 #include "volume/stats.h"
 
-#define NO_SAMPLE UINT64_MAX
-
-enum type { GAUGE, COUNTER, HISTOGRAM };
-
 struct metrics {
   GString *text;
   const char *family; /* the one that is being written */
-  enum type type;
+  enum field_type type;
   struct dm_mirror_status status;
   char **labels; /* of each of status.legs */
 };
 
 /* The end of NAME gives the unit. */
 static void
-begin_family (struct metrics *m, const char *name, enum type type, const char *help)
+begin_family (struct metrics *m, const char *name, enum field_type type, const char *help)
 {
-  static const char *const types[] = { "gauge", "counter", "histogram" };
+  static const char *const types[] = { "gauge", "gauge", "counter", "histogram" };
 
   m->family = name;
   m->type = type;
@@ -51,20 +47,13 @@ static void G_GNUC_PRINTF (3, 4) sample (struct metrics *m, uint64_t value, cons
 {
   va_list args;
 
-  g_string_append_printf (m->text, "dmio_%s%s", m->family, m->type == COUNTER ? "_total" : "");
+  g_string_append_printf (m->text, "dmio_%s%s", m->family,
+                          m->type == FIELD_COUNTER ? "_total" : "");
   va_start (args, format);
   g_string_append_vprintf (m->text, format, args);
   va_end (args);
   g_string_append_printf (m->text, " %" PRIu64 "\n", value);
 }
-
-/* A family with one sample for the volume, or for each leg. */
-struct field {
-  const char *name;
-  enum type type;
-  uint64_t value; /* for a leg, it can be NO_SAMPLE */
-  const char *help;
-};
 
 /* Returns KEY="VALUE", to be freed with g_free. */
 static char *
@@ -78,47 +67,19 @@ format_label (const char *key, const char *value)
   return g_strdup_printf ("%s=\"%s\"", key, quoted->str);
 }
 
-static unsigned int
-count_reachable (const struct dm_mirror_status *status)
-{
-  unsigned int n = 0;
-
-  for (unsigned int i = 0; i < status->log_copies_all; i++)
-    n += status->copies[i].in_use && status->copies[i].reachable;
-  return n;
-}
-
+/* A family with one sample for each of FIELDS, which are released. */
 static void
-put_volume (struct metrics *m, const struct health *health)
+put_fields (struct metrics *m, GArray *fields)
 {
-  const struct dm_mirror_status *s = &m->status;
-  const struct field fields[] = {
-    { "volume_size_bytes", GAUGE, s->size, "Size of the volume." },
-    { "quorum", GAUGE, s->quorum, "How many legs have to be in sync for a write." },
-    { "writes_refused", GAUGE, s->refusing != NULL, "1 if writes to the volume fail now." },
-    { "to_reconcile_bytes", GAUGE, s->to_reconcile,
-      "What may differ between legs, after a crash or growth." },
-    { "log_copies", GAUGE, s->log_copies_all + s->log_copies_unopened, "Copies of the log." },
-    { "log_copies_in_use", GAUGE, s->log_copies, "Copies of the log that are written." },
-    { "log_copies_reachable", GAUGE, count_reachable (s),
-      "Copies of the log that are in use, and answer." },
-    { "integrity", GAUGE, s->integrity, "1 if the mirror has checksums." },
-    { "checksum_copies", GAUGE, s->sum_copies, "Copies of the checksums that are up to date." },
-    { "checksum_copies_wanted", GAUGE, s->sum_copies_all,
-      "Copies of the checksums that there should be." },
-    { "checksums_to_fill_bytes", GAUGE, s->to_sum, "What has got no checksums yet." },
-    { "unverified_bytes", GAUGE, s->unverified,
-      "What this server has used although it did not have its checksums." },
-    { "compared_bytes", COUNTER, s->compared, "Compared between legs by resync." },
-    { "copied_bytes", COUNTER, s->copied, "Written from leg to leg by resync and repair." },
-    { "health", GAUGE, health->level, "0 ok, 1 warning, 2 critical." },
-    { "complete", GAUGE, health->complete, "1 if every leg and copy is complete and in use." },
-  };
+  for (unsigned int i = 0; i < fields->len; i++) {
+    const struct field *f = &g_array_index (fields, struct field, i);
 
-  for (size_t i = 0; i < G_N_ELEMENTS (fields); i++) {
-    begin_family (m, fields[i].name, fields[i].type, fields[i].help);
-    sample (m, fields[i].value, "%s", "");
+    if (f->metric == NULL)
+      continue;
+    begin_family (m, f->metric, f->type, f->help);
+    sample (m, f->value, "%s", "");
   }
+  g_array_unref (fields);
 }
 
 static void
@@ -139,56 +100,48 @@ put_problem (struct metrics *m, const struct health_problem *problem)
 static void
 put_problems (struct metrics *m, const struct health *health)
 {
-  begin_family (m, "problem", GAUGE, "1 for each problem that the mirror has now.");
+  begin_family (m, "health", FIELD_GAUGE, "0 ok, 1 warning, 2 critical.");
+  sample (m, health->level, "%s", "");
+  begin_family (m, "complete", FIELD_GAUGE, "1 if every leg and copy is complete and in use.");
+  sample (m, health->complete, "%s", "");
+  begin_family (m, "problem", FIELD_GAUGE, "1 for each problem that the mirror has now.");
   for (unsigned int i = 0; i < health->problems->len; i++)
     put_problem (m, health_problem (health, i));
-  begin_family (m, "damaged_bytes", GAUGE, "What is in the list of damage.");
+  begin_family (m, "damaged_bytes", FIELD_GAUGE, "What is in the list of damage.");
   for (enum damage_kind kind = DAMAGE_NONE + 1; kind < DAMAGE_KINDS; kind++)
     sample (m, m->status.damaged[kind], "{kind=\"%s\"}", damage_kind_name (kind));
 }
 
-/* Field N of LEG; after the last one, a field without a name. */
 static struct field
-leg_field (const struct dm_mirror_leg_status *leg, size_t n)
+leg_field (const struct dm_mirror_leg_status *leg, unsigned int n)
 {
-  const struct field fields[] = {
-    { "leg_state_since_seconds", GAUGE, leg->since / NSEC_PER_SEC,
-      "When that state began, since 1970." },
-    { "leg_stuck", GAUGE, leg->stuck,
-      "1 if a leg does not come back before the user does something." },
-    { "leg_reachable", GAUGE, status_is_reachable (leg), "1 if a leg is used, and answers." },
-    { "leg_oldest_request_seconds", GAUGE, leg->oldest_request / NSEC_PER_SEC,
-      "How long a request has been under way on a leg." },
-    { "leg_faults", GAUGE, leg->faults,
-      "Failures, and wrong or unreadable blocks, of a leg in 24 hours." },
-    { "leg_free_bytes", GAUGE, leg->space.size != 0 ? leg->space.free : NO_SAMPLE,
-      "What is free in the file system of a leg, if that is known." },
-    { "leg_out_of_sync_bytes", GAUGE, leg->out_of_sync, "What a leg lacks." },
-    { "leg_repaired_bytes", COUNTER, leg->repaired,
-      "What could not be read on a leg and was written again." },
-    { "leg_wrong_bytes", COUNTER, leg->wrong, "What was wrong on a leg and was written again." },
-  };
+  g_autoptr (GArray) fields = fields_of_leg (leg);
 
-  return n < G_N_ELEMENTS (fields) ? fields[n] : (struct field){ .name = NULL };
+  return g_array_index (fields, struct field, n);
 }
 
 static void
 put_legs (struct metrics *m)
 {
   const struct dm_mirror_leg_status *legs = m->status.legs;
-  struct field field;
+  g_autoptr (GArray) fields = fields_of_leg (&legs[0]);
 
-  begin_family (m, "leg_state", GAUGE, "1 for the state that a leg is in.");
+  begin_family (m, "leg_state", FIELD_GAUGE, "1 for the state that a leg is in.");
   for (unsigned int i = 0; i < m->status.num_legs; i++)
     for (enum dm_mirror_state state = 0; state < DM_MIRROR_REMOVED; state++)
       sample (m, legs[i].state == state, "{%s,dmio_leg_state=\"%s\"}", m->labels[i],
               dm_mirror_state_name (state));
-  for (size_t n = 0; (field = leg_field (&legs[0], n)).name != NULL; n++) {
-    begin_family (m, field.name, field.type, field.help);
+  for (unsigned int n = 0; n < fields->len; n++) {
+    const struct field *f = &g_array_index (fields, struct field, n);
+
+    if (f->metric == NULL)
+      continue;
+    begin_family (m, f->metric, f->type, f->help);
     for (unsigned int i = 0; i < m->status.num_legs; i++) {
-      field = leg_field (&legs[i], n);
-      if (field.value != NO_SAMPLE)
-        sample (m, field.value, "{%s}", m->labels[i]);
+      const uint64_t value = leg_field (&legs[i], n).value;
+
+      if (value != FIELD_UNKNOWN)
+        sample (m, value, "{%s}", m->labels[i]);
     }
   }
 }
@@ -235,11 +188,12 @@ put_operations (struct metrics *m, struct stats *stats, enum measure measure)
 static void
 put_requests (struct metrics *m, struct stats *stats)
 {
-  begin_family (m, "leg_request_seconds", HISTOGRAM, "How long requests of clients took on a leg.");
+  begin_family (m, "leg_request_seconds", FIELD_HISTOGRAM,
+                "How long requests of clients took on a leg.");
   put_operations (m, stats, TIMES);
-  begin_family (m, "leg_request_bytes", COUNTER, "What clients have read and written.");
+  begin_family (m, "leg_request_bytes", FIELD_COUNTER, "What clients have read and written.");
   put_operations (m, stats, BYTES);
-  begin_family (m, "leg_errors", COUNTER, "Requests of clients that failed on a leg.");
+  begin_family (m, "leg_errors", FIELD_COUNTER, "Requests of clients that failed on a leg.");
   put_operations (m, stats, ERRORS);
 }
 
@@ -259,14 +213,14 @@ put_backups (struct metrics *m, struct volume *volume)
 
   if (all->len == 0)
     return;
-  begin_family (m, "backup_age_seconds", GAUGE, "Age of the last whole image of a backup.");
+  begin_family (m, "backup_age_seconds", FIELD_GAUGE, "Age of the last whole image of a backup.");
   for (unsigned int i = 0; i < all->len; i++)
     if (b[i].instant != 0)
       put_backup (m, &b[i], b[i].age);
-  begin_family (m, "backup_whole", GAUGE, "1 if the target still has that image.");
+  begin_family (m, "backup_whole", FIELD_GAUGE, "1 if the target still has that image.");
   for (unsigned int i = 0; i < all->len; i++)
     put_backup (m, &b[i], b[i].is_whole);
-  begin_family (m, "backup_failed", GAUGE, "1 if the last backup to it has failed.");
+  begin_family (m, "backup_failed", FIELD_GAUGE, "1 if the last backup to it has failed.");
   for (unsigned int i = 0; i < all->len; i++)
     put_backup (m, &b[i], b[i].failure != NULL);
 }
@@ -286,12 +240,15 @@ metrics_as_text (struct volume *volume)
 
     labels[i] = g_strdup_printf ("leg=\"%u\",%s", leg->number, name);
   }
-  put_volume (&m, &health);
+  put_fields (&m, fields_of_volume (&m.status));
+  put_fields (&m, fields_of_log (&m.status));
+  put_fields (&m, fields_of_checksums (&m.status));
   put_problems (&m, &health);
   put_legs (&m);
   put_requests (&m, volume_stats (volume));
   put_backups (&m, volume);
-  begin_family (&m, "events", COUNTER, "What has happened, by the names of 'dmioctl events'.");
+  begin_family (&m, "events", FIELD_COUNTER,
+                "What has happened, by the names of 'dmioctl events'.");
   for (enum notice_kind kind = 0; kind < NOTICE_KINDS; kind++)
     sample (&m, events_count (volume_events (volume), kind), "{event=\"%s\"}", notice_name (kind));
   health_clear (&health);

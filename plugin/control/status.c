@@ -11,7 +11,6 @@
 
 #include <glib.h>
 
-#include "base/clock.h"
 #include "control/clients.h"
 #include "control/control-private.h"
 #include "control/device.h"
@@ -57,10 +56,18 @@ work_as_variant (struct stats *stats, unsigned int slot, enum stats_op op)
   return g_variant_builder_end (&object);
 }
 
-bool
-status_is_reachable (const struct dm_mirror_leg_status *leg)
+/* Releases FIELDS. */
+static void
+put_fields (GVariantBuilder *object, GArray *fields)
 {
-  return (leg->state == DM_MIRROR_IN_SYNC || leg->state == DM_MIRROR_RECOVERING) && !leg->unreachable;
+  for (unsigned int i = 0; i < fields->len; i++) {
+    const struct field *f = &g_array_index (fields, struct field, i);
+
+    if (f->key != NULL)
+      message_put (object, f->key,
+                   f->type == FIELD_FLAG ? g_variant_new_boolean (f->value != 0) : g_variant_new_uint64 (f->value));
+  }
+  g_array_unref (fields);
 }
 
 static GVariant *
@@ -86,19 +93,12 @@ leg_as_variant (struct volume *volume, const struct dm_mirror_leg_status *leg, u
   message_put (&object, "spec", message_name (leg->name));
   message_put (&object, "state",
        g_variant_new_string (dm_mirror_state_name (leg->state)));
-  message_put (&object, "out_of_sync", g_variant_new_uint64 (leg->out_of_sync));
   message_put (&object, "progress", g_variant_new_double (progress (leg)));
   message_put (&object, "since", message_time (leg->since));
   message_put (&object, "reason", message_string (leg->reason));
   message_put (&object, "labelled", g_variant_new_boolean (volume_is_labelled (volume, leg->slot)));
-  message_put (&object, "by_user", g_variant_new_boolean (leg->by_user));
-  message_put (&object, "stuck", g_variant_new_boolean (leg->stuck));
+  put_fields (&object, fields_of_leg (leg));
   message_put (&object, "replaces", number_or_null (leg->replaces));
-  message_put (&object, "repaired", g_variant_new_uint64 (leg->repaired));
-  message_put (&object, "wrong", g_variant_new_uint64 (leg->wrong));
-  message_put (&object, "reachable", g_variant_new_boolean (status_is_reachable (leg)));
-  message_put (&object, "oldest_request", g_variant_new_uint64 (leg->oldest_request / NSEC_PER_SEC));
-  message_put (&object, "faults", g_variant_new_uint64 (leg->faults));
   message_put (&object, "reads", work_as_variant (stats, leg->slot, STATS_READS));
   message_put (&object, "writes", work_as_variant (stats, leg->slot, STATS_WRITES));
   message_put (&object, "flushes", work_as_variant (stats, leg->slot, STATS_FLUSHES));
@@ -139,9 +139,7 @@ log_as_variant (const struct dm_mirror_status *status)
   for (i = 0; i < status->log_copies_all; i++)
     g_variant_builder_add_value (&places,
                                  copy_as_variant (&status->copies[i]));
-  message_put (&object, "copies", g_variant_new_uint32 (status->log_copies));
-  message_put (&object, "all", g_variant_new_uint32 (status->log_copies_all + status->log_copies_unopened));
-  message_put (&object, "majority", g_variant_new_boolean (status->log_voters != 0));
+  put_fields (&object, fields_of_log (status));
   message_put (&object, "places", g_variant_builder_end (&places));
   return g_variant_builder_end (&object);
 }
@@ -153,11 +151,7 @@ integrity_as_variant (const struct dm_mirror_status *status)
 
   if (!status->integrity)
     return message_null ();
-  message_put (&object, "copies", g_variant_new_uint32 (status->sum_copies));
-  message_put (&object, "all", g_variant_new_uint32 (status->sum_copies_all));
-  message_put (&object, "to_fill", g_variant_new_uint64 (status->to_sum));
-  message_put (&object, "lost", g_variant_new_uint64 (status->lost));
-  message_put (&object, "unverified", g_variant_new_uint64 (status->unverified));
+  put_fields (&object, fields_of_checksums (status));
   return g_variant_builder_end (&object);
 }
 
@@ -327,18 +321,6 @@ put_record (GVariantBuilder *object, struct volume *volume)
   message_put (object, "settings", g_variant_builder_end (&settings));
 }
 
-static unsigned int
-count_old_servers (const struct dm_mirror_status *status)
-{
-  unsigned int n = 0;
-
-  for (unsigned int i = 0; i < status->num_legs; i++)
-    n += status->legs[i].old_server;
-  for (unsigned int i = 0; i < status->log_copies_all; i++)
-    n += status->copies[i].old_server;
-  return n;
-}
-
 static GVariant *
 missing_features_as_variant (struct dm_log *log)
 {
@@ -365,23 +347,12 @@ status_as_variant (struct volume *volume)
   dm_mirror_get_status (mirror, &status);
   message_put (&object, "uuid", message_string (status.uuid));
   message_put (&object, "term", g_variant_new_uint64 (volume_term (volume)));
-  message_put (&object, "size", g_variant_new_uint64 (status.size));
-  message_put (&object, "chunk_size", g_variant_new_uint64 (status.chunk));
-  message_put (&object, "quorum", g_variant_new_uint32 (status.quorum));
-  message_put (&object, "old_servers", g_variant_new_uint32 (count_old_servers (&status)));
+  put_fields (&object, fields_of_volume (&status));
   message_put (&object, "missing_features", missing_features_as_variant (volume_log (volume)));
   message_put (&object, "legs", legs_as_variant (volume, &status));
-  message_put (&object, "in_sync", g_variant_new_uint32 (status.in_sync));
-  message_put (&object, "degraded",
-       g_variant_new_boolean (status.in_sync < status.num_legs));
   message_put (&object, "mirrored",
        g_variant_new_boolean (dm_mirror_is_in_sync (mirror)));
   message_put (&object, "writes_refused", message_string (status.refusing));
-  message_put (&object, "to_reconcile", g_variant_new_uint64 (status.to_reconcile));
-  message_put (&object, "compared", g_variant_new_uint64 (status.compared));
-  message_put (&object, "written", g_variant_new_uint64 (status.copied));
-  message_put (&object, "rate", g_variant_new_uint64 (status.rate));
-  message_put (&object, "rate_limit", g_variant_new_uint64 (status.rate_limit));
   message_put (&object, "paused", g_variant_new_boolean (dm_mirror_is_paused (mirror)));
   message_put (&object, "log", log_as_variant (&status));
   message_put (&object, "integrity", integrity_as_variant (&status));
