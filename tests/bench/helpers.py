@@ -17,6 +17,7 @@ SHARED = ["-shared", "-fPIC"]
 PROGRAMS = {
     "load": ([], ["libnbd", "glib-2.0"]),
     "floor": (SHARED, ["nbdkit"]),
+    "floor-direct": (SHARED, ["nbdkit"]),
     "count-syncs": (SHARED, []),
 }
 

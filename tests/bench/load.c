@@ -14,25 +14,37 @@
  * The random order is always the same.  A run begins at position FIRST in it, by default anywhere.  The third number
  * printed is the position after its last request: a run that begins there repeats no place before the pass is over.
  *
+ * In place of the URI there can be the path of a block device, which gets direct I/O.
+ *
  * With randflushedwrite, DEPTH is 1, and each write is followed by a flush.
  *
  * fio can do the same, but needs 0.3 s to begin and end.  On a noisy machine only many rounds of far less than that
  * give a steady figure.
  */
 
+#define _GNU_SOURCE
+
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <linux/aio_abi.h>
 
 #include <glib.h>
 #include <libnbd.h>
 
 #define RAMP_USEC 10000         /* of a load for some SECONDS, not counted: the server is starting its threads */
 
-static struct nbd_handle *nbd;
+static struct nbd_handle *nbd;  /* NULL for a block device */
+static int device;
+static aio_context_t aio;
 static bool is_write, is_random, is_flushed;
 static uint64_t bytes, depth, stride, places, first, sent, answered;
 static void **buffers;          /* the first depth - (sent - answered) are free */
@@ -48,7 +60,7 @@ static void
 check (int64_t r)
 {
   if (r == -1) {
-    fprintf (stderr, "load: %s\n", nbd_get_error ());
+    fprintf (stderr, "load: %s\n", nbd != NULL ? nbd_get_error () : strerror (errno));
     exit (EXIT_FAILURE);
   }
 }
@@ -96,9 +108,25 @@ send_one (void)
   uint64_t offset = next_offset ();
   void *buffer = buffers[depth - (++sent - answered)];
   const nbd_completion_callback done = { .callback = on_answer, .user_data = buffer };
+  struct iocb iocb = {
+    .aio_data = (uintptr_t) buffer, .aio_lio_opcode = is_write ? IOCB_CMD_PWRITE : IOCB_CMD_PREAD, .aio_fildes = device,
+    .aio_buf = (uintptr_t) buffer, .aio_nbytes = bytes, .aio_offset = offset,
+  };
 
-  check (is_write ? nbd_aio_pwrite (nbd, buffer, bytes, offset, done, 0) :
+  check (nbd == NULL ? syscall (SYS_io_submit, aio, 1, &(struct iocb *) { &iocb }) :
+         is_write ? nbd_aio_pwrite (nbd, buffer, bytes, offset, done, 0) :
          nbd_aio_pread (nbd, buffer, bytes, offset, done, 0));
+}
+
+static void
+await_device (void)
+{
+  struct io_event events[64];
+  const long n = syscall (SYS_io_getevents, aio, 1, G_N_ELEMENTS (events), events, NULL);
+
+  check (n == -1 && errno != EINTR ? -1 : 0);
+  for (long i = 0; i < n; i++)
+    on_answer ((void *) (uintptr_t) events[i].data, &(int) { (uint64_t) events[i].res == bytes ? 0 : EIO });
 }
 
 /* Until that time, or until so many requests have been answered since the start. */
@@ -108,10 +136,12 @@ run (gint64 until, uint64_t requests)
   while (answered < requests && (until == G_MAXINT64 || (g_get_monotonic_time () < until && !stopped))) {
     while (sent - answered < depth && sent < requests)
       send_one ();
-    if (sent > answered)
+    if (sent > answered && nbd == NULL)
+      await_device ();
+    else if (sent > answered)
       check (nbd_poll (nbd, -1));
     if (is_flushed && sent == answered)
-      check (nbd_flush (nbd, 0));
+      check (nbd != NULL ? nbd_flush (nbd, 0) : fdatasync (device));
   }
 }
 
@@ -121,12 +151,18 @@ prepare (const char *uri)
   int byte = g_random_int_range (1, 128);
   uint64_t i;
 
-  nbd = nbd_create ();
-  check (nbd == NULL ? -1 : nbd_connect_uri (nbd, uri));
-  places = nbd_get_size (nbd) / stride;
+  if (*uri == '/') {
+    check (device = open (uri, O_RDWR | O_DIRECT));
+    check (syscall (SYS_io_setup, depth, &aio));
+  }
+  else {
+    nbd = nbd_create ();
+    check (nbd == NULL ? -1 : nbd_connect_uri (nbd, uri));
+  }
+  places = (nbd != NULL ? nbd_get_size (nbd) : lseek (device, 0, SEEK_END)) / stride;
   buffers = g_new (void *, depth);
   for (i = 0; i < depth; i++)
-    buffers[i] = memset (g_malloc (bytes), byte, bytes);
+    buffers[i] = memset (aligned_alloc (4096, bytes), byte, bytes);
 }
 
 int
@@ -160,6 +196,6 @@ main (int argc, char **argv)
   printf ("%" PRIu64 " %.6f %" PRIu64 "\n", answered - before,
           (double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC, first + sent);
   run (G_MAXINT64, sent);
-  check (nbd_shutdown (nbd, 0));
+  check (nbd != NULL ? nbd_shutdown (nbd, 0) : 0);
   return EXIT_SUCCESS;
 }

@@ -4,6 +4,8 @@
 
 """Load a server with load.c, and say how it did."""
 
+import os
+import stat
 import subprocess
 from collections import namedtuple
 
@@ -24,7 +26,8 @@ Figures = namedtuple("Figures", "requests iops bandwidth latency cost peak follo
 
 def start_load(server, load, seconds, directory):
     """A context manager for the process."""
-    argv = [helpers.path["load"], uri(server.socket), load.rw, load.size, load.depth, load.stride or load.size,
+    target = server.socket if stat.S_ISBLK(os.stat(server.socket).st_mode) else uri(server.socket)
+    argv = [helpers.path["load"], target, load.rw, load.size, load.depth, load.stride or load.size,
             seconds, load.requests] + ([] if load.first is None else [load.first])
     return child([str(each) for each in argv], directory, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 

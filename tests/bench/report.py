@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 from helpers import HERE
-from rounds import compare, judge, spread
+from rounds import STEADY, compare, judge, spread
 from servers import SERVER_TIMEOUT, Failure, file_system, private_directory
 
 WIDTH = 48                      # of the table's first column
@@ -98,23 +98,23 @@ class Table:
     def columns(what, median, interval, rounds, aim):
         return ("%-*s  %10s  %-20s  %6s  %s" % (WIDTH, what, median, interval, rounds, aim)).rstrip()
 
-    def figures(self, name, figure, values, comparisons, exact=False, fixed=False):
+    def figures(self, name, figure, values, comparisons, exact=False, fixed=False, steady=STEADY):
         """values: peer name -> one of each round.  exact: they are counted, and not timed.  fixed: see judge."""
         progress("")
         print(name)
         for comparison in comparisons:
-            self.comparison(name, comparison, compare(comparison, values), UNITS[figure], exact, fixed)
+            self.comparison(name, comparison, compare(comparison, values), UNITS[figure], exact, fixed, steady)
         print("  " + ", ".join("%s %s" % (peer, UNITS[figure] % statistics.median(rounds))
                                for peer, rounds in values.items()), flush=True)
 
-    def comparison(self, name, comparison, rounds, unit, exact, fixed):
+    def comparison(self, name, comparison, rounds, unit, exact, fixed, steady):
         what, median, aim = comparison.peer, statistics.median(rounds), comparison.aim
         if comparison.over is not None:
             what, unit = "%s / %s" % (what, comparison.over), "%.3f"
         ends = (min(rounds), max(rounds)) if exact else spread(rounds)
         verdict = ""
         if aim is not None:
-            verdict = judge(rounds, aim, exact, fixed)
+            verdict = judge(rounds, aim, exact, fixed, steady)
             self.aims.append(("%s: %s" % (name, what), verdict))
             verdict = "%s %g  %s" % (aim.sign, aim.bound, verdict)
         print(self.columns("  " + what, unit % median, "..".join(unit % each for each in ends), len(rounds), verdict))

@@ -50,12 +50,12 @@ def spread(rounds):
     return ordered[outside], ordered[-1 - outside]
 
 
-def is_steady(rounds):
+def is_steady(rounds, steady=STEADY):
     low, high = spread(rounds)
-    return len(rounds) >= FEWEST and high - low <= STEADY * statistics.median(rounds)
+    return len(rounds) >= FEWEST and high - low <= steady * statistics.median(rounds)
 
 
-def judge(rounds, aim, exact, fixed=False):
+def judge(rounds, aim, exact, fixed=False, steady=STEADY):
     """exact: the figures are counted, and not timed; then each of them has to meet the aim.
     fixed: the number of rounds was given, so they need not be steady.
     """
@@ -64,29 +64,31 @@ def judge(rounds, aim, exact, fixed=False):
 
     if exact:
         return "met" if all(map(meets, rounds)) else "MISSED"
-    if not fixed and not is_steady(rounds):
+    if not fixed and not is_steady(rounds, steady):
         return "not steady"
     met = meets(statistics.median(rounds))
     close = any(meets(end) != met for end in spread(rounds))
     return ("met" if met else "MISSED") + (", narrowly" if close else "")
 
 
-def in_turn(measures, comparisons, options):
+def in_turn(measures, comparisons, options, steady=None):
     """measures: peer -> function that gives a figure.  Returns peer -> a figure of each round.
 
     After the first rounds only those peers go on whose comparison has an aim and is not steady yet.  The order is turned
     round each time, as it matters who comes first.
+
+    steady: the widest spread, if it is not STEADY; then all comparisons have to reach that, also those without an aim.
     """
     values = {peer: [] for peer in measures}
     peers, end = list(measures), time.monotonic() + options.limit
-    aimed = [each for each in comparisons if each.aim is not None]
+    aimed = [each for each in comparisons if each.aim is not None or steady]
     n = 0
     while peers and (n < FEWEST_LATE or time.monotonic() < end):
         for peer in peers[::-1] if n % 2 else peers:
             values[peer].append(measures[peer]())
         n += 1
         if n >= FEWEST:
-            aimed = [each for each in aimed if not is_steady(compare(each, values))]
+            aimed = [each for each in aimed if not is_steady(compare(each, values), steady or STEADY)]
             peers = [peer for peer in peers if any(peer in (each.peer, each.over) for each in aimed)]
     return values
 

@@ -10,7 +10,6 @@ files in memory better.  The servers behind are reached by Unix sockets, or by T
 
 import argparse
 import os
-import socket
 import time
 from contextlib import ExitStack
 from functools import partial
@@ -18,6 +17,7 @@ from urllib.parse import quote
 
 import cases
 from load import Load, measure
+from named import HOST, free_port
 from report import Table, progress
 from rounds import Comparison, at_least, in_turn
 from servers import (BLOCK, SERVER_TIMEOUT, Failure, MiB, Server, changed_blocks, check_alive,
@@ -25,19 +25,12 @@ from servers import (BLOCK, SERVER_TIMEOUT, Failure, MiB, Server, changed_blocks
 
 VOLUME = 64 * MiB
 LOG = 32 * MiB
-HOST = "127.0.0.1"
 WARM = Load("write", BLOCK, 32, requests=VOLUME // MiB, stride=MiB)
 
 # With the aim against quorum.
 LOADS = [(Load("randwrite", BLOCK, 1, name="randwrite-4k-d1"), at_least(1.1)),
          (Load("randwrite", BLOCK, 32, name="randwrite-4k-d32"), at_least(1.5)),
          (Load("write", MiB, 8, name="write-1m-d8"), None)]
-
-
-def free_port() -> str:
-    with socket.socket() as s:
-        s.bind((HOST, 0))
-        return str(s.getsockname()[1])
 
 
 def legs_of(peer: str) -> list[str]:
