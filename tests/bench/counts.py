@@ -51,17 +51,21 @@ def counting_calls() -> Iterator[list[float]]:
 
 
 def count(work: Callable[[], float], directory: str) -> list[float]:
-    """WORK returns its number of requests.  The disk is that of DIRECTORY.  Its bytes include what
-    WORK leaves in the page cache; the other counts do not include writing that.
+    """WORK returns its number of requests, and runs once more before, to warm up.  The disk is that
+    of DIRECTORY.  Its bytes include what WORK leaves in the page cache.
     """
     os.sync()
+    first = read_totals(directory)
+    warming = work()
     with counting_calls() as calls:
         before = read_totals(directory)
         requests = work()
         after = read_totals(directory)
     os.sync()
-    after[1], after[3] = calls[0], read_totals(directory)[3]
-    return [(end - begin) / requests for begin, end in zip(before, after)]
+    after[1] = calls[0]
+    counts = [(end - begin) / requests for begin, end in zip(before, after)]
+    counts[3] = (read_totals(directory)[3] - first[3]) / (warming + requests)
+    return counts
 
 
 def print_counts(counts: dict[str, list[float]]) -> None:

@@ -8,7 +8,6 @@ With --before, the dmioctl and plugins of that build take part, too.
 """
 
 import argparse
-import os
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -29,7 +28,10 @@ from servers import BLOCK, MiB, Server, held, private_directory, serve
 
 GiB = 1024 * MiB
 STEADY = 0.1  # the widest interval, as a part of the ratio
-COUNTED_SECONDS = 1
+COUNTED_SECONDS = 0.5
+# The first write to a clean chunk costs more.  The peers warm up in turn, as chunks soon get clean.
+WARM_ROUNDS, WARM_SECONDS = 4, 0.25
+FILLED = 256 * MiB
 
 LOADS = {
     "write-4k-d1": Load("randwrite", BLOCK, 1),
@@ -99,7 +101,7 @@ def on_files(size: int, s: Setting) -> list[Server]:
 
 
 def on_filled_files(s: Setting) -> list[Server]:
-    return s.fill(on_files(GiB // 2, s), GiB // 2)
+    return s.fill(on_files(FILLED, s), FILLED)
 
 
 def on_disks(s: Setting) -> list[Server]:
@@ -107,39 +109,39 @@ def on_disks(s: Setting) -> list[Server]:
         return [s.stack.enter_context(loop_device(path)) for path in s.files(peer, size)]
 
     mounts.check_possible({})
-    size = GiB // 2
+    size = FILLED
     floor = [helpers.path["floor-direct"], *disks("floor", size)]
     return s.fill([*(host.create("m", f"--size={size}", *flags_of(host), *disks(host.name, GiB))
                      for host in s.hosts("no checksums")),
                    s.serve("floor", lambda socket: cases.nbdkit(socket) + floor)], size)
 
 
-def quorum_with_tls(s: Setting, key: Path, size: int) -> Server:
+def quorum_with_tls(s: Setting, name: str, key: Path, size: int) -> Server:
     """Over three file servers of nbdkit with one thread each, which is their quicker setting."""
     ports = []
-    for path in s.files("quorum", size, 3):
+    for path in s.files(name, size, 3):
         home = Path(path).with_suffix("")
         home.mkdir()
-        ports.append(serve_machine(s.stack, home, "-t", "1", "--tls=require", f"--tls-psk={key}",
-                                   "file", path).socket)
+        ports.append(serve_machine(s.stack, home, "AES" in name, "-t", "1", "--tls=require",
+                                   f"--tls-psk={key}", "file", path).socket)
     shutil.copy(key, Path(s.directory, "keys.psk"))
     user = key.read_text().partition(":")[0]
     command = cases.quorum(
         ["driver=nbd", "server.type=inet", f"server.host={HOST}", "server.port=%s", "tls-creds=tls"],
         "--object", f"tls-creds-psk,id=tls,endpoint=client,dir={s.directory},username={user}")
-    return s.serve("quorum", lambda socket: command(None, socket, ports))
+    return s.serve(name, lambda socket: command(None, socket, ports))
 
 
 def on_machines(s: Setting) -> list[Server]:
     hosts, size = s.hosts(), 4 * GiB
     return [*(host.create_on(host.start_machines(3), "m", f"--size={size}") for host in hosts),
-            quorum_with_tls(s, hosts[0].key, size)]
+            *(quorum_with_tls(s, name, hosts[0].key, size) for name in ("quorum", "quorum AES"))]
 
 
 def attached(s: Setting) -> list[Server]:
     """The floor is nbdfuse and a loop device straight before a server like that of dmio."""
     mounts.check_possible({})
-    servers, size = [], GiB // 2
+    servers, size = [], FILLED
     for host in s.hosts("floor"):
         server, = s.fill([host.create("m", *s.files(host.name, size))], size)
         device = (s.stack.enter_context(mounts.as_device(server, s.directory))
@@ -152,11 +154,11 @@ def compare(name: str, measures: dict[str, Measure], comparisons: list[Compariso
             table: Table) -> None:
     def rate(peer: str) -> float:
         progress(f"{name} {peer}")
-        os.sync()  # what the last peer has left in the page cache
         return measures[peer](s.options.seconds)[1]
 
-    for each in measures.values():  # first writes to a chunk or a page cost more
-        each(COUNTED_SECONDS)
+    for _ in range(WARM_ROUNDS):
+        for each in measures.values():
+            each(WARM_SECONDS)
     rates = in_turn({peer: partial(rate, peer) for peer in measures}, comparisons, s.options, STEADY)
     table.figures(name, "iops", rates, comparisons, steady=STEADY)
     print_counts({peer: count(lambda: each(COUNTED_SECONDS)[0], s.directory)

@@ -35,10 +35,20 @@ def free_port() -> str:
         return str(s.getsockname()[1])
 
 
-def serve_machine(stack: ExitStack, home: Path, *arguments: str) -> Server:
+def choose_ciphers(path: Path) -> str:
+    """As dmio-leg.service does.  Returns the setting for the environment."""
+    setting = f"GNUTLS_SYSTEM_PRIORITY_FILE={path}"
+    script = re.findall(r"(?m)^ExecStartPre=/bin/sh -c '(.*)'", LEG_UNIT.read_text())[0]
+    run("env", setting, "sh", "-c", script.replace("$$", "$"))
+    return setting
+
+
+def serve_machine(stack: ExitStack, home: Path, prefers_aes: bool, *arguments: str) -> Server:
     """An nbdkit on TCP.  The socket of the result is its port."""
     port, pid_file, said = free_port(), home.with_suffix(".pid"), home.with_suffix(".log")
-    argv = ["nbdkit", "-f", "--exit-with-parent", "-P", pid_file, "-i", HOST, "-p", port, *arguments]
+    argv = ["env", choose_ciphers(home.with_suffix(".ciphers"))] if prefers_aes else []
+    argv += ["nbdkit", "-f", "--exit-with-parent", "-P", str(pid_file), "-i", HOST, "-p", port,
+             *arguments]
     with said.open("wb") as log:
         process = stack.enter_context(child(argv, home, stdout=log, stderr=log))
     server = Server(home.name, process, port, said, ())
@@ -81,15 +91,15 @@ class Host:
         return device
 
     def start_machines(self, count: int) -> list[Server]:
-        """With the threads and the TLS of dmio-leg.service."""
+        """With the threads and the TLS of dmio-leg.service; that of "before" chose no cipher."""
         threads = re.findall(r"(?m)^ExecStart=.* -t (\d+)", LEG_UNIT.read_text())[0]
         self.dmioctl("keygen")
         machines = []
         for home in (self.root / f"machine-{n}" for n in range(count)):
             home.mkdir()
             machines.append(serve_machine(
-                self.stack, home, "-t", threads, "--tls=require", f"--tls-psk={self.key}",
-                str(self.plugins / "nbdkit-dmio-leg-plugin.so"), "dir=."))
+                self.stack, home, self.name != "before", "-t", threads, "--tls=require",
+                f"--tls-psk={self.key}", str(self.plugins / "nbdkit-dmio-leg-plugin.so"), "dir=."))
         return machines
 
     def create_on(self, machines: list[Server], mirror: str, *arguments: str) -> Server:
