@@ -255,12 +255,15 @@ nbdev_start (struct bdev_io *io)
     return;
   pthread_mutex_lock (&nbd->lock);
   err = start_thread (nbd);
-  while ((io = take_inbox (nbd)) != NULL)
+  while ((io = take_inbox (nbd)) != NULL) {
+    nbd->gathers = g_str_has_prefix (nbd->uri, "nbds://");
     for (; io != NULL; io = next) {
       next = io->next;
       nbdev_loan_ask (nbd, io == own ? own : NULL);
       begin (nbd, io, err);
     }
+    nbdev_uncork (nbd);
+  }
   if (own != NULL && nbd->loan.borrower == own && nbdev_loan_go_on (nbd, &own->attendance->fds[2 * own->attendance->n]))
     own->attendance->bdevs[own->attendance->n++] = &nbd->common;
   if (has_to_wake (nbd))

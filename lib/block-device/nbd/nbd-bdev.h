@@ -140,6 +140,8 @@ struct nbdev {
   bool polling;                 /* the owner thread is in poll, */
   short polled[NBD_CONNECTIONS]; /* for these events of each connection, */
   uint64_t polled_until;        /* until this time at most (clock_now) */
+  bool gathers;                 /* nbdev_start is sending over TLS: see nbdev_uncork */
+  unsigned int corked;          /* bit set of the connections that it has corked */
   bool readable;                /* the last poll found something to read */
   uint64_t overdue_since;       /* clock_now when a command was first found late; or 0 */
 
@@ -234,6 +236,11 @@ extern void nbdev_commands_init (struct nbdev *nbd);
  * end it.
  */
 extern void nbdev_run_io (struct nbdev *nbd, struct bdev_io *io);
+
+/* With TLS, libnbd sends the header and the data of a write as a packet each, and each wakes the server.  So while
+ * nbd->gathers, a connection that gets a write is corked, until this function is called.
+ */
+extern void nbdev_uncork (struct nbdev *nbd);
 
 /* Go on with the operations in nbd->waiting. */
 extern void nbdev_run_waiting (struct nbdev *nbd);

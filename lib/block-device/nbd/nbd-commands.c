@@ -20,6 +20,8 @@
 #include <config.h>
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 
 #include <glib.h>
@@ -369,6 +371,23 @@ is_fast (const struct nbdev *nbd, const struct bdev_io *io)
   return io->flags & BDEV_FAST_ZERO && nbd->common.zeroes_may_fill;
 }
 
+static void
+set_cork (struct nbdev *nbd, unsigned int i, int on)
+{
+  if (!(nbd->corked & 1U << i) == !on)
+    return;
+  nbd->corked ^= 1U << i;
+  setsockopt (nbd->connections.fds[i], IPPROTO_TCP, TCP_CORK, &on, sizeof on);
+}
+
+void
+nbdev_uncork (struct nbdev *nbd)
+{
+  nbd->gathers = false;
+  while (nbd->corked != 0)
+    set_cork (nbd, __builtin_ctz (nbd->corked), false);
+}
+
 /* Send one command for the next part of the operation's data.  False if it has to
  * wait until that can be done.
  */
@@ -395,6 +414,8 @@ send_data (struct nbdev *nbd, struct bdev_io *io)
     return false;
   }
   length = c->length;
+  if (nbd->gathers && io->op == DM_IO_WRITE)
+    set_cork (nbd, c->connection, true);
   if (!sent (nbd, c, call_libnbd (nbd, c)))
     return false;
   advance (io, length);

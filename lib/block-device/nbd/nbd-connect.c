@@ -298,7 +298,7 @@ connect_others (struct nbdev_attempt *a)
   struct nbdev_connections *c = &a->connections;
   struct nbdev_export export;
 
-  while (c->export.can.multi_conn && c->n < NBD_FIRST_CONNECTIONS) {
+  while (c->export.can.multi_conn && c->n < nbdev_first_connections (&c->export)) {
     if (!connect_one (a))
       break;
     if (describe (c->nbd[c->n - 1], &export) != NULL ||

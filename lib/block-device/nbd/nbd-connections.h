@@ -41,9 +41,8 @@ extern bool nbdev_same_export (const struct nbdev_export *a,
 
 /* All connections to one export.  Each shows the same export, and any can be
  * used for any command.  There is more than one only if the server allows that
- * (can.multi_conn).  An attempt makes NBD_FIRST_CONNECTIONS; nbd-spread.c adds more.
+ * (can.multi_conn).  An attempt makes nbdev_first_connections; for a leg server nbd-spread.c adds more.
  */
-#define NBD_FIRST_CONNECTIONS 4
 #define NBD_CONNECTIONS 16
 struct nbdev_connections {
   unsigned int n;
@@ -53,6 +52,13 @@ struct nbdev_connections {
   struct nbdev_export export;
   uint64_t made_at;             /* clock_now when the first was ready */
 };
+
+/* A leg server has many volumes, and threads for each connection.  With two, a flush holds up no write. */
+static inline unsigned int
+nbdev_first_connections (const struct nbdev_export *export)
+{
+  return export->is_leg_server ? 2 : 4;
+}
 
 /* Tell the server that the client disconnects, and close the connections.  No
  * command may be in flight.

@@ -66,7 +66,7 @@ nbdev_spread_choose (struct nbdev *nbd, uint64_t now)
   for (unsigned int i = 1; i < nbd->connections.n && load_of (nbd, best) >= PACKED; i++)
     if (load_of (nbd, i) < load_of (nbd, best))
       best = i;
-  if (is_on_disk (nbd, best) && nbd->connections.n < NBD_CONNECTIONS &&
+  if (nbd->claim != NULL && load_of (nbd, best) >= PACKED && nbd->connections.n < NBD_CONNECTIONS &&
       nbd->export.can.multi_conn && now >= s->retry_at)
     s->wants_more = true;
   s->lag[best] = 0;
@@ -123,7 +123,7 @@ do_without (struct nbdev *nbd, const char *why)
 static bool
 may_join (const struct nbdev_connections *own, const struct nbdev_connections *more)
 {
-  return more->n == NBD_FIRST_CONNECTIONS && nbdev_same_export (&own->export, &more->export) &&
+  return more->n == nbdev_first_connections (&own->export) && nbdev_same_export (&own->export, &more->export) &&
          more->export.report.cache == own->export.report.cache &&
          term_judge (&own->export.report.term, &more->export.report.term) == TERM_SERVE;
 }
@@ -164,7 +164,7 @@ close_last_at (const struct nbdev *nbd)
 {
   const unsigned int n = nbd->connections.n;
 
-  if (n <= NBD_FIRST_CONNECTIONS || nbd->in_flight[n - 1] > 0 || nbd->probing & 1U << (n - 1))
+  if (n <= nbdev_first_connections (&nbd->connections.export) || nbd->in_flight[n - 1] > 0 || nbd->probing & 1U << (n - 1))
     return UINT64_MAX;
   return nbd->spread.used_at[n - 1] + KEEP_NSEC;
 }
