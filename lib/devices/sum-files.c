@@ -140,6 +140,9 @@ open_now (const char *location, sector_t sectors, struct io_region *region, char
     return -EIO;
   bdev_grown (region->bdev);
   region->count = dm_bdev_sectors (region->bdev);
+  /* A start takes a short copy for damaged, so a write of the journal need not check the size. */
+  __atomic_store_n (&region->bdev->needed_size, MIN (size, bdev_size (region->bdev)),
+                    __ATOMIC_RELEASE);
   return 0;
 }
 
