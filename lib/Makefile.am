@@ -15,6 +15,8 @@ libdmio_core_la_SOURCES = \
 	dm-io.h \
 	base/block-list.c \
 	base/block-list.h \
+	base/buffer-cache.c \
+	base/buffer-cache.h \
 	base/clock.h \
 	base/damage.c \
 	base/damage.h \

@@ -9,8 +9,7 @@
 
 #include <config.h>
 
-#include <stdlib.h>
-
+#include "base/buffer-cache.h"
 #include "base/clock.h"
 #include "block-device/poll-devices.h"
 #include "block-device/file/timeout/timeout-private.h"
@@ -46,11 +45,11 @@ answer_transfer (struct timed_request *req, bool is_done)
 static struct transfer_request *
 new_transfer (struct bdev_io *io)
 {
-  const size_t align = io->bdev->mem_align > 1 ? DM_IO_PAGE_SIZE : sizeof (void *);
   struct transfer_request *t = g_try_new (struct transfer_request, 1);
-  void *buffer = NULL;
+  const size_t size = has_data (io) ? io->length : 0;
+  void *buffer = t != NULL && size > 0 ? buffer_cache_get (size) : NULL;
 
-  if (t == NULL || (has_data (io) && posix_memalign (&buffer, align, io->length) != 0)) {
+  if (t == NULL || (size > 0 && buffer == NULL)) {
     g_free (t);
     return NULL;
   }
@@ -59,6 +58,7 @@ new_transfer (struct bdev_io *io)
                                                .answer = answer_transfer,
                                                .waiter = io,
                                                .buffer = buffer,
+                                               .cached_size = size,
                                                .may_queue = true,
                                                .takes_long = !has_data (io) || io->flags != 0 },
                                   .io = *io };

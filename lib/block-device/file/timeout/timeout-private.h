@@ -55,6 +55,7 @@ struct timed_request {
   void (*undo) (void *buffer); /* NULL, or called at the end of an abandoned request */
   void *waiter;                /* NULL: the request is abandoned */
   void *buffer;                /* NULL, or to be freed with free */
+  size_t cached_size;          /* unless this is not 0: then it is of buffer-cache.h */
   uint64_t since;              /* clock_now when it began to run */
   bool may_queue;              /* else it runs at once, however many are running */
   bool takes_long;             /* like a flush: it does not stall while the medium takes data */

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/buffer-cache.h"
 #include "base/clock.h"
 #include "base/path.h"
 #include "block-device/file/timeout/timeout-private.h"
@@ -57,6 +58,8 @@ free_layer (struct timeout_layer *layer)
   while (*link != layer)
     link = &(*link)->next;
   *link = layer->next;
+  if (layers == NULL)
+    buffer_cache_clear ();
   pthread_cond_destroy (&layer->slot_is_free);
   g_free (layer->stem);
   g_free (layer->real_stem);
@@ -154,7 +157,10 @@ timeout_find (const char *path, bool *is_stuck, char **real)
 static void
 free_request (struct timed_request *req)
 {
-  free (req->buffer);
+  if (req->cached_size != 0)
+    buffer_cache_put (req->buffer, req->cached_size);
+  else
+    free (req->buffer);
   g_free (req);
 }
 
@@ -304,6 +310,7 @@ timeout_stall_time (struct block_device *bdev, uint64_t timeout)
   struct timeout_layer *layer = layer_of (bdev);
   const uint64_t now = clock_now ();
 
+  buffer_cache_expire ();
   pthread_mutex_lock (&timeout_lock);
   if (now - oldest (layer, true, now) >= LONG_NSEC) {
     pthread_mutex_unlock (&timeout_lock);
