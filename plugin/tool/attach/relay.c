@@ -17,6 +17,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <malloc.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -37,6 +38,8 @@
 #define PARTS_OF_MEMORY 64
 /* It also flushes when a write is this old, and disconnects after so long without requests. */
 #define LINGER_USEC (2 * G_USEC_PER_SEC)
+/* One system call receives many small requests. */
+#define INPUT_BYTES ((size_t)32 << 10)
 
 struct request {
   char handle[8]; /* the client's */
@@ -59,6 +62,8 @@ struct relay {
   struct nbd_handle *nbd; /* NULL while there is no connection */
   bool is_ending;         /* this connection is to be closed, and gets no more requests */
   int client;
+  char *input;                /* from the client */
+  size_t input_at, input_end; /* what has not been taken from there */
   bool client_has_gone, trim_zeroes;
   GQueue waiting;        /* to be sent */
   GQueue flushes;        /* likewise, one at a time, so that no success overtakes a failure */
@@ -84,34 +89,55 @@ request_free (struct request *request)
  * The client.  It sends whole requests and always takes replies, so these calls can block.
  */
 
+/* Returns how many of COUNT bytes there are in BUFFER now. */
+static size_t
+receive_some (struct relay *relay, void *buffer, size_t count)
+{
+  if (relay->input_at == relay->input_end) {
+    const bool is_large = count >= INPUT_BYTES;
+    const ssize_t r = is_large ? recv (relay->client, buffer, count, MSG_WAITALL) :
+                                 recv (relay->client, relay->input, INPUT_BYTES, 0);
+
+    if (r == 0 || (r == -1 && errno != EINTR))
+      relay->client_has_gone = true;
+    if (r <= 0 || is_large)
+      return MAX (r, 0);
+    relay->input_at = 0;
+    relay->input_end = r;
+  }
+  count = MIN (count, relay->input_end - relay->input_at);
+  memcpy (buffer, relay->input + relay->input_at, count);
+  relay->input_at += count;
+  return count;
+}
+
 static bool
 receive (struct relay *relay, void *buffer, size_t count)
 {
-  while (count > 0 && !relay->client_has_gone) {
-    const ssize_t r = recv (relay->client, buffer, count, MSG_WAITALL);
+  size_t done = 0;
 
-    if (r > 0) {
-      buffer = (char *)buffer + r;
-      count -= r;
-    }
-    else if (r == 0 || errno != EINTR)
-      relay->client_has_gone = true;
-  }
-  return count == 0;
+  while (done < count && !relay->client_has_gone)
+    done += receive_some (relay, (char *)buffer + done, count - done);
+  return done == count;
 }
 
 static void
-transmit (struct relay *relay, const void *buffer, size_t count)
+transmit (struct relay *relay, struct iovec header, struct iovec data)
 {
-  while (count > 0 && !relay->client_has_gone) {
-    const ssize_t r = send (relay->client, buffer, count, MSG_NOSIGNAL);
+  struct iovec parts[] = { header, data };
+  const struct msghdr message = { .msg_iov = parts, .msg_iovlen = G_N_ELEMENTS (parts) };
 
-    if (r > 0) {
-      buffer = (const char *)buffer + r;
-      count -= r;
-    }
-    else if (errno != EINTR)
+  while (parts[0].iov_len + parts[1].iov_len > 0 && !relay->client_has_gone) {
+    ssize_t r = sendmsg (relay->client, &message, MSG_NOSIGNAL);
+
+    if (r == -1 && errno != EINTR)
       relay->client_has_gone = true;
+    for (size_t i = 0; i < G_N_ELEMENTS (parts) && r > 0; i++) {
+      const size_t n = MIN ((size_t)r, parts[i].iov_len);
+
+      parts[i] = (struct iovec){ (char *)parts[i].iov_base + n, parts[i].iov_len - n };
+      r -= (ssize_t)n;
+    }
   }
 }
 
@@ -124,9 +150,10 @@ answer (struct relay *relay, const struct request *request, int error)
                              .error = GUINT32_TO_BE (is_known ? error : EIO) };
 
   memcpy (reply.handle, request->handle, sizeof reply.handle);
-  transmit (relay, &reply, sizeof reply);
-  if (request->type == NBD_CMD_READ && error == 0)
-    transmit (relay, (const char *)request->data + request->skip, request->asked);
+  transmit (relay, (struct iovec){ &reply, sizeof reply },
+            request->type == NBD_CMD_READ && error == 0 ?
+              (struct iovec){ (char *)request->data + request->skip, request->asked } :
+              (struct iovec){ NULL, 0 });
 }
 
 static void
@@ -556,8 +583,10 @@ meet_deadline (struct relay *relay)
 
   if (next_deadline (relay) > g_get_monotonic_time ())
     return;
-  if (is_idle (relay))
+  if (is_idle (relay)) {
     disconnect (relay);
+    malloc_trim (0);
+  }
   else
     g_queue_push_tail (&relay->flushes, g_memdup2 (&flush, sizeof flush));
 }
@@ -596,6 +625,8 @@ await_sockets (struct relay *relay)
     nbd_aio_notify_write (relay->nbd);
   if (fds[0].revents != 0)
     take_request (relay);
+  while (relay->input_at < relay->input_end && !relay->client_has_gone)
+    take_request (relay);
 }
 
 static void
@@ -624,14 +655,19 @@ relay_run (struct upstream *upstream, int client, bool trim_zeroes)
   struct relay relay = { .upstream = upstream,
                          .flush_bytes = MIN (FLUSH_BYTES, memory / PARTS_OF_MEMORY),
                          .client = client,
+                         .input = g_malloc (INPUT_BYTES),
                          .trim_zeroes = trim_zeroes,
                          .in_flight = g_hash_table_new (g_int64_hash, g_int64_equal) };
 
+  /* A busy relay keeps the memory of the writes that a flush has freed: it needs it again at once. */
+  mallopt (M_MMAP_THRESHOLD, 4 << 20);
+  mallopt (M_TRIM_THRESHOLD, (int)(2 * relay.flush_bytes));
   while (!relay.client_has_gone || !is_idle (&relay))
     step (&relay);
   if (relay.nbd != NULL)
     disconnect (&relay);
   samples_clear (&relay.samples);
+  g_free (relay.input);
   g_hash_table_unref (relay.in_flight);
   return !relay.has_lost;
 }

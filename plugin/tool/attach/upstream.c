@@ -43,7 +43,9 @@ open_export (const struct mirror *mirror, struct export_shape *shape, char **err
 {
   struct nbd_handle *nbd = nbd_create ();
 
-  if (nbd == NULL || nbd_connect_unix (nbd, mirror->socket) == -1) {
+  /* Simple replies take fewer system calls, and fill the whole buffer of a read that succeeds. */
+  if (nbd == NULL || nbd_set_request_structured_replies (nbd, false) == -1 ||
+      nbd_set_pread_initialize (nbd, false) == -1 || nbd_connect_unix (nbd, mirror->socket) == -1) {
     *error = g_strdup_printf ("%s: %s", mirror->socket, nbd_get_error ());
     nbd_close (nbd);
     return NULL;
