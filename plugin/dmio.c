@@ -147,6 +147,8 @@ on_takeover (void *unused, const char *text)
 static void
 dmio_load (void)
 {
+  /* Once glibc has raised this by itself, aligned buffers fragment the heap of each thread. */
+  mallopt (M_MMAP_THRESHOLD, 128 << 10);
   const struct volume_owner owner = {
     .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover, .pause = shutdown_pause,
   };
@@ -270,8 +272,7 @@ dmio_after_fork (void)
   char *error = NULL;
   int r = 0;
 
-  /* Once glibc has raised this by itself, aligned buffers fragment the heap of each thread. */
-  mallopt (M_MMAP_THRESHOLD, 128 << 10);
+  malloc_trim (0);              /* what the start has freed */
   timeout_let_go_at_death ();
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
     return -1;
