@@ -11,6 +11,7 @@ AM_LDFLAGS = $(SANITIZER_CFLAGS)
 # Tests of the library and of parts of the plugin, in C, with TAP output.
 unit_tests = \
 	unit/test-async \
+	unit/test-buffer-cache \
 	unit/test-buffers \
 	unit/test-cache \
 	unit/test-damage \
@@ -298,6 +299,7 @@ plugin_tests = \
 	plugin/test-start-table.sh \
 	nbd/test-tls.sh \
 	nbd/test-tls-authority.sh \
+	nbd/test-tls-cipher.sh \
 	nbd/test-tls-refused.sh \
 	nbd/test-tls-stuck.sh
 

@@ -58,7 +58,8 @@ buffer_cache_get (size_t size)
 {
   void *buffer = kept_size (size) != 0 ? take (kept_size (size)) : NULL;
 
-  if (buffer == NULL && posix_memalign (&buffer, DM_IO_PAGE_SIZE, MAX (size, kept_size (size))) != 0)
+  if (buffer == NULL &&
+      posix_memalign (&buffer, DM_IO_PAGE_SIZE, MAX (size, kept_size (size))) != 0)
     return NULL;
   return buffer;
 }

@@ -37,10 +37,10 @@ def free_port() -> str:
 
 def choose_ciphers(path: Path) -> str:
     """As dmio-leg.service does.  Returns the setting for the environment."""
-    setting = f"GNUTLS_SYSTEM_PRIORITY_FILE={path}"
     script = re.findall(r"(?m)^ExecStartPre=/bin/sh -c '(.*)'", LEG_UNIT.read_text())[0]
-    run("env", setting, "sh", "-c", script.replace("$$", "$"))
-    return setting
+    run("sh", "-c", script.replace("$$", "$").replace("/run/dmio-leg/gnutls.config", '"$0"'),
+        str(path))
+    return f"GNUTLS_SYSTEM_PRIORITY_FILE={path}"
 
 
 def serve_machine(stack: ExitStack, home: Path, prefers_aes: bool, *arguments: str) -> Server:

@@ -123,7 +123,8 @@ do_without (struct nbdev *nbd, const char *why)
 static bool
 may_join (const struct nbdev_connections *own, const struct nbdev_connections *more)
 {
-  return more->n == nbdev_first_connections (&own->export) && nbdev_same_export (&own->export, &more->export) &&
+  return more->n == nbdev_first_connections (&own->export) &&
+         nbdev_same_export (&own->export, &more->export) &&
          more->export.report.cache == own->export.report.cache &&
          term_judge (&own->export.report.term, &more->export.report.term) == TERM_SERVE;
 }
@@ -164,7 +165,8 @@ close_last_at (const struct nbdev *nbd)
 {
   const unsigned int n = nbd->connections.n;
 
-  if (n <= nbdev_first_connections (&nbd->connections.export) || nbd->in_flight[n - 1] > 0 || nbd->probing & 1U << (n - 1))
+  if (n <= nbdev_first_connections (&nbd->connections.export) || nbd->in_flight[n - 1] > 0 ||
+      nbd->probing & 1U << (n - 1))
     return UINT64_MAX;
   return nbd->spread.used_at[n - 1] + KEEP_NSEC;
 }

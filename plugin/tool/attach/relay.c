@@ -659,7 +659,8 @@ relay_run (struct upstream *upstream, int client, bool trim_zeroes)
                          .trim_zeroes = trim_zeroes,
                          .in_flight = g_hash_table_new (g_int64_hash, g_int64_equal) };
 
-  /* A busy relay keeps the memory of the writes that a flush has freed: it needs it again at once. */
+  /* A busy relay keeps the memory of the writes that a flush has freed: it needs it again at once.
+   */
   mallopt (M_MMAP_THRESHOLD, 4 << 20);
   mallopt (M_TRIM_THRESHOLD, (int)(2 * relay.flush_bytes));
   while (!relay.client_has_gone || !is_idle (&relay))
