@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <signal.h>
 
 #include <glib.h>
 
@@ -26,6 +27,21 @@ struct io_thread {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns idle; a leaf */
 static GQueue idle = G_QUEUE_INIT;
 static unsigned int io_threads; /* atomic */
+static unsigned int may_hang;   /* atomic: of these, the ones that run work of io_thread_start */
+static struct work *worker;     /* atomic: that of io_thread_start_worker */
+
+int
+create_thread (pthread_t *thread, void *(*run) (void *), void *arg)
+{
+  sigset_t all, old;
+  int err;
+
+  sigfillset (&all);
+  pthread_sigmask (SIG_SETMASK, &all, &old);
+  err = pthread_create (thread, NULL, run, arg);
+  pthread_sigmask (SIG_SETMASK, &old, NULL);
+  return err;
+}
 
 bool
 semaphore_wait (sem_t *sem, uint64_t until)
@@ -84,7 +100,11 @@ io_thread_main (void *first)
   sem_init (&self.woken, 0, 0);
   for (struct work *work = first; work != NULL;
        work = __atomic_load_n (&self.work, __ATOMIC_ACQUIRE)) {
+    const bool is_worker = work == __atomic_load_n (&worker, __ATOMIC_RELAXED);
+
+    __atomic_add_fetch (&may_hang, !is_worker, __ATOMIC_SEQ_CST);
     work->run (work);
+    __atomic_sub_fetch (&may_hang, !is_worker, __ATOMIC_SEQ_CST);
     if (!await_work (&self)) {
       pthread_detach (self.thread);
       break;
@@ -112,23 +132,43 @@ io_thread_start (struct work *work)
   return false;
 }
 
+bool
+io_thread_start_worker (struct work *work)
+{
+  __atomic_store_n (&worker, work, __ATOMIC_RELAXED);
+  return io_thread_start (work);
+}
+
+/* Ends an idle thread.  If there is none, waits a moment and returns false. */
+static bool
+end_one (void)
+{
+  struct io_thread *t = take_idle ();
+
+  if (t == NULL) {
+    g_usleep (100);
+    return false;
+  }
+  const pthread_t thread = t->thread;
+
+  wake (t, NULL);
+  pthread_join (thread, NULL);
+  return true;
+}
+
 void
 io_threads_quiesce (uint64_t timeout)
 {
   const uint64_t end = clock_now () + timeout;
 
-  while (__atomic_load_n (&io_threads, __ATOMIC_ACQUIRE) > 0) {
-    struct io_thread *t = take_idle ();
+  while (__atomic_load_n (&io_threads, __ATOMIC_ACQUIRE) > 0 && (end_one () || clock_now () < end))
+    continue;
+}
 
-    if (t != NULL) {
-      const pthread_t thread = t->thread;
-
-      wake (t, NULL);
-      pthread_join (thread, NULL);
-    }
-    else if (clock_now () < end)
-      g_usleep (100);
-    else
-      return;
-  }
+void
+io_threads_end_workers (void)
+{
+  while (__atomic_load_n (&io_threads, __ATOMIC_SEQ_CST) >
+         __atomic_load_n (&may_hang, __ATOMIC_SEQ_CST))
+    end_one ();
 }

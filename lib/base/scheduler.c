@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/scheduler.h"
-#include "base/worker.h"
+#include "base/io-thread.h"
 
 /* How long a spare thread waits for work before it ends. */
 #define LINGER (3 * NSEC_PER_SEC / 2)

@@ -3,30 +3,14 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The threads of the library: a queue of work, and workers that run it.  Queueing work
+/* A queue of work, and workers that run it.  Queueing work
  * allocates nothing.
  */
 
 #ifndef DMIO_WORKER_H
 #define DMIO_WORKER_H
 
-#include <pthread.h>
-#include <stdbool.h>
-
-/* To be embedded in the struct that describes the work.  The queue owns both links while the
- * work is queued.
- */
-struct work {
-  struct work *prev, *next;     /* both NULL: not queued */
-  void (*run) (struct work *work);
-  bool optional;                /* who has queued it runs it soon, if no worker does */
-};
-
-/* pthread_create for threads of the library.  All signals are blocked in them, so that the
- * program's own threads get them.  Returns 0 or an errno.
- */
-extern int create_thread (pthread_t *thread, void *(*run) (void *),
-                          void *arg);
+#include "base/io-thread.h"
 
 /* Everything that uses the workers calls workers_get first and workers_put last.  The last
  * workers_put ends the workers and waits for that: nothing may be queued then, and a worker

@@ -12,7 +12,7 @@
 #include <glib-unix.h>
 
 #include "base/clock.h"
-#include "base/worker.h"
+#include "base/io-thread.h"
 #include "control/control-private.h"
 #include "control/backup-wire.h"
 #include "volume/backup-targets.h"

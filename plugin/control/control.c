@@ -27,7 +27,7 @@
 #include <glib-unix.h>
 
 #include "base/escape.h"
-#include "base/worker.h"
+#include "base/io-thread.h"
 #include "control/control-private.h"
 #include "control/control.h"
 #include "control/device.h"

@@ -40,7 +40,7 @@
 #include <glib.h>
 #include <libnbd.h>
 
-#include "base/worker.h"
+#include "base/io-thread.h"
 #include "block-device/poll-devices.h"
 #include "block-device/nbd/block-device-nbd.h"
 #include "block-device/nbd/nbd-bdev.h"

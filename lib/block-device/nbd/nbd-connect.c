@@ -34,7 +34,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "base/worker.h"
+#include "base/io-thread.h"
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-uri.h"

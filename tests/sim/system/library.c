@@ -31,12 +31,6 @@
  * Each piece of work gets a thread, and memory never runs out
  */
 
-int
-create_thread (pthread_t *thread, void *(*run) (void *), void *arg)
-{
-  return pthread_create (thread, NULL, run, arg);
-}
-
 void
 workers_get (void)
 {

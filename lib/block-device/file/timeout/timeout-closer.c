@@ -23,7 +23,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/worker.h"
+#include "base/io-thread.h"
 #include "block-device/file/file-lock.h"
 #include "block-device/file/timeout/timeout-private.h"
 #include "block-device/file/timeout/probe.h"
