@@ -659,6 +659,13 @@ extern void bdev_flush_again (struct block_device *bdev);
 /* True if its next flush is going to fail, as that of another part of its file has.  Does not wait. */
 extern bool bdev_shares_failure (const struct block_device *bdev);
 
+/* The parts of a disk have one cache, so a flush of any part covers them all.  A ticket stands for the writes to BDEV
+ * that have ended; it is 0 unless BDEV is such a part, with direct I/O.  The second function is true if a flush has covered these
+ * writes since, and none has failed.  Neither waits.
+ */
+extern uint64_t bdev_flush_ticket (const struct block_device *bdev);
+extern bool bdev_was_flushed (struct block_device *bdev, uint64_t ticket);
+
 /* Flush the device and get its stamp, which is durable: a crash does not set size and time
  * back.  Returns 0 or a negative errno.  Devices without stamps are not flushed, and *STAMP is
  * not valid.

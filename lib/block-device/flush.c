@@ -61,6 +61,40 @@ bdev_shares_failure (const struct block_device *bdev)
     __atomic_load_n (&bdev->flush.shared_failures, __ATOMIC_SEQ_CST);
 }
 
+uint64_t
+bdev_flush_ticket (const struct block_device *bdev)
+{
+  if (bdev->shared_flush == NULL || bdev->mem_align == 1)
+    return 0;
+  return __atomic_load_n (&bdev->shared_flush->begun, __ATOMIC_SEQ_CST) + 1;
+}
+
+bool
+bdev_was_flushed (struct block_device *bdev, uint64_t ticket)
+{
+  bool was;
+
+  if (bdev->shared_flush == NULL || __atomic_load_n (&bdev->shared_flush->succeeded, __ATOMIC_SEQ_CST) < ticket)
+    return false;
+  pthread_mutex_lock (&bdev->flush.lock);
+  was = bdev->flush.error == 0 && !bdev->flush.under_way && !bdev_shares_failure (bdev);
+  pthread_mutex_unlock (&bdev->flush.lock);
+  return was && !__atomic_load_n (&bdev->failed, __ATOMIC_ACQUIRE) && !bdev_is_given_up (bdev);
+}
+
+/* Flush the device, and tell the other parts of its file. */
+static int
+flush_and_share (struct block_device *bdev, struct bdev_stamp *stamp)
+{
+  struct shared_flush *shared = bdev->shared_flush;
+  const uint64_t number = shared != NULL ? __atomic_add_fetch (&shared->begun, 1, __ATOMIC_SEQ_CST) : 0;
+  const int r = share_failure (bdev, flush_device (bdev, stamp));
+
+  if (r == 0 && shared != NULL && stamp == NULL)
+    __atomic_store_n (&shared->succeeded, number, __ATOMIC_SEQ_CST);
+  return r;
+}
+
 /* Run a flush in this thread.  Called with the lock held and no flush under way. */
 static void
 lead_flush (struct block_device *bdev, struct bdev_stamp *stamp)
@@ -71,7 +105,7 @@ lead_flush (struct block_device *bdev, struct bdev_stamp *stamp)
   f->under_way = true;
   f->begun++;
   pthread_mutex_unlock (&f->lock);
-  r = share_failure (bdev, flush_device (bdev, stamp));
+  r = flush_and_share (bdev, stamp);
   pthread_mutex_lock (&f->lock);
   f->under_way = false;
   f->ended++;

@@ -6,10 +6,13 @@
 #ifndef DMIO_SHARED_FLUSH_H
 #define DMIO_SHARED_FLUSH_H
 
-/* The failed flushes of all devices that use parts of one file.  Both fields are atomic. */
+#include <stdint.h>
+
+/* The flushes of all devices that use parts of one file.  All fields are atomic. */
 struct shared_flush {
-  int error; /* of the last, negative */
+  int error; /* of the last that has failed, negative */
   unsigned int failures;
+  uint64_t begun, succeeded; /* how many have begun; and the number of one that has succeeded */
 };
 
 #endif /* DMIO_SHARED_FLUSH_H */

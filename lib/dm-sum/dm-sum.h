@@ -243,6 +243,8 @@ extern int dm_sum_end_write (struct dm_sum *sums, struct dm_sum_write *write,
 struct dm_sum_flush {
   uint64_t ticket, position, changes, forced;
   struct sum_transfer *transfer;
+  unsigned long sharing; /* copies that share a disk, and its flush, with a leg */
+  uint64_t disk_tickets[DM_IO_MAX_REGIONS]; /* of those: see bdev_flush_ticket */
 };
 extern void dm_sum_begin_flush (struct dm_sum *sums, struct dm_sum_flush *flush);
 extern int dm_sum_end_flush (struct dm_sum *sums, struct dm_sum_flush *flush, bool flushed);

@@ -14,6 +14,7 @@
 
 #include <errno.h>
 
+#include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
 #define FOR_EACH_RUN(run, write)                                                                   \
@@ -152,13 +153,35 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
   return outcome == DM_SUM_DURABLE ? dm_sum_flush (s) : r;
 }
 
+/* A copy on the disk of a leg is not flushed yet: the flush of that leg will do. */
 static void
 start_flush (struct dm_sum *s, struct dm_sum_flush *f)
 {
-  if (s->current != 0 && sum_is_ready (s) && s->journal.durable < f->position) {
-    sum_journal_write (s, s->current, true);
-    f->transfer = sum_start_flush (s, sum_usable (s));
+  if (s->current == 0 || !sum_is_ready (s) || s->journal.durable >= f->position)
+    return;
+  sum_journal_write (s, s->current, true);
+  FOR_EACH_COPY (i, sum_usable (s)) {
+    f->disk_tickets[i] = bdev_flush_ticket (bdev_whole (s->copies[i].region.bdev));
+    f->sharing |= f->disk_tickets[i] != 0 ? 1UL << i : 0;
   }
+  f->transfer = sum_start_flush (s, sum_usable (s) & ~f->sharing);
+}
+
+/* Flush the copies that no flush of a leg has covered after all. */
+static void
+end_flush (struct dm_sum *s, const struct dm_sum_flush *f)
+{
+  unsigned long left = 0;
+
+  sum_transfer_end (s, f->transfer);
+  FOR_EACH_COPY (i, f->sharing & sum_usable (s)) {
+    struct block_device *bdev = s->copies[i].region.bdev;
+
+    if (window_is_stale (bdev) || !bdev_was_flushed (bdev_whole (bdev), f->disk_tickets[i]))
+      left |= 1UL << i;
+  }
+  if (left != 0)
+    sum_transfer_end (s, sum_start_flush (s, left));
 }
 
 void
@@ -186,7 +209,7 @@ dm_sum_end_flush (struct dm_sum *s, struct dm_sum_flush *f, bool flushed)
   if (f->transfer == NULL)
     start_flush (s, f);
   if (f->transfer != NULL)
-    sum_transfer_end (s, f->transfer);
+    end_flush (s, f);
   const bool ok = ready && is_ready (s);
   if (ok && f->transfer != NULL) {
     j->durable = MAX (j->durable, f->position);

@@ -41,6 +41,8 @@
 #include <libnbd.h>
 
 #define RAMP_USEC 10000         /* of a load for some SECONDS, not counted: the server is starting its threads */
+#define LARGE (128 << 10)       /* for requests of this size each of its threads has to make a buffer, */
+#define RAMP_REQUESTS 32        /* so this many are not counted either */
 
 static struct nbd_handle *nbd;  /* NULL for a block device */
 static int device;
@@ -190,6 +192,8 @@ main (int argc, char **argv)
   prepare (argv[1]);
   if (requests == 0)
     run (g_get_monotonic_time () + RAMP_USEC, UINT64_MAX);
+  if (requests == 0 && bytes >= LARGE)
+    run (G_MAXINT64, MAX (sent, RAMP_REQUESTS));
   before = answered;
   begun = g_get_monotonic_time ();
   run (requests == 0 ? begun + usec : G_MAXINT64, requests == 0 ? UINT64_MAX : requests);
