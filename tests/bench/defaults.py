@@ -127,7 +127,8 @@ def quorum_with_tls(s: Setting, name: str, key: Path, size: int) -> Server:
     shutil.copy(key, Path(s.directory, "keys.psk"))
     user = key.read_text().partition(":")[0]
     command = cases.quorum(
-        ["driver=nbd", "server.type=inet", f"server.host={HOST}", "server.port=%s", "tls-creds=tls"],
+        ["driver=nbd", "server.type=inet", f"server.host={HOST}", "server.port=%s",
+         "tls-creds=tls"],
         "--object", f"tls-creds-psk,id=tls,endpoint=client,dir={s.directory},username={user}")
     return s.serve(name, lambda socket: command(None, socket, ports))
 
@@ -159,7 +160,8 @@ def compare(name: str, measures: dict[str, Measure], comparisons: list[Compariso
     for _ in range(WARM_ROUNDS):
         for each in measures.values():
             each(WARM_SECONDS)
-    rates = in_turn({peer: partial(rate, peer) for peer in measures}, comparisons, s.options, STEADY)
+    rates = in_turn({peer: partial(rate, peer) for peer in measures}, comparisons, s.options,
+                    STEADY)
     table.figures(name, "iops", rates, comparisons, steady=STEADY)
     print_counts({peer: count(lambda: each(COUNTED_SECONDS)[0], s.directory)
                   for peer, each in measures.items()})

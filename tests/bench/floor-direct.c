@@ -33,11 +33,13 @@ static bool is_taken[CONTEXTS];
 static int
 floor_config (const char *key, const char *value)
 {
-  if (num_disks == MAX_DISKS ||
-      (fds[num_disks++] = open (value, O_RDWR | O_DIRECT | O_CLOEXEC)) == -1) {
+  const int fd = num_disks < MAX_DISKS ? open (value, O_RDWR | O_DIRECT | O_CLOEXEC) : -1;
+
+  if (fd == -1) {
     nbdkit_error ("%s: cannot be opened, or is one disk too many", value);
     return -1;
   }
+  fds[num_disks++] = fd;
   return 0;
 }
 

@@ -18,7 +18,8 @@ from servers import BLOCK, Server, private_directory
 
 VOLUMES = 10
 CALM_SECONDS = 12  # until extra connections and threads have ended
-FIELDS = {"threads": ("status", "Threads:", "number"), "memory": ("smaps_rollup", "Pss_Anon:", "kib")}
+FIELDS = {"threads": ("status", "Threads:", "number"),
+          "memory": ("smaps_rollup", "Pss_Anon:", "kib")}
 
 
 def read_field(server: Server, file: str, key: str) -> int:
@@ -53,7 +54,7 @@ def run(name: str, options: argparse.Namespace, table: Table) -> None:
                     (read_field(own[0], file, key) - first[host, what]) / VOLUMES]
                 values[f"{host.name}: host"] = [
                     sum(read_field(each, file, key) for each in servers[host]) / VOLUMES]
-            table.figures(f"{name} {what}", unit, values, [Comparison(each) for each in values], True)
+            table.figures(f"{name} {what}", unit, values, list(map(Comparison, values)), True)
 
 
 PARTS = [("create-idle-volumes", run)]

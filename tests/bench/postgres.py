@@ -27,8 +27,8 @@ def run_program(program: str, *arguments: str) -> str:
 
 def pgbench(socket_directory: str, seconds: float) -> tuple[float, float]:
     """Returns the transactions, and those of a second.  pgbench knows only whole seconds."""
-    said = run_program("pgbench", "-h", socket_directory, "-n", "-M", "prepared", "-c", str(CLIENTS),
-                       "-T", str(max(round(seconds), 1)))
+    said = run_program("pgbench", "-h", socket_directory, "-n", "-M", "prepared",
+                       "-c", str(CLIENTS), "-T", str(max(round(seconds), 1)))
     return (float(re.findall(r"actually processed: (\d+)", said)[0]),
             float(re.findall(r"tps = ([\d.]+)", said)[0]))
 
