@@ -12,8 +12,8 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "base/scheduler.h"
 #include "base/io-thread.h"
+#include "base/scheduler.h"
 
 /* How long a spare thread waits for work before it ends. */
 #define LINGER (3 * NSEC_PER_SEC / 2)

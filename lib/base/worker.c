@@ -11,9 +11,9 @@
  * not held while work is run.
  *
  * A thread becomes a worker when work is queued, up to MAX_WORKERS, and stays one until the queue
- * is empty.  No other sizing is needed: a synchronous request
- * does not depend on a free worker, as the thread that waits for it runs whatever is still
- * queued of it (worker_cancel): its work is optional.  An asynchronous request waits for a worker.
+ * is empty.  No other sizing is needed: a synchronous request does not depend on a free worker, as
+ * the thread that waits for it runs whatever is still queued of it (worker_cancel): its work is
+ * optional.  An asynchronous request waits for a worker.
  * Some workers take no optional work, so that it finds one even if a disk hangs for many clients.
  *
  * workers_get starts no thread.  So devices can be opened before a server forks, and also used,

@@ -3,9 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A queue of work, and workers that run it.  Queueing work
- * allocates nothing.
- */
+/* A queue of work, and workers that run it.  Queueing work allocates nothing. */
 
 #ifndef DMIO_WORKER_H
 #define DMIO_WORKER_H

@@ -660,8 +660,8 @@ extern void bdev_flush_again (struct block_device *bdev);
 extern bool bdev_shares_failure (const struct block_device *bdev);
 
 /* The parts of a disk have one cache, so a flush of any part covers them all.  A ticket stands for the writes to BDEV
- * that have ended; it is 0 unless BDEV is such a part, with direct I/O.  The second function is true if a flush has covered these
- * writes since, and none has failed.  Neither waits.
+ * that have ended; it is 0 unless BDEV is such a part, with direct I/O.  The second function is true if a flush has
+ * covered these writes since, and none has failed.  Neither waits.
  */
 extern uint64_t bdev_flush_ticket (const struct block_device *bdev);
 extern bool bdev_was_flushed (struct block_device *bdev, uint64_t ticket);
