@@ -71,7 +71,7 @@ class History:
     def look(self) -> bool:
         """True if no leg is still being compared or replaced."""
         status = self.server.status()["legs"]
-        legs = {int(leg["spec"].split(",")[0][-1]): leg["state"]
+        legs = {self.shelf.slot_of(leg["spec"]): leg["state"]
                 for leg in status if "not found" not in leg["spec"]}
         if any(leg.get("replaces") is not None for leg in status):
             return False

@@ -29,6 +29,9 @@ class Files:
     def path(self, slot: int) -> Path:
         return self.directory / f"leg{slot}"
 
+    def slot_of(self, spec: str) -> int:
+        return int(spec.split(",")[0][-1])
+
     def parts(self, slot: int, label: bool = True) -> list[Path]:
         return sorted(self.directory.glob(self.path(slot).name + ("*" if label else "")))
 
@@ -73,6 +76,12 @@ class Disks(Files):
         for slot, disk in enumerate(disks):
             self.path(slot).symlink_to(disk)
             self.blank(slot)
+
+    def slot_of(self, spec: str) -> int:
+        """A disk that a search has found has the name of its device, not that of its link."""
+        devices = [str(self.path(slot).resolve()) for slot in range(SLOTS)]
+        name = spec.split(",")[0]
+        return devices.index(name) if name in devices else super().slot_of(spec)
 
     def blank(self, slot: int, label: bool = True) -> None:
         run("blkdiscard", "--force", self.path(slot))  # a loop device is zero then
