@@ -741,7 +741,7 @@ dm_mirror_set_place (struct dm_mirror *m, unsigned int leg, const char *name, co
   struct members *ms = members_lock_now (m);
   struct member *member = &ms->legs[leg].member;
 
-  STORE (member->name, keep (ms, name));
-  STORE (member->id, keep (ms, id));
+  member->name = keep (ms, name);
+  member->id = keep (ms, id);
   members_unlock (m);
 }

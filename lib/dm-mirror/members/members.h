@@ -25,8 +25,8 @@
  * removed, and the strings until the mirror is freed.
  */
 struct member {
-  struct io_region region; /* bdev NULL: not open */
-  char *name, *id;
+  struct io_region region;         /* bdev NULL: not open */
+  char *_Atomic name, *_Atomic id; /* these do change, when its disk returns under another name */
   bool was_written; /* writes of the last server may have been under way when that ended */
 };
 
