@@ -28,9 +28,12 @@ EOF
 # test_named NAME: as make calls it, in its directory.
 test_named ()
 {
-  local found name=${1##*/}
-  found=$(cd tests && find . -path "./*/${name%.sh}.sh" -o -path "./*/${name%.c}.c")
-  if [[ $found != ./*/test-* || $found == *$'\n'* ]]; then
+  local found name=${1##*tests/}
+  found=$(cd tests && find . -path "*/${name%.sh}.sh" -o -path "*/${name%.c}.c")
+  if [[ $found == *$'\n'* ]]; then
+    echo "run.sh: '$1' can be several tests; name one of these: $(echo "$found" | cut -c3- | xargs)" >&2
+    return 2
+  elif [[ $found != ./*/test-* ]]; then
     echo "run.sh: there is no test '$1'; 'ls tests/*/test-*' shows all" >&2
     usage >&2
     return 2
