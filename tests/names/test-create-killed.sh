@@ -32,6 +32,7 @@ random_file image 256K
 truncate -s 1M image
 steps=(fsync fdatasync futex pwritev2 sendto)
 growth=20 # percent, from one step to the next
+[ -z "$DMIO_PRELOAD" ] || growth=60 # with a sanitizer each step takes far longer
 [ -z "$DMIO_SHORT" ] || steps=(futex) growth=250
 kills=0
 

@@ -427,7 +427,9 @@ take_back (struct dm_mirror *m, unsigned int leg, const struct readmission *how)
   if (l->member.region.bdev == NULL) {
     const uint64_t late_until = ms->started + how->region.bdev->late;
 
-    l->member.region = how->region;
+    l->member.region.sector = how->region.sector;
+    l->member.region.count = how->region.count;
+    STORE (l->member.region.bdev, how->region.bdev); /* last: jobs read it without the lock */
     STORE (l->left, how->date);
     if (l->member.was_written && clock_now () < late_until)
       begin_doubt (m, leg, late_until);

@@ -90,7 +90,7 @@ members_reachable (const struct dm_mirror *m)
 static inline struct block_device *
 members_bdev (const struct dm_mirror *m, unsigned int leg)
 {
-  return members_leg (m, leg)->region.bdev;
+  return LOAD (members_leg (m, leg)->region.bdev);
 }
 
 static inline bool
