@@ -44,7 +44,9 @@ check_volume
 [ "$(status .degraded)" = true ]
 logged 'full/b\.img.*No space left on device'
 [ "$(status '.legs[1].out_of_sync')" -gt 0 ]
-status '.legs[1].reason' | grep 'No space left on device'
+# It is tried again now and then, and has no reason while it is recovering.
+wait_for eval 'dmioctl status --json | jq -e ".legs[1] | select(.state == \"failed\")" > failed.json'
+jq -r .reason failed.json | grep 'No space left on device'
 
 # What it has is not forgotten while it has no space.
 stop_server
