@@ -14,11 +14,11 @@
 . "$srcdir/lib/remotes.sh"
 set -x
 
-# state_of_all: what must not change.  Nobody writes meanwhile, but the status may see the last client late.
+# state_of_all: what must not change.  Nobody writes meanwhile, but the room of legs is sampled late.
 state_of_all ()
 {
   dmioctl status --json |
-    jq 'del(.rate, .compared, .written, .to_reconcile, .mirrored, .clients) | .legs[] |=
+    jq 'del(.rate, .compared, .written, .to_reconcile, .mirrored) | .legs[] |=
           del(.progress, .out_of_sync, .reason, .reads, .writes, .flushes, .room)'
   dmioctl metrics | grep 'event="leg-failed'
   find . -name '*.img*' -type f | sort
