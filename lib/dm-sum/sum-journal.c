@@ -79,8 +79,7 @@ seal (struct dm_sum *s, bool open)
 {
   struct sum_journal *j = &s->journal;
   const uint64_t number = j->head / STRIDE, at = number % sum_journal_size (s);
-  const bool certain =
-    sum_is_ready (s) && s->num_doubtful == 0 && !s->weakened && has_unflushed (s);
+  const bool certain = !j->overflowed && s->num_doubtful == 0 && !s->weakened && has_unflushed (s);
 
   j->open[AT_USED] = j->head % STRIDE;
   j->open[AT_FLAGS] = (open ? FLAG_OPEN : 0) | (certain ? FLAG_CERTAIN : 0);

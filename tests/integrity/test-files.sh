@@ -69,6 +69,20 @@ exits 2 . -m vol scrub start --repair --wait
 use "read 65536 4096 0 EIO"
 block_is legs/a 65536 22
 block_is legs/b 65536 11
+
+# That outlasts a list of damage that is too long for the log, and is lost in a crash.
+for ((offset = 73728; offset < 73728 + 14 * 16384; offset += 16384)); do
+  for leg in a b c; do
+    rot legs/$leg $offset
+  done
+done
+exits 2 . -m vol scrub start --wait
+use "write 0 4096 0x11" flush
+crash_server
+rm legs/*.dmscrub
+dmioctl start vol
+use "read 65536 4096 0 EIO" "write 73728 229376 0x11" flush
+block_is legs/b 65536 11
 dmioctl -m vol scrub start --repair-from legs/a --wait
 use "read 65536 4096 0x22"
 block_is legs/b 65536 22

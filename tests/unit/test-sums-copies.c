@@ -81,6 +81,26 @@ test_last_fails (const void *ops)
   sums_close (f);
 }
 
+/* The lead has every write, whatever becomes of the other copy.  So a kill leaves no doubt. */
+static void
+test_kill_while_other_fails (void)
+{
+  for (unsigned int steps = 0, ended = false; !ended; steps++) {
+    struct sums *f = sums_make (2, DM_SUM_CACHE);
+
+    g_assert_cmpuint (steps, <, 100);
+    g_assert_true (sums_write (f, 0, 1));
+    fail (f->devices[1], MOCK_WRITE, 0, 0);
+    mock_power_off_after (steps);
+    sums_flush (f);
+    ended = !mock_power_is_off ();
+    sums_restart (f, KILL);
+    g_assert_true (dm_sum_is_exact (f->sums));
+    sums_check (f, DM_SUM_SURE);
+    sums_close (f);
+  }
+}
+
 /* Neither a scrub nor a doubt gives up checksums that cannot be read for a while. */
 static void
 test_last_unreadable (void)
@@ -459,6 +479,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums/last-fails/all", GUINT_TO_POINTER (MOCK_ANY), test_last_fails);
   g_test_add_data_func ("/sums/last-fails/writes", GUINT_TO_POINTER (MOCK_WRITE), test_last_fails);
   g_test_add_data_func ("/sums/last-fails/flushes", GUINT_TO_POINTER (MOCK_FLUSH), test_last_fails);
+  g_test_add_func ("/sums/kill-while-other-fails", test_kill_while_other_fails);
   g_test_add_func ("/sums/last-unreadable", test_last_unreadable);
   g_test_add_func ("/sums/bad-sector", test_bad_sector);
   g_test_add_func ("/sums/lasting-error", test_lasting_error);

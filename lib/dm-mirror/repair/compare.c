@@ -553,6 +553,23 @@ judge_again (const struct comparison *s, struct finding *f, const struct dm_sum_
  * All blocks
  */
 
+/* A list that has grown too long says only roughly where blocks are lost.  A block that fails a weak
+ * checksum there may be disputed, and so counts as that.
+ */
+static enum damage_kind
+find_listed (const struct comparison *s, const struct finding *f, uint64_t sum, bool verified)
+{
+  const enum damage_kind kind = mirror_damage_at (s->mirror, f->sector, f->count);
+  const unsigned long legs = s->read & s->legs;
+  struct damage_range range;
+
+  if (kind == DAMAGE_NONE && f->trust == DM_SUM_WEAK && legs != 0 &&
+      mirror_damage_find (s->mirror, f->sector, f->count, 1U << DAMAGE_LOST, &range) &&
+      (like_first (s, f, legs) != legs || having_sum (s, f, legs, sum) == 0))
+    return DAMAGE_LOST;
+  return kind == DAMAGE_LOST && !verified ? DAMAGE_UNDECIDED : kind;
+}
+
 static void
 judge_all (struct comparison *s, const struct dm_sum_entry *entries, bool verified)
 {
@@ -562,9 +579,8 @@ judge_all (struct comparison *s, const struct dm_sum_entry *entries, bool verifi
 
     f->sector = s->sector + (sector_t)i * DM_SUM_SECTORS;
     f->count = MIN (DM_SUM_SECTORS, s->sector + s->count - f->sector);
-    f->listed = mirror_damage_at (s->mirror, f->sector, f->count);
-    f->listed = f->listed == DAMAGE_LOST && !verified ? DAMAGE_UNDECIDED : f->listed;
     f->trust = entries[i].trust;
+    f->listed = find_listed (s, f, entries[i].sum, verified);
     f->unverified = entries[i].unread;
     judge (s, f, &entries[i]);
   }
