@@ -168,7 +168,7 @@ show_failures ()
     test=${trs%.trs}
     printf 'FAIL: %s: %s\n' "$1" "${test#tests/}"
     grep '^not ok' "$test.log" || true
-    sed '/^+ finish$/q' "$test.log" | tail -n 25 | cut -c 1-300
+    sed '/^+ finish$/q; /^=== .*\.log$/q' "$test.log" | tail -n 25 | cut -c 1-300
     grep -a '^nbdkit: .*error: ' "$test.log" | tail -n 15 | cut -c 1-300 || true
     awk '/^=== sanitizer/ { n = 40 } n-- > 0 { print substr ($0, 1, 300) }' "$test.log"
   done | tee -a "$work/failures"
@@ -194,7 +194,9 @@ configure_build ()
   esac
   mkdir "$work/$1"
   cd "$work/$1"
-  "$work/source/configure" --enable-gcc-warnings --disable-dependency-tracking "${options[@]}"
+  # libtool starts twice as fast in dash as in bash.
+  CONFIG_SHELL=/bin/sh /bin/sh "$work/source/configure" --enable-gcc-warnings \
+    --disable-dependency-tracking "${options[@]}"
 }
 
 # GLib's headers are a third of what it takes to compile a file.  GCC uses what is in config.h.gch in

@@ -25,7 +25,7 @@
 . "$srcdir/crash/machines.sh"
 
 if [ -n "$DMIO_SHORT" ]; then
-  : "${DMIO_ROUNDS:=3}" "${DMIO_SEED:=3}"
+  : "${DMIO_ROUNDS:=3}"
 fi
 : "${DMIO_ROUNDS:=20}" "${DMIO_SEED:=$$}"
 # Only a server that is cut off together with a leg has old data to serve.

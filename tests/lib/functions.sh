@@ -15,7 +15,7 @@
 # DMIO_PLUGIN: the plugin to test, else the one of the build tree.
 # DMIO_PRELOAD: the runtime of the sanitizer it was built with, as nbdkit is not
 #   built with it.  What the sanitizer finds makes the test fail.
-# DMIO_SHORT: not empty in the short run, where a test may do fewer rounds.
+# DMIO_SHORT: not empty in the short run, where a test may do fewer rounds, and has a fixed seed.
 # DMIO_PATIENCE: seconds until wait_for gives up.
 
 set -e -u -o pipefail
@@ -26,6 +26,7 @@ builddir=$PWD
 DMIO_PLUGIN=$(realpath -m "${DMIO_PLUGIN:-../plugin/.libs/nbdkit-dmio-plugin.so}")
 DMIO_PRELOAD=${DMIO_PRELOAD:-}
 DMIO_SHORT=${DMIO_SHORT:-}
+[ -z "$DMIO_SHORT" ] || : "${DMIO_SEED:=3}"
 export LC_ALL=C TZ=UTC
 PATH=$PATH:/usr/sbin:/sbin
 unset LISTEN_FDS LISTEN_PID

@@ -81,10 +81,13 @@ refused_mirror ()
   grep -Eiq -- "$1" refused.log || die "no line with '$1'"
 }
 
-# random_below NUMBER
+# random_below NUMBER: as DMIO_SEED decides, also in a subshell, where bash seeds RANDOM anew.
 random_below ()
 {
-  echo $(( (RANDOM << 15 | RANDOM) % $1 ))
+  local sum
+  echo "${DMIO_SEED:-$$}" >> "$tmp/.draws"
+  sum=$(cksum < "$tmp/.draws")
+  echo $(( ${sum% *} % $1 ))
 }
 
 # nap MSEC: for a time below that.

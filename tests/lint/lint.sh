@@ -16,7 +16,7 @@ if [ $# -ne 1 ] || [ ! -e "$1/config.h" ]; then
   echo "lint.sh: name a configured build directory, or use 'tests/run.sh lint'" >&2
   exit 2
 fi
-build=$1
+build=$(realpath "$1")
 exempt=tests/lint/exempt
 status=0
 
@@ -59,43 +59,50 @@ language_of ()
   esac
 }
 
-# lint FILES COMMAND...: runs it on each file of the array FILES, which takes the place of {}.
+# lint FILES N COMMAND...: runs it on N files at a time of the array FILES.
 lint ()
 {
   local -n files=$1
   [ ${#files[@]} -gt 0 ] || return 0
-  printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I {} "${@:2}" ||
-    finding "$2 objects to the above"
+  printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -n "$2" "${@:3}" 2>&1 |
+    sed '/^\[[0-9/]*\] Processing file /d' || finding "$3 objects to the above"
 }
 
-product=() other_c=() shell=() python=()
+# The analyser knows va_start only in the first file of a run, so such files are each given their own.
+product=() variadic=() other_c=() shell=() python=()
 while read -r -d '' file; do
   case $(language_of "$file"):$file in
-    c:lib/* | c:plugin/*) product+=("$file") ;;
+    c:lib/* | c:plugin/*)
+      if grep -q 'va_list' "$file"; then variadic+=("$file"); else product+=("$file"); fi ;;
     c:*) other_c+=("$file") ;;
     shell:*) shell+=("$file") ;;
     python:*) python+=("$file") ;;
   esac
 done < <(list_source | { grep -zvxFf "$exempt" || [ $? -eq 1 ]; })
 wait $! || finding "the files of the source cannot be listed"
-c=("${product[@]}" "${other_c[@]}")
+c=("${product[@]}" "${variadic[@]}" "${other_c[@]}")
 
 # With -isystem, what is in the macros of these libraries is no finding.
 read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 libmicrohttpd \
                                 blkid libnbd libudev liburing libxxhash nbdkit)
 # Without carets, clang does not count the warnings that it has left out, in a line for each file.
 flags=(-xc -std=gnu11 -fno-caret-diagnostics "${flags[@]/#-I/-isystem}" "-I$build"
-       -Ilib -Iplugin -Itests/lib '-DPLUGINDIR=""')
+       "-I$PWD/"{lib,plugin,tests/lib} '-DPLUGINDIR=""')
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
 # In the short run it follows fewer paths through each function, which takes a sixth of the time.
 [ -z "${DMIO_SHORT:-}" ] || flags+=(-Xclang -analyzer-config -Xclang max-nodes=8000)
 
+printf '%s\n' "${flags[@]}" >"$build/compile_flags.txt"
+tidy=("clang-tidy-$clang" --quiet -p "$build")
+
 check_list
-lint c "clang-format-$clang" --dry-run -Werror {}
-lint other_c "clang-tidy-$clang" --quiet {} -- "${flags[@]}"
-lint product "clang-tidy-$clang" --quiet "$analyser" {} -- "${flags[@]}"
-lint shell shellcheck --external-sources --source-path=SCRIPTDIR:tests {}
-lint python flake8 {}
-echo "lint: ${#c[@]} C files (${#product[@]} analysed), ${#shell[@]} shell, ${#python[@]} Python"
+lint c 100 "clang-format-$clang" --dry-run -Werror
+lint other_c 20 "${tidy[@]}"
+lint product 20 "${tidy[@]}" "$analyser"
+lint variadic 1 "${tidy[@]}" "$analyser"
+lint shell 1 shellcheck --external-sources --source-path=SCRIPTDIR:tests
+lint python 100 flake8
+echo "lint: ${#c[@]} C files ($((${#c[@]} - ${#other_c[@]})) analysed), ${#shell[@]} shell," \
+     "${#python[@]} Python"
 exit $status

@@ -195,13 +195,18 @@ def with_machine_code(obj, scratch):
     return scratch
 
 
-def read_symbols(obj):
+def read_symbols(objects):
+    """By the keys of the objects.  One nm reads all, as it is slow to start."""
     with tempfile.TemporaryDirectory() as directory:
-        code = with_machine_code(obj, Path(directory, "code.o"))
-        table = subprocess.run(["nm", "--format=sysv", code], check=True, text=True,
-                               stdout=subprocess.PIPE).stdout
-    rows = ([cell.strip() for cell in line.split("|")] for line in table.splitlines())
-    return [Symbol(row[0], row[2], row[6]) for row in rows if len(row) == 7]
+        code = [with_machine_code(obj, Path(directory, f"{i}.o"))
+                for i, obj in enumerate(objects.values())]
+        output = subprocess.run(["nm", "--format=sysv", *code], check=True, text=True,
+                                stdout=subprocess.PIPE).stdout if code else ""
+    symbols = {}
+    for path, table in zip(objects, output.split("\nSymbols from ")[1:], strict=True):
+        rows = ([cell.strip() for cell in line.split("|")] for line in table.splitlines())
+        symbols[path] = [Symbol(row[0], row[2], row[6]) for row in rows if len(row) == 7]
+    return symbols
 
 
 def check_symbol(path, symbol):
@@ -224,13 +229,14 @@ def check_symbol(path, symbol):
 
 
 def check_objects(build, files):
-    symbols, graph = {}, new_graph()
+    objects, graph = {}, new_graph()
     for path in sorted(p for p in files if p.suffix == ".c"):
         obj = find_object(build, path)
         if obj is None:
             yield f"{path}: has no object in {build}"
         else:
-            symbols[path] = read_symbols(obj)
+            objects[path] = obj
+    symbols = read_symbols(objects)
     home = {s.name: path for path in symbols for s in symbols[path]
             if s.kind.isupper() and s.kind != "U"}
     for path in symbols:

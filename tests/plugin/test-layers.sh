@@ -59,7 +59,7 @@ refused ()
   done
 }
 
-DMIO_TIMEOUT=600 check "$srcdir/.." "$builddir/.." # it runs nm on each object, beside other tests
+check "$srcdir/.." "$builddir/.."
 
 variants=(-O0)
 [ -n "$DMIO_SHORT" ] || variants+=('-O2 -g -flto')

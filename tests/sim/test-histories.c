@@ -41,7 +41,7 @@
 #endif
 
 /* The short run has this part of them. */
-#define SLICE 30
+#define SLICE 50
 
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 30000
