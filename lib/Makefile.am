@@ -98,6 +98,8 @@ libdmio_core_la_SOURCES = \
 	block-device/file/timeout/timeout-watchdog.c \
 	block-device/file/timeout/timeout.c \
 	block-device/file/timeout/timeout.h \
+	block-device/file/uring.c \
+	block-device/file/uring.h \
 	block-device/nbd/block-device-nbd.c \
 	block-device/nbd/block-device-nbd.h \
 	block-device/nbd/nbd-abilities.c \

@@ -32,7 +32,7 @@
 #include "base/failure-log.h"
 #include "text/log.h"
 #include "block-device/file/timeout/timeout.h"
-#include "block-device/file/ring.h"
+#include "block-device/file/uring.h"
 #include "control/clients.h"
 #include "control/control-socket.h"
 #include "control/control.h"
@@ -192,7 +192,7 @@ dmio_unload (void)
 static void
 dmio_dump_plugin (void)
 {
-  int r = ring_probe ();
+  int r = uring_probe ();
 
   printf ("dmio_version=%s\n", PACKAGE_VERSION);
   printf ("dmio_regions=file block-device nbd\n");

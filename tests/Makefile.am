@@ -109,6 +109,7 @@ unit_tests = \
 	nbd/test-revive \
 	unit/test-ring \
 	unit/test-ring-errors \
+	unit/test-uring \
 	$(sim_tests) \
 	unit/test-spec \
 	unit/test-syscalls \

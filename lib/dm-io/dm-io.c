@@ -468,7 +468,7 @@ run_all_ways (struct job *job)
   job->unfinished = 1;
   start_parts (job);
   if (job->ways != 1U << BDEV_START)
-    timeout_submit ();
+    uring_submit ();
   begin_ring (job, &batch);
   own = share_out (job);
   run_copies (job);

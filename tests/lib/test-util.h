@@ -54,7 +54,7 @@ static inline void
 test_init (int *argc, char ***argv)
 {
   g_test_init (argc, argv, NULL);
-  if (ring_probe () < 0)
+  if (uring_probe () < 0)
     g_log_set_always_fatal (G_LOG_FATAL_MASK | G_LOG_LEVEL_CRITICAL);
   alarm (WATCHDOG_SECONDS);
 }

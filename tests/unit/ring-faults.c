@@ -162,7 +162,7 @@ have_io_uring (void)
   static int r = 1;
 
   if (r == 1)
-    r = ring_probe ();
+    r = uring_probe ();
   return r == 0;
 }
 

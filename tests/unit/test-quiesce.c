@@ -55,7 +55,7 @@ assert_threads (unsigned int expected)
   }
 }
 
-/* A child would keep open what the parent used with it, see ring.c. */
+/* A child would keep open what the parent used with it, see uring.c. */
 static void
 assert_no_ring (void)
 {

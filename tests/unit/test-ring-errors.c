@@ -319,7 +319,7 @@ test_refused (struct files *f, gconstpointer unused)
   log_lines_keep ();
   inject.init_error = EPERM;
   before = count (&ring_calls.tried);
-  g_assert_cmpint (ring_probe (), ==, -EPERM);
+  g_assert_cmpint (uring_probe (), ==, -EPERM);
   g_assert_cmpuint (count (&ring_calls.tried), ==, before + 1);
   for (i = 0; i < 10; i++)
     write_all (f, where, i);
@@ -377,8 +377,7 @@ static void
 test_old_kernel (struct files *f, gconstpointer unused)
 {
   static const unsigned int unknown[] = {
-    IORING_SETUP_DEFER_TASKRUN,
-    IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_COOP_TASKRUN,
+    IORING_SETUP_COOP_TASKRUN,
   };
   struct io_region where[3];
   unsigned int i, before;

@@ -19,7 +19,7 @@
 #include <liburing.h>
 
 #include "block-device/file/file-bdev.h"
-#include "block-device/file/ring.h"
+#include "block-device/file/uring.h"
 
 /* The calls without vectors are cheaper, for small requests noticeably. */
 ssize_t
@@ -98,11 +98,11 @@ fd_allocate (int fd, int mode, uint64_t offset, uint64_t length)
 void
 fd_quiesce (struct block_device *bdev)
 {
-  ring_quiesce ();
+  uring_quiesce ();
 }
 
 /* After io_uring was used, the kernel may keep the file open although its descriptor is closed
- * (see ring.c).  The lock and the claim do not wait for that: open_file_put ends them, as they
+ * (see uring.c).  The lock and the claim do not wait for that: open_file_put ends them, as they
  * have a descriptor of their own.
  */
 void
@@ -115,7 +115,7 @@ fd_close (struct block_device *bdev)
     open_file_put (f->file, bdev_is_released (bdev));
   close (f->fd);
   if (f->direct)
-    ring_drain ();
+    uring_drain ();
   known_data_fini (&f->known);
   pthread_mutex_destroy (&f->choice);
   bdev_fini (bdev);

@@ -29,7 +29,7 @@
 
 #include "block-device/file/direct.h"
 #include "block-device/file/file-bdev.h"
-#include "block-device/file/ring.h"
+#include "block-device/file/uring.h"
 
 /* Create a file like the one that OLD describes, but all zero.  Returns 0 or a negative errno. */
 static int
@@ -237,7 +237,7 @@ file_release (struct block_device *bdev)
   r = release (f);
   pthread_mutex_unlock (&f->choice);
   if (f->direct)
-    ring_drain ();
+    uring_drain ();
   return r;
 }
 

@@ -11,11 +11,13 @@
 #define DMIO_RING_H
 
 #include "block-device/block-device.h"
+#include "block-device/file/uring.h"
 #include "block-device/transfer.h"
 
 /* One transfer of a batch.  io->op is read or write, without flags. */
 #define RING_IOVECS 16
 struct ring_transfer {
+  struct uring_call call;       /* first; for ring.c only */
   struct bdev_io *io;
   int error;                    /* 0 or a positive errno */
   uint64_t nsec;                /* how long it took */
@@ -24,7 +26,6 @@ struct ring_transfer {
   struct ring_transfer *next;   /* in the batch */
   enum { RING_IDLE, RING_IN_FLIGHT, RING_ENDED } state;
   uint64_t begun;               /* clock_now */
-  unsigned int serial;          /* number of its current call among those of this ring */
   struct transfer transfer;
   struct iovec iov[RING_IOVECS];
 };
@@ -45,16 +46,5 @@ extern bool ring_begin (struct ring_batch *batch, bool submit);
 
 /* Wait until all transfers of the batch have ended. */
 extern void ring_end (struct ring_batch *batch);
-
-/* Let the kernel close the files that ended transfers of this thread have used: it may have
- * kept them open.
- */
-extern void ring_drain (void);
-
-/* End this thread's ring before a fork.  The next ring_begin makes a new one. */
-extern void ring_quiesce (void);
-
-/* Returns 0 if this process can use io_uring, else a negative errno. */
-extern int ring_probe (void);
 
 #endif /* DMIO_RING_H */

@@ -121,7 +121,7 @@ ring_end (struct ring_batch *batch)
 }
 
 void
-timeout_submit (void)
+uring_submit (void)
 {
 }
 

@@ -415,7 +415,7 @@ timed_quiesce (struct block_device *bdev)
   pthread_mutex_lock (&timeout_lock);
   const bool is_any_stuck = timeout_is_any_stuck ();
   pthread_mutex_unlock (&timeout_lock);
-  timeout_ring_quiesce ();
+  uring_quiesce ();
   io_threads_quiesce (is_any_stuck ? BRIEF_NSEC / 10 : CLOSE_NSEC);
 }
 
@@ -429,7 +429,7 @@ timed_close (struct block_device *bdev)
   const bool was_last = timeout_are_all_closed ();
   pthread_mutex_unlock (&timeout_lock);
   if (was_last) {
-    timeout_ring_quiesce ();
+    uring_quiesce ();
     io_threads_quiesce (BRIEF_NSEC);
   }
 }

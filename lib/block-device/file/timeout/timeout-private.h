@@ -30,6 +30,7 @@
 #include "base/io-thread.h"
 #include "block-device/file/file-bdev.h"
 #include "block-device/file/timeout/timeout.h"
+#include "block-device/file/uring.h"
 
 /* The counters that medium_has_worked saw last; zero at first. */
 struct medium_work {
@@ -154,7 +155,7 @@ struct transfer_request {
   struct timed_request request;
   struct bdev_io io; /* a copy, whose data is the request's buffer */
   int error;         /* 0 or a positive errno */
-  GList in_ring;
+  struct uring_call call;
 };
 
 /* See struct bdev_ops. */
@@ -164,7 +165,6 @@ extern void timeout_start (struct bdev_io *io);
 
 /* False if this thread's ring cannot take the request. */
 extern bool timeout_ring_add (struct transfer_request *t);
-extern void timeout_ring_quiesce (void);
 
 /* Without the lock: a layer is new, or about to be closed. */
 extern void timeout_watchdog_add (struct timeout_layer *layer);

@@ -24,10 +24,9 @@
  */
 extern void timeout_attach (struct block_device *bdev, unsigned int timeout);
 
-/* bdev_start may put requests into this thread's io_uring.  timeout_submit submits them, and
+/* bdev_start may put requests into this thread's io_uring.  uring_submit submits them, and
  * timeout_await waits until they have ended or are abandoned.
  */
-extern void timeout_submit (void);
 extern void timeout_await (void);
 /* As bdev_start, for a thread that will call neither of these. */
 extern void timeout_start_unattended (struct bdev_io *io);
