@@ -147,8 +147,6 @@ on_takeover (void *unused, const char *text)
 static void
 dmio_load (void)
 {
-  /* Once glibc has raised this by itself, aligned buffers fragment the heap of each thread. */
-  mallopt (M_MMAP_THRESHOLD, 128 << 10);
   const struct volume_owner owner = {
     .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover, .pause = shutdown_pause,
   };
@@ -157,6 +155,7 @@ dmio_load (void)
   dmio.volume = volume_new (&owner);
   unaligned_begin ();
   request_serve_writeback ();
+  request_tune_malloc ();
   request_ignore_file_size_signal ();
 }
 
@@ -348,6 +347,7 @@ dmio_close (void *handle)
   dm_mirror_client_end (dmio.mirror, handle);
   shutdown_leave (true);
   clients_remove (handle);
+  malloc_trim (0);
 }
 
 static int64_t

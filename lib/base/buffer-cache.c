@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include <glib.h>
 
@@ -53,15 +54,19 @@ take (size_t size)
   return found;
 }
 
+/* Large aligned buffers would fragment the heap of each thread, so they are mapped. */
 void *
 buffer_cache_get (size_t size)
 {
   void *buffer = kept_size (size) != 0 ? take (kept_size (size)) : NULL;
 
-  if (buffer == NULL &&
-      posix_memalign (&buffer, DM_IO_PAGE_SIZE, MAX (size, kept_size (size))) != 0)
-    return NULL;
-  return buffer;
+  if (buffer != NULL)
+    return buffer;
+  if (size < LEAST_BYTES)
+    return posix_memalign (&buffer, DM_IO_PAGE_SIZE, size) == 0 ? buffer : NULL;
+  buffer = mmap (NULL, MAX (size, kept_size (size)), PROT_READ | PROT_WRITE,
+                 MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  return buffer != MAP_FAILED ? buffer : NULL;
 }
 
 /* Called with the lock.  Frees the oldest buffers. */
@@ -76,7 +81,7 @@ shrink (size_t most)
     struct kept *old = *link;
 
     *link = old->next;
-    free (old);
+    munmap (old, old->size);
   }
 }
 
@@ -85,10 +90,12 @@ buffer_cache_put (void *buffer, size_t size)
 {
   struct kept *k = buffer;
 
-  if (kept_size (size) == 0) {
+  if (size < LEAST_BYTES)
     free (buffer);
+  else if (size > MOST_BYTES)
+    munmap (buffer, size);
+  if (kept_size (size) == 0)
     return;
-  }
   pthread_mutex_lock (&lock);
   *k = (struct kept){ newest, kept_size (size) };
   newest = k;

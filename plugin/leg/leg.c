@@ -83,6 +83,7 @@ leg_load (void)
   unaligned_begin ();
   request_ignore_file_size_signal ();
   request_serve_writeback ();
+  request_tune_malloc ();
   leg.clients = g_hash_table_new_full (NULL, NULL, free_client, NULL);
 }
 
@@ -236,6 +237,7 @@ leg_close (void *handle)
   pthread_mutex_lock (&leg.lock);
   g_hash_table_remove (leg.clients, handle);
   pthread_mutex_unlock (&leg.lock);
+  malloc_trim (0);
 }
 
 static void *

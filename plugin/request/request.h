@@ -9,6 +9,7 @@
 #define DMIO_REQUEST_H
 
 #include <errno.h>
+#include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>
 
@@ -80,6 +81,16 @@ static inline void
 request_serve_writeback (void)
 {
   prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
+}
+
+/* For .load: let nbdkit's buffers for the usual requests, of up to 2 MiB, come from the heap.  One that glibc maps
+ * begins 16 bytes into a page, and AMD processors copy from the page cache to such an address six times as slowly.
+ * So .close should call malloc_trim.
+ */
+static inline void
+request_tune_malloc (void)
+{
+  mallopt (M_MMAP_THRESHOLD, 3 << 20);
 }
 
 #endif /* DMIO_REQUEST_H */

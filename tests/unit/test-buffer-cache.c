@@ -7,8 +7,8 @@
 
 #include <config.h>
 
-#include <malloc.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <glib.h>
 
@@ -25,7 +25,7 @@ test_reuse (void)
   void *const larger = buffer_cache_get (MIB + 512), *const again = buffer_cache_get (MIB);
   g_assert_true (again == first);
   g_assert_true (larger != first);
-  g_assert_cmpuint (malloc_usable_size (again), >=, MIB);
+  memset (again, 1, MIB);
   buffer_cache_put (larger, MIB + 512);
   buffer_cache_put (again, MIB);
   buffer_cache_clear ();
