@@ -29,6 +29,8 @@ libdmio_core_la_SOURCES = \
 	base/io-thread.h \
 	base/lag.c \
 	base/lag.h \
+	base/memory-file.c \
+	base/memory-file.h \
 	base/memory.c \
 	base/memory.h \
 	base/mempool.c \
@@ -290,6 +292,7 @@ libdmio_core_la_SOURCES = \
 	dm-sum/sum-io.c \
 	dm-sum/sum-journal.c \
 	dm-sum/sum-load.c \
+	dm-sum/sum-memory.c \
 	dm-sum/sum-private.h \
 	dm-sum/sum-room.c \
 	dm-sum/sum-start.c \

@@ -105,6 +105,7 @@
   "               is read; until integrity=off.\n"                      \
   "integrity-cache=SIZE\n"                                              \
   "               Memory for checksums (default 64M to 256M).\n"        \
+  "journal=FILE   A file on a tmpfs, with which checksums cost less.\n" \
   "control=SOCKET Unix socket for dmioctl(1).\n"                        \
   "owner=USER[:GROUP]\n"                                                \
   "               Who gets the Unix socket for NBD clients.\n"          \

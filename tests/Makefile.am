@@ -51,6 +51,7 @@ unit_tests = \
 	unit/test-log-wide \
 	unit/test-sums \
 	unit/test-sums-copies \
+	unit/test-sums-memory \
 	unit/test-sums-upgrade \
 	unit/test-mirror \
 	unit/test-mirror-crash \
@@ -92,6 +93,7 @@ unit_tests = \
 	unit/test-range-lock \
 	unit/test-scheduler \
 	unit/test-sums-copies \
+	unit/test-sums-memory \
 	unit/test-read-balance \
 	unit/test-release \
 	nbd/test-reconnect \
@@ -519,6 +521,7 @@ unit_test_locks_SOURCES = unit/test-locks.c lib/test-files.h
 sums_fixture = unit/sums-fixture.c unit/sums-fixture.h
 unit_test_sums_SOURCES = unit/test-sums.c $(sums_fixture)
 unit_test_sums_copies_SOURCES = unit/test-sums-copies.c $(sums_fixture)
+unit_test_sums_memory_SOURCES = unit/test-sums-memory.c $(sums_fixture)
 unit_test_sums_upgrade_SOURCES = unit/test-sums-upgrade.c $(sums_fixture)
 
 # The fuzz targets without libFuzzer: see fuzz/fuzz.h.
@@ -608,6 +611,7 @@ fast_clock_tests = \
 	unit/test-recovery \
 	unit/test-recovery-return \
 	unit/test-sums-copies \
+	unit/test-sums-memory \
 	unit/test-log-remove \
 	unit/test-mirror-read \
 	unit/test-mirror-remove

@@ -228,6 +228,14 @@ set_state (struct params *p, const char *value, char **error)
 }
 
 static bool
+set_journal (struct params *p, const char *value, char **error)
+{
+  p->journal = path_absolute (value, NULL);
+  return value[0] != '\0' ||
+         refuse (error, "the path is empty; name a file on a tmpfs, as in /run");
+}
+
+static bool
 set_size (struct params *p, const char *value, char **error)
 {
   const char *why = value_parse_size (value, &p->size);
@@ -313,6 +321,7 @@ static const struct parameter {
   { "readonly", FLAG (readonly), .of_log = false },
   { "size", set_size, .of_log = true },
   { "owner", set_owner, .is_setting = true },
+  { "journal", set_journal, .of_log = false },
 };
 
 static bool
@@ -340,7 +349,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, retry=yes, "
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
-      "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, "
+      "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "
       "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
       "timeout=SECONDS (a file with '=' in its "
       "name needs region= before it)",
@@ -494,6 +503,7 @@ params_clear (struct params *p)
   for (unsigned int i = 0; i < p->num_logs; i++)
     spec_unref (p->logs[i]);
   g_free (p->control);
+  g_free (p->journal);
   g_free (p->name);
   g_free (p->volume);
   g_free (p->state);

@@ -44,6 +44,7 @@ struct params {
   enum params_integrity integrity;
   uint64_t integrity_cache;  /* bytes; 0: not said */
   char *name, *volume;       /* or NULL */
+  char *journal;             /* absolute path, or NULL */
   char *state;               /* absolute path, or NULL */
   uint64_t spare_after;      /* nsec; 0: not said */
   uint64_t reconnect_window; /* nsec */

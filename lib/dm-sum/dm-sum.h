@@ -90,6 +90,10 @@ struct dm_sum_store {
  */
 extern struct dm_sum *dm_sum_new (struct dm_log *log, const struct dm_sum_store *store,
                                   uint64_t cache);
+/* Before dm_sum_load: PATH is for a journal in memory, which is used only if it is on a tmpfs (E4).
+ * Unless MAY_WRITE, it is only read.
+ */
+extern void dm_sum_use_memory (struct dm_sum *sums, const char *path, bool may_write);
 /* Close the copies, and free SUMS, which may be NULL.  Writes nothing. */
 extern void dm_sum_free (struct dm_sum *sums);
 
@@ -259,7 +263,7 @@ extern bool dm_sum_flush_doubts (struct dm_sum *sums);
 
 /* Write all checksums to the tables, durably.  False if no copy can be written. */
 extern bool dm_sum_sync (struct dm_sum *sums);
-/* After the last sync: free the room that the journal has reserved, and not used. */
+/* After the last sync: free the room and the memory that the journal no longer needs. */
 extern void dm_sum_give_back (struct dm_sum *sums);
 /* While the first function is true, the second reserves room for the next part of the table.  If
  * that is not IS_WANTED, it skips the rest.

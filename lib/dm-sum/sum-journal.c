@@ -6,8 +6,8 @@
 /* The journal is a ring of records with the changes of checksums, in their order (E4).  A write
  * enters it twice: before it reaches a leg, with checksums that are not sure, and when it has
  * ended.  The whole ring is in memory.  One copy, the lead, gets it before each write to the legs,
- * so that it is complete after a crash of the process alone.  The other copies get it before each
- * flush.
+ * so that it is complete after a crash of the process alone; or sum-memory.c does in its place. The
+ * other copies get it before each flush.
  *
  * Each record says up to where the legs had flushed when it was written.  A replay takes no later
  * checksum for sure, as the leg may have lost the write.  A record also says whether the tables and
@@ -142,6 +142,15 @@ sum_journal_add (struct dm_sum *s, const struct sum_change *change)
  * Writing
  */
 
+/* Seal the head as open.  False unless the memory leads, and has the journal now. */
+static bool
+seal_and_store (struct dm_sum *s)
+{
+  seal (s, true);
+  return sum_memory_leads (s) &&
+         sum_memory_store (s, s->journal.tail / STRIDE, s->journal.head / STRIDE);
+}
+
 /* Write the next pages to COPIES, which are not busy.  With HERE there is only one copy. */
 static void
 write_once (struct dm_sum *s, unsigned long copies, bool here)
@@ -158,7 +167,7 @@ write_once (struct dm_sum *s, unsigned long copies, bool here)
   const uint64_t at = first % j->pages, all = head / SUM_RECORDS + 1 - first;
   const uint64_t n = MIN (MIN (all, j->pages - at), MOST_PAGES);
 
-  seal (s, true);
+  seal_and_store (s);
   if (here && n <= HERE_PAGES) {
     unsigned char data[HERE_PAGES * SUM_PAGE];
 
@@ -207,6 +216,13 @@ sum_journal_write (struct dm_sum *s, unsigned long copies, bool here)
   }
 }
 
+void
+sum_journal_write_first (struct dm_sum *s, bool here)
+{
+  if (!s->journal.live || !sum_memory_leads (s) || !seal_and_store (s))
+    sum_journal_write (s, s->lead, here);
+}
+
 /*----------------------------------------------------------------------
  * Replay
  */
@@ -230,21 +246,16 @@ is_newer (const uint64_t *a, const uint64_t *b)
   return a[AT_USED] != b[AT_USED] ? a[AT_USED] > b[AT_USED] : a[AT_FLUSHED] > b[AT_FLUSHED];
 }
 
-/* False if a part of the copy cannot be read. */
-static bool
-merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
+static void
+merge_ring (struct replay *r, const unsigned char *ring)
 {
   const uint64_t seed = r->header->journal_seed, tail = r->header->tail / STRIDE;
-  unsigned char *data = g_malloc0 (r->size * SUM_RECORD);
-  const bool ok = sum_io (s, copy, DM_IO_READ, 0, r->header->journal_pages, data) == 0;
   struct record found;
 
-  for (uint64_t page = 0; !ok && page < r->header->journal_pages; page++)
-    sum_io (s, copy, DM_IO_READ, page, 1, data + page * SUM_PAGE);
   for (uint64_t i = 0; i < r->size; i++) {
     struct record *record = &r->records[i];
     const uint64_t sequence =
-      sum_decode_record (data + i * SUM_RECORD, sum_journal_record_seed (i), found.words);
+      sum_decode_record (ring + i * SUM_RECORD, sum_journal_record_seed (i), found.words);
 
     found.number = sequence != 0 ? sequence - seed : 0;
     if (found.number > tail && found.number - tail <= r->size &&
@@ -252,6 +263,18 @@ merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
         (record->number == 0 || is_newer (found.words, record->words)))
       *record = found;
   }
+}
+
+/* False if a part of the copy cannot be read. */
+static bool
+merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
+{
+  unsigned char *data = g_malloc0 (r->size * SUM_RECORD);
+  const bool ok = sum_io (s, copy, DM_IO_READ, 0, r->header->journal_pages, data) == 0;
+
+  for (uint64_t page = 0; !ok && page < r->header->journal_pages; page++)
+    sum_io (s, copy, DM_IO_READ, page, 1, data + page * SUM_PAGE);
+  merge_ring (r, data);
   g_free (data);
   return ok;
 }
@@ -270,9 +293,49 @@ find_end (const struct replay *r, const struct record **last)
   return number;
 }
 
-/* Positions: the first to replay; and those before which the legs, and the tables, have all. */
+/* The position up to which R has no gap. */
+static uint64_t
+end_position (const struct replay *r)
+{
+  const struct record *last;
+  const uint64_t end = find_end (r, &last);
+
+  return last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] :
+                        MAX (end * STRIDE, r->header->tail);
+}
+
+/* Add the journal in memory to those of the copies, and set *FLAGS to those of its open record. Not
+ * if it has a gap; nor if it knows a flush that the copies do not: then they, and perhaps the legs,
+ * have been put back to an earlier time.
+ */
+static bool
+merge_memory (struct dm_sum *s, struct replay *r, uint64_t *flags)
+{
+  unsigned char *ring = g_malloc (r->size * SUM_RECORD);
+  struct replay alone = { r->header, r->size, g_new0 (struct record, r->size) };
+  const struct record *last = NULL;
+
+  if (sum_memory_load (s, r->header->journal_pages, ring)) {
+    merge_ring (&alone, ring);
+    find_end (&alone, &last);
+  }
+  const bool fits = last != NULL && last->words[AT_FLUSHED] <= end_position (r) &&
+                    end_position (&alone) >= end_position (r);
+
+  if (fits) {
+    merge_ring (r, ring);
+    *flags = last->words[AT_FLAGS];
+  }
+  g_free (alone.records);
+  g_free (ring);
+  return fits;
+}
+
+/* Positions: the first to replay; and those before which the legs, the tables, and the journals of
+ * the copies have all.
+ */
 struct bounds {
-  uint64_t from, flushed, synced;
+  uint64_t from, flushed, synced, stored;
 };
 
 /* False if the record has something that no server can have written. */
@@ -295,7 +358,8 @@ replay_record (struct dm_sum *s, const struct record *record, struct bounds boun
     if (base + at < bounds.from || change.run.first >= s->blocks)
       continue;
     change.run.n = MIN (change.run.n, s->blocks - change.run.first);
-    change.unflushed = base + at >= bounds.flushed && !(words[0] & ENTRY_DURABLE);
+    change.unflushed =
+      base + at >= bounds.flushed && !(words[0] & ENTRY_DURABLE && base + at < bounds.stored);
     change.synced = complete && base + at < bounds.synced;
     if (!complete) /* a lost change may have replaced it, even in a clean chunk */
       change.run.trust = MIN (change.run.trust, DM_SUM_WEAK);
@@ -321,7 +385,7 @@ sum_journal_unflushed (struct dm_sum *s,
     record.number = i + 1;
     ok = sum_decode_record (j->ring + at * SUM_RECORD, sum_journal_record_seed (at),
                             record.words) == j->seed + record.number &&
-         replay_record (s, &record, (struct bounds){ from, from, 0 }, true, apply);
+         replay_record (s, &record, (struct bounds){ from, from, 0, UINT64_MAX }, true, apply);
   }
   return ok;
 }
@@ -342,26 +406,26 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   FOR_EACH_COPY (i, kept)
     complete = merge_copy (s, &r, i);
   find_end (&r, &last);
-  const bool is_kept = last != NULL;
-  const bool certain = is_kept && last->words[AT_FLAGS] & FLAG_CERTAIN;
+  bool is_kept = last != NULL;
+  uint64_t flags = is_kept ? last->words[AT_FLAGS] : 0;
 
   FOR_EACH_COPY (i, s->current & ~kept)
     complete = merge_copy (s, &r, i) || complete;
+  const uint64_t stored = end_position (&r);
+
+  is_kept = is_kept || (s->memory != NULL && merge_memory (s, &r, &flags));
   const uint64_t end = find_end (&r, &last);
   /* The lead has a record before its header names it; other copies get theirs with a flush. */
   complete = complete && (kept != s->current || end > header->tail / STRIDE);
   for (uint64_t i = 0; i < r.size; i++)
     flushed = MAX (flushed, r.records[i].words[AT_FLUSHED]);
-  complete =
-    (complete || last != NULL) &&
-    MAX (flushed, header->head) <=
-      (last != NULL ? (end - 1) * STRIDE + last->words[AT_USED] : MAX (end * STRIDE, header->tail));
+  complete = (complete || last != NULL) && MAX (flushed, header->head) <= end_position (&r);
   g_assert (r.size > 0); /* see sum_decode_header */
-  const struct bounds bounds = { header->tail, flushed, header->synced };
+  const struct bounds bounds = { header->tail, flushed, header->synced, stored };
 
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
     complete = replay_record (s, &r.records[i % r.size], bounds, complete, apply) && complete;
   g_free (r.records);
   s->was_kept = is_kept && complete;
-  return !complete ? DM_SUM_WEAK : certain ? DM_SUM_SURE : DM_SUM_EARLIER;
+  return !complete ? DM_SUM_WEAK : flags & FLAG_CERTAIN ? DM_SUM_SURE : DM_SUM_EARLIER;
 }

@@ -17,6 +17,7 @@
  * sum-copies.c     opens copies, and fills new ones
  * sum-write.c      writes and flushes of the volume
  * sum-verify.c     the scrub of the copies
+ * sum-memory.c     the journal in the memory of the host
  * sum-upgrade.c    version 1 becomes version 2
  * sum-load.c       what a start believes
  * sum-start.c      the start and the end; on and off; growth
@@ -142,6 +143,7 @@ struct dm_sum {
   uint64_t synced_at; /* clock_now: when the last sync began */
   struct sum_transfer *abandoned;
   struct sum_journal journal;
+  struct sum_memory *memory; /* or NULL */
 
   /* A bit for each chunk whose checksums may seem sure in the table, and are not.  The chunk is
    * settled, by lowering their trust, before any of them is used, and before it becomes clean.
@@ -406,12 +408,28 @@ extern bool sum_journal_unflushed (struct dm_sum *s,
  * local copies are written in this thread, which is quicker, but cannot be abandoned.
  */
 extern void sum_journal_write (struct dm_sum *s, unsigned long copies, bool here);
+/* The same for the memory if that leads, else for the lead. */
+extern void sum_journal_write_first (struct dm_sum *s, bool here);
 /* I/O.  Call APPLY for each change that the copies have from the tail of HEADER on.  KEPT: the
  * lead, if it has kept its cache.  Returns the trust that is left to checksums of dirty chunks.
  */
 extern enum dm_sum_trust
 sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned long kept,
                     void (*apply) (struct dm_sum *s, const struct sum_change *change));
+
+/*----------------------------------------------------------------------
+ * sum-memory.c
+ */
+
+/* True if writes enter the journal in memory first, and not that of the lead. */
+extern bool sum_memory_leads (const struct dm_sum *s);
+/* Only if so: store the records from TAIL to HEAD, which is sealed as open.  False if the memory no
+ * longer leads.
+ */
+extern bool sum_memory_store (struct dm_sum *s, uint64_t tail, uint64_t head);
+/* Set RING to the PAGES that an earlier process has left.  False if there are none. */
+extern bool sum_memory_load (struct dm_sum *s, uint64_t pages, unsigned char *ring);
+extern void sum_memory_free (struct dm_sum *s, bool remove);
 
 /*----------------------------------------------------------------------
  * sum-entries.c

@@ -122,6 +122,8 @@ dm_sum_give_back (struct dm_sum *s)
   FOR_EACH_COPY (i, kept < s->journal.pages ? find_sparse (s) : 0)
     if (sum_usable (s) & 1UL << i && !s->copies[i].region.bdev->zeroes_may_fill)
       sum_io (s, i, DM_IO_DISCARD, kept, s->journal.pages - kept, NULL);
+  if (!dm_log_is_dirty (s->log)) /* else the next start needs it */
+    sum_memory_free (s, true);
   sum_unlock_both (s);
 }
 

@@ -101,7 +101,8 @@ write_headers (struct dm_sum *s, struct sum_header header)
   header.lapsed = s->token_is_stale;
   FOR_EACH_COPY (i, sum_usable (s)) {
     header.base = s->copies[i].base;
-    header.cache = s->lead & 1UL << i && s->journal.live ? s->copies[i].cache : 0;
+    header.cache =
+      s->lead & 1UL << i && s->journal.live && !sum_memory_leads (s) ? s->copies[i].cache : 0;
     sum_encode_header (sum_transfer_page (t, n), dm_log_uuid (s->log), &header);
     sum_transfer_add (s, t, 1UL << i, SUM_HEADER, n++, 1);
   }
@@ -192,6 +193,8 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   j->durable = MAX (j->durable, j->live ? head : 0);
   note_durable (s, changes);
   j->live = true;
+  if (sum_memory_leads (s)) /* it gives back the pages before the tail */
+    sum_journal_write_first (s, false);
   s->headless = 0;
   sum_limit_unstored (s);
   report_in_use (s);
@@ -218,7 +221,7 @@ confirm (struct dm_sum *s)
     return;
   s->token_before = s->token;
   s->journal.version++;
-  sum_journal_write (s, s->lead, false);
+  sum_journal_write_first (s, false);
   write_headers (s, s->header);
 }
 

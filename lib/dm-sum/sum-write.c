@@ -34,7 +34,7 @@ write_lead (struct dm_sum *s)
 {
   if (!is_ready (s))
     return -EIO;
-  sum_journal_write (s, s->lead, true);
+  sum_journal_write_first (s, true);
   return is_ready (s) ? 0 : -EIO;
 }
 
@@ -220,8 +220,8 @@ dm_sum_end_flush (struct dm_sum *s, struct dm_sum_flush *f, bool flushed)
     j->flushed = MAX (j->flushed, f->position);
     j->forced_flushed = MAX (j->forced_flushed, f->forced);
     j->version++;
-    if (s->lead != 0 && s->copies[__builtin_ctzl (s->lead)].cache != 0)
-      sum_journal_write (s, s->lead, true);
+    if (sum_memory_leads (s) || (s->lead != 0 && s->copies[__builtin_ctzl (s->lead)].cache != 0))
+      sum_journal_write_first (s, true);
   }
   const int r = ok || f->changes <= j->durable_changes ? 0 : -EIO;
   pthread_mutex_unlock (&s->lock);

@@ -156,6 +156,7 @@ new_mirror (const char *name, bool is_roots)
     .socket = file_of (runtime, name, SOCKET_SUFFIX),
     .runtime = file_of (runtime, name, ""),
     .control = file_of (runtime, name, "/control"),
+    .journal = file_of (runtime, name, "@journal"),
     .pid = file_of (runtime, name, "/pid"),
     .device = file_of (devices, name, ""),
   };
@@ -207,6 +208,7 @@ mirror_free (struct mirror *mirror)
   g_free (mirror->socket);
   g_free (mirror->runtime);
   g_free (mirror->control);
+  g_free (mirror->journal);
   g_free (mirror->pid);
   g_free (mirror->device);
   g_free (mirror);

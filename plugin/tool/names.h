@@ -33,6 +33,7 @@ struct mirror {
   char *socket;   /* RUNTIME/NAME.sock, for NBD clients */
   char *runtime;  /* RUNTIME/NAME, a directory */
   char *control;  /* RUNTIME/NAME/control */
+  char *journal;  /* RUNTIME/NAME@journal, since systemd removes RUNTIME/NAME after a crash */
   char *pid;      /* RUNTIME/NAME/pid */
   char *device;   /* /dev/dmio/NAME, while it is attached */
 };

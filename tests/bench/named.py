@@ -10,6 +10,7 @@ import socket
 import time
 from contextlib import ExitStack
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from helpers import HERE
 from mounts import run
@@ -70,6 +71,7 @@ class Host:
         self.root = Path(directory, name.replace(" ", "-"))
         self.key = self.root / "etc/dmio/key.psk"
         self.root.mkdir()
+        (self.root / "run").symlink_to(stack.enter_context(TemporaryDirectory(dir="/dev/shm")))
 
     def dmioctl(self, *arguments: str) -> str:
         program = str(self.plugins.parent / "dmioctl")

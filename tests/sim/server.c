@@ -208,8 +208,10 @@ say_settings (GPtrArray *line, const struct start *start)
 {
   const bool is_named = world.is_named && start->copy == NULL && !start->is_source;
 
-  if (is_named)
+  if (is_named) {
     SAY (line, "volume=%s", world.uuid);
+    SAY (line, "journal=/run/v@journal");
+  }
   if (is_named && world.setup != SETUP_MACHINES) {
     SAY (line, "state=/sim/state/v");
     if (!start->degraded)

@@ -278,6 +278,7 @@ machine_cut_power (struct sim_machine *machine)
   sim_trace ("**** %s loses its power", machine->name);
   machine->is_off = true;
   machine->asleep_until = 0;
+  machine->memory = NULL;
   FOR_EACH_MEMBER (m)
     if (m->machine == machine) {
       m->has_lost_cache = true;

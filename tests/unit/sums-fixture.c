@@ -157,6 +157,8 @@ sums_try_start (struct sums *f, enum dm_sum_trust limit)
     return false;
   g_assert_cmpstr (error, ==, NULL);
   f->sums = dm_sum_new (f->log, &store, f->cache);
+  if (f->memory != NULL)
+    dm_sum_use_memory (f->sums, f->memory, true);
   if (!dm_sum_load (f->sums, true, &(struct dm_sum_past){ .lapsed = limit != DM_SUM_SURE },
                     &error)) {
     g_warning ("%s", error);

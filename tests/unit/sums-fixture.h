@@ -36,6 +36,7 @@ struct block {
 struct sums {
   unsigned int n; /* copies */
   uint64_t cache;
+  const char *memory; /* NULL, or the path for dm_sum_use_memory from the next start on */
   struct dm_log_copy log_copies[2];
   struct block_device *devices[2]; /* of the checksums */
   struct dm_log *log;

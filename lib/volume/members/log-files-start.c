@@ -48,6 +48,8 @@ log_files_attach (struct log_files *f, struct dm_log *log, uint64_t cache)
   const struct dm_sum_store store = sum_store_interface (&f->store);
 
   f->sums = dm_sum_new (log, &store, cache);
+  if (f->params->journal != NULL)
+    dm_sum_use_memory (f->sums, f->params->journal, !f->params->readonly && !f->owner->is_dry_run);
   return f->sums;
 }
 

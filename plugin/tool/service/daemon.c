@@ -316,9 +316,19 @@ spawn (const struct mirror *mirror, bool takeover, int messages)
   g_autofree char *nbdkit = find_nbdkit (), *plugin = find_plugin ();
   g_autofree char *config = g_strconcat ("config=", mirror->config, NULL);
   g_autofree char *control = g_strconcat ("control=", mirror->control, NULL);
+  g_autofree char *journal = g_strconcat ("journal=", mirror->journal, NULL);
   const char *const argv[] = {
-    nbdkit,      "-f",   "-U",   mirror->socket, "-P",
-    mirror->pid, plugin, config, control,        takeover ? "takeover=yes" : NULL,
+    nbdkit,
+    "-f",
+    "-U",
+    mirror->socket,
+    "-P",
+    mirror->pid,
+    plugin,
+    config,
+    journal,
+    control,
+    takeover ? "takeover=yes" : NULL,
     NULL,
   };
   g_autoptr (GError) error = NULL;

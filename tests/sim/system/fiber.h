@@ -81,6 +81,8 @@ struct sim_machine {
   uint64_t asleep_until; /* it is suspended */
   uint64_t slept;        /* in all: its CLOCK_MONOTONIC lacks that */
   int64_t clock_error;   /* of its date */
+  unsigned char *memory; /* NULL, or its file on a tmpfs */
+  size_t memory_size;
 };
 
 struct sim_process {
