@@ -132,6 +132,7 @@ plugin_tests = \
 	$(disk_tests) \
 	integrity/test-disks.sh \
 	integrity/test-files.sh \
+	integrity/test-journal.sh \
 	integrity/test-machines.sh \
 	integrity/test-table-cost.sh \
 	plugin/test-background.sh \

@@ -26,7 +26,7 @@ socket_of ()
 on ()
 {
   DMIO_ROOT=$tmp/host$1
-  mkdir -p "$DMIO_ROOT"
+  make_root
   inside "$1"
   runner=("${inside[@]}" "--uts=/proc/${namespace_pid[$1]}/ns/uts")
 }

@@ -3,11 +3,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Run histories of rot_history.py until the time is over, or one breaks a rule.
 
-rot.py KIND SEED SECONDS STEPS PLUGIN DMIOCTL NBDKIT
+rot.py KIND SEED SECONDS STEPS PLUGIN MEMORY DMIOCTL NBDKIT
 
 KIND is files, disks or machines.  The first history has SEED, the next SEED + 1, and none has more
-than STEPS.  The last two are commands, quoted as for the shell.  What the last history did, and
-what its servers said, is in history.log.
+than STEPS.  MEMORY is a directory on a tmpfs.  The last two are commands, quoted as for the shell.
+What the last history did, and what its servers said, is in history.log.
 """
 
 import faulthandler
@@ -29,10 +29,11 @@ KINDS = {"files": Files, "disks": Disks, "machines": Machines}
 
 
 def main() -> None:
-    kind, first, seconds, steps, plugin, dmioctl, nbdkit = sys.argv[1:]
+    kind, first, seconds, steps, plugin, memory, dmioctl, nbdkit = sys.argv[1:]
     seed, end = int(first), time.monotonic() + float(seconds)
     top = Path.cwd()
-    programs = Programs(shlex.split(nbdkit), plugin, shlex.split(dmioctl), top / "history.log")
+    programs = Programs(shlex.split(nbdkit), plugin, shlex.split(dmioctl), top / "history.log",
+                        Path(memory, "history"))
     counts: Counter[str] = Counter()
     adopt_orphans()
     while not counts or time.monotonic() < end:
@@ -40,6 +41,7 @@ def main() -> None:
         name = f"DMIO_KINDS={kind} DMIO_SEED={seed}"
         print(name, flush=True)
         programs.log.write_text("")
+        programs.memory.mkdir()
         os.mkdir("history")
         os.chdir("history")
         try:
@@ -48,6 +50,7 @@ def main() -> None:
             sys.exit(f"{name}: {violation}")
         os.chdir(top)
         shutil.rmtree("history")
+        shutil.rmtree(programs.memory)
         counts["histories"] += 1
         seed += 1
     for what, count in sorted(counts.items()):

@@ -88,6 +88,8 @@ class Created(History):
                 self.take_away(victim)
             if is_power_cut:
                 self.say("the power is cut")
+                for journal in self.programs.memory.glob("*/dmio/*@journal"):
+                    journal.unlink()
                 for member in sorted(set(self.members()) - self.away):
                     self.lose_cache(member)
             self.doubt_after_crash()

@@ -121,8 +121,8 @@ class Disks(Created):
         self.has_lost_cache = True
 
     def doubt_after_crash(self) -> None:
-        """One disk has the journal of the writes that were not flushed (E4), and it may be any."""
-        if self.has_lost_cache or self.away:
+        """The host's memory has the journal of the writes that were not flushed (E4)."""
+        if self.has_lost_cache:
             self.model.doubt_dirty_chunks()
 
     def replace_dead(self) -> None:

@@ -25,6 +25,7 @@ class Files(History):
         super().__init__(seed, programs, counts)
         self.places = 0
         self.logs: list[str] = []  # none: the copies are beside the legs
+        self.journal = [f"journal={programs.memory}/journal"] if seed % 2 else []
 
     def own_acts(self) -> Acts:
         return {self.lose_disk: 1, self.replace: 1, self.change_logs: 2}
@@ -59,7 +60,7 @@ class Files(History):
     def start(self, *more: str, is_shuffled: bool = True) -> None:
         if is_shuffled:
             self.random.shuffle(self.legs)
-        arguments = [*self.legs, *more, *("log=" + log for log in self.logs),
+        arguments = [*self.legs, *more, *self.journal, *("log=" + log for log in self.logs),
                      *self.random.choice(([], ["resync-rate=64K"])),
                      *self.random.choice(([], ["read=first"]))]
         self.say("start " + " ".join(arguments))

@@ -36,6 +36,7 @@ class Programs:
     plugin: str
     dmioctl: Sequence[str]
     log: Path  # of what is done, and of what all servers say
+    memory: Path  # a directory on a tmpfs
 
     @property
     def leg_plugin(self) -> str:
@@ -99,6 +100,8 @@ class Server:
         if not messages.exists():
             messages.parent.mkdir(parents=True, exist_ok=True)
             messages.symlink_to(self.programs.log)
+            (self.programs.memory / host).mkdir()
+            Path(host, "run").symlink_to(self.programs.memory / host)
         self.begin()
         self.named(host, *arguments)
         self.pid = int(Path(host, "run/dmio/vol/pid").read_text())

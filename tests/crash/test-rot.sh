@@ -42,5 +42,5 @@ for kind in ${DMIO_KINDS:-files machines disks}; do
   [ "$kind" != disks ] || prepare_disks
   "${with_nbdkit[@]}" "$python" -B "$srcdir/crash/rot.py" "$kind" \
     "${DMIO_SEED:-$(( RANDOM << 15 | RANDOM ))}" "${DMIO_SECONDS:-$seconds}" $steps "$DMIO_PLUGIN" \
-    "$(printf '%q ' "${no_aslr[@]}" "$DMIOCTL")" "$(printf '%q ' "${nbdkit[@]}")"
+    "$memory" "$(printf '%q ' "${no_aslr[@]}" "$DMIOCTL")" "$(printf '%q ' "${nbdkit[@]}")"
 done

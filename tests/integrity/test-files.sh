@@ -20,27 +20,29 @@ is_in_sync ()
 }
 
 # lose_checksums OFFSET BYTE LEG...: the server dies after a flushed write, which the checksums beside
-# these legs lose.  It takes one program, so that no chunk becomes clean meanwhile.
+# these legs lose, and the journal in memory.  It takes one program, so that no chunk becomes clean
+# meanwhile.
 lose_checksums ()
 {
-  local pid
+  local pid file files=("${@:3}")
+  files=("${files[@]/%/.dmsum}" "$DMIO_ROOT/run/dmio/vol@journal")
   dmioctl stop vol
   dmioctl start vol
   pid=$(< "$DMIO_ROOT/run/dmio/vol/pid")
   bounded /usr/bin/python3 -c 'import nbd, os, pathlib, sys
-uri, pid, offset, byte, *legs = sys.argv[1:]
+uri, pid, offset, byte, *files = sys.argv[1:]
 h = nbd.NBD()
 h.connect_uri(uri)
 h.pwrite(b"\x11" * 4096, 0)
 h.flush()
-for leg in legs:
-    pathlib.Path(leg + ".then").write_bytes(pathlib.Path(leg + ".dmsum").read_bytes())
+for file in files:
+    pathlib.Path(file + ".then").write_bytes(pathlib.Path(file).read_bytes())
 h.pwrite(bytes([int(byte, 0)]) * 4096, int(offset))
 h.flush()
-os.kill(int(pid), 9)' "$(dmioctl uri vol)" "$pid" "$@"
+os.kill(int(pid), 9)' "$(dmioctl uri vol)" "$pid" "$1" "$2" "${files[@]}"
   wait_for has_ended "$pid"
-  for leg in "${@:3}"; do
-    dd if="$leg.then" of="$leg.dmsum" bs=1M conv=notrunc
+  for file in "${files[@]}"; do
+    dd if="$file.then" of="$file" bs=1M conv=notrunc
   done
 }
 

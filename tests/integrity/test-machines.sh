@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # After a takeover, only the blocks that were written lately are in doubt (E7), and only those are
-# compared (E9).  One of them that does not match its checksum is reported (E8).
+# compared (E9).  Writes that only the journal of the old host had are not reported as damage (E8).
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -42,13 +42,22 @@ on two
 dmioctl import "$(at s)" vol
 dmioctl start vol --takeover
 use "read 4096 4096 0 EIO" "read 3145728 4096 0 EIO" "read 0 4096 0x22" "read 8192 4096 0x33"
-# The first copy of the checksums, which alone knew the last write, may be on either machine.
-[ "$(status vol .integrity.unverified)" -eq 0 ] || has_event data-unverified ' 4096 bytes at offset 8192 '
+# Only the journal on the first host had the last write, but the leg server remembers it.
+[ "$(status vol .integrity.unverified)" -eq 0 ]
 boot n
 dmioctl -m vol wait
 use "read 4096 4096 0x11" "read 3145728 4096 0x22"
 cmp n/vol/leg.img s/vol/leg.img
 [ "$(status vol .written)" -le 16384 ]
+
+# The legs agree on writes that no journal has.
+use "write 16384 8192 0x44"
+crash_server
+on one
+dmioctl start vol --takeover
+dmioctl -m vol wait
+use "read 16384 8192 0x44"
+[ "$(status vol .integrity.unverified)" -eq 0 ]
 
 # A write that has reached one leg only.
 use "${writes[@]}"

@@ -10,6 +10,7 @@
 on ()
 {
   DMIO_ROOT=$tmp/$1
+  make_root
   mkdir -p "$DMIO_ROOT/etc/dmio"
   cp key.psk "$DMIO_ROOT/etc/dmio"
 }

@@ -31,13 +31,25 @@ dmioctl ()
   bounded "${runner[@]}" "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" "$@"
 }
 
+# As on a real host, run/ of $DMIO_ROOT is on a tmpfs, where the servers keep their journals.
+memory=$(mktemp -d /dev/shm/dmio.XXXXXX)
+chmod 755 "$memory"
+make_root ()
+{
+  mkdir -p "$DMIO_ROOT"
+  [ ! -e "$DMIO_ROOT/run" ] || return 0
+  ln -s "$(mktemp -d "$memory/XXX")" "$DMIO_ROOT/run"
+  chmod 755 "$DMIO_ROOT/run"
+}
+
 # The servers are in the background.  kill leaves alone what is not this test's.
 end_named_servers ()
 {
   local file
   while IFS= read -r file; do
     kill -KILL "$(< "$file")"
-  done < <(find "$tmp" -name pid -type f)
+  done < <(find "$tmp" "$memory" -name pid -type f)
+  rm -rf "$memory"
 }
 at_exit end_named_servers
 
@@ -60,7 +72,7 @@ exits ()
 # What is in the directory "legs" and below $DMIO_ROOT, apart from directories.
 inventory ()
 {
-  find legs "$DMIO_ROOT" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages \|\.state ' | sort
+  find legs "$DMIO_ROOT" "$memory" ! -type d -printf '%p %s\n' 2> /dev/null | grep -v '\.messages \|\.state ' | sort
   # The size of a state file, but for the line in which a server that runs notes its progress.
   find "$DMIO_ROOT" -name '*.state' ! -type d 2> /dev/null | sort | while read -r file; do
     echo "$file $(sed '/^sequence /d' "$file" | wc -c)"
@@ -124,4 +136,5 @@ pull_disk ()
   python3 -S "$srcdir/disks/loop.py" pull "$@"
 }
 
-mkdir legs "$DMIO_ROOT"
+mkdir legs
+make_root

@@ -62,6 +62,7 @@ take_back ()
   wait "$other_pid" || status=$?
   [ $status -eq 1 ]
   [ ! -e /run/dmio/vol@takeover ]
+  [ -s /run/dmio/vol@journal ]
   read_volume "$vol"
   systemctl is-enabled dmio@vol.service
 }

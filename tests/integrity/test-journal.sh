@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# The journal in the host's memory keeps flushed blocks sure after a kill (E4).  Only a server that
+# writes replaces it, and a full tmpfs stops no write.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=integrity/rot.sh
+. "$srcdir/integrity/rot.sh"
+set -x
+
+journal=$DMIO_ROOT/run/dmio/vol@journal
+
+# After a kill, a flushed block that rots on both legs is known as damage.
+crash_and_rot ()
+{
+  use "write 0 8192 0x11" flush "write 8192 4096 0x22"
+  crash_server
+  rot legs/a 4096
+  rot legs/b 4096
+}
+
+start_and_check ()
+{
+  dmioctl start vol
+  use "read 4096 4096 0 EIO" "read 8192 4096 0x22" "write 4096 4096 0" "write 8192 4096 0" flush
+  [ "$(status vol .integrity.unverified)" -eq 0 ]
+}
+
+dmioctl create vol --size 64M legs/a legs/b
+crash_and_rot
+cp "$journal" before
+dmioctl start vol --dry-run
+bounded "${nbdkit[@]}" -r -U - "$DMIO_PLUGIN" "config=$DMIO_ROOT/etc/dmio/vol.conf" readonly=yes \
+  "journal=$journal" --run true
+cmp before "$journal"
+start_and_check
+dmioctl stop vol
+[ ! -e "$journal" ]
+
+mount -t tmpfs -o size=64K tmpfs "$DMIO_ROOT/run/" || skip "a small tmpfs needs root"
+at_exit "kill -KILL \$(cat $DMIO_ROOT/run/dmio/vol/pid); umount -l $DMIO_ROOT/run/"
+dmioctl start vol
+use "write 0 33554432 0x33" "read 0 33554432 0x33"
+grep 'journal=.*No space left' "$DMIO_ROOT/var/lib/dmio/vol.messages"
+[ ! -e "$journal" ]
+crash_server
+dmioctl start vol
+use "read 0 33554432 0x33"
+[ "$(status vol .integrity.unverified)" -eq 0 ]
+
+crash_server
+dmioctl destroy vol
+[ ! -e "$journal" ]
