@@ -73,11 +73,13 @@ block_is legs/a 65536 22
 block_is legs/b 65536 11
 
 # That outlasts a list of damage that is too long for the log, and is lost in a crash.
+dmioctl stop vol
 for ((offset = 73728; offset < 73728 + 14 * 16384; offset += 16384)); do
   for leg in a b c; do
     rot legs/$leg $offset
   done
 done
+dmioctl start vol
 exits 2 . -m vol scrub start --wait
 use "write 0 4096 0x11" flush
 crash_server
