@@ -327,7 +327,7 @@ end_copy (struct dm_sum *s, unsigned int copy)
   }
   s->current |= 1UL << copy;
   s->headless = 1UL << copy;
-  s->reserved = 0;
+  sum_forget_reservations (s);
   sum_directory_renew (s, false);
   sum_sync (s);
 }

@@ -178,8 +178,10 @@ struct dm_sum {
 
   /* See sum-room.c. */
   GQueue reservations;
-  uint64_t reserved;      /* pages that dm_sum_reserve_some has dealt with */
-  uint64_t unstored_from; /* no block before it has been unstored since all had room */
+  uint64_t num_reservations; /* for writes, since the start */
+  GHashTable *batches;       /* a set of the batches of pages that are reserved as a whole */
+  uint64_t reserved;         /* pages that dm_sum_reserve_some has dealt with */
+  uint64_t unstored_from;    /* no block before it has been unstored since all had room */
   unsigned int num_unstored;
   bool lacks_room;            /* a page that is needed has twice found no room */
   bool has_dropped;           /* some unstored pages were forgotten */
@@ -335,6 +337,8 @@ extern bool sum_reserve_least (struct dm_sum *s, unsigned int copy);
 extern void sum_reserve_journal (struct dm_sum *s, unsigned long copies, bool may_shorten);
 /* I/O.  Reserve the pages that a write is going to need, if there is room. */
 extern void sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run);
+/* There is a new copy, or the volume has grown. */
+extern void sum_forget_reservations (struct dm_sum *s);
 /* I/O.  Wait until no reservation can overwrite a page that is STORED now. */
 extern void sum_await_reservations (struct dm_sum *s);
 /* PAGE was written, but the copies in FULL had no room: they fail, or the page becomes unstored. */

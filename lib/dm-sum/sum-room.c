@@ -7,7 +7,8 @@
  *
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
  * table gets its room just before the first write of data to its blocks: so a thin volume has a
- * thin table, and its data cannot take the room of its checksums.  For a fully allocated volume all
+ * thin table, and its data cannot take the room of its checksums.  Once writes have proved to be
+ * scattered, the neighbours of the page get their room with it.  For a fully allocated volume all
  * pages are reserved, in the background.
  *
  * A page that still finds no room is unstored.  It stays in memory, and the directory on the copies
@@ -28,7 +29,10 @@
 #define UNSTORED_PART 4
 /* So many pages are reserved by one request. */
 #define BATCH 16
+G_STATIC_ASSERT (SUM_GROUP % BATCH == 0);
 #define STEP 256 /* in the background */
+/* After so many reservations, writes count as scattered. */
+#define SCATTERED_FROM 256
 /* The journal keeps this many pages for the next start. */
 #define KEPT_PAGES 4
 
@@ -155,18 +159,49 @@ reserve_pages (struct dm_sum *s, unsigned long copies, uint64_t first, uint64_t 
   return full == 0;
 }
 
+/* Reserve those of the pages from AT to END, in one batch, that are not stored. */
+static bool
+reserve_unstored (struct dm_sum *s, uint64_t at, uint64_t end)
+{
+  bool ok = true;
+
+  for (uint64_t n; at < end; at += MAX (n, 1)) {
+    n = sum_count_listed (s, at, end - at, ~(1U << SUM_PAGE_STORED));
+    if (n > 0 && find_sparse (s) != 0)
+      ok = reserve_pages (s, find_sparse (s), at, n) && ok;
+  }
+  return ok;
+}
+
+/* The pages that are needed come first, as the room may not last for the whole batch. */
+static void
+reserve_in_batch (struct dm_sum *s, uint64_t at, uint64_t end)
+{
+  const uint64_t batch = at / BATCH, first = batch * BATCH;
+
+  if (sum_count_listed (s, at, end - at, 1U << SUM_PAGE_STORED) == end - at ||
+      find_sparse (s) == 0 || g_hash_table_contains (s->batches, GSIZE_TO_POINTER (batch)))
+    return;
+  if (reserve_unstored (s, at, end) && ++s->num_reservations > SCATTERED_FROM &&
+      reserve_unstored (s, first, at) &&
+      reserve_unstored (s, end, MIN (first + BATCH, sum_pages (s->blocks))))
+    g_hash_table_add (s->batches, GSIZE_TO_POINTER (batch));
+}
+
 void
 sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run)
 {
   const uint64_t end = run->values != NULL && run->n > 0 ? sum_pages (run->first + run->n) : 0;
 
-  for (uint64_t at = run->first / SUM_PER_PAGE, n; at < end; at += MAX (n, 1)) {
-    const uint64_t most = MIN (MIN (end - at, BATCH), SUM_GROUP - at % SUM_GROUP);
+  for (uint64_t at = run->first / SUM_PER_PAGE; at < end; at += BATCH - at % BATCH)
+    reserve_in_batch (s, at, MIN (end, at + BATCH - at % BATCH));
+}
 
-    n = sum_count_listed (s, at, most, ~(1U << SUM_PAGE_STORED));
-    if (n > 0 && find_sparse (s) != 0)
-      reserve_pages (s, find_sparse (s), at, n);
-  }
+void
+sum_forget_reservations (struct dm_sum *s)
+{
+  s->reserved = 0;
+  g_hash_table_remove_all (s->batches);
 }
 
 /* The copies that have a hole in these pages. */

@@ -54,6 +54,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->pages = g_ptr_array_new_with_free_func (g_free);
   s->table = g_hash_table_new (NULL, NULL);
   s->pending = g_hash_table_new_full (NULL, NULL, NULL, g_free);
+  s->batches = g_hash_table_new (NULL, NULL);
   s->before = g_hash_table_new (NULL, NULL);
   sum_suspects_reset (s);
   pthread_mutex_init (&s->maintenance, NULL);
@@ -75,6 +76,7 @@ dm_sum_free (struct dm_sum *s)
   pthread_cond_destroy (&s->idle);
   pthread_mutex_destroy (&s->lock);
   pthread_mutex_destroy (&s->maintenance);
+  g_hash_table_destroy (s->batches);
   g_hash_table_destroy (s->before);
   g_hash_table_destroy (s->pending);
   g_hash_table_destroy (s->table);
@@ -258,6 +260,7 @@ dm_sum_grow (struct dm_sum *s, sector_t volume)
     r = allocate (s, blocks) ? grow_copies (s, blocks) : -ENOMEM;
   if (r == 0 && blocks > before) {
     s->blocks = blocks;
+    sum_forget_reservations (s);
     sum_forget_beyond (s, before);
     r = sum_sync (s) ? 0 : -EIO;
   }

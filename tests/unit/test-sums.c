@@ -311,6 +311,33 @@ test_thin (void)
   sums_close (f);
 }
 
+/* Each page gets its room before its blocks are written, but not by a request of its own (E10). */
+static void
+test_scattered (void)
+{
+  const uint64_t pages = 2048, value = dm_sum_of ("", 0);
+  struct sums *f = sums_open (1, pages * SPAN, DM_SUM_CACHE);
+
+  f->devices[0]->may_fill = true;
+  g_assert_true (sums_try_start (f, DM_SUM_SURE));
+  sums_tend (f);
+  mock_clear_trace (f->devices[0]);
+  const uint64_t before = mock_allocated (f->devices[0]);
+
+  for (uint64_t i = 0; i < pages; i++) {
+    struct dm_sum_write w = { .runs[1] = { i * 37 % pages * SPAN, 1, &value, DM_SUM_SURE } };
+
+    g_assert_cmpint (dm_sum_begin_write (f->sums, &w), ==, 0);
+    g_assert_cmpint (dm_sum_end_write (f->sums, &w, DM_SUM_DONE), ==, 0);
+    if (i < 100)
+      g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, (i + 1) * SUM_PAGE);
+  }
+  g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, pages * SUM_PAGE);
+  /* One write of each is for the journal. */
+  g_assert_cmpuint (mock_count (f->devices[0], MOCK_WRITE), <, pages + pages / 2);
+  sums_close (f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -331,5 +358,6 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/off-and-on", test_off_and_on);
   g_test_add_func ("/sums/grow", test_grow);
   g_test_add_func ("/sums/thin", test_thin);
+  g_test_add_func ("/sums/scattered", test_scattered);
   return g_test_run ();
 }
