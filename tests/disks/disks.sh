@@ -161,7 +161,8 @@ create_on ()
 start_over ()
 {
   unplug_all
-  rm -rf -- *.disk "${DMIO_ROOT:?}"/* legs/*
+  rm -rf -- *.disk "${DMIO_ROOT:?}"/* "${memory:?}"/* legs/*
+  make_root
   sector_size=()
 }
 

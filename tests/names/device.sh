@@ -20,7 +20,7 @@ holders ()
 {
   local -
   set +x
-  { find /proc/[0-9]*/fd -lname "$1" 2> /dev/null || true; } | cut -d/ -f3 | sort -u
+  { find /proc/[0-9]*/fd -lname "$(realpath -m "$1")" 2> /dev/null || true; } | cut -d/ -f3 | sort -u
 }
 
 # relay NAME

@@ -33,7 +33,9 @@ dmioctl ()
 
 # As on a real host, run/ of $DMIO_ROOT is on a tmpfs, where the servers keep their journals.
 memory=$(mktemp -d /dev/shm/dmio.XXXXXX)
+at_exit "rm -rf $memory"
 chmod 755 "$memory"
+
 make_root ()
 {
   mkdir -p "$DMIO_ROOT"
@@ -49,7 +51,6 @@ end_named_servers ()
   while IFS= read -r file; do
     kill -KILL "$(< "$file")"
   done < <(find "$tmp" "$memory" -name pid -type f)
-  rm -rf "$memory"
 }
 at_exit end_named_servers
 

@@ -30,4 +30,4 @@ dmioctl stop
 exits 0 '^good +stopped' list
 echo retry=yes >> "$DMIO_ROOT/etc/dmio/good.conf"
 exits 0 'stays on the legs' destroy good
-[ -z "$(find "$DMIO_ROOT" ! -type d)" ]
+[ -z "$(find -L "$DMIO_ROOT" ! -type d)" ]

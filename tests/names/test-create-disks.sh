@@ -87,6 +87,6 @@ wait_for grep -s 'Read.*offset=0x800000' reads.text
 kill "$pid"
 ! wait "$pid" || die "it has gone on"
 grep interrupted cut.text
-[ -z "$(find legs/d* "$DMIO_ROOT" ! -type d 2> /dev/null)" ]
+[ -z "$(find -H legs/d* "$DMIO_ROOT"/* ! -type d 2> /dev/null)" ]
 holds "$a" 0 209715200 0
 stop_server

@@ -114,7 +114,7 @@ dmioctl destroy two
 # import: the name is in the log; a copy of the directory leaves the original alone.
 exits 1 'known here already' import legs/one/c
 dmioctl destroy -m one
-[ -z "$(find "$DMIO_ROOT" ! -type d)" ]
+[ -z "$(find -L "$DMIO_ROOT" ! -type d)" ]
 cp -a legs/one legs/copy
 exits 0 'a copy of it' examine legs/copy/a
 dmioctl import legs/one/c
