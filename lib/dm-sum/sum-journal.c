@@ -142,13 +142,12 @@ sum_journal_add (struct dm_sum *s, const struct sum_change *change)
  * Writing
  */
 
-/* Seal the head as open.  False unless the memory leads, and has the journal now. */
-static bool
+/* Seal the head as open, for the memory, too. */
+static void
 seal_and_store (struct dm_sum *s)
 {
   seal (s, true);
-  return sum_memory_leads (s) &&
-         sum_memory_store (s, s->journal.tail / STRIDE, s->journal.head / STRIDE);
+  sum_memory_store (s, s->journal.tail / STRIDE, s->journal.head / STRIDE);
 }
 
 /* Write the next pages to COPIES, which are not busy.  With HERE there is only one copy. */
@@ -217,9 +216,17 @@ sum_journal_write (struct dm_sum *s, unsigned long copies, bool here)
 }
 
 void
+sum_journal_trim_memory (struct dm_sum *s)
+{
+  seal_and_store (s);
+}
+
+void
 sum_journal_write_first (struct dm_sum *s, bool here)
 {
-  if (!s->journal.live || !sum_memory_leads (s) || !seal_and_store (s))
+  if (s->journal.live && sum_memory_leads (s))
+    seal_and_store (s);
+  if (!sum_memory_leads (s)) /* it may just have failed */
     sum_journal_write (s, s->lead, here);
 }
 
@@ -413,7 +420,7 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
     complete = merge_copy (s, &r, i) || complete;
   const uint64_t stored = end_position (&r);
 
-  is_kept = is_kept || (s->memory != NULL && merge_memory (s, &r, &flags));
+  is_kept = (s->memory != NULL && merge_memory (s, &r, &flags)) || is_kept;
   const uint64_t end = find_end (&r, &last);
   /* The lead has a record before its header names it; other copies get theirs with a flush. */
   complete = complete && (kept != s->current || end > header->tail / STRIDE);

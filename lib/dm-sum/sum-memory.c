@@ -4,7 +4,8 @@
  */
 
 /* The journal in the host's memory, which takes the place of the lead (E4): it is as complete after
- * a crash of the process, and costs no system call.  dmio-sum(5) has its format.
+ * a crash of the process, and costs no system call.  A lead on a server is written all the same, as
+ * another host may take over.  dmio-sum(5) has the format.
  *
  * The process may be killed between any two instructions.  So the open record is never changed in
  * place: there are two slots, and one byte says which counts.  Records are closed before that byte
@@ -55,7 +56,7 @@ sum_memory_free (struct dm_sum *s, bool remove)
 bool
 sum_memory_leads (const struct dm_sum *s)
 {
-  return s->memory != NULL && s->memory->may_write;
+  return s->memory != NULL && s->memory->may_write && !sum_is_lead_remote (s);
 }
 
 static size_t
@@ -95,15 +96,17 @@ give_up (struct dm_sum *s, int error)
   sum_memory_free (s, true);
 }
 
-bool
+void
 sum_memory_store (struct dm_sum *s, uint64_t tail, uint64_t head)
 {
   struct sum_memory *m = s->memory;
   const uint64_t size = s->journal.pages * SUM_RECORDS;
 
+  if (m == NULL || !m->may_write)
+    return;
   if (!move_pages (s, m, tail / SUM_RECORDS, (head + SUM_RECORDS - 1) / SUM_RECORDS)) {
     give_up (s, errno);
-    return false;
+    return;
   }
   for (m->record = MAX (m->record, tail); m->record < head; m->record++) {
     const size_t at = m->record % size * SUM_RECORD;
@@ -117,7 +120,6 @@ sum_memory_store (struct dm_sum *s, uint64_t tail, uint64_t head)
           SUM_RECORD);
   memcpy (m->data + AT_SLOT + slot * sizeof at, &at, sizeof at);
   __atomic_store_n (&m->data[AT_SLOT], slot, __ATOMIC_RELEASE);
-  return true;
 }
 
 bool

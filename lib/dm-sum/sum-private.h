@@ -195,6 +195,12 @@ sum_usable (const struct dm_sum *s)
 }
 
 static inline bool
+sum_is_lead_remote (const struct dm_sum *s)
+{
+  return s->lead != 0 && bdev_is_on_server (s->copies[__builtin_ctzl (s->lead)].region.bdev);
+}
+
+static inline bool
 sum_is_ready (const struct dm_sum *s)
 {
   return s->lapses == s->lapses_repaired;
@@ -412,7 +418,9 @@ extern bool sum_journal_unflushed (struct dm_sum *s,
  * local copies are written in this thread, which is quicker, but cannot be abandoned.
  */
 extern void sum_journal_write (struct dm_sum *s, unsigned long copies, bool here);
-/* The same for the memory if that leads, else for the lead. */
+/* The tail has moved: the memory can give back what is before it. */
+extern void sum_journal_trim_memory (struct dm_sum *s);
+/* I/O.  As sum_journal_write, for the memory if that leads, else for the lead. */
 extern void sum_journal_write_first (struct dm_sum *s, bool here);
 /* I/O.  Call APPLY for each change that the copies have from the tail of HEADER on.  KEPT: the
  * lead, if it has kept its cache.  Returns the trust that is left to checksums of dirty chunks.
@@ -427,10 +435,8 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
 
 /* True if writes enter the journal in memory first, and not that of the lead. */
 extern bool sum_memory_leads (const struct dm_sum *s);
-/* Only if so: store the records from TAIL to HEAD, which is sealed as open.  False if the memory no
- * longer leads.
- */
-extern bool sum_memory_store (struct dm_sum *s, uint64_t tail, uint64_t head);
+/* Store the records from TAIL to HEAD, which is sealed as open, if there is such a memory. */
+extern void sum_memory_store (struct dm_sum *s, uint64_t tail, uint64_t head);
 /* Set RING to the PAGES that an earlier process has left.  False if there are none. */
 extern bool sum_memory_load (struct dm_sum *s, uint64_t pages, unsigned char *ring);
 extern void sum_memory_free (struct dm_sum *s, bool remove);

@@ -27,8 +27,7 @@
 static bool
 is_far_behind (const struct dm_sum *s)
 {
-  return s->num_dirty > FEW_PAGES && s->lead != 0 &&
-         bdev_is_on_server (s->copies[__builtin_ctzl (s->lead)].region.bdev) &&
+  return s->num_dirty > FEW_PAGES && sum_is_lead_remote (s) &&
          clock_now () >= s->synced_at + WAIT_NSEC;
 }
 
@@ -45,8 +44,7 @@ choose_lead (struct dm_sum *s)
 {
   s->lead &= sum_usable (s);
   FOR_EACH_COPY (i, sum_usable (s))
-    if (s->lead == 0 || (bdev_is_on_server (s->copies[__builtin_ctzl (s->lead)].region.bdev) &&
-                         !bdev_is_on_server (s->copies[i].region.bdev)))
+    if (s->lead == 0 || (sum_is_lead_remote (s) && !bdev_is_on_server (s->copies[i].region.bdev)))
       s->lead = 1UL << i;
 }
 
@@ -193,8 +191,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   j->durable = MAX (j->durable, j->live ? head : 0);
   note_durable (s, changes);
   j->live = true;
-  if (sum_memory_leads (s)) /* it gives back the pages before the tail */
-    sum_journal_write_first (s, false);
+  sum_journal_trim_memory (s);
   s->headless = 0;
   sum_limit_unstored (s);
   report_in_use (s);

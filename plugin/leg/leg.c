@@ -27,14 +27,11 @@
 #include "request/request.h"
 #include "text/log.h"
 
-/* nbdkit 1.32.4 to 1.33.9 aborts if a client hangs up while several threads answer it.  An old server does just that
- * when another takes over.  So there each connection has one thread; a mirror makes several connections.
+/* Each connection has one thread; a mirror makes several connections.  With AES, GnuTLS changes the keys after 2^24
+ * records, which breaks a session in which one thread sends while another receives.  And nbdkit 1.32.4 to 1.33.9 aborts
+ * if a client hangs up while several threads answer it, as an old server does when another takes over.
  */
-#if NBDKIT_VERSION_MAJOR == 1 && NBDKIT_VERSION_MINOR < 34
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_SERIALIZE_REQUESTS
-#else
-#define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
-#endif
 
 #define ANSWER_DESCRIPTION "the answer of a leg server"
 

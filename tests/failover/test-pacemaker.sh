@@ -85,7 +85,7 @@ boot ()
   power_on "$1" sh -ec '
     mount --bind "$0/etc" /etc/dmio
     mkdir /run/resource-agents
-    nbdkit -f -t 4 --tls=require --tls-psk=/etc/dmio/key.psk dmio-leg dir=/var/lib/dmio-leg &
+    nbdkit -f --tls=require --tls-psk=/etc/dmio/key.psk dmio-leg dir=/var/lib/dmio-leg &
     corosync -f &
     pacemakerd &
     wait' "$1"

@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # After a takeover, only the blocks that were written lately are in doubt (E7), and only those are
-# compared (E9).  Writes that only the journal of the old host had are not reported as damage (E8).
+# compared (E9).  One of them that does not match its checksum is reported (E8).
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -42,17 +42,18 @@ on two
 dmioctl import "$(at s)" vol
 dmioctl start vol --takeover
 use "read 4096 4096 0 EIO" "read 3145728 4096 0 EIO" "read 0 4096 0x22" "read 8192 4096 0x33"
-# Only the journal on the first host had the last write, but the leg server remembers it.
-[ "$(status vol .integrity.unverified)" -eq 0 ]
+# The first copy of the checksums, which alone knew the last write, may be on either machine.
+[ "$(status vol .integrity.unverified)" -eq 0 ] || has_event data-unverified ' 4096 bytes at offset 8192 '
 boot n
 dmioctl -m vol wait
 use "read 4096 4096 0x11" "read 3145728 4096 0x22"
 cmp n/vol/leg.img s/vol/leg.img
 [ "$(status vol .written)" -le 16384 ]
 
-# The legs agree on writes that no journal has.
+# The journal on a machine has the writes that were not flushed: old data on one leg does not win.
 use "write 16384 8192 0x44"
 crash_server
+head -c 4096 /dev/zero | tr '\0' '\021' | dd of=n/vol/leg.img bs=4096 seek=4 conv=notrunc
 on one
 dmioctl start vol --takeover
 dmioctl -m vol wait

@@ -26,6 +26,9 @@ cipher_is ()
 
 echo 'flags : fpu sse2 aes avx' > cpuinfo
 cipher_is AES-128-GCM
+# A session with AES changes its keys, which it does not survive if two threads use it.
+bounded "${nbdkit[@]}" "${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so" --dump-plugin |
+  grep -x thread_model=serialize_requests
 
 # The system's policy still holds.
 printf '[overrides]\ndisabled-version = tls1.3' > policy

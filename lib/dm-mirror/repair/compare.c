@@ -382,7 +382,7 @@ judge (const struct comparison *s, struct finding *f, const struct dm_sum_entry 
     right != 0 || (f->trust == DM_SUM_WEAK && having_sum (s, f, source, entry->sum) != 0);
   f->was_before = !f->matches && having_sum (s, f, source, entry->before) != 0;
   f->keeps_sum = s->legs != members_all (s->mirror) && may_show_rot (s, f, entry->sum);
-  f->by_user = f->was_written = false;
+  f->by_user = false;
 }
 
 void
@@ -509,19 +509,18 @@ must_dispute (const struct comparison *s, const struct finding *f)
                                           f->data != NULL && !dm_log_ended_in_order (m->log);
 }
 
-/* If the legs in sync fail a checksum from before the crash: the checksum of the block's last
- * write, as their servers remember it (E7).  Else 0.
+/* True if the legs in sync fail a checksum from before the crash, and their servers know of no
+ * later write that would explain it (E7).
  */
-static uint64_t
-find_written (const struct comparison *s, const struct finding *f)
+static bool
+is_known_damage (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
-  const unsigned long legs = s->read & s->legs & members_kept_cache (s->mirror);
   uint64_t written;
 
   return f->trust == DM_SUM_EARLIER && !f->matches && s->unflushed == 0 &&
-             remote_compare_written (s->mirror, legs, f->sector, 1, &written) ?
-           written :
-           0;
+         remote_compare_written (s->mirror, s->read & s->legs & members_kept_cache (s->mirror),
+                                 f->sector, 1, &written) &&
+         written == sum;
 }
 
 /* A leg in sync whose flush has failed can lose those writes at any time, until they have been
@@ -622,8 +621,8 @@ continues (const struct finding *last, const struct finding *f)
   return f->verdict == last->verdict && f->source == last->source && f->right == last->right &&
          f->wrong == last->wrong && f->stale == last->stale && f->listed == last->listed &&
          f->trust == last->trust && f->matches == last->matches &&
-         f->was_before == last->was_before && f->was_written == last->was_written &&
-         f->keeps_sum == last->keeps_sum && f->unverified == last->unverified &&
+         f->was_before == last->was_before && f->keeps_sum == last->keeps_sum &&
+         f->unverified == last->unverified &&
          f->data == (last->data != NULL ? last->data + BYTES (last->count) : NULL);
 }
 
@@ -700,10 +699,8 @@ compare_run (struct comparison *s, sector_t sector, sector_t count)
   }
   for (unsigned int i = 0; i < s->n && is_unchanged (s, losses); i++) {
     struct finding *f = &s->findings[i];
-    const uint64_t written = find_written (s, f);
 
-    f->was_written = having_sum (s, f, f->right & s->legs, written) != 0;
-    if (written != 0 && written == entries[i].sum) { /* no later write explains the damage */
+    if (is_known_damage (s, f, entries[i].sum)) {
       f->trust = DM_SUM_SURE;
       judge (s, f, &entries[i]);
       rescue (s, f, entries[i].sum);

@@ -37,7 +37,6 @@ struct finding {
   enum damage_kind listed;   /* what the list of damage said of exactly these blocks before */
   enum dm_sum_trust trust;   /* of the checksums of these blocks */
   bool matches;              /* the data matches the checksums */
-  bool was_written;          /* a leg server remembers that it was given this data */
   bool was_before;           /* it matches those from before a write that was not flushed */
   bool keeps_sum;            /* it fails weak checksums that a stale leg may yet confirm */
   bool unverified;           /* the checksums cannot be read now */

@@ -97,12 +97,11 @@ judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long l
 }
 
 /* A block that fails the checksum of its last write is damaged, whatever other legs have (E7).  It
- * loses its digest, and is left to a comparison.  One that has the data of its last write is as
- * expected, though the journal lacks that write.
+ * loses its digest, and is left to a comparison.
  */
 static void
-apply_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
-               struct dm_sum_entry *entries, uint64_t *digests, bool *is_open)
+open_damaged (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigned int n,
+              const struct dm_sum_entry *entries, uint64_t *digests, bool *is_open)
 {
   uint64_t written[COMPARE_BLOCKS];
   bool is_asked = false;
@@ -117,8 +116,6 @@ apply_written (struct dm_mirror *m, unsigned long legs, sector_t sector, unsigne
       digests[i] = 0;
       is_open[i] = true;
     }
-    else if (written[i] == digests[i])
-      entries[i].before = digests[i];
   }
 }
 
@@ -130,7 +127,7 @@ findings_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs
   struct dm_sum_entry entries[COMPARE_BLOCKS];
 
   dm_sum_get (m->sums, first, n, entries);
-  apply_written (m, legs, sector, n, entries, digests, is_open);
+  open_damaged (m, legs, sector, n, entries, digests, is_open);
   for (unsigned int i = 0, end; i < n; i = end) {
     const enum digest_finding found = judge_digest (&entries[i], digests[i], legs);
 
@@ -237,7 +234,7 @@ findings_report_unverified (const struct comparison *s, const struct finding *f,
   if (f->unverified && is_used)
     unverified_add (s->mirror, UNVERIFIED_UNREAD, f->right, f->sector, f->count);
   else if (f->trust != DM_SUM_UNKNOWN && f->verdict >= VERDICT_AGREED && !f->matches &&
-           !f->by_user && !f->was_written && (!f->was_before || COUNT (f->right & s->legs) < 2))
+           !f->by_user && (!f->was_before || COUNT (f->right & s->legs) < 2))
     unverified_add (s->mirror, f->trust == DM_SUM_WEAK ? UNVERIFIED_WEAK : UNVERIFIED_IN_DOUBT,
                     f->right & s->legs, f->sector, f->count);
 }
