@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
@@ -23,7 +22,6 @@ struct memory_file {
   char *name;
   const char *magic;
   int fd; /* of the file that memory_file_create has made, or -1 */
-  void *data;
   size_t size;
 };
 
@@ -38,6 +36,7 @@ memory_file_new (const char *path, const char *magic)
     return NULL;
   if (fstatfs (directory, &fs) == -1 || fs.f_type != TMPFS_MAGIC) {
     close (directory);
+    errno = ENOTSUP;
     return NULL;
   }
   struct memory_file *f = g_new (struct memory_file, 1);
@@ -62,9 +61,7 @@ memory_file_free (struct memory_file *f, bool remove)
 {
   if (f == NULL)
     return;
-  if (f->data != NULL)
-    munmap (f->data, f->size);
-  if (f->fd != -1 && remove && is_in_place (f))
+  if (f->fd != -1 && remove && ftruncate (f->fd, 0) == 0 && is_in_place (f)) /* it may be renamed */
     unlinkat (f->directory, f->name, 0);
   if (f->fd != -1)
     close (f->fd);
@@ -96,44 +93,53 @@ open_old (const struct memory_file *f)
 }
 
 bool
-memory_file_read (struct memory_file *f, void *data, size_t size)
+memory_file_read (struct memory_file *f, void *data, size_t length, size_t offset)
 {
   const int fd = open_old (f);
-  const bool ok = fd != -1 && pread (fd, data, size, 0) == (ssize_t)size;
+  const bool ok = fd != -1 && pread (fd, data, length, (off_t)offset) == (ssize_t)length;
 
   if (fd != -1)
     close (fd);
   return ok;
 }
 
-unsigned char *
+bool
 memory_file_create (struct memory_file *f, size_t size)
 {
   const int old = open_old (f);
 
-  if (old != -1) {
-    close (old);
+  if (old != -1 || (f->fd != -1 && is_in_place (f)))
     unlinkat (f->directory, f->name, 0);
-  }
-  f->fd = openat (f->directory, f->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (f->fd == -1 || pwrite (f->fd, f->magic, strlen (f->magic), 0) == -1 ||
-      ftruncate (f->fd, (off_t)size) == -1)
-    return NULL;
-  void *data = mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, f->fd, 0);
-
+  if (old != -1)
+    close (old);
+  if (f->fd != -1)
+    close (f->fd);
   f->size = size;
-  return f->data = data != MAP_FAILED ? data : NULL;
+  f->fd = openat (f->directory, f->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  return f->fd != -1 && memory_file_write (f, f->magic, strlen (f->magic), 0) &&
+         ftruncate (f->fd, (off_t)size) == 0;
 }
 
 bool
-memory_file_allocate (struct memory_file *f, size_t offset, size_t length)
+memory_file_is_lost (const struct memory_file *f)
 {
-  int r;
+  struct stat st;
+  char first = '\0';
 
-  do
-    r = fallocate (f->fd, 0, (off_t)offset, (off_t)length);
-  while (r == -1 && errno == EINTR);
-  return r == 0;
+  if (fstatat (f->directory, f->name, &st, AT_SYMLINK_NOFOLLOW) == -1)
+    return errno == ENOENT;
+  return is_in_place (f) &&
+         (st.st_size != (off_t)f->size || pread (f->fd, &first, 1, 0) != 1 || first != f->magic[0]);
+}
+
+bool
+memory_file_write (struct memory_file *f, const void *data, size_t length, size_t offset)
+{
+  const ssize_t n = pwrite (f->fd, data, length, (off_t)offset);
+
+  if (n >= 0 && n < (ssize_t)length)
+    errno = ENOSPC;
+  return n == (ssize_t)length;
 }
 
 void

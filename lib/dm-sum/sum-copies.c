@@ -423,6 +423,8 @@ bool
 sum_maintain (struct dm_sum *s)
 {
   sum_follow_log (s);
+  if (sum_memory_is_lost (s))
+    sum_journal_store (s);
   flush_if_idle (s);
   if (s->num_unstored > 0 && clock_now () >= s->unstored_retry_at) {
     s->unstored_retry_at = clock_now () + UNSTORED_NSEC;

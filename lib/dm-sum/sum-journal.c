@@ -142,9 +142,8 @@ sum_journal_add (struct dm_sum *s, const struct sum_change *change)
  * Writing
  */
 
-/* Seal the head as open, for the memory, too. */
-static void
-seal_and_store (struct dm_sum *s)
+void
+sum_journal_store (struct dm_sum *s)
 {
   seal (s, true);
   sum_memory_store (s, s->journal.tail / STRIDE, s->journal.head / STRIDE);
@@ -166,7 +165,7 @@ write_once (struct dm_sum *s, unsigned long copies, bool here)
   const uint64_t at = first % j->pages, all = head / SUM_RECORDS + 1 - first;
   const uint64_t n = MIN (MIN (all, j->pages - at), MOST_PAGES);
 
-  seal_and_store (s);
+  sum_journal_store (s);
   if (here && n <= HERE_PAGES) {
     unsigned char data[HERE_PAGES * SUM_PAGE];
 
@@ -216,16 +215,10 @@ sum_journal_write (struct dm_sum *s, unsigned long copies, bool here)
 }
 
 void
-sum_journal_trim_memory (struct dm_sum *s)
-{
-  seal_and_store (s);
-}
-
-void
 sum_journal_write_first (struct dm_sum *s, bool here)
 {
   if (s->journal.live && sum_memory_leads (s))
-    seal_and_store (s);
+    sum_journal_store (s);
   if (!sum_memory_leads (s)) /* it may just have failed */
     sum_journal_write (s, s->lead, here);
 }
@@ -345,6 +338,18 @@ struct bounds {
   uint64_t from, flushed, synced, stored;
 };
 
+/* A write makes its chunks dirty first.  So the journal in memory has a write to a clean chunk only
+ * if the members have been put back to a time before it.
+ */
+static bool
+is_dirty (const struct dm_sum *s, const struct dm_sum_run *run)
+{
+  for (uint64_t i = run->first / s->chunk; i * s->chunk < run->first + run->n; i++)
+    if (dm_log_next_dirty (s->log, i) != i)
+      return false;
+  return true;
+}
+
 /* False if the record has something that no server can have written. */
 static bool
 replay_record (struct dm_sum *s, const struct record *record, struct bounds bounds, bool complete,
@@ -365,6 +370,8 @@ replay_record (struct dm_sum *s, const struct record *record, struct bounds boun
     if (base + at < bounds.from || change.run.first >= s->blocks)
       continue;
     change.run.n = MIN (change.run.n, s->blocks - change.run.first);
+    if (base + at >= bounds.stored && !is_dirty (s, &change.run))
+      continue;
     change.unflushed =
       base + at >= bounds.flushed && !(words[0] & ENTRY_DURABLE && base + at < bounds.stored);
     change.synced = complete && base + at < bounds.synced;

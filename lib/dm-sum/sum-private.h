@@ -418,8 +418,8 @@ extern bool sum_journal_unflushed (struct dm_sum *s,
  * local copies are written in this thread, which is quicker, but cannot be abandoned.
  */
 extern void sum_journal_write (struct dm_sum *s, unsigned long copies, bool here);
-/* The tail has moved: the memory can give back what is before it. */
-extern void sum_journal_trim_memory (struct dm_sum *s);
+/* Seal the head as open, and store the journal in the memory, if there is one. */
+extern void sum_journal_store (struct dm_sum *s);
 /* I/O.  As sum_journal_write, for the memory if that leads, else for the lead. */
 extern void sum_journal_write_first (struct dm_sum *s, bool here);
 /* I/O.  Call APPLY for each change that the copies have from the tail of HEADER on.  KEPT: the
@@ -437,6 +437,8 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
 extern bool sum_memory_leads (const struct dm_sum *s);
 /* Store the records from TAIL to HEAD, which is sealed as open, if there is such a memory. */
 extern void sum_memory_store (struct dm_sum *s, uint64_t tail, uint64_t head);
+/* True if somebody has removed the file.  The next sum_memory_store makes it again. */
+extern bool sum_memory_is_lost (struct dm_sum *s);
 /* Set RING to the PAGES that an earlier process has left.  False if there are none. */
 extern bool sum_memory_load (struct dm_sum *s, uint64_t pages, unsigned char *ring);
 extern void sum_memory_free (struct dm_sum *s, bool remove);

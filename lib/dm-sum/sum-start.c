@@ -69,7 +69,7 @@ dm_sum_free (struct dm_sum *s)
   if (s == NULL)
     return;
   sum_reap (s, true);
-  sum_memory_free (s, false);
+  sum_memory_free (s, !s->on);
   for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
     if (s->copies[i].region.bdev != NULL)
       s->store.close (s->store.context, &s->copies[i].region, !s->on);

@@ -191,7 +191,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   j->durable = MAX (j->durable, j->live ? head : 0);
   note_durable (s, changes);
   j->live = true;
-  sum_journal_trim_memory (s);
+  sum_journal_store (s); /* the memory gives back what is before the tail */
   s->headless = 0;
   sum_limit_unstored (s);
   report_in_use (s);

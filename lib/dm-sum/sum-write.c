@@ -159,7 +159,7 @@ start_flush (struct dm_sum *s, struct dm_sum_flush *f)
 {
   if (s->current == 0 || !sum_is_ready (s) || s->journal.durable >= f->position)
     return;
-  sum_journal_write (s, s->current, true);
+  sum_journal_write (s, s->current, false);
   FOR_EACH_COPY (i, sum_usable (s)) {
     f->disk_tickets[i] = bdev_flush_ticket (bdev_whole (s->copies[i].region.bdev));
     f->sharing |= f->disk_tickets[i] != 0 ? 1UL << i : 0;

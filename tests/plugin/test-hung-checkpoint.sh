@@ -65,3 +65,12 @@ wait_in_sync 120
 stop_server
 same a.img hang/b.img
 holds hang/b.img 1048576 65536 0x62
+
+# Nor does a flush wait for it in the journal of the checksums.
+start_mirror integrity=on timeout=1 a.img hang/b.img
+wait_in_sync 120
+client "write 0 4096 0x63"
+fsfreeze -f hang
+DMIO_TIMEOUT=30 client flush
+fsfreeze -u hang
+stop_server

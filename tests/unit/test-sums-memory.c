@@ -113,6 +113,50 @@ test_rolled_back (void)
   sums_close (f);
 }
 
+/* The same, but only a write that was not flushed has followed the snapshot. */
+static void
+test_rolled_back_clean (void)
+{
+  struct sums *f = make (DM_SUM_CACHE);
+  void *then[2];
+
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  sums_clean (f);
+  const struct block block = f->model[0];
+
+  for (unsigned int i = 0; i < 2; i++)
+    then[i] = g_memdup2 (mock_data (f->log_copies[i].region.bdev),
+                         bdev_size (f->log_copies[i].region.bdev));
+  g_assert_true (sums_zero (f, 0, 1));
+  sums_crash (f, KILL);
+  for (unsigned int i = 0; i < 2; i++) {
+    struct block_device *bdev = f->log_copies[i].region.bdev;
+
+    memcpy (mock_data (bdev), then[i], bdev_size (bdev));
+    g_free (then[i]);
+  }
+  sums_restart (f, KILL);
+  g_assert_cmphex (sums_entry (f, 0).sum, ==, block.sum);
+  g_assert_cmpint (sums_entry (f, 0).trust, ==, DM_SUM_SURE);
+  sums_close (f);
+}
+
+static void
+test_written_again (const void *is_truncated)
+{
+  struct sums *f = make (DM_SUM_CACHE);
+
+  g_assert_true (sums_write (f, 0, 300) && sums_flush (f));
+  g_assert_cmpint (is_truncated != NULL ? truncate (path, 0) : unlink (path), ==, 0);
+  g_assert_true (sums_write (f, 1, 1));
+  sums_tend (f);
+  g_assert_cmpuint (log_lines_count ("journal=*written again"), ==, 1);
+  sums_restart (f, KILL);
+  g_assert_true (dm_sum_was_kept (f->sums));
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
 /* Another file at that path is left alone, and the lead does the job. */
 static void
 test_foreign (void)
@@ -164,6 +208,9 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums-memory/deleted", NULL, test_lost);
   g_test_add_data_func ("/sums-memory/old", "old", test_lost);
   g_test_add_func ("/sums-memory/rolled-back", test_rolled_back);
+  g_test_add_func ("/sums-memory/rolled-back-clean", test_rolled_back_clean);
+  g_test_add_data_func ("/sums-memory/deleted-in-use", NULL, test_written_again);
+  g_test_add_data_func ("/sums-memory/truncated-in-use", "truncated", test_written_again);
   g_test_add_func ("/sums-memory/foreign", test_foreign);
   g_test_add_func ("/sums-memory/given-back", test_given_back);
   const int status = g_test_run ();

@@ -564,29 +564,19 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
   return ok;
 }
 
-/* A flush that is blocked in the journal holds no lock, so there is nothing to take over. */
-static void
-let_wait (struct timeout_handler *handler)
-{
-}
-
 static bool
 flush_once (struct dm_mirror *m, struct dm_io_result *results)
 {
   JOBS_VISIT (m);
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
   const unsigned int losses = members_losses (m);
-  struct timeout_handler handler = { .take_over = let_wait };
   struct dm_sum_flush sums;
 
   jobs_note_request (m);
   regain_quorum (m, 0, 0);
   const bool with_sums = dm_sum_is_on (m->sums);
-  if (with_sums) {
-    timeout_set_handler (&handler);
+  if (with_sums)
     dm_sum_begin_flush (m->sums, &sums);
-    timeout_set_handler (NULL);
-  }
   const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
   const unsigned long failed = leg_io_run (m, &req, legs, 0, 0, results);
   bool ok = conclude (m, &req, 0, 0, legs, failed, results);
@@ -596,11 +586,8 @@ flush_once (struct dm_mirror *m, struct dm_io_result *results)
   /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
   ok = ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) &&
        members_adopt_cached_writes (m, members_in_sync (m)) && losses == members_losses (m);
-  if (with_sums) {
-    timeout_set_handler (&handler);
+  if (with_sums)
     ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;
-    timeout_set_handler (NULL);
-  }
   return ok;
 }
 

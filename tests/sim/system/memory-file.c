@@ -38,26 +38,34 @@ memory_file_free (struct memory_file *f, bool remove)
 }
 
 bool
-memory_file_read (struct memory_file *f, void *data, size_t size)
+memory_file_read (struct memory_file *f, void *data, size_t length, size_t offset)
 {
-  const bool ok = f->machine->memory != NULL && f->machine->memory_size >= size;
+  const bool ok = f->machine->memory != NULL && f->machine->memory_size >= offset + length;
 
   if (ok)
-    memcpy (data, f->machine->memory, size);
+    memcpy (data, f->machine->memory + offset, length);
   return ok;
 }
 
 /* The file that it replaces goes with the history. */
-unsigned char *
+bool
 memory_file_create (struct memory_file *f, size_t size)
 {
   f->machine->memory_size = size;
-  return f->machine->memory = f->data = g_malloc0 (size);
+  f->machine->memory = f->data = g_malloc0 (size);
+  return true;
 }
 
 bool
-memory_file_allocate (struct memory_file *f, size_t offset, size_t length)
+memory_file_is_lost (const struct memory_file *f)
 {
+  return false;
+}
+
+bool
+memory_file_write (struct memory_file *f, const void *data, size_t length, size_t offset)
+{
+  memcpy (f->data + offset, data, length);
   return true;
 }
 
