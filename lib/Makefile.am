@@ -39,6 +39,7 @@ libdmio_core_la_SOURCES = \
 	base/notice.h \
 	base/path.c \
 	base/path.h \
+	base/probation.h \
 	base/ratelimit.c \
 	base/ratelimit.h \
 	base/scheduler.c \

@@ -3,9 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Buffers that are aligned to a page.  Large ones are kept for a while, since the page faults of a new
- * one cost more than the I/O.  Any thread can call these
- * functions; their lock is a leaf.
+/* Buffers that are aligned to a page.  Large ones are kept for a while, since the page faults of a
+ * new one cost more than the I/O.  Any thread can call these functions; their lock is a leaf.
  */
 
 #ifndef DMIO_BASE_BUFFER_CACHE_H

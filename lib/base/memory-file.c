@@ -74,8 +74,7 @@ memory_file_free (struct memory_file *f, bool remove)
 static int
 open_old (const struct memory_file *f)
 {
-  const size_t length = strlen (f->magic);
-  g_autofree char *start = g_malloc0 (length);
+  char start[MEMORY_FILE_MAGIC] = { 0 };
   struct stat st;
 
   if (fstatat (f->directory, f->name, &st, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG (st.st_mode))
@@ -86,7 +85,7 @@ open_old (const struct memory_file *f)
     return -1;
   if (fstat (fd, &st) == 0 && st.st_uid == geteuid () &&
       (st.st_size == 0 ||
-       (pread (fd, start, length, 0) > 0 && memcmp (start, f->magic, length) == 0)))
+       (pread (fd, start, sizeof start, 0) > 0 && memcmp (start, f->magic, sizeof start) == 0)))
     return fd;
   close (fd);
   return -1;
@@ -116,7 +115,7 @@ memory_file_create (struct memory_file *f, size_t size)
     close (f->fd);
   f->size = size;
   f->fd = openat (f->directory, f->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  return f->fd != -1 && memory_file_write (f, f->magic, strlen (f->magic), 0) &&
+  return f->fd != -1 && memory_file_write (f, f->magic, MEMORY_FILE_MAGIC, 0) &&
          ftruncate (f->fd, (off_t)size) == 0;
 }
 

@@ -13,6 +13,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The length of a magic. */
+#define MEMORY_FILE_MAGIC 8
+
 /* NULL, with errno set, if the directory of PATH cannot be opened, or is not on a tmpfs (ENOTSUP).
  * A file at PATH counts as one of its kind only if it is this user's, and is empty or begins with
  * MAGIC, which must live as long as the result.

@@ -8,10 +8,10 @@
 
 #include <config.h>
 
+#include "base/probation.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
-#define PROBATION_WRITES 3
 #define PAUSE_NSEC (5 * NSEC_PER_SEC)
 
 /* The probation writes the copy's label block back as it is. */
@@ -21,16 +21,16 @@ is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
   struct log_writer writer = { 0 };
   bool ok = log_writer_init (&writer) &&
             log_read_blocks (&log->copies[i].region, LOG_LABEL_AT, 1, writer.buffer) == 0;
-  unsigned int in_time = 0;
+  struct probation_score score = { 0 };
 
-  for (unsigned int n = 0; ok && n < PROBATION_WRITES; n++) {
+  while (ok && !probation_is_over (&score)) {
     const uint64_t begun = clock_now ();
 
     ok = log_copies_io (log, &writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA, LOG_LABEL_AT, 1) == 0;
-    in_time += clock_now () - begun <= limit;
+    probation_count (&score, clock_now () - begun <= limit);
   }
   log_writer_fini (&writer);
-  return ok && in_time > PROBATION_WRITES / 2;
+  return ok && probation_is_passed (&score);
 }
 
 bool

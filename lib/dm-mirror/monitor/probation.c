@@ -12,13 +12,11 @@
 
 #include <errno.h>
 
+#include "base/probation.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/slow-legs.h"
-
-/* A leg passes if this many writes are in time before as many are late. */
-#define VOTES 3
 
 struct probations {
   unsigned long begun; /* atomic: the retry job sets a bit after the version; this job clears it */
@@ -95,18 +93,16 @@ time_writes (struct dm_mirror *m, unsigned int leg, const struct probation_terms
   const struct dm_io_request flush = { .op = DM_IO_FLUSH };
   const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, data, probation->count);
   const int error = leg_io_read (m, leg, data, 0, probation->count, NULL);
-  unsigned int in_time = 0, late = 0;
+  struct probation_score score = { 0 };
   uint64_t write_nsec, flush_nsec;
 
   if (error != 0)
     return error == EIO && !bdev_is_away (members_bdev (m, leg));
-  while (in_time < VOTES && late < VOTES && may_write (m, leg) &&
-         run (m, leg, &write, &write_nsec) && run (m, leg, &flush, &flush_nsec))
-    if (write_nsec <= probation->write_nsec && flush_nsec <= probation->flush_nsec)
-      in_time++;
-    else
-      late++;
-  return in_time == VOTES;
+  while (!probation_is_over (&score) && may_write (m, leg) && run (m, leg, &write, &write_nsec) &&
+         run (m, leg, &flush, &flush_nsec))
+    probation_count (&score,
+                     write_nsec <= probation->write_nsec && flush_nsec <= probation->flush_nsec);
+  return probation_is_passed (&score);
 }
 
 static bool
