@@ -221,10 +221,12 @@ extern void dm_sum_fill_again (struct dm_sum *sums);
 /* The caller sets the runs, which may be empty, and keeps them until the end. */
 struct dm_sum_write {
   struct dm_sum_run runs[3]; /* a block that is written in part; whole ones; another in part */
+  bool is_missed;            /* by a leg; it can also be set before the end */
 
   GList link;
   uint64_t ticket, position;
-  bool announced; /* the journal has all its checksums */
+  bool is_on_lead; /* and not only in memory */
+  bool announced;  /* the journal has all its checksums */
 };
 
 enum dm_sum_outcome {

@@ -178,10 +178,9 @@ struct dm_sum {
 
   /* See sum-room.c. */
   GQueue reservations;
-  uint64_t num_reservations; /* for writes, since the start */
-  GHashTable *batches;       /* a set of the batches of pages that are reserved as a whole */
-  uint64_t reserved;         /* pages that dm_sum_reserve_some has dealt with */
-  uint64_t unstored_from;    /* no block before it has been unstored since all had room */
+  GHashTable *batches;    /* a set of the batches of pages that are reserved as a whole */
+  uint64_t reserved;      /* pages that dm_sum_reserve_some has dealt with */
+  uint64_t unstored_from; /* no block before it has been unstored since all had room */
   unsigned int num_unstored;
   bool lacks_room;            /* a page that is needed has twice found no room */
   bool has_dropped;           /* some unstored pages were forgotten */

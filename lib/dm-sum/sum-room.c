@@ -7,8 +7,8 @@
  *
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
  * table gets its room just before the first write of data to its blocks: so a thin volume has a
- * thin table, and its data cannot take the room of its checksums.  Once writes have proved to be
- * scattered, the neighbours of the page get their room with it.  For a fully allocated volume all
+ * thin table, and its data cannot take the room of its checksums.  Once a quarter of a batch of
+ * pages is needed, the rest get their room at once.  For a fully allocated volume all
  * pages are reserved, in the background.
  *
  * A page that still finds no room is unstored.  It stays in memory, and the directory on the copies
@@ -31,8 +31,6 @@
 #define BATCH 16
 G_STATIC_ASSERT (SUM_GROUP % BATCH == 0);
 #define STEP 256 /* in the background */
-/* After so many reservations, writes count as scattered. */
-#define SCATTERED_FROM 256
 /* The journal keeps this many pages for the next start. */
 #define KEPT_PAGES 4
 
@@ -173,18 +171,28 @@ reserve_unstored (struct dm_sum *s, uint64_t at, uint64_t end)
   return ok;
 }
 
+static uint64_t
+count_stored (const struct dm_sum *s, uint64_t at, uint64_t end)
+{
+  uint64_t n = 0;
+
+  for (; at < end; at++)
+    n += sum_listed (s, at) == SUM_PAGE_STORED;
+  return n;
+}
+
 /* The pages that are needed come first, as the room may not last for the whole batch. */
 static void
 reserve_in_batch (struct dm_sum *s, uint64_t at, uint64_t end)
 {
   const uint64_t batch = at / BATCH, first = batch * BATCH;
+  const uint64_t limit = MIN (first + BATCH, sum_pages (s->blocks));
 
-  if (sum_count_listed (s, at, end - at, 1U << SUM_PAGE_STORED) == end - at ||
-      find_sparse (s) == 0 || g_hash_table_contains (s->batches, GSIZE_TO_POINTER (batch)))
+  if (count_stored (s, at, end) == end - at || find_sparse (s) == 0 ||
+      g_hash_table_contains (s->batches, GSIZE_TO_POINTER (batch)))
     return;
-  if (reserve_unstored (s, at, end) && ++s->num_reservations > SCATTERED_FROM &&
-      reserve_unstored (s, first, at) &&
-      reserve_unstored (s, end, MIN (first + BATCH, sum_pages (s->blocks))))
+  if (reserve_unstored (s, at, end) && count_stored (s, first, limit) + 1 >= BATCH / 4 &&
+      reserve_unstored (s, first, at) && reserve_unstored (s, end, limit))
     g_hash_table_add (s->batches, GSIZE_TO_POINTER (batch));
 }
 

@@ -27,14 +27,21 @@ is_ready (struct dm_sum *s)
   return s->current == 0 || sum_is_ready (s) || sum_make_ready (s);
 }
 
-/* Write the journal to the lead.  If that fails, the sync that follows writes it to the next lead.
+/* Write the journal to the memory or the lead.  If that fails, the sync that follows writes it to
+ * the next lead.  The memory may be lost while the legs keep their caches.  That must not let a
+ * stale leg, which matches the old checksum, overrule an acknowledged write: so the lead gets
+ * those, too.
  */
 static int
-write_lead (struct dm_sum *s)
+write_lead (struct dm_sum *s, struct dm_sum_write *w)
 {
   if (!is_ready (s))
     return -EIO;
-  sum_journal_write_first (s, true);
+  w->is_on_lead = w->is_missed;
+  if (w->is_missed)
+    sum_journal_write (s, s->lead, true);
+  else
+    sum_journal_write_first (s, true);
   return is_ready (s) ? 0 : -EIO;
 }
 
@@ -94,12 +101,12 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
   }
   w->ticket = s->ticket;
   w->position = j->head;
-  w->announced = false;
+  w->announced = w->is_on_lead = false;
   w->link = (GList){ .data = w };
   g_queue_push_tail_link (&j->writes, &w->link);
   if (s->current != 0) {
     announce (s, w);
-    r = write_lead (s);
+    r = write_lead (s, w);
   }
   pthread_mutex_unlock (&s->lock);
   if (r < 0 && w->link.data != NULL) /* else the takeover handler has ended the write */
@@ -145,8 +152,9 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
   }
   g_queue_unlink (&j->writes, &w->link);
   w->link.data = NULL;
-  if (outcome == DM_SUM_DONE && (!w->announced || w->position < j->forced_at))
-    r = write_lead (s);
+  if (outcome == DM_SUM_DONE &&
+      (!w->announced || w->position < j->forced_at || (w->is_missed && !w->is_on_lead)))
+    r = write_lead (s, w);
   if (!sum_is_ready (s) || sum_is_crowded (s))
     __atomic_store_n (&s->crowded, true, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&s->lock);

@@ -42,6 +42,17 @@ bounded "${nbdkit[@]}" -r -U - "$DMIO_PLUGIN" "config=$DMIO_ROOT/etc/dmio/vol.co
   "journal=$journal" --run true
 cmp before "$journal"
 start_and_check
+
+# If the journal is lost with the server, a stale leg does not undo an acknowledged write.
+use "write 16384 4096 0x55" flush
+dmioctl -m vol fail legs/b
+use "write 16384 4096 0x66"
+crash_server
+rm "$journal"
+dmioctl start vol
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+use "read 16384 4096 0x66" flush
 dmioctl stop vol
 [ ! -e "$journal" ]
 

@@ -334,7 +334,7 @@ test_scattered (void)
   }
   g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, pages * SUM_PAGE);
   /* One write of each is for the journal. */
-  g_assert_cmpuint (mock_count (f->devices[0], MOCK_WRITE), <, pages + pages / 2);
+  g_assert_cmpuint (mock_count (f->devices[0], MOCK_WRITE), <, pages + pages * 2 / 3);
   sums_close (f);
 }
 

@@ -191,6 +191,7 @@ end_sums (struct dm_mirror *m, struct write_sums *sums, unsigned long done, bool
                                       fua                         ? DM_SUM_DURABLE :
                                                                     DM_SUM_DONE;
 
+  sums->write.is_missed = (members_all (m) & ~done) != 0;
   return dm_sum_end_write (m->sums, &sums->write, outcome) == 0;
 }
 
@@ -246,6 +247,8 @@ begin_write (struct write *w)
     w->window_checked_at = clock_date ();
     w->step = STEP_JOURNAL;
   }
+  if (w->sums != NULL)
+    w->sums->write.is_missed = w->absent != 0;
   const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
 
   if (!ok && !w->handler.has_taken_over)
