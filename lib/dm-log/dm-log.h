@@ -466,10 +466,6 @@ extern bool dm_log_is_busy (struct dm_log *log);
  * even then.
  */
 extern void dm_log_narrow (struct dm_log *log, bool thorough);
-/* While every leg is in sync and has a recent set (E7), those sets say what a crash has touched, and the exact record
- * is not written.  This decides only how much a crash costs.
- */
-extern void dm_log_rely_on_recent_sets (struct dm_log *log, bool relies);
 
 /* Record the stamps of the legs, for dm_log_commit.  STAMPS has one for each leg; those of absent legs do
  * not count.  Call this between dm_log_clean_begin and dm_log_clean_end, or when nothing is dirty.

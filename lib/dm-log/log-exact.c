@@ -92,7 +92,7 @@ log_exact_check (struct dm_log *log)
   if (log->exact.token == 0 || (log->starting && !log->growing))
     return;
   if (((log->current & ~log->unwanted) | joining (log)) != log->exact.copies || log->dead ||
-      log->growing || log->num_legs >= SLOT || log->exact.is_needless)
+      log->growing || log->num_legs >= SLOT)
     end (log);
 }
 
@@ -185,7 +185,7 @@ may_begin (const struct dm_log *log)
 
   return e->token == 0 && e->users == 0 && !log->dead && !log->growing && log->num_legs < SLOT &&
          log->clear_waiters == 0 && (log->unwanted | joining (log)) == 0 &&
-         log->current != e->refused && !e->is_needless;
+         log->current != e->refused;
 }
 
 bool
@@ -211,14 +211,6 @@ log_exact_begin (struct dm_log *log)
   memcpy (e->noted, log->dirty.wanted, log->g.map_words * sizeof *e->noted);
   write_all (log);
   return true;
-}
-
-void
-dm_log_rely_on_recent_sets (struct dm_log *log, bool relies)
-{
-  pthread_mutex_lock (&log->lock);
-  log->exact.is_needless = relies;
-  pthread_mutex_unlock (&log->lock);
 }
 
 /* Also true if the lock was released, since the write then has to check the log again. */

@@ -36,7 +36,6 @@ struct log_exact {
   uint64_t *writing;     /* blocks that a thread is writing, by their numbers in the bitmap */
   unsigned long copies;  /* that have the record; it does not change while there are users */
   unsigned long refused; /* copies that could not keep one together */
-  bool is_needless;      /* see dm_log_rely_on_recent_sets */
   unsigned int users;    /* threads that use these copies without the lock */
   unsigned int waiters;  /* on log->progress, for a block that is being written */
 };

@@ -3,9 +3,9 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# A leg server with one thread for each connection, as all have with nbdkit 1.32, works on 16 requests
-# at once if its disk is slow, and loses those threads when it is idle.  It outlives a mirror that
-# dies with all of them in use.
+# A leg server has one thread for each connection.  It works on 16 requests at once if its disk is
+# slow, and loses those threads when it is idle.  It outlives a mirror that dies with all of them in
+# use.  Reads do not wait behind flushes.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -53,7 +53,7 @@ begin_writes ()
 }
 
 make_regions 1M a.img b.img
-launch_named a -t 1 -U "$tmp/a.sock" --filter=log --filter=delay "$leg_plugin" a.img \
+launch_named a -U "$tmp/a.sock" --filter=log --filter=delay "$leg_plugin" a.img \
   logfile=requests logappend=true wdelay=50ms
 await_named a
 start_mirror "$(uri_of a)" b.img init=clean
@@ -76,3 +76,18 @@ wait_in_sync 60
 stop_server
 same a.img b.img
 stop_named a
+
+launch_named a -U "$tmp/a.sock" --filter=delay "$leg_plugin" a.img wdelay=1000
+await_named a
+start_mirror "$(uri_of a)" b.img,write-mostly timeout=1000
+bounded "$python" -c 'import nbd, os, sys, time
+h = nbd.NBD()
+h.connect_uri(sys.argv[1])
+block = nbd.Buffer.from_bytearray(bytearray(4096))
+for i in range(2):
+    h.aio_pwrite(block, i * 4096, flags=nbd.CMD_FLAG_FUA)
+time.sleep(0.5)
+h.pread(4096, 65536)
+os._exit(h.aio_in_flight() != 2)' "$uri"
+kill_server
+kill_named a

@@ -265,32 +265,6 @@ test_copy_fails (void)
   logs_close (&f);
 }
 
-/* With recent sets no record is written, and the spans count.  It is back when a leg has no set. */
-static void
-test_recent_sets (void)
-{
-  struct logs f;
-
-  make (&f);
-  scatter (&f, 0, 500);
-  dm_log_rely_on_recent_sets (f.log, true);
-  scatter (&f, 500, 600);
-  logs_clear_traces (&f);
-  scatter (&f, 600, 1000);
-  g_autofree char *trace = copy_trace (&f, 0);
-  g_assert_cmpuint (strlen (trace), <, 40);
-  dm_log_rely_on_recent_sets (f.log, false);
-  scatter (&f, 1000, 1100);
-  logs_restart (&f, 3);
-  assert_only_dirty (&f, 0, 1100);
-
-  dm_log_rely_on_recent_sets (f.log, true);
-  scatter (&f, 1100, WRITES);
-  logs_restart (&f, 3);
-  assert_dirty (&f, 0, WRITES);
-  logs_close (&f);
-}
-
 /* What is new is dirty, although no write has put it into the record. */
 static void
 test_grow (void)
@@ -325,7 +299,6 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-wide/old-record", test_old_record);
   g_test_add_func ("/log-wide/one-cache-lost", test_one_cache_lost);
   g_test_add_func ("/log-wide/copy-fails", test_copy_fails);
-  g_test_add_func ("/log-wide/recent-sets", test_recent_sets);
   g_test_add_func ("/log-wide/grow", test_grow);
   return g_test_run ();
 }

@@ -313,7 +313,7 @@ extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *
  */
 
 /* The connection for the next command.  Each that is sent has to be told, and its end. */
-extern unsigned int nbdev_spread_choose (struct nbdev *nbd, uint64_t now);
+extern unsigned int nbdev_spread_choose (struct nbdev *nbd, uint64_t now, bool flushes);
 extern void nbdev_spread_sent (struct nbdev *nbd, const struct nbdev_command *c);
 extern void nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c);
 /* Their parts of nbdev_keep_time and nbdev_next_event. */

@@ -135,7 +135,8 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   c->io = io;
   c->sent_at = clock_now ();
   c->lease_from = clock_since_boot ();
-  c->connection = probed >= 0 ? (unsigned int) probed : nbdev_spread_choose (nbd, c->sent_at);
+  c->connection = probed >= 0 ? (unsigned int) probed :
+    nbdev_spread_choose (nbd, c->sent_at, io->op == DM_IO_FLUSH || io->flags & (DM_IO_FUA | DM_IO_PREFLUSH));
   nbd->sent_at[c->connection] = c->sent_at;
   nbdev_loan_note_command (nbd, c);
   c->flush = c->fua = c->fast = c->durable = c->remembered = false;

@@ -52,19 +52,33 @@ load_of (const struct nbdev *nbd, unsigned int i)
   return nbd->in_flight[i] + (is_on_disk (nbd, i) ? PACKED : 0) + PACKED * nbd->spread.flushing[i];
 }
 
+/* The connections that a flush may take: not the last one without a flush, which reads and writes
+ * need. */
+static unsigned int
+find_for_flush (const struct nbdev *nbd)
+{
+  const unsigned int all = (1U << nbd->connections.n) - 1;
+  unsigned int flushing = 0;
+
+  for (unsigned int i = 0; i < nbd->connections.n; i++)
+    flushing |= nbd->spread.flushing[i] > 0 ? 1U << i : 0;
+  return flushing != 0 && __builtin_popcount (all & ~flushing) == 1 ? flushing : all;
+}
+
 unsigned int
-nbdev_spread_choose (struct nbdev *nbd, uint64_t now)
+nbdev_spread_choose (struct nbdev *nbd, uint64_t now, bool flushes)
 {
   struct nbdev_spread *s = &nbd->spread;
-  unsigned int best = 0;
+  const unsigned int allowed = flushes ? find_for_flush (nbd) : ~0U;
+  unsigned int best = allowed != 0 ? __builtin_ctz (allowed) : 0;
 
-  if (s->is_on && ++s->chosen % SAMPLE_EVERY == 0 && nbd->in_flight[s->last] > 0 &&
+  if (!flushes && s->is_on && ++s->chosen % SAMPLE_EVERY == 0 && nbd->in_flight[s->last] > 0 &&
       s->flushing[s->last] == 0) {
     s->lag[s->last] = now - s->used_at[s->last];
     return s->last;
   }
-  for (unsigned int i = 1; i < nbd->connections.n && load_of (nbd, best) >= PACKED; i++)
-    if (load_of (nbd, i) < load_of (nbd, best))
+  for (unsigned int i = best + 1; i < nbd->connections.n && load_of (nbd, best) >= PACKED; i++)
+    if (allowed & 1U << i && load_of (nbd, i) < load_of (nbd, best))
       best = i;
   if (nbd->claim != NULL && load_of (nbd, best) >= PACKED && nbd->connections.n < NBD_CONNECTIONS &&
       nbd->export.can.multi_conn && now >= s->retry_at)

@@ -241,8 +241,8 @@ is_worthwhile (struct dm_mirror *m, unsigned long legs, bool thorough)
 }
 
 /* A leg server that misses one of the two messages only keeps a larger set. */
-static void
-tell_checkpoint (struct dm_mirror *m, bool thorough)
+void
+recent_checkpoint (struct dm_mirror *m, bool thorough)
 {
   struct recent *r = m->recent;
   const unsigned int losses = members_losses (m);
@@ -265,16 +265,4 @@ tell_checkpoint (struct dm_mirror *m, bool thorough)
     if (bdev_tell_checkpoint (region->bdev, r->checkpoint, region->sector + sectors) == 0)
       r->caches[i] = cache;
   }
-}
-
-void
-recent_checkpoint (struct dm_mirror *m, bool thorough)
-{
-  unsigned long without_set = members_all (m);
-
-  tell_checkpoint (m, thorough);
-  FOR_EACH_LEG (i, members_in_sync (m) & ~members_offline (m))
-    if (m->recent->caches[i] != 0 && m->recent->caches[i] == bdev_cache_id (members_bdev (m, i)))
-      without_set &= ~(1UL << i);
-  dm_log_rely_on_recent_sets (m->log, without_set == 0);
 }
