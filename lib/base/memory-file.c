@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -17,12 +18,17 @@
 
 #include "base/memory-file.h"
 
+/* A copy of a file has missed what was written since, and shows that by its inode. */
+struct head {
+  char magic[MEMORY_FILE_MAGIC];
+  uint64_t inode;
+};
+
 struct memory_file {
   int directory;
   char *name;
   const char *magic;
   int fd; /* of the file that memory_file_create has made, or -1 */
-  size_t size;
 };
 
 struct memory_file *
@@ -56,37 +62,59 @@ is_in_place (const struct memory_file *f)
          own.st_ino == there.st_ino;
 }
 
+/* True if the own file is in place, but writes behind its end have left a hole for its head. */
+static bool
+is_truncated (const struct memory_file *f)
+{
+  char first;
+
+  return is_in_place (f) && pread (f->fd, &first, 1, 0) == 1 && first == '\0';
+}
+
+/* It may have been renamed, and come back: so with REMOVE it is emptied, too. */
+static void
+close_own (struct memory_file *f, bool remove)
+{
+  if (f->fd == -1)
+    return;
+  if (remove && ftruncate (f->fd, 0) == 0 && is_in_place (f))
+    unlinkat (f->directory, f->name, 0);
+  close (f->fd);
+  f->fd = -1;
+}
+
 void
 memory_file_free (struct memory_file *f, bool remove)
 {
   if (f == NULL)
     return;
-  if (f->fd != -1 && remove && ftruncate (f->fd, 0) == 0 && is_in_place (f)) /* it may be renamed */
-    unlinkat (f->directory, f->name, 0);
-  if (f->fd != -1)
-    close (f->fd);
+  close_own (f, remove);
   close (f->directory);
   g_free (f->name);
   g_free (f);
 }
 
-/* Returns a descriptor of the file that is there, if that is of its kind; else -1. */
+/* Returns a descriptor of the file that is there, if that is of its kind; else -1.  *IS_ORIGINAL
+ * says that it is neither a copy nor truncated.
+ */
 static int
-open_old (const struct memory_file *f)
+open_old (const struct memory_file *f, bool *is_original)
 {
-  char start[MEMORY_FILE_MAGIC] = { 0 };
+  struct head head = { 0 };
   struct stat st;
 
+  *is_original = false;
   if (fstatat (f->directory, f->name, &st, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG (st.st_mode))
     return -1;
   const int fd = openat (f->directory, f->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
   if (fd == -1)
     return -1;
-  if (fstat (fd, &st) == 0 && st.st_uid == geteuid () &&
-      (st.st_size == 0 ||
-       (pread (fd, start, sizeof start, 0) > 0 && memcmp (start, f->magic, sizeof start) == 0)))
+  if (fstat (fd, &st) == 0 && st.st_uid == geteuid () && pread (fd, &head, sizeof head, 0) >= 0 &&
+      (st.st_size == 0 || memcmp (head.magic, f->magic, sizeof head.magic) == 0)) {
+    *is_original = st.st_size > 0 && GUINT64_FROM_LE (head.inode) == st.st_ino;
     return fd;
+  }
   close (fd);
   return -1;
 }
@@ -94,8 +122,9 @@ open_old (const struct memory_file *f)
 bool
 memory_file_read (struct memory_file *f, void *data, size_t length, size_t offset)
 {
-  const int fd = open_old (f);
-  const bool ok = fd != -1 && pread (fd, data, length, (off_t)offset) == (ssize_t)length;
+  bool is_original;
+  const int fd = open_old (f, &is_original);
+  const bool ok = is_original && pread (fd, data, length, (off_t)offset) == (ssize_t)length;
 
   if (fd != -1)
     close (fd);
@@ -105,30 +134,36 @@ memory_file_read (struct memory_file *f, void *data, size_t length, size_t offse
 bool
 memory_file_create (struct memory_file *f, size_t size)
 {
-  const int old = open_old (f);
+  bool is_original;
+  struct head head;
+  struct stat st;
 
-  if (old != -1 || (f->fd != -1 && is_in_place (f)))
-    unlinkat (f->directory, f->name, 0);
-  if (old != -1)
+  close_own (f, true);
+  const int old = open_old (f, &is_original);
+
+  if (old != -1) {
     close (old);
-  if (f->fd != -1)
-    close (f->fd);
-  f->size = size;
+    unlinkat (f->directory, f->name, 0);
+  }
   f->fd = openat (f->directory, f->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  return f->fd != -1 && memory_file_write (f, f->magic, MEMORY_FILE_MAGIC, 0) &&
-         ftruncate (f->fd, (off_t)size) == 0;
+  if (f->fd == -1 || fstat (f->fd, &st) == -1)
+    return false;
+  memcpy (head.magic, f->magic, sizeof head.magic);
+  head.inode = GUINT64_TO_LE (st.st_ino);
+  return memory_file_write (f, &head, sizeof head, 0) && ftruncate (f->fd, (off_t)size) == 0;
 }
 
 bool
 memory_file_is_lost (const struct memory_file *f)
 {
-  struct stat st;
-  char first = '\0';
+  bool is_original;
+  const int fd = open_old (f, &is_original);
 
-  if (fstatat (f->directory, f->name, &st, AT_SYMLINK_NOFOLLOW) == -1)
-    return errno == ENOENT;
-  return is_in_place (f) &&
-         (st.st_size != (off_t)f->size || pread (f->fd, &first, 1, 0) != 1 || first != f->magic[0]);
+  if (fd == -1)
+    return faccessat (f->directory, f->name, F_OK, AT_SYMLINK_NOFOLLOW) == -1 ? errno == ENOENT :
+                                                                                is_truncated (f);
+  close (fd);
+  return !is_original;
 }
 
 bool

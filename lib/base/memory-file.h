@@ -24,14 +24,15 @@ extern struct memory_file *memory_file_new (const char *path, const char *magic)
 /* With REMOVE, this deletes the file if memory_file_create has made it.  F may be NULL. */
 extern void memory_file_free (struct memory_file *f, bool remove);
 
-/* Read from the file that is there.  False if it is too short, or not of its kind. */
+/* Read from the file that is there.  False if it is too short, a copy, or not of its kind. */
 extern bool memory_file_read (struct memory_file *f, void *data, size_t length, size_t offset);
 
 /* Replace that file by one of SIZE bytes that begins with the magic.  Whoever has the old file open
  * keeps that.  Sets errno if it fails; EEXIST means that the old file is not of its kind.
  */
 extern bool memory_file_create (struct memory_file *f, size_t size);
-/* True if the file that was made has been truncated or deleted, and not replaced by another. */
+/* True if the file that was made has been truncated, deleted, or replaced by a copy; not if another
+ * process has made its own there. */
 extern bool memory_file_is_lost (const struct memory_file *f);
 
 /* A kill does not tear a write that lies within a page.  Sets errno if it fails. */

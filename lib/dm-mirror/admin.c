@@ -140,7 +140,15 @@ dm_mirror_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, char **erro
 
   if (known >= 0)
     return add_again (m, known, leg, error) ? known : -1;
-  return may_be_new (m, leg, &replaced, error) ? members_add (m, leg, replaced, error) : -1;
+  const int added =
+    may_be_new (m, leg, &replaced, error) ? members_add (m, leg, replaced, error) : -1;
+
+  /* It has missed all writes so far, so the memory must not be alone in knowing them (E4).  A copy
+   * that fails is reported there.
+   */
+  if (added >= 0 && dm_sum_is_on (m->sums))
+    dm_sum_flush (m->sums);
+  return added;
 }
 
 /*----------------------------------------------------------------------

@@ -112,7 +112,8 @@ sum_memory_is_lost (struct dm_sum *s)
 {
   if (s->memory == NULL || !s->memory->is_made || !memory_file_is_lost (s->memory->file))
     return false;
-  g_message ("journal=%s: it was deleted or truncated, and is written again", s->memory->path);
+  g_message ("journal=%s: it was deleted, replaced or truncated, and is written again",
+             s->memory->path);
   s->memory->is_made = false;
   return true;
 }

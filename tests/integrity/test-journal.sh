@@ -53,6 +53,32 @@ dmioctl start vol
 dmioctl -m vol add legs/b
 dmioctl -m vol wait
 use "read 16384 4096 0x66" flush
+dmioctl destroy vol
+
+# Nor does a blank leg that has joined after the write.
+rm legs/*
+dmioctl create vol --size 64M legs/a legs/old --log "$PWD/one.log" --log "$PWD/two.log"
+dmioctl wait vol
+dmioctl pause vol
+use "write 50331648 4096 0x66"
+dmioctl -m vol replace 1 legs/b --create
+dmioctl -m vol fail 1
+crash_server
+rm "$journal"
+dmioctl start vol
+use "read 50331648 4096 0x66" flush
+dmioctl resume vol
+dmioctl wait vol
+
+# A repair by the user is durable, also in a clean chunk.
+dmioctl stop vol
+rot legs/a 50331648
+rot legs/b 50331648
+dmioctl start vol
+dmioctl -m vol scrub start --repair-from legs/a --wait
+crash_server
+dmioctl start vol
+use "read 50331648 4096 0xee"
 dmioctl stop vol
 [ ! -e "$journal" ]
 

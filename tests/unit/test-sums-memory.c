@@ -142,18 +142,61 @@ test_rolled_back_clean (void)
 }
 
 static void
-test_written_again (const void *is_truncated)
+delete_file (void)
+{
+  g_assert_cmpint (unlink (path), ==, 0);
+}
+
+static void
+truncate_file (void)
+{
+  g_assert_cmpint (truncate (path, 0), ==, 0);
+}
+
+static void
+replace_by_copy (void)
+{
+  g_autofree char *contents = NULL;
+  size_t size;
+
+  g_assert_true (g_file_get_contents (path, &contents, &size, NULL));
+  g_assert_true (g_file_set_contents (path, contents, size, NULL));
+}
+
+static void
+test_written_again (void)
+{
+  void (*const accidents[]) (void) = { delete_file, truncate_file, replace_by_copy };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (accidents); i++) {
+    struct sums *f = make (DM_SUM_CACHE);
+
+    g_assert_true (sums_write (f, 0, 300) && sums_flush (f));
+    accidents[i]();
+    g_assert_true (sums_write (f, 1, 1));
+    sums_tend (f);
+    g_assert_cmpuint (log_lines_count ("journal=*written again"), ==, 1);
+    sums_restart (f, KILL);
+    g_assert_true (dm_sum_was_kept (f->sums));
+    sums_check (f, DM_SUM_SURE);
+    sums_close (f);
+  }
+}
+
+/* The file is moved away, and put back when it lacks a write. */
+static void
+test_put_back (void)
 {
   struct sums *f = make (DM_SUM_CACHE);
+  g_autofree char *away = g_strconcat (path, ".away", NULL);
 
-  g_assert_true (sums_write (f, 0, 300) && sums_flush (f));
-  g_assert_cmpint (is_truncated != NULL ? truncate (path, 0) : unlink (path), ==, 0);
-  g_assert_true (sums_write (f, 1, 1));
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  g_assert_cmpint (rename (path, away), ==, 0);
   sums_tend (f);
-  g_assert_cmpuint (log_lines_count ("journal=*written again"), ==, 1);
+  g_assert_true (sums_write (f, 0, 1));
+  g_assert_cmpint (rename (away, path), ==, 0);
   sums_restart (f, KILL);
-  g_assert_true (dm_sum_was_kept (f->sums));
-  sums_check (f, DM_SUM_SURE);
+  g_assert_cmpint (sums_entry (f, 0).trust, ==, DM_SUM_EARLIER);
   sums_close (f);
 }
 
@@ -209,8 +252,8 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums-memory/old", "old", test_lost);
   g_test_add_func ("/sums-memory/rolled-back", test_rolled_back);
   g_test_add_func ("/sums-memory/rolled-back-clean", test_rolled_back_clean);
-  g_test_add_data_func ("/sums-memory/deleted-in-use", NULL, test_written_again);
-  g_test_add_data_func ("/sums-memory/truncated-in-use", "truncated", test_written_again);
+  g_test_add_func ("/sums-memory/written-again", test_written_again);
+  g_test_add_func ("/sums-memory/put-back", test_put_back);
   g_test_add_func ("/sums-memory/foreign", test_foreign);
   g_test_add_func ("/sums-memory/given-back", test_given_back);
   const int status = g_test_run ();

@@ -52,24 +52,25 @@ load_of (const struct nbdev *nbd, unsigned int i)
   return nbd->in_flight[i] + (is_on_disk (nbd, i) ? PACKED : 0) + PACKED * nbd->spread.flushing[i];
 }
 
-/* The connections that a flush may take: not the last one without a flush, which reads and writes
- * need. */
+/* The connections that a command may take.  One stays without a flush, for reads and writes. */
 static unsigned int
-find_for_flush (const struct nbdev *nbd)
+find_allowed (const struct nbdev *nbd, bool flushes)
 {
   const unsigned int all = (1U << nbd->connections.n) - 1;
   unsigned int flushing = 0;
 
   for (unsigned int i = 0; i < nbd->connections.n; i++)
     flushing |= nbd->spread.flushing[i] > 0 ? 1U << i : 0;
-  return flushing != 0 && __builtin_popcount (all & ~flushing) == 1 ? flushing : all;
+  if (flushing == 0 || flushing == all)
+    return all;
+  return !flushes ? all & ~flushing : __builtin_popcount (all & ~flushing) == 1 ? flushing : all;
 }
 
 unsigned int
 nbdev_spread_choose (struct nbdev *nbd, uint64_t now, bool flushes)
 {
   struct nbdev_spread *s = &nbd->spread;
-  const unsigned int allowed = flushes ? find_for_flush (nbd) : ~0U;
+  const unsigned int allowed = find_allowed (nbd, flushes);
   unsigned int best = allowed != 0 ? __builtin_ctz (allowed) : 0;
 
   if (!flushes && s->is_on && ++s->chosen % SAMPLE_EVERY == 0 && nbd->in_flight[s->last] > 0 &&

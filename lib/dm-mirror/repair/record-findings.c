@@ -69,6 +69,8 @@ findings_learn (const struct comparison *s, const struct finding *f, bool served
   if (replaces && served)
     dm_sum_get (m->sums, run.first, run.n, before);
   dm_sum_learn (m->sums, s->ticket, &run, replaces || is_dirty);
+  if (replaces && f->by_user)
+    return dm_sum_flush (m->sums) == 0;
   if (!replaces || !served || dm_sum_flush (m->sums) == 0 || f->trust != DM_SUM_EARLIER ||
       is_proved (s, f) || dm_log_overrule (m->log, f->sector, f->count) == 0)
     return true;
