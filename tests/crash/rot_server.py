@@ -36,7 +36,7 @@ class Programs:
     plugin: str
     dmioctl: Sequence[str]
     log: Path  # of what is done, and of what all servers say
-    memory: Path  # a directory on a tmpfs
+    memory: Path = Path()  # a directory on a tmpfs, for journals
 
     @property
     def leg_plugin(self) -> str:
