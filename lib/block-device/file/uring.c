@@ -49,7 +49,8 @@ static bool said;   /* atomic: the failure was logged */
 /* Atomic.  It shows ThreadSanitizer that a ring was freed before another is mapped in its place. */
 static unsigned int order;
 
-static __thread struct ring *own;
+static __thread struct ring storage; /* so that I/O needs no allocation */
+static __thread struct ring *own;    /* that, or NULL */
 static __thread uint64_t not_before;
 
 /*----------------------------------------------------------------------
@@ -78,11 +79,10 @@ uring_probe (void)
 }
 
 static void
-free_ring (void *ring)
+end_ring (void *ring)
 {
   __atomic_add_fetch (&order, 1, __ATOMIC_RELEASE);
   io_uring_queue_exit (&((struct ring *)ring)->uring);
-  g_free (ring);
 }
 
 static struct ring *
@@ -96,14 +96,14 @@ void
 uring_quiesce (void)
 {
   if (own != NULL)
-    free_ring (release_own ());
+    end_ring (release_own ());
   not_before = 0;
 }
 
 static void
 make_key (void)
 {
-  key_error = -pthread_key_create (&key, free_ring);
+  key_error = -pthread_key_create (&key, end_ring);
   if (key_error == 0)
     key_error = -pthread_atfork (NULL, NULL, uring_quiesce);
 }
@@ -115,17 +115,17 @@ static int
 make_own (void)
 {
   pthread_once (&once, make_key);
-  struct ring *r = key_error == 0 ? g_try_new0 (struct ring, 1) : NULL;
-  const int error = key_error != 0 ? key_error : r == NULL ? -ENOMEM : init_uring (&r->uring);
+  struct ring *r = &storage;
 
-  if (r == NULL || error < 0) {
-    g_free (r);
+  *r = (struct ring){ 0 };
+  const int error = key_error != 0 ? key_error : init_uring (&r->uring);
+
+  if (error < 0)
     return error;
-  }
   __atomic_load_n (&order, __ATOMIC_ACQUIRE);
   io_uring_register_ring_fd (&r->uring);
   if (pthread_setspecific (key, r) != 0) {
-    free_ring (r);
+    end_ring (r);
     return -ENOMEM;
   }
   own = r;
@@ -252,13 +252,18 @@ await_result (struct ring *r)
 }
 
 static void
-drain_and_free (struct work *work)
+drain (struct ring *r)
 {
-  struct ring *r = (struct ring *)work;
-
   while (r->calls.length > 0)
     await_result (r);
-  free_ring (r);
+  end_ring (r);
+}
+
+static void
+drain_and_free (struct work *work)
+{
+  drain ((struct ring *)work);
+  g_free (work);
 }
 
 /* The calls that were not submitted are taken back.  This thread waits for those that cannot be
@@ -280,8 +285,15 @@ leave_own (void)
     await_result (r);
   io_uring_unregister_ring_fd (&r->uring); /* that holds only for this thread */
   r->work.run = drain_and_free;
-  if (r->calls.length == 0 || !io_thread_start (&r->work))
-    drain_and_free (&r->work);
+  struct ring *moved = r->calls.length > 0 ? g_try_new (struct ring, 1) : NULL;
+
+  if (moved == NULL) {
+    drain (r);
+    return;
+  }
+  *moved = *r;
+  if (!io_thread_start (&moved->work))
+    drain_and_free (&moved->work);
 }
 
 static bool
