@@ -93,14 +93,13 @@ class Host:
         return device
 
     def start_machines(self, count: int) -> list[Server]:
-        """With the threads and the TLS of dmio-leg.service; that of "before" chose no cipher."""
-        threads = re.findall(r"(?m)^ExecStart=.* -t (\d+)", LEG_UNIT.read_text())[0]
+        """With the TLS of dmio-leg.service; that of "before" chose no cipher."""
         self.dmioctl("keygen")
         machines = []
         for home in (self.root / f"machine-{n}" for n in range(count)):
             home.mkdir()
             machines.append(serve_machine(
-                self.stack, home, self.name != "before", "-t", threads, "--tls=require",
+                self.stack, home, self.name != "before", "--tls=require",
                 f"--tls-psk={self.key}", str(self.plugins / "nbdkit-dmio-leg-plugin.so"), "dir=."))
         return machines
 
