@@ -7,8 +7,8 @@
  *
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
  * table gets its room just before the first write of data to its blocks: so a thin volume has a
- * thin table, and its data cannot take the room of its checksums.  Once a quarter of a batch of
- * pages is needed, the rest get their room at once.  For a fully allocated volume all
+ * thin table, and its data cannot take the room of its checksums.  Once a few pages of a batch are
+ * needed, the rest get their room at once.  For a fully allocated volume all
  * pages are reserved, in the background.
  *
  * A page that still finds no room is unstored.  It stays in memory, and the directory on the copies
@@ -27,10 +27,10 @@
 
 /* At most this part of the cache is kept for unstored pages. */
 #define UNSTORED_PART 4
-/* So many pages are reserved by one request. */
-#define BATCH 16
+/* So many pages are reserved at once: in the background, or when ENOUGH of them are needed. */
+#define BATCH 256
+#define ENOUGH 8
 G_STATIC_ASSERT (SUM_GROUP % BATCH == 0);
-#define STEP 256 /* in the background */
 /* The journal keeps this many pages for the next start. */
 #define KEPT_PAGES 4
 
@@ -139,36 +139,41 @@ struct reservation {
   uint64_t first, n;
 };
 
-/* False if some copy has no room. */
-static bool
-reserve_pages (struct dm_sum *s, unsigned long copies, uint64_t first, uint64_t n)
+/* A plain NBD server may store zeroes without taking room for them, so it gets them as data. */
+static struct sum_transfer *
+new_zeroing (const struct dm_sum *s, unsigned long copies, uint64_t n)
 {
-  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
-  struct reservation r = { { .data = &r }, first, n };
+  FOR_EACH_COPY (i, copies)
+    if (bdev_whole (s->copies[i].region.bdev)->zeroes_may_fill) {
+      struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
+
+      memset (sum_transfer_page (t, 0), 0, n * SUM_PAGE);
+      return t;
+    }
+  return sum_transfer_new (DM_IO_WRITE_ZEROES, DM_IO_NO_UNMAP, 0);
+}
+
+/* Reserve those of the pages from FIRST to END, in one batch, that are not stored.  False if some
+ * copy has no room.
+ */
+static bool
+reserve_pages (struct dm_sum *s, unsigned long copies, uint64_t first, uint64_t end)
+{
+  struct sum_transfer *t = new_zeroing (s, copies, end - first);
+  struct reservation r = { { .data = &r }, first, end - first };
   unsigned long full = 0;
 
-  memset (sum_transfer_page (t, 0), 0, n * SUM_PAGE);
   sum_transfer_excuse (t, &full);
-  sum_transfer_add (s, t, copies, sum_page_at (first), 0, n);
+  for (uint64_t at = first, n; at < end; at += MAX (n, 1)) {
+    n = sum_count_listed (s, at, end - at, ~(1U << SUM_PAGE_STORED));
+    if (n > 0)
+      sum_transfer_add (s, t, copies, sum_page_at (at), 0, n);
+  }
   g_queue_push_tail_link (&s->reservations, &r.link);
   sum_transfer_run (s, t);
   g_queue_unlink (&s->reservations, &r.link);
   pthread_cond_broadcast (&s->idle);
   return full == 0;
-}
-
-/* Reserve those of the pages from AT to END, in one batch, that are not stored. */
-static bool
-reserve_unstored (struct dm_sum *s, uint64_t at, uint64_t end)
-{
-  bool ok = true;
-
-  for (uint64_t n; at < end; at += MAX (n, 1)) {
-    n = sum_count_listed (s, at, end - at, ~(1U << SUM_PAGE_STORED));
-    if (n > 0 && find_sparse (s) != 0)
-      ok = reserve_pages (s, find_sparse (s), at, n) && ok;
-  }
-  return ok;
 }
 
 static uint64_t
@@ -191,8 +196,8 @@ reserve_in_batch (struct dm_sum *s, uint64_t at, uint64_t end)
   if (count_stored (s, at, end) == end - at || find_sparse (s) == 0 ||
       g_hash_table_contains (s->batches, GSIZE_TO_POINTER (batch)))
     return;
-  if (reserve_unstored (s, at, end) && count_stored (s, first, limit) + 1 >= BATCH / 4 &&
-      reserve_unstored (s, first, at) && reserve_unstored (s, end, limit))
+  if (reserve_pages (s, find_sparse (s), at, end) && count_stored (s, first, limit) + 1 >= ENOUGH &&
+      reserve_pages (s, find_sparse (s), first, limit))
     g_hash_table_add (s->batches, GSIZE_TO_POINTER (batch));
 }
 
@@ -250,14 +255,13 @@ dm_sum_reserve_some (struct dm_sum *s, bool is_wanted)
 {
   sum_lock_both (s);
   const uint64_t at = s->reserved, end = sum_pages (s->blocks);
-  const uint64_t most = MIN (MIN (end - at, STEP), SUM_GROUP - at % SUM_GROUP);
-  const unsigned long holes = is_wanted && most > 0 ? find_holes (s, at, most) : 0;
-  const uint64_t n = holes != 0 ? sum_count_listed (s, at, most, ~(1U << SUM_PAGE_STORED)) : most;
+  const uint64_t n = MIN (end - at, BATCH - at % BATCH);
+  const unsigned long holes = is_wanted && n > 0 ? find_holes (s, at, n) : 0;
 
-  if (!is_wanted || (holes != 0 && n > 0 && !reserve_pages (s, holes & sum_usable (s), at, n)))
+  if (!is_wanted || (holes != 0 && !reserve_pages (s, holes & sum_usable (s), at, at + n)))
     s->reserved = end;
   else
-    s->reserved = MIN (at + MAX (n, 1), end);
+    s->reserved = at + n;
   sum_unlock_both (s);
 }
 

@@ -46,7 +46,9 @@ close_copy (void *context, struct io_region *region, bool remove)
 static struct block_device *
 open_blank (uint64_t size)
 {
-  static const struct mock_options options = { .can_punch = true, .has_extents = true };
+  static const struct mock_options options = { .can_punch = true,
+                                               .can_zero = true,
+                                               .has_extents = true };
   static uint64_t caches;
   struct block_device *bdev = mock_open ("sums", size, &options);
 

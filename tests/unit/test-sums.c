@@ -329,12 +329,12 @@ test_scattered (void)
 
     g_assert_cmpint (dm_sum_begin_write (f->sums, &w), ==, 0);
     g_assert_cmpint (dm_sum_end_write (f->sums, &w, DM_SUM_DONE), ==, 0);
-    if (i < 100)
+    if (i < 7)
       g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, (i + 1) * SUM_PAGE);
   }
   g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, pages * SUM_PAGE);
   /* One write of each is for the journal. */
-  g_assert_cmpuint (mock_count (f->devices[0], MOCK_WRITE), <, pages + pages * 2 / 3);
+  g_assert_cmpuint (mock_count (f->devices[0], MOCK_WRITE | MOCK_ZERO), <, pages + pages / 6);
   sums_close (f);
 }
 
