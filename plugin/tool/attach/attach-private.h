@@ -90,6 +90,8 @@ extern struct nbd_handle *upstream_connect (struct upstream *upstream,
 
 /* Prints a line about the mirror on stderr. */
 extern void upstream_say (const struct upstream *upstream, const char *message);
+/* Let 1 MiB enter this socket at once, so that its two ends wake each other once for a request. */
+extern void attach_widen_socket (int fd);
 
 /* relay.c: Carries the requests of one NBD client to the server of a mirror, and hides its
  * restarts.

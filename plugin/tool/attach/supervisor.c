@@ -302,6 +302,7 @@ start_relay (const struct mirror *mirror, enum way way, int *socket)
 
   if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1 || (pid = fork ()) == -1)
     die ("cannot start a process: %m");
+  attach_widen_socket (pair[pid == 0]);
   if (pid == 0) {
     close (pair[0]);
     exit (serve (mirror, way, pair[1]) ? EXIT_SUCCESS : EXIT_FAILURE);

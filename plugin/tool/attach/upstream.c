@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include <linux/nbd.h>
 
@@ -24,6 +25,16 @@ void
 upstream_say (const struct upstream *upstream, const char *message)
 {
   fprintf (stderr, "dmioctl: device of %s: %s\n", upstream->mirror->name, message);
+}
+
+/* Only root may exceed net.core.wmem_max.  A smaller buffer is merely slower. */
+void
+attach_widen_socket (int fd)
+{
+  const int bytes = 1 << 20;
+
+  if (setsockopt (fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes) == -1)
+    setsockopt (fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
 }
 
 static void
@@ -50,6 +61,7 @@ open_export (const struct mirror *mirror, struct export_shape *shape, char **err
     nbd_close (nbd);
     return NULL;
   }
+  attach_widen_socket (nbd_aio_get_fd (nbd));
   *shape = (struct export_shape){
     .size = nbd_get_size (nbd),
     .sector_size = MAX (nbd_get_block_size (nbd, LIBNBD_SIZE_MINIMUM), 512),
