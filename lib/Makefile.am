@@ -67,6 +67,8 @@ libdmio_core_la_SOURCES = \
 	block-device/term.h \
 	block-device/transfer.c \
 	block-device/transfer.h \
+	block-device/watcher.c \
+	block-device/watcher.h \
 	block-device/file/block-device-file.c \
 	block-device/file/block-device-file.h \
 	block-device/file/direct.c \

@@ -7,15 +7,18 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <semaphore.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <glib.h>
 
+#include "base/io-thread.h"
+#include "block-device/watcher.h"
 #include "plugin-private.h"
 #include "request/request.h"
+#include "text/log.h"
 
 #define PAUSE_USEC 20000
 
@@ -28,7 +31,9 @@ static struct {
   bool (*has_clients) (void);
   void (*end) (void);
   struct sigaction nbdkit; /* nbdkit's own action for these signals */
-  sem_t signalled;
+  struct pollfd signalled; /* an eventfd */
+  struct watcher *watcher;
+  struct watch watch;
   enum stage stage;        /* atomic */
   unsigned int active;     /* atomic: requests under way */
   pthread_mutex_t turn;    /* spaces out the replies to clients that have gone; a leaf */
@@ -64,45 +69,62 @@ on_signal (int number)
 {
   const int err = errno;
 
-  sem_post (&state.signalled);
+  eventfd_write (state.signalled.fd, 1);
   errno = err;
 }
 
 static void *
-await_signal (void *unused)
+end_process (void *unused)
 {
-  while (sem_wait (&state.signalled) == -1)
-    ;
-  if (!state.has_clients () || !begin_stage (ENDING)) {
-    pthread_mutex_lock (&state.passing);
-    if (__atomic_load_n (&state.stage, __ATOMIC_SEQ_CST) == SERVING)
-      state.nbdkit.sa_handler (SIGTERM);
-    pthread_mutex_unlock (&state.passing);
-    return NULL;
-  }
   while (__atomic_load_n (&state.active, __ATOMIC_SEQ_CST) > 0)
     g_usleep (PAUSE_USEC / 10);
   state.end ();
   _exit (EXIT_SUCCESS);
 }
 
+/* Called by the watcher, which must not wait for the end: the devices may need it until then. */
+static void
+take_signal (void *unused)
+{
+  pthread_t thread;
+
+  if (!state.has_clients () || !begin_stage (ENDING)) {
+    state.nbdkit.sa_handler (SIGTERM);
+    return;
+  }
+
+  const int err = create_thread (&thread, end_process, NULL);
+  if (err == 0)
+    return;
+  report_error ("cannot start a thread to stop in order: %s; the next start recovers as after a "
+                "crash",
+                g_strerror (err));
+  _exit (EXIT_FAILURE);
+}
+
 int
 shutdown_prepare (bool (*has_clients) (void), void (*end) (void))
 {
   const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
-  pthread_t thread;
 
   state.has_clients = has_clients;
   state.end = end;
-  sem_init (&state.signalled, 0, 0);
   sigaction (SIGTERM, NULL, &state.nbdkit);
   if (state.nbdkit.sa_handler == SIG_DFL || state.nbdkit.sa_handler == SIG_IGN)
     return 0;
 
-  const int err = pthread_create (&thread, NULL, await_signal, NULL);
-  if (err != 0)
-    return err;
-  pthread_detach (thread);
+  state.signalled =
+    (struct pollfd){ .fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK), .events = POLLIN };
+  if (state.signalled.fd == -1 || (state.watcher = watcher_get ()) == NULL)
+    return errno;
+  state.watch = (struct watch){ .fds = &state.signalled,
+                                .n = 1,
+                                .until = UINT64_MAX,
+                                .lock = &state.passing,
+                                .ready = take_signal };
+  pthread_mutex_lock (&state.passing);
+  watcher_add (state.watcher, &state.watch);
+  pthread_mutex_unlock (&state.passing);
   for (size_t i = 0; i < G_N_ELEMENTS (signals); i++)
     sigaction (signals[i], &action, NULL);
   state.is_prepared = true;
@@ -114,9 +136,12 @@ shutdown_cancel (void)
 {
   pthread_mutex_lock (&state.passing);
   begin_stage (CANCELLED);
+  if (state.watcher != NULL)
+    watcher_remove (state.watcher, &state.watch);
   pthread_mutex_unlock (&state.passing);
   if (is_ending ())
     await_exit ();
+  watcher_put (g_steal_pointer (&state.watcher));
 }
 
 void

@@ -85,6 +85,7 @@ unit_tests = \
 	nbd/test-nbd-extents \
 	nbd/test-nbd-fast-zero \
 	nbd/test-nbd-faults \
+	nbd/test-nbd-idle \
 	nbd/test-nbd-leaving \
 	nbd/test-nbd-losses \
 	nbd/test-nbd-silence \
@@ -574,6 +575,7 @@ nbd_test_nbd_abilities_SOURCES = nbd/test-nbd-abilities.c $(fake_server)
 nbd_test_nbd_fast_zero_SOURCES = nbd/test-nbd-fast-zero.c $(fake_server)
 nbd_test_nbd_extents_SOURCES = nbd/test-nbd-extents.c $(fake_server)
 nbd_test_nbd_faults_SOURCES = nbd/test-nbd-faults.c $(fake_server)
+nbd_test_nbd_idle_SOURCES = nbd/test-nbd-idle.c $(fake_server)
 nbd_test_nbd_leaving_SOURCES = nbd/test-nbd-leaving.c $(fake_server)
 nbd_test_nbd_losses_SOURCES = nbd/test-nbd-losses.c $(fake_server)
 nbd_test_nbd_silence_SOURCES = nbd/test-nbd-silence.c $(fake_server)
@@ -620,6 +622,8 @@ clock_calls = clock_gettime g_get_monotonic_time g_get_real_time g_usleep nanosl
 	clock_nanosleep pthread_cond_signal pthread_cond_broadcast pthread_cond_timedwait \
 	sem_timedwait sem_clockwait
 AM_LDFLAGS += $(if $(filter $@,$(fast_clock_tests)),$(call wrap,$(clock_calls)))
+
+nbd_test_nbd_idle_LDFLAGS = $(AM_LDFLAGS) $(call wrap,pthread_create)
 
 no_memory = malloc calloc realloc reallocarray aligned_alloc posix_memalign \
 	strdup g_malloc g_malloc0 g_malloc_n g_malloc0_n g_realloc \

@@ -4,7 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # Three leg servers have many volumes, and each is made by one command.  Prints what one leg server
-# needs for them, and how long a takeover of one takes.  DMIO_VOLUMES: how many.
+# needs for them, and how long a takeover of one takes.  An idle one has few threads on its host.
+# DMIO_VOLUMES: how many.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -14,6 +15,11 @@
 . "$srcdir/lib/leg-servers.sh"
 # shellcheck source=names/cluster.sh
 . "$srcdir/names/cluster.sh"
+
+has_few_threads ()
+{
+  [ "$(awk '$1 == "Threads:" { print $2 }' "/proc/$(< "$DMIO_ROOT/run/dmio/$1/pid")/status")" -le 6 ]
+}
 
 volumes=${DMIO_VOLUMES:-20}
 ulimit -n hard
@@ -27,6 +33,7 @@ for (( i = 1; i <= volumes; i++ )); do
 done
 [ "$(dmioctl list --json "$(at w)" | jq 'map(select(.host)) | length')" -eq "$volumes" ]
 echo "$volumes volumes:" "$(grep -E '^(VmRSS|Threads)' "/proc/${named_pid[n]}/status" | xargs)"
+wait_for has_few_threads v1
 
 on two
 dmioctl import "$(at s)" > /dev/null

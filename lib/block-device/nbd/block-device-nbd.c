@@ -14,11 +14,16 @@
  * starts it, not the opening of the device, since the process may fork after that.
  * But a thread whose operation is the only one may receive for itself (nbd-lend-connection.c).
  *
+ * The owner thread of an idle device ends, and the watcher of the process (watcher.h) sends the
+ * probes and takes their answers.  For anything that can block, such as io->done or connecting,
+ * the device gets an owner thread again, so it holds up no other.  Only if no thread can be started
+ * does the watcher do all the work.
+ *
  * Locks: nbd->lock owns the fields below it in struct nbdev.  That includes the
  * connections: libnbd is called for them only with the lock held, but poll without
  * it.  io->done is called with nbd->lock held.  These locks are taken after it and
- * are leaves: inbox_lock, which owns the three fields below it, and those of mempools
- * and attempts.  open_lock owns the list of open devices; a leaf.
+ * are leaves: inbox_lock, which owns the three fields below it, and those of mempools,
+ * attempts and the watcher.  open_lock owns the list of open devices; a leaf.
  *
  * Nothing waits for ever, as the oldest command has a deadline.  When that has passed, or a
  * connection fails, all connections are given up together and all commands in flight
@@ -45,6 +50,11 @@
 #include "block-device/nbd/block-device-nbd.h"
 #include "block-device/nbd/nbd-bdev.h"
 #include "block-device/nbd/nbd-uri.h"
+
+/* A device is idle after so long without a command.  That is longer than from one checkpoint of a
+ * mirror to the next.
+ */
+#define IDLE_NSEC (3 * NSEC_PER_SEC)
 
 static pthread_mutex_t open_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct nbdev *open_nbds;
@@ -78,7 +88,7 @@ has_to_wake (const struct nbdev *nbd)
   if (!nbd->polling)
     return false;
   if (nbd->broken || nbd->ended.first != NULL ||
-      nbdev_next_event (nbd) < nbd->polled_until)
+      nbdev_next_event (nbd) < nbd->watch.until)
     return true;
   for (i = 0; i < nbd->connections.n; i++)
     if (events_of (nbd, i) & ~nbd->polled[i])
@@ -104,47 +114,51 @@ notify (struct nbdev *nbd, unsigned int i, struct pollfd *fd)
     nbd->why = g_strdup (nbd_get_error ());
 }
 
-/* Poll, and let libnbd receive and send.  The lock is held before and after, but not
- * during poll.  Polls for at most the timeout of a command: the deadline of a new
- * command is later than that, so sending one need not wake the owner thread.
+/* Say in nbd->watch what to poll.  Polling lasts at most the timeout of a command: the deadline of
+ * a new command is later than that, so sending one need not wake the owner thread.  False if a
+ * connection has failed.
  */
-static void
-wait_for_events (struct nbdev *nbd)
+static bool
+prepare_poll (struct nbdev *nbd)
 {
-  unsigned int n = nbd->connections.n, old = nbd->disconnect.n, i;
-  struct pollfd fds[2 * NBD_CONNECTIONS + 1];
-  eventfd_t count;
-  int r;
+  const unsigned int n = nbd->connections.n;
 
   nbdev_loan_offer (nbd);
-  for (i = 0; i < n; i++) {
+  for (unsigned int i = 0; i < n; i++) {
     nbd->polled[i] = events_of (nbd, i);
     if (nbd->polled[i] == 0) {  /* libnbd expects nothing more from it */
       nbdev_set_broken (nbd, 0);
-      return;
+      return false;
     }
-    fds[i] = (struct pollfd) {
+    nbd->fds[i] = (struct pollfd) {
       .fd = nbd_aio_get_fd (nbd->connections.nbd[i]),
       .events = nbd->polled[i],
     };
   }
-  fds[n] = (struct pollfd) { .fd = nbd->wake_fd, .events = POLLIN };
-  nbdev_disconnect_poll (&nbd->disconnect, &fds[n + 1]);
-  nbd->polled_until = MIN (nbdev_next_event (nbd),
-                           clock_now () + nbd->timeout * NSEC_PER_SEC);
-
+  nbd->fds[n] = (struct pollfd) { .fd = nbd->wake_fd, .events = POLLIN };
+  nbdev_disconnect_poll (&nbd->disconnect, &nbd->fds[n + 1]);
+  nbd->num_polled = n;
+  nbd->watch.n = n + 1 + nbd->disconnect.n;
+  nbd->watch.until = MIN (nbdev_next_event (nbd), clock_now () + nbd->timeout * NSEC_PER_SEC);
   nbd->polling = true;
-  pthread_mutex_unlock (&nbd->lock);
-  r = poll (fds, n + 1 + old, nbdev_poll_timeout (nbd->polled_until));
-  pthread_mutex_lock (&nbd->lock);
-  nbd->polling = false;
+  return true;
+}
 
-  if (r > 0 && fds[n].revents != 0)
+/* After the poll: let libnbd receive and send. */
+static void
+take_events (struct nbdev *nbd)
+{
+  const unsigned int n = nbd->num_polled;
+  struct pollfd *fds = nbd->fds;
+  eventfd_t count;
+
+  nbd->polling = false;
+  if (fds[n].revents != 0)
     eventfd_read (nbd->wake_fd, &count);
   nbd->readable = false;
-  for (i = 0; r > 0 && i < n; i++)
+  for (unsigned int i = 0; i < n; i++)
     nbd->readable = nbd->readable || fds[i].revents & POLLIN;
-  for (i = 0; r > 0 && i < n && !nbd->broken; i++)
+  for (unsigned int i = 0; i < n && !nbd->broken; i++)
     if (fds[i].revents != 0 && fds[i].events == POLLRDHUP)
       nbdev_loan_recall (nbd);
     else if (fds[i].revents != 0)
@@ -158,30 +172,123 @@ has_to_run (const struct nbdev *nbd)
   return !nbd->stop || nbd->probing != 0;
 }
 
-/* What is done before wait_for_events can end the last probe, when the wake-up for stop has been read
- * already.  So has_to_run is asked once more before it.
+/* Do what is due.  True if it is time to poll, which is then prepared.
+ *
+ * This can end the last probe, when the wake-up for stop has been read already.  So has_to_run is
+ * asked once more.
  */
+static bool
+do_round (struct nbdev *nbd)
+{
+  if (nbd->leaving)
+    nbdev_leave (nbd);
+  if (nbd->broken)
+    nbdev_give_up_broken (nbd);
+  nbdev_end_commands (nbd);
+  if (nbd->waiting != NULL)
+    nbdev_run_waiting (nbd);
+  nbdev_keep_time (nbd);
+  return nbd->ended.first == NULL && !nbd->broken && !nbd->leaving && has_to_run (nbd) && prepare_poll (nbd);
+}
+
+static bool
+is_idle (const struct nbdev *nbd)
+{
+  return !nbd->stop && nbdev_only_probes (nbd) && nbdev_is_settled (nbd) && clock_now () >= nbd->used_at + IDLE_NSEC;
+}
+
+/* Leave the prepared poll to the watcher.  False if there is none. */
+static bool
+hand_to_watcher (struct nbdev *nbd)
+{
+  if (nbd->watcher == NULL)
+    nbd->watcher = watcher_get ();
+  if (nbd->watcher == NULL)
+    return false;
+  nbd->is_watched = true;
+  watcher_add (nbd->watcher, &nbd->watch);
+  return true;
+}
+
+static void
+take_from_watcher (struct nbdev *nbd)
+{
+  watcher_remove (nbd->watcher, &nbd->watch);
+  nbd->is_watched = nbd->polling = false;
+}
+
+/* Returns after stop, or when the watcher has the device.  The lock is held, but not during poll. */
+static void
+serve (struct nbdev *nbd)
+{
+  while (has_to_run (nbd)) {
+    if (!do_round (nbd))
+      continue;
+    if (is_idle (nbd) && hand_to_watcher (nbd))
+      return;
+    pthread_mutex_unlock (&nbd->lock);
+    poll (nbd->fds, nbd->watch.n, nbdev_poll_timeout (nbd->watch.until));
+    pthread_mutex_lock (&nbd->lock);
+    take_events (nbd);
+  }
+  nbdev_spread_cancel (nbd);
+}
+
 static void *
 owner_thread (void *arg)
 {
   struct nbdev *nbd = arg;
 
   pthread_mutex_lock (&nbd->lock);
-  while (has_to_run (nbd)) {
-    if (nbd->leaving)
-      nbdev_leave (nbd);
-    if (nbd->broken)
-      nbdev_give_up_broken (nbd);
-    nbdev_end_commands (nbd);
-    if (nbd->waiting != NULL)
-      nbdev_run_waiting (nbd);
-    nbdev_keep_time (nbd);
-    if (nbd->ended.first == NULL && !nbd->broken && !nbd->leaving && has_to_run (nbd))
-      wait_for_events (nbd);
-  }
-  nbdev_spread_cancel (nbd);
+  serve (nbd);
   pthread_mutex_unlock (&nbd->lock);
   return NULL;
+}
+
+/* Give a watched device an owner thread if it is no longer idle.  False if it stays watched. */
+static bool
+resume_if_busy (struct nbdev *nbd)
+{
+  pthread_t thread;
+
+  if (is_idle (nbd))
+    return false;
+
+  const int err = create_thread (&thread, owner_thread, nbd);
+
+  if (err != 0 && !nbd->lacks_thread)
+    g_warning ("%s: cannot start a thread (%s), so it may wait for other NBD servers; raise the limit of tasks",
+               nbd->common.name, g_strerror (err));
+  nbd->lacks_thread = err != 0;
+  if (err != 0)
+    return false;
+  take_from_watcher (nbd);
+  pthread_join (nbd->thread, NULL);     /* it has released the lock for good */
+  nbd->thread = thread;
+  nbd->used_at = clock_now ();
+  return true;
+}
+
+/* Called by the watcher, with the lock. */
+static void
+serve_watched (void *context)
+{
+  struct nbdev *nbd = context;
+
+  take_events (nbd);
+  do {
+    if (resume_if_busy (nbd))
+      return;
+  } while (!do_round (nbd));
+  watcher_add (nbd->watcher, &nbd->watch);
+}
+
+/* After another thread has sent or received. */
+static void
+alert_owner (struct nbdev *nbd)
+{
+  if (!(nbd->is_watched && resume_if_busy (nbd)) && has_to_wake (nbd))
+    wake (nbd);
 }
 
 /* Start the owner thread if there is none.  Returns 0 or an errno. */
@@ -192,6 +299,7 @@ start_thread (struct nbdev *nbd)
 
   if (!nbd->has_thread) {
     nbdev_renew_idle (nbd);
+    nbd->used_at = clock_now ();
     err = create_thread (&nbd->thread, owner_thread, nbd);
   }
   nbd->has_thread = err == 0;
@@ -266,8 +374,7 @@ nbdev_start (struct bdev_io *io)
   }
   if (own != NULL && nbd->loan.borrower == own && nbdev_loan_go_on (nbd, &own->attendance->fds[2 * own->attendance->n]))
     own->attendance->bdevs[own->attendance->n++] = &nbd->common;
-  if (has_to_wake (nbd))
-    wake (nbd);
+  alert_owner (nbd);
   pthread_mutex_unlock (&nbd->lock);
 }
 
@@ -286,8 +393,7 @@ nbdev_attend (struct block_device *bdev, struct pollfd *fds)
   if (nbd->loan.is_offered)
     nbdev_end_commands (nbd);
   go_on = nbdev_loan_go_on (nbd, fds);
-  if (has_to_wake (nbd))
-    wake (nbd);
+  alert_owner (nbd);
   pthread_mutex_unlock (&nbd->lock);
   return go_on;
 }
@@ -313,9 +419,14 @@ end_thread (struct nbdev *nbd)
   has_thread = nbd->has_thread;
   nbd->stop = true;
   wake (nbd);
+  if (nbd->is_watched) {
+    take_from_watcher (nbd);
+    serve (nbd);
+  }
   pthread_mutex_unlock (&nbd->lock);
   if (has_thread)
     pthread_join (nbd->thread, NULL);
+  watcher_put (g_steal_pointer (&nbd->watcher));
   nbd->has_thread = false;
 }
 
@@ -561,6 +672,7 @@ new_nbd (char *uri, unsigned int timeout)
   pthread_mutex_init (&nbd->lock, NULL);
   pthread_cond_init (&nbd->has_left, NULL);
   nbdev_commands_init (nbd);
+  nbd->watch = (struct watch) { .fds = nbd->fds, .lock = &nbd->lock, .ready = serve_watched, .context = nbd };
   nbd->wake_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
   nbd->loan.recall_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
   return nbd;

@@ -34,6 +34,7 @@
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-disconnect.h"
 #include "block-device/nbd/nbd-flow.h"
+#include "block-device/watcher.h"
 
 /* How many commands can be in flight, on all connections of a device together. */
 #define NBD_COMMANDS 256
@@ -128,7 +129,6 @@ struct nbdev {
   const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
   uint32_t cache;               /* atomic: see bdev_cache_id */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
-  pthread_t thread;             /* the owner thread */
 
   pthread_mutex_t inbox_lock;   /* owns the next three */
   struct bdev_io *inbox, **inbox_end; /* operations that are to be begun */
@@ -136,10 +136,17 @@ struct nbdev {
 
   pthread_mutex_t lock;         /* owns the rest */
   pthread_cond_t has_left;      /* leaving was reset */
-  bool has_thread, stop;
+  bool has_thread, stop;        /* has_thread: thread is to be joined */
+  pthread_t thread;             /* the owner thread; it has ended if is_watched */
+  bool is_watched;              /* the watcher does the work of the owner thread */
+  bool lacks_thread;            /* it does so only since none can be started, and that was logged */
+  struct watcher *watcher;      /* since the device was first idle; or NULL */
+  uint64_t used_at;             /* clock_now of the last command but a probe, or the start of thread */
+  struct watch watch;           /* what the owner thread or the watcher polls, which is in fds: */
+  struct pollfd fds[2 * NBD_CONNECTIONS + 1]; /* connections, wake_fd and those of disconnect */
   bool polling;                 /* the owner thread is in poll, */
   short polled[NBD_CONNECTIONS]; /* for these events of each connection, */
-  uint64_t polled_until;        /* until this time at most (clock_now) */
+  unsigned int num_polled;      /* of which there were so many */
   bool gathers;                 /* nbdev_start is sending over TLS: see nbdev_uncork */
   unsigned int corked;          /* bit set of the connections that it has corked */
   bool readable;                /* the last poll found something to read */
@@ -270,6 +277,8 @@ extern void nbdev_abandon_commands (struct nbdev *nbd, int error);
  */
 extern uint64_t nbdev_probe_at (const struct nbdev *nbd);
 extern void nbdev_probe (struct nbdev *nbd, uint64_t now);
+/* True if no operation is under way but probes. */
+extern bool nbdev_only_probes (const struct nbdev *nbd);
 
 /* Do not do what is left of the operation: it ends with ERROR, unless it has failed before. */
 extern void nbdev_drop_rest (struct bdev_io *io, int error);
@@ -282,6 +291,9 @@ extern void nbdev_give_up_broken (struct nbdev *nbd);
  */
 extern void nbdev_keep_time (struct nbdev *nbd);
 extern uint64_t nbdev_next_event (const struct nbdev *nbd);
+
+/* True if no connection is being made or given up.  Then nbdev_keep_time does not block. */
+extern bool nbdev_is_settled (const struct nbdev *nbd);
 
 /* Take the result of nbd->attempt, which is called off if it has not ended; see
  * nbdev_attempt_end.

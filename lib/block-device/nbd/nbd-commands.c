@@ -138,6 +138,8 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   c->connection = probed >= 0 ? (unsigned int) probed :
     nbdev_spread_choose (nbd, c->sent_at, io->op == DM_IO_FLUSH || io->flags & (DM_IO_FUA | DM_IO_PREFLUSH));
   nbd->sent_at[c->connection] = c->sent_at;
+  if (probed < 0)
+    nbd->used_at = c->sent_at;
   nbdev_loan_note_command (nbd, c);
   c->flush = c->fua = c->fast = c->durable = c->remembered = false;
   c->length = 0;
@@ -677,6 +679,22 @@ nbdev_probe (struct nbdev *nbd, uint64_t now)
   for (i = 0; i < nbd->connections.n; i++)
     if (probe_at (nbd, i) <= now + NBD_PROBE_NSEC / 2)
       probe (nbd, i);
+}
+
+static bool
+are_probes (const struct nbdev *nbd, const struct nbdev_command_list *list)
+{
+  for (const struct nbdev_command *c = list->first; c != NULL; c = c->next)
+    if (probed_by (nbd, c->io) < 0)
+      return false;
+  return true;
+}
+
+bool
+nbdev_only_probes (const struct nbdev *nbd)
+{
+  return nbd->waiting == NULL && nbd->held.first == NULL && are_probes (nbd, &nbd->flying) &&
+    are_probes (nbd, &nbd->ended);
 }
 
 void

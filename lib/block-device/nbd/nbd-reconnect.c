@@ -353,6 +353,13 @@ is_connecting (const struct nbdev *nbd)
     (!nbd->failed || (nbd->reviving && !nbd->for_good));
 }
 
+bool
+nbdev_is_settled (const struct nbdev *nbd)
+{
+  return !nbd->broken && !nbd->leaving && !is_connecting (nbd) && nbd->disconnect.n == 0 && nbd->attempt == NULL &&
+    nbd->spread.attempt == NULL && !nbd->spread.wants_more;
+}
+
 /*----------------------------------------------------------------------
  * The clock
  */

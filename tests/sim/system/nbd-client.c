@@ -7,6 +7,7 @@
 
 #include "block-device/nbd/block-device-nbd.c" /* NOLINT(bugprone-suspicious-include) */
 #include "block-device/nbd/nbd-terms.c"        /* NOLINT(bugprone-suspicious-include) */
+#include "block-device/watcher.c"              /* NOLINT(bugprone-suspicious-include) */
 
 #include "fiber.h"
 
@@ -16,4 +17,6 @@ name_statics (void)
   sim_per_process (&open_lock, sizeof open_lock);
   sim_per_process ((void *)&open_nbds, sizeof open_nbds);
   sim_per_process (&last_count, sizeof last_count);
+  sim_per_process (&users_lock, sizeof users_lock);
+  sim_per_process ((void *)&current, sizeof current);
 }
