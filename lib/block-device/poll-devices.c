@@ -7,14 +7,27 @@
 
 #include <semaphore.h>
 
+#include "base/clock.h"
 #include "block-device/poll-devices.h"
 
-/* If poll fails, each device is called without an event, and leaves the rest to its own thread. */
+/* False if poll fails, or UNTIL comes first. */
+static bool
+await_events (struct bdev_attendance *a, uint64_t until)
+{
+  if (until == UINT64_MAX)
+    return poll (a->fds, 2 * a->n, -1) > 0;
+
+  const uint64_t now = clock_now ();
+
+  return now < until && poll (a->fds, 2 * a->n, (int)((until - now) / (NSEC_PER_SEC / 1000))) > 0;
+}
+
+/* A device that is called without an event leaves the rest to its own thread. */
 void
-bdev_attend (struct bdev_attendance *a)
+bdev_attend (struct bdev_attendance *a, uint64_t until)
 {
   while (a->n > 0) {
-    const bool has_failed = poll (a->fds, 2 * a->n, -1) == -1;
+    const bool has_failed = !await_events (a, until);
 
     for (size_t i = a->n; i-- > 0;) {
       struct pollfd *fds = &a->fds[2 * i];

@@ -23,9 +23,10 @@ struct bdev_attendance {
 };
 
 /* Call this right after bdev_start of the operations that point to A.  They have to stay valid
- * until it returns, and need not have ended then.
+ * until it returns, and need not have ended then.  It returns by UNTIL (clock_now; UINT64_MAX: no
+ * limit), and leaves the rest to the threads of the devices.
  */
-extern void bdev_attend (struct bdev_attendance *a);
+extern void bdev_attend (struct bdev_attendance *a, uint64_t until);
 
 /* Pass a copy of IO to START, such as bdev_start, and sleep until it has ended.  Returns 0 or a
  * positive errno.

@@ -348,7 +348,7 @@ start_parts (struct job *job)
     part->io.attendance = attends ? &attendance : NULL;
     bdev_start (&part->io);
   }
-  bdev_attend (&attendance);
+  bdev_attend (&attendance, UINT64_MAX);
 }
 
 /* Run a part that was queued: in a worker, or in the job's own thread after worker_cancel. */

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Each operation of a window is a synchronous request to its parent.  There are no locks. */
+/* Each operation of a window is a request to its parent.  There are no locks. */
 
 #include <config.h>
 
@@ -11,6 +11,9 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
+#include "block-device/poll-devices.h"
+#include "dm-io/check-request.h"
 #include "dm-io/window.h"
 
 struct window {
@@ -26,11 +29,24 @@ window_of (struct block_device *bdev)
   return (struct window *)bdev;
 }
 
-/* Returns 0 or a negative errno.  The parent may be revived while the request is under way. */
+/* The window's result, given the parent's: 0 or a positive errno.  The parent may have been revived
+ * while the request was under way.
+ */
+static int
+take_result (struct block_device *bdev, enum dm_io_op op, int error)
+{
+  if (error == 0 && window_is_stale (bdev))
+    error = EIO;
+  if (error != 0 && op != DM_IO_READ && !bdev_lacks_room (error))
+    __atomic_store_n (&window_of (bdev)->has_failed, true, __ATOMIC_SEQ_CST);
+  return error;
+}
+
+/* Returns 0 or a negative errno. */
 static int
 forward (struct block_device *bdev, struct dm_io_request request, uint64_t offset, uint64_t length)
 {
-  struct window *w = window_of (bdev);
+  const struct window *w = window_of (bdev);
   const struct io_region where = { w->parent, (w->start + offset) / DM_IO_SECTOR_SIZE,
                                    length / DM_IO_SECTOR_SIZE };
   struct dm_io_result result = { .error = EIO };
@@ -38,11 +54,7 @@ forward (struct block_device *bdev, struct dm_io_request request, uint64_t offse
   request.results = &result;
   if (!window_is_stale (bdev))
     dm_io (&request, 1, &where, NULL);
-  if (result.error == 0 && window_is_stale (bdev))
-    result.error = EIO;
-  if (result.error != 0 && request.op != DM_IO_READ && !bdev_lacks_room (result.error))
-    __atomic_store_n (&w->has_failed, true, __ATOMIC_SEQ_CST);
-  return -result.error;
+  return -take_result (bdev, request.op, result.error);
 }
 
 /* Only the first vector: the caller goes on with the others. */
@@ -179,4 +191,61 @@ window_enlarge (struct block_device *window, sector_t sectors)
 {
   if (sectors > dm_bdev_sectors (window))
     __atomic_store_n (&window->size, sectors * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+}
+
+static void
+write_done (struct bdev_io *io, int error)
+{
+  const struct window_write *write = (struct window_write *)io;
+
+  request_age_end (&io->bdev->age, io->generation);
+  request_age_end (&write->window->age, write->generation);
+  error = take_result (write->window, DM_IO_WRITE, error);
+  *write->request.results = (struct dm_io_result){ error, clock_now () - write->begun };
+  write->request.fn (error != 0, write->request.context);
+}
+
+/* A thread that examines one device may not write to another that has yet to be examined. */
+static bool
+is_attendable (const struct dm_io_request *request, const struct io_region *where)
+{
+  return where->bdev->ops == &window_ops && window_of (where->bdev)->parent->ops->attend != NULL &&
+         request->op == DM_IO_WRITE && request->flags == 0 && !bdev_examining &&
+         dm_io_check_region (request, where) == 0 && !window_is_stale (where->bdev);
+}
+
+bool
+window_start_write (struct window_write *write, const struct dm_io_request *request,
+                    const struct io_region *where, uint64_t until)
+{
+  struct block_device *bdev = where->bdev;
+
+  if (!is_attendable (request, where))
+    return false;
+
+  const struct window *w = window_of (bdev);
+  const struct io_region behind = { w->parent, w->start / DM_IO_SECTOR_SIZE + where->sector,
+                                    where->count };
+  struct bdev_attendance attendance;
+
+  if (dm_io_check_region (request, &behind) != 0)
+    return false;
+  attendance.n = 0;
+  *write = (struct window_write){
+    .io = { .bdev = w->parent,
+            .op = DM_IO_WRITE,
+            .offset = behind.sector * DM_IO_SECTOR_SIZE,
+            .length = behind.count * DM_IO_SECTOR_SIZE,
+            .data = memory_begin (&request->mem),
+            .generation = request_age_begin (&w->parent->age),
+            .done = write_done,
+            .attendance = &attendance },
+    .window = bdev,
+    .request = *request,
+    .generation = request_age_begin (&bdev->age),
+    .begun = clock_now (),
+  };
+  bdev_start (&write->io);
+  bdev_attend (&attendance, until);
+  return true;
 }

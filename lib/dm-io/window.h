@@ -26,6 +26,25 @@ extern struct block_device *window_open (const struct io_region *region);
 /* Grow to SECTORS of the parent, if that is more. */
 extern void window_enlarge (struct block_device *window, sector_t sectors);
 
+/* The memory of window_start_write, which alone uses the fields. */
+struct window_write {
+  struct bdev_io io;
+  struct block_device *window;
+  struct dm_io_request request;
+  unsigned int generation; /* see request_age_begin */
+  uint64_t begun;
+};
+
+/* An asynchronous dm_io, with results, for a caller that is going to wait for it.  If it is a plain
+ * write to a window on a server, it needs no worker: this thread sends it, and may wait for the
+ * answer until UNTIL (clock_now).  Otherwise this does nothing and returns false.
+ *
+ * The callback has to keep the rules of bdev_start.  WRITE must stay valid until the callback was
+ * called and this function has returned.
+ */
+extern bool window_start_write (struct window_write *write, const struct dm_io_request *request,
+                                const struct io_region *where, uint64_t until);
+
 /* For the owner of PARENT, before it revives a device that may have lost writes, or was replaced.
  */
 static inline void

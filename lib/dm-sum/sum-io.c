@@ -257,6 +257,7 @@ struct sum_transfer {
   unsigned int flags;
   unsigned char *buffer;
   GArray *parts;
+  struct window_write lone;  /* for the only part */
   unsigned long *full;       /* see sum_transfer_excuse; or NULL */
   sem_t ended;               /* posted by each part */
   unsigned int unfinished;   /* posts that are still to come */
@@ -335,6 +336,9 @@ start_transfer (struct dm_sum *s, struct sum_transfer *t)
 
     request.fn = part_ended;
     request.context = part;
+    if (t->parts->len == 1 &&
+        window_start_write (&t->lone, &request, &part->where, clock_now () + NOTICE_NSEC))
+      continue;
     const int r = dm_io (&request, 1, &part->where, NULL);
     g_assert (r == 0);
   }

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include "block-device/nbd/nbd-bdev.h"
+#include "dm-io/window.h"
 #include "nbd-fixture.h"
 
 #define TIMEOUT 2
@@ -326,6 +327,53 @@ test_own_time (struct nbd *f, gconstpointer unused)
   tear_down (&slow, NULL);
 }
 
+static void
+post_ended (unsigned long error_bits, void *ended)
+{
+  sem_post (ended);
+}
+
+/* The server holds the write, so the thread has to stop waiting by itself. */
+static void
+check_window_write (struct nbd *f, bool is_lost)
+{
+  struct dm_io_request request = flagged_request (DM_IO_WRITE, 0, data);
+  struct dm_io_result result = { .error = -1 };
+  unsigned char buf[SECTOR];
+  struct window_write write;
+  sem_t ended;
+
+  begin_to_borrow (f);
+  const struct io_region behind = part_of (f, 16, 16), where = { window_open (&behind), 3, 1 };
+
+  sem_init (&ended, 0, 0);
+  request.fn = post_ended;
+  request.context = &ended;
+  request.results = &result;
+  fake_server_close_gate (f->server, true);
+  g_assert_true (window_start_write (&write, &request, &where, clock_now () + NSEC_PER_SEC / 100));
+  g_assert_cmpint (sem_trywait (&ended), ==, -1);
+  if (is_lost)
+    window_tell_loss (f->bdev);
+  fake_server_close_gate (f->server, false);
+  test_sem_wait (&ended);
+  g_assert_cmpint (result.error, ==, is_lost ? EIO : 0);
+  g_assert_cmpint (run_at (f, DM_IO_READ, 0, buf, 19, 1), ==, 0);
+  assert_same (buf, data, SECTOR);
+  if (is_lost)
+    g_assert_false (window_start_write (&write, &request, &where, UINT64_MAX));
+  sem_destroy (&ended);
+  dm_bdev_close (where.bdev);
+  stop (f);
+}
+
+static void
+test_window_write (struct nbd *f, gconstpointer unused)
+{
+  check_window_write (f, false);
+  check_window_write (f, true);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -339,5 +387,6 @@ main (int argc, char *argv[])
   add_nbd_test ("/silence/release-leg-server", test_release_leg_server);
   add_nbd_test ("/silence/borrower", test_borrower);
   add_nbd_test ("/silence/own-time", test_own_time);
+  add_nbd_test ("/silence/window-write", test_window_write);
   return g_test_run ();
 }
