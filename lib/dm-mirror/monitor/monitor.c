@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
 #include "dm-mirror/members/lapse.h"
@@ -383,6 +384,9 @@ ask_log_copies (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_ad
 
 /* A file is short for a while when another is copied over it, and a leg server may be back with
  * another disk.  The admission check sees both.  Returns what bdev_revive does.
+ *
+ * A flush that has failed for the leg's own log copy fails the leg's next flush, too.  That flush
+ * is made now: after a resync with nothing to copy it would fail a leg that is in sync.
  */
 static int
 revive (struct dm_mirror *m, unsigned int leg)
@@ -392,7 +396,9 @@ revive (struct dm_mirror *m, unsigned int leg)
   bdev_untruncate (bdev);
   if (bdev_has_met_other (bdev) && !bdev_is_released (bdev))
     bdev_welcome (bdev, false);
-  const int r = bdev_revive (bdev);
+  int r = bdev_revive (bdev);
+  if (r == 0 && bdev_shares_failure (bdev) && leg_io_flush (m, 1UL << leg) < 0)
+    r = bdev_revive (bdev);
   if (r == 0 || !bdev_is_truncated (bdev))
     return r;
   members_hold (m, leg, "its file was truncated: it is compared in full when it has its size back");
