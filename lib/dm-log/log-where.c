@@ -166,13 +166,15 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
   if (found) {
     copy = &log->copies[slot];
 
+    /* A copy that has failed is current until the end of a commit, which may hang on another. */
+    const unsigned long working = log->current & ~__atomic_load_n (&log->stumbled, __ATOMIC_RELAXED);
     const int leg = copy->pace.legs != 0 ? __builtin_ctzl (copy->pace.legs) : log_leg_of (log, copy);
 
     *status = (struct dm_log_copy_status) {
       .leg_number = leg >= 0 ? (int) log->legs[leg].info.number : -1,
       .number = copy->number, .place = copy->place, .first_place = copy->first_place,
       .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open, .is_slow = copy->pace.rests,
-      .in_use = !log->dead && log->current & 1UL << slot && !copy->displaced &&
+      .in_use = !log->dead && working & 1UL << slot && !copy->displaced &&
         !bdev_shares_failure (copy->region.bdev),
       .on_server = bdev_is_on_server (copy->region.bdev),
       .old_server = bdev_is_on_old_server (copy->region.bdev),
