@@ -108,6 +108,17 @@ copies_check_name (struct log_files *f, const struct spec *spec, char **error)
  * One copy
  */
 
+/* A file at a location that the log has never recorded cannot be a damaged copy. */
+bool
+copy_is_other (const struct copy *c, const struct identity *known, const struct inspection *seen,
+               const struct membership *log)
+{
+  return identity_differs (known, &seen->identity) ||
+         (known->kind == IDENTITY_NONE && c->kind == COPY_NAMED &&
+          inspection_is (seen, LOCATION_FILE) && log != NULL &&
+          record_has_identities (log->log.record, RECORD_COPY));
+}
+
 /* O_DIRECT applies to a whole device.  So a copy on the device of a leg is opened in the same way
  * as that leg, even if the leg is opened later.
  */
@@ -258,7 +269,7 @@ find_permit (struct log_files *f, struct copy *c, char **error)
   g_autoptr (Membership) log = membership_of_log (f->log);
 
   c->dev.permit = permit_of_log (&seen->identity, seen);
-  c->is_other = identity_differs (&c->dev.known, &seen->identity);
+  c->is_other = copy_is_other (c, &c->dev.known, seen, log);
   *error = judge_copy (log, c->dev.spec, &c->dev.known, seen,
                        judge_is_clone (log->log.record, seen), f->params->state == NULL);
   return *error == NULL;

@@ -103,6 +103,9 @@ extern bool copies_check_name (struct log_files *f, const struct spec *spec, cha
 
 /* As device_begin.  True if the copy is on the same device as a leg. */
 extern bool copy_begin (struct log_files *f, struct copy *c, unsigned int flags);
+/* True if what is SEEN at the place of C is not the KNOWN copy, going by LOG, which may be NULL. */
+extern bool copy_is_other (const struct copy *c, const struct identity *known,
+                           const struct inspection *seen, const struct membership *log);
 /* copy_begin and device_end. */
 extern int copy_open (struct log_files *f, struct copy *c, unsigned int flags, char **error);
 /* Create its file with SECTORS, durably; and remove that again, unless it is to be KEPT. */

@@ -13,7 +13,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "config/record.h"
 #include "devices/overwrite.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
@@ -88,11 +87,7 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
 
   c->dev.permit = permit_of_log (&seen->identity, seen);
   c->dev.known = known.kind == IDENTITY_NONE && seen->log != NULL ? seen->identity : known;
-  /* A file at a location that the log has never recorded cannot be a damaged copy. */
-  c->is_other = identity_differs (&known, &seen->identity) ||
-                (known.kind == IDENTITY_NONE && planned->kind == COPY_NAMED &&
-                 inspection_is (seen, LOCATION_FILE) && plan->log != NULL &&
-                 record_has_identities (plan->log->log.record, RECORD_COPY));
+  c->is_other = copy_is_other (c, &known, seen, plan->log);
   if (planned->left != NULL || (planned->kind != COPY_NAMED && !planned->spec->is_uri))
     return;
   if (!copy_begin (f, c, OPEN_AS_GIVEN) && planned->kind == COPY_NAMED && !planned->spec->is_uri &&
@@ -335,6 +330,15 @@ log_files_check (struct log_files *f, bool by_majority, char **error)
   return check_remains (f, error);
 }
 
+/* The leg has gone since it was opened, and so is about to fail. */
+static bool
+has_lost_its_leg (const struct log_files *f, const struct copy *c)
+{
+  const struct device *leg = c->kind == COPY_OWN ? find_open_leg (f, c->leg) : NULL;
+
+  return leg != NULL && bdev_place (leg->region.bdev) != BDEV_IN_PLACE;
+}
+
 static bool
 create (struct log_files *f, struct copy *c, sector_t least, sector_t sectors, char **error)
 {
@@ -342,7 +346,7 @@ create (struct log_files *f, struct copy *c, sector_t least, sector_t sectors, c
 
   if (copy_create (c, sectors, &why))
     return copy_open (f, c, OPEN_AS_GIVEN, error) == 0 && device_has_room (&c->dev, least, error);
-  if (f->in_sidecars || f->params->init != INIT_NOT_SAID)
+  if (f->params->init != INIT_NOT_SAID || (f->in_sidecars && !has_lost_its_leg (f, c)))
     return refuse (error, "%s", why);
   if (!f->degraded)
     return refuse (error, "%s, or say degraded=yes to start without it", why);
