@@ -52,18 +52,35 @@ check_sized (const char *path, int r, char **error)
          refuse (error, "%s cannot be made a file of their size: %s", path, g_strerror (-r));
 }
 
+/* If another file than LOG has the name of the copy of the log, the sidecar is not ours either
+ * (L7). That is checked after the name of the sidecar has been followed, and before its file is
+ * changed.
+ */
+static bool
+is_beside (const char *location, const struct stat *log, struct stat *now, char **error)
+{
+  AUTO_SPEC *copy = spec_parse_log (location, NULL);
+
+  return (stat (copy->absolute, now) == 0 &&
+          (log == NULL || (now->st_dev == log->st_dev && now->st_ino == log->st_ino))) ||
+         refuse (error, "that copy is not in its place");
+}
+
 /* Create the file, with the owner and permissions of the copy of the log, unless it is there.  A
  * link may lead to anything, and a file without a whole sector could not be opened as a device.
  */
 static bool
-create_sums (const char *path, const char *location, uint64_t size, char **error)
+create_sums (const char *path, const char *location, const struct stat *log, uint64_t size,
+             char **error)
 {
-  AUTO_SPEC *copy = spec_parse_log (location, NULL);
-  struct stat st;
+  struct stat st, like;
+  const bool is_there = lstat (path, &st) == 0;
   int r;
 
-  if (lstat (path, &st) == -1)
-    r = stat (copy->device, &st) == 0 ? -write_gate_create (path, size, &st) : -errno;
+  if (!is_beside (location, log, &like, error))
+    return false;
+  if (!is_there)
+    r = -write_gate_create (path, size, &like);
   else if (S_ISREG (st.st_mode))
     r = st.st_size >= DM_IO_SECTOR_SIZE ? 0 : -write_gate_resize (path, &st, size);
   else
@@ -114,7 +131,8 @@ why_no_path (const char *location, char **error)
  * file may be in a directory that this process cannot search any more.
  */
 static int
-open_now (const char *location, sector_t sectors, struct io_region *region, char **error)
+open_now (const char *location, const struct stat *log, sector_t sectors, struct io_region *region,
+          char **error)
 {
   const bool was_open = region->bdev != NULL;
   const uint64_t size = sectors * DM_IO_SECTOR_SIZE;
@@ -126,9 +144,12 @@ open_now (const char *location, sector_t sectors, struct io_region *region, char
     return why_no_path (location, error);
   if (!was_open && sectors == 0 && is_absent (path))
     return -ENOENT;
-  if ((!was_open && !(create_sums (path, location, size, error) &&
-                      open_locked (path, BDEV_GUARDED, region, error))) ||
-      !check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))
+  if (!was_open && !(create_sums (path, location, log, size, error) &&
+                     open_locked (path, BDEV_GUARDED, region, error)))
+    return -EIO;
+  if (!was_open && !is_beside (location, log, &(struct stat){ 0 }, error))
+    return -EEXIST;
+  if (!check_sized (path, bdev_place (region->bdev) == BDEV_IN_PLACE ? 0 : -EEXIST, error))
     return -EIO;
   why = why_not_sums (region->bdev->file->fd, sectors);
   if (why != NULL) {
@@ -150,6 +171,7 @@ struct opening {
   sector_t sectors;
   struct io_region region;
   bool was_open;
+  int log_fd; /* of the copy of the log, or -1 */
   int result;
   char *error;
   char location[];
@@ -159,8 +181,13 @@ static void
 run_opening (void *opening)
 {
   struct opening *o = opening;
+  struct stat log = { 0 };
 
-  o->result = open_now (o->location, o->sectors, &o->region, &o->error);
+  if (o->log_fd != -1 && fstat (o->log_fd, &log) == -1)
+    refuse (&o->error, "that copy cannot be examined: %s", g_strerror (errno));
+  else
+    o->result =
+      open_now (o->location, o->log_fd != -1 ? &log : NULL, o->sectors, &o->region, &o->error);
 }
 
 static void
@@ -184,8 +211,10 @@ open_sums (void *context, const char *location, sector_t sectors, struct io_regi
   const size_t size = sizeof (struct opening) + strlen (location) + 1;
   struct opening *o = g_malloc (size);
   const struct timeout_task task = { run_opening, o, size, undo_opening };
+  const struct open_file *log = region->bdev == NULL ? context : NULL;
 
-  *o = (struct opening){ sectors, *region, region->bdev != NULL, .result = -EIO };
+  *o = (struct opening){ sectors, *region, region->bdev != NULL, log != NULL ? log->fd : -1,
+                         .result = -EIO };
   g_stpcpy (o->location, location);
   if (!(o->was_open ? timeout_use_device (region->bdev, &task) :
                       timeout_use_path (copy->absolute, &task)) ||

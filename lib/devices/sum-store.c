@@ -83,18 +83,6 @@ files_of (const struct sum_store *s)
   return devices_are_read_only (s->devices) ? &sum_files_to_read : &sum_files;
 }
 
-/* If another file has taken the name of the copy, the sidecar with the checksums is not ours either
- * (L7).
- */
-static bool
-is_in_place (const struct sum_store *s, const char *location, char **error)
-{
-  AUTO_HELD *d = devices_hold_id (s->devices, DEVICE_COPY, location);
-
-  return d == NULL || bdev_place (d->region.bdev) == BDEV_IN_PLACE ||
-         refuse (error, "that copy is not in its place");
-}
-
 static int
 open_sums (void *context, const char *location, sector_t sectors, struct io_region *region,
            char **error)
@@ -104,9 +92,16 @@ open_sums (void *context, const char *location, sector_t sectors, struct io_regi
 
   if (d != NULL)
     return open_behind (s, d, sectors, region, error);
-  if (region->bdev == NULL && !is_in_place (s, location, error))
+
+  AUTO_HELD *copy =
+    region->bdev == NULL ? devices_hold_id (s->devices, DEVICE_COPY, location) : NULL;
+
+  if (copy != NULL && bdev_place (copy->region.bdev) != BDEV_IN_PLACE) {
+    refuse (error, "that copy is not in its place");
     return -EIO;
-  return files_of (s)->open (NULL, location, sectors, region, error);
+  }
+  return files_of (s)->open (copy != NULL ? (void *)copy->region.bdev->file : NULL, location,
+                             sectors, region, error);
 }
 
 /* Zeroing the first page invalidates the checksums.  If that fails they still do not count, as the

@@ -26,7 +26,8 @@ extern struct dm_sum_store sum_store_interface (struct sum_store *s);
 /* Remove the checksums of the copy of the log D, of any kind, unless they are open. */
 extern void sum_store_remove (struct device *d);
 
-/* sum-files.c: The stores of checksums for copies of the log that are files; they need no context.
+/* sum-files.c: The stores of checksums for copies of the log that are files.  The context of open
+ * is NULL, or the open_file of the copy, which then has to be the one beside the checksums.
  */
 extern const struct dm_sum_store sum_files;
 /* With overlays on the files that exist (M4). */
