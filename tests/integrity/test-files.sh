@@ -85,7 +85,19 @@ use "write 0 4096 0x11" flush
 crash_server
 rm legs/*.dmscrub
 dmioctl start vol
-use "read 65536 4096 0 EIO" "write 73728 229376 0x11" flush
+use "read 65536 4096 0 EIO"
+
+# A checksum that is only outdated fails no read, although the coarse list covers its block (limit 4).
+dmioctl stop vol
+cp legs/?.dmsum .
+dmioctl start vol
+use "write 69632 4096 0x44" flush
+crash_server
+rm -f legs/*.dmscrub "$DMIO_ROOT/run/dmio/vol@journal"
+cp ./?.dmsum legs
+dmioctl start vol
+use "read 69632 4096 0x44" "read 65536 4096 0 EIO" "write 69632 233472 0x11" flush
+dmioctl -m vol wait
 block_is legs/b 65536 11
 dmioctl -m vol scrub start --repair-from legs/a --wait
 use "read 65536 4096 0x22"

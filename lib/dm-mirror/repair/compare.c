@@ -24,7 +24,9 @@
  *
  * A block is disputed if two legs agree against its checksum after a crash, while another leg is
  * stale (E8).  It is listed as lost, and its checksum is weak.  Reads of it fail, and each leg
- * keeps what it has, until the block is written or the user names the leg that is right.
+ * keeps what it has, until the block is written or the user names the leg that is right.  A list
+ * that has grown too long says only roughly where blocks are lost, so the checksum also gets a mark
+ * that tells it from one that is merely outdated.
  */
 
 #include <config.h>
@@ -166,12 +168,20 @@ like_first (const struct comparison *s, const struct finding *f, unsigned long l
   return having_data (s, f, legs, data_of (s, FIRST (legs), f->sector));
 }
 
+static bool
+has_sum (const unsigned char *data, sector_t count, uint64_t sum)
+{
+  const uint64_t own = dm_sum_of (data, count);
+
+  return own == sum || compare_mark (own) == sum;
+}
+
 /* The first of LEGS whose block has this checksum, as a set. */
 static unsigned long
 having_sum (const struct comparison *s, const struct finding *f, unsigned long legs, uint64_t sum)
 {
   for (; legs != 0 && sum != 0; legs &= ~like_first (s, f, legs))
-    if (dm_sum_of (data_of (s, FIRST (legs), f->sector), f->count) == sum)
+    if (has_sum (data_of (s, FIRST (legs), f->sector), f->count, sum))
       return legs & -legs;
   return 0;
 }
@@ -451,7 +461,7 @@ has_block (const struct comparison *s, struct finding *f, unsigned int leg, unsi
   bool has_gap;
   int error = piece_together (m, f, leg, others, data, &has_gap);
 
-  if (error == 0 && !(s->read & 1UL << leg) && dm_sum_of (data, f->count) != sum)
+  if (error == 0 && !(s->read & 1UL << leg) && !has_sum (data, f->count, sum))
     error = piece_together (m, f, leg, others, data, &has_gap);
   if (error != 0 && error != EIO && s->targets & ~s->legs & 1UL << leg) {
     struct leg_failure failure = { DM_IO_READ, f->sector, f->count, .source = s->legs };
@@ -461,7 +471,7 @@ has_block (const struct comparison *s, struct finding *f, unsigned int leg, unsi
   }
   if ((error != 0 || has_gap) && f->verdict == VERDICT_LOST)
     f->stale &= ~(1UL << leg);
-  return error == 0 && dm_sum_of (data, f->count) == sum;
+  return error == 0 && has_sum (data, f->count, sum);
 }
 
 /* Search further for data that matches the checksum.  A leg that is behind may have the block,
@@ -523,6 +533,19 @@ is_known_damage (const struct comparison *s, const struct finding *f, uint64_t s
          written == sum;
 }
 
+/* The list is recorded first, since a weak checksum alone fails no read.  The checksum does not
+ * come from the legs, so any ticket will do.
+ */
+static void
+record_dispute (struct dm_mirror *m, uint64_t block, uint64_t sum)
+{
+  const uint64_t marked = compare_mark (sum);
+  const struct dm_sum_run run = { block, 1, &marked, DM_SUM_WEAK };
+
+  if (mirror_damage_record (m) && !dm_sum_learn (m->sums, dm_sum_ticket (m->sums), &run, true))
+    dm_sum_distrust (m->sums, block, 1, DM_SUM_WEAK);
+}
+
 /* A leg in sync whose flush has failed can lose those writes at any time, until they have been
  * written again (F1).  Then the checksum is not sure.
  */
@@ -542,9 +565,9 @@ judge_again (const struct comparison *s, struct finding *f, const struct dm_sum_
     f->trust = DM_SUM_WEAK;
     f->listed = DAMAGE_LOST;
     mirror_damage_add (m, f->listed, f->sector, f->count);
-    if (mirror_damage_record (m)) /* first: a weak checksum alone fails no read */
-      dm_sum_distrust (m->sums, block, 1, f->trust);
   }
+  if (is_disputed (f) && !compare_is_marked (entry->sum))
+    record_dispute (m, block, entry->sum);
   if (is_outranked (s, f) && (is_binding (f) || !dm_log_is_overruled (m->log, f->sector)))
     rescue (s, f, entry->sum);
 }
@@ -553,19 +576,14 @@ judge_again (const struct comparison *s, struct finding *f, const struct dm_sum_
  * All blocks
  */
 
-/* A list that has grown too long says only roughly where blocks are lost.  A block that fails a
- * weak checksum there may be disputed, and so counts as that.
- */
 static enum damage_kind
 find_listed (const struct comparison *s, const struct finding *f, uint64_t sum, bool verified)
 {
   const enum damage_kind kind = mirror_damage_at (s->mirror, f->sector, f->count);
-  const unsigned long legs = s->read & s->legs;
   struct damage_range range;
 
-  if (kind == DAMAGE_NONE && f->trust == DM_SUM_WEAK && legs != 0 &&
-      mirror_damage_find (s->mirror, f->sector, f->count, 1U << DAMAGE_LOST, &range) &&
-      (like_first (s, f, legs) != legs || having_sum (s, f, legs, sum) == 0))
+  if (kind == DAMAGE_NONE && f->trust == DM_SUM_WEAK && compare_is_marked (sum) &&
+      mirror_damage_find (s->mirror, f->sector, f->count, 1U << DAMAGE_LOST, &range))
     return DAMAGE_LOST;
   return kind == DAMAGE_LOST && !verified ? DAMAGE_UNDECIDED : kind;
 }

@@ -80,6 +80,19 @@ extern bool compare_may_differ (const struct comparison *s, const struct finding
 /* True if one of the finding's chunks is dirty. */
 extern bool compare_is_dirty (const struct comparison *s, const struct finding *f);
 
+/* What is stored in the place of SUM while its block is disputed: see dmio-sum(5). */
+static inline uint64_t
+compare_mark (uint64_t sum)
+{
+  return UINT64_C (0x4449535000000000) | (uint32_t)sum;
+}
+
+static inline bool
+compare_is_marked (uint64_t sum)
+{
+  return sum == compare_mark (sum);
+}
+
 /* Choose the leg of LEGS, which are in sync, that is read if one leg is enough. */
 extern unsigned int compare_choose_source (const struct dm_mirror *m, unsigned long legs);
 

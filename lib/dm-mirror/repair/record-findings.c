@@ -91,7 +91,8 @@ judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long l
     return DIGEST_NO_NEWS;
   if (entry->trust == DM_SUM_EARLIER && entry->sum == digest)
     return DIGEST_CONFIRMS;
-  if (COUNT (legs) < 2 || entry->trust == DM_SUM_SURE || entry->unread)
+  if (COUNT (legs) < 2 || entry->trust == DM_SUM_SURE || entry->unread ||
+      compare_is_marked (entry->sum))
     return DIGEST_OPEN;
   return entry->trust == DM_SUM_UNKNOWN || entry->sum == digest || entry->before == digest ?
            DIGEST_CONFIRMS :
