@@ -1294,9 +1294,158 @@ damaged_label_is_mended (void)
   history_finish ();
 }
 
+/* The flush that has failed was one of its log, and its resync has nothing to copy. */
+static void
+returned_disk_is_not_failed_again (void)
+{
+  begin_on_disks (2, false);
+  stop ();
+  fail_requests (MEMBER (0), MEMBER (0)->drive->disk, SIM_FLUSHES, 1);
+  start ();
+  member_pull (MEMBER (0));
+  sim_sleep (3 * SECOND);
+  member_plug (MEMBER (0));
+  wait_until_whole ();
+  member_pull (MEMBER (1));
+  write_and_flush (OLD);
+  history_finish ();
+}
+
+static void
+hang (struct member *m, unsigned int seconds)
+{
+  m->drive->fault.hangs_until = sim_now + seconds * SECOND;
+  m->may_be_rewritten = true;
+  status_doubt (m, sim_now + (seconds + 1) * SECOND);
+}
+
+/* The commit that would record the failure of the first copy hangs on the second. */
+static void
+failed_log_copy_is_not_shown_in_use (void)
+{
+  static struct client_order first, second;
+
+  begin_with ((struct plan){ SETUP_DISKS, FAULTS_HANGS, .legs = 2, .no_integrity = true });
+  sim_sleep (6 * SECOND);
+  first = (struct client_order){ FAR, .count = 1 };
+  second = (struct client_order){ OLD, .count = 1 };
+  hang (MEMBER (0), 3);
+  server_spawn (server, client_write, &first, "client");
+  sim_sleep (200 * MSEC);
+  hang (MEMBER (1), 7);
+  server_spawn (server, client_write, &second, "client");
+  status_wake (server);
+  server_await_idle (server);
+  history_finish ();
+}
+
+static void
+file_that_goes_refuses_no_start (void)
+{
+  begin (SETUP_FILES, 2, 0);
+  for (unsigned int i = 0; i < 8; i++) {
+    stop ();
+    server = server_start ((struct start){ .host = world.host });
+    sim_await_steps (pick (1, 100), sim_now + SECOND);
+    member_pull (MEMBER (0));
+    if (!server_await_start (server))
+      sim_fail ("it does not start: %s", server->refusal);
+    stop ();
+    member_plug (MEMBER (0));
+    start ();
+    wait_until_whole ();
+  }
+  history_finish ();
+}
+
+static void
+begin_with_two_logs (void)
+{
+  begin_with (
+    (struct plan){ SETUP_DISKS, FAULTS_CHANGES, .legs = 2, .logs = 2, .is_unnamed = true });
+}
+
+static void
+start_degraded (void)
+{
+  server = server_start ((struct start){ world.host, .degraded = true });
+  if (!server_await_start (server))
+    sim_fail ("it does not start: %s", server->refusal);
+}
+
+/* The only copy that the start finds has never heard of that place. */
+static void
+stranger_for_unrecorded_log_is_left_alone (void)
+{
+  begin_with_two_logs ();
+  member_pull (MEMBER (3));
+  write_and_flush (OLD);
+  server_call (server, run_add_copy, NULL);
+  stop ();
+  server_update_line ();
+  member_plug (MEMBER (3));
+  member_pull (MEMBER (2));
+  member_pull (MEMBER (4));
+  strangers_take_name (MEMBER (4), false);
+  start_degraded ();
+  sim_sleep (40 * SECOND);
+  history_finish ();
+}
+
+/* The server is about to make the file of the checksums again. */
+static void
+stranger_for_checksums_is_left_alone (void)
+{
+  begin_with_two_logs ();
+  for (unsigned int i = 0; i < 4; i++) {
+    stop ();
+    names_put ("/sim/3/v.dmsum", NULL);
+    status_doubt (MEMBER (3), sim_now);
+    start ();
+    sim_await_steps (pick (1, 20), sim_now + SECOND);
+    member_pull (MEMBER (3));
+    strangers_take_name (MEMBER (3), false);
+    sim_sleep (SECOND);
+    member_plug (MEMBER (3));
+    wait_until_whole ();
+  }
+  history_finish ();
+}
+
+/* The stale disk was served alone, but not written (S2). */
+static void
+newest_disk_rules_after_a_start_without_it (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, .legs = 2, .no_integrity = true, .is_unnamed = true });
+  member_pull (MEMBER (0));
+  write_and_flush (OLD);
+  stop ();
+  member_pull (MEMBER (1));
+  member_plug (MEMBER (0));
+  start_degraded ();
+  stop ();
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Machines (Q6, Q7)
  */
+
+/* The first has got a new seat since its image was taken, so neither has a vote (Q4). */
+static void
+two_machines_lose_their_state (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  operator_back_up ();
+  write_and_flush (OLD);
+  stop ();
+  operator_restore (MEMBER (0));
+  start ();
+  wait_until_whole ();
+  operator_blank (MEMBER (2));
+  operator_restore (MEMBER (0));
+  history_finish ();
+}
 
 /* The rest of the block cannot be verified until a copy of the checksums is in use again. */
 static void
@@ -1427,6 +1576,13 @@ const struct scripted_case scripted_cases[] = {
   CASE (replugged_disk_gets_what_it_missed),
   CASE (source_is_read_as_a_volume),
   CASE (damaged_label_is_mended),
+  CASE (returned_disk_is_not_failed_again),
+  CASE (failed_log_copy_is_not_shown_in_use),
+  CASE (file_that_goes_refuses_no_start),
+  CASE (stranger_for_unrecorded_log_is_left_alone),
+  CASE (stranger_for_checksums_is_left_alone),
+  CASE (newest_disk_rules_after_a_start_without_it),
+  CASE (two_machines_lose_their_state),
   CASE (partial_write_waits_for_checksums),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),

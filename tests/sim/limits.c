@@ -639,7 +639,11 @@ limits_start (const struct server *s)
   oracle_note_logs ();
   note_dirty_chunks ();
   note_older_sums ();
-  limits.has_forked |= s->start.degraded && lacks_newest_log ();
+  if (s->start.degraded && lacks_newest_log ()) {
+    limits.has_forked = true;
+    FOR_EACH_MEMBER (m)
+      m->was_left_behind |= !member_is_present (m);
+  }
   limits.may_be_weak |= lacks_log_of_others ();
   limits.may_have_lapsed |= limits.may_be_weak;
   limits.may_roll_back = find_rollback (s);

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "dm-log/log-format.h"
+#include "dm-log/log-private.h"
 #include "logs.h"
 
 static const unsigned char *
@@ -18,32 +18,41 @@ block_of (const struct sim_medium *log, uint64_t offset, unsigned int block, boo
   return (stable ? medium_stable_block : medium_block) (log, offset / BLOCK + block);
 }
 
-static struct log_view
-decode (const struct sim_medium *log, uint64_t offset, bool stable)
+/* The newer of the two, if either is one of this mirror. */
+static bool
+find_super (const struct sim_medium *log, uint64_t offset, bool stable, struct log_super *newest)
 {
   static struct log_super super;
-  uint64_t sequence, words[LOG_BLOCK_WORDS];
   g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
-  struct log_view view = { .is_valid = false };
-  unsigned char uuid[LOG_UUID];
   char text[LOG_UUID_STRING];
+  bool found = false;
 
   for (unsigned int i = 0; i < 2; i++) {
     if (log_decode_super (block_of (log, offset, LOG_SUPER_AT + i, stable), &super, checksum) !=
         LOG_VALID)
       continue;
-
-    const struct log_view one = { true, super.generation, super.sequence, { 0 } };
-
     log_uuid_string (super.uuid, text);
-    if (strcmp (text, world.uuid) == 0 && logs_is_newer (&one, &view)) {
-      view = one;
-      memcpy (uuid, super.uuid, sizeof uuid);
+    if (strcmp (text, world.uuid) == 0 && (!found || log_is_newer (&super, newest))) {
+      *newest = super;
+      found = true;
     }
   }
-  if (!view.is_valid)
-    return view;
-  if (log_decode_map (block_of (log, offset, LOG_DIRTY_AT, stable), uuid,
+  return found;
+}
+
+static struct log_view
+decode (const struct sim_medium *log, uint64_t offset, bool stable)
+{
+  static struct log_super super;
+  uint64_t sequence, words[LOG_BLOCK_WORDS];
+
+  if (!find_super (log, offset, stable, &super))
+    return (struct log_view){ .is_valid = false };
+
+  g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
+  struct log_view view = { true, super.generation, super.sequence, { 0 } };
+
+  if (log_decode_map (block_of (log, offset, LOG_DIRTY_AT, stable), super.uuid,
                       (struct log_place){ .type = LOG_DIRTY }, words, &sequence,
                       checksum) == LOG_VALID)
     memcpy (view.dirty, words, sizeof view.dirty);
@@ -76,4 +85,16 @@ logs_read (const struct member *m, bool stable)
   if (log != last->log || log->version != last->version)
     *last = (struct remembered){ log, log->version, decode (log, offset, stable) };
   return last->view;
+}
+
+bool
+logs_knows_more (const struct member *m, const struct member *other)
+{
+  static struct log_super a, b;
+  uint64_t offset, other_offset;
+  const struct sim_medium *log = member_log (m, &offset),
+                          *other_log = member_log (other, &other_offset);
+
+  return log != NULL && other_log != NULL && find_super (log, offset, false, &a) &&
+         find_super (other_log, other_offset, false, &b) && !log_knows_no_more (&a, &b);
 }

@@ -23,6 +23,9 @@ extern void logs_reset (void);
 /* STABLE: what a power cut would leave. */
 extern struct log_view logs_read (const struct member *m, bool stable);
 
+/* The copy of M has recorded changes of the legs that the copy of OTHER has not (S2). */
+extern bool logs_knows_more (const struct member *m, const struct member *other);
+
 static inline bool
 logs_is_dirty (const struct log_view *view, uint32_t block)
 {

@@ -34,6 +34,8 @@
 /* Of Q3: after that, a client that returns is not told of a loss. */
 #define RECONNECT_WINDOW (100 * SECOND)
 
+#define HAS_NEWEST "it alone has the newest data (L3, Q7)"
+
 static struct {
   bool has_silent_loss; /* older data was read, and no loss has been announced yet */
   uint32_t silent_since;
@@ -44,6 +46,8 @@ static struct {
   struct log_view logs[MAX_MEMBERS]; /* then */
   unsigned int names_changed;        /* then */
   unsigned int in_sync;              /* members, when the last server has stopped; or 0 */
+  unsigned int newest;               /* members that a start from an older state has left behind */
+  bool has_diverged;                 /* a leg has been changed since that start */
 } oracle;
 
 void
@@ -255,6 +259,9 @@ check_overwrite (const struct member *m, uint32_t b, const unsigned char *data)
 {
   if (!versions_is_certain (b, tick ()) || !leg_has_right (m, b) || versions_may_match (b, data))
     return;
+  if (oracle.newest & 1U << (m - world.members) && versions_is_flushed (b))
+    sim_fail ("lost copy: block %u of %s is overwritten, although " HAS_NEWEST, b,
+              member_leg (m)->name);
   FOR_EACH_MEMBER (other)
     if (m->leg_since == 0 && other != m && leg_has_right (other, b) &&
         (other->leg_since != 0 || !is_suspect (b)))
@@ -313,6 +320,7 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
     check_need (m, leg, b);
   if (!is_new)
     return true;
+  oracle.has_diverged |= oracle.newest != 0;
   memcpy (block, old, BLOCK);
   memcpy (block + offset % BLOCK, data, length);
   check_intent (m, b);
@@ -692,10 +700,23 @@ count_legs_written (void)
   return n;
 }
 
+/* If the older half has not been written, there is no split brain, and the newer half rules at the
+ * next start (S2).  Then its log is written, and check_overwrite guards its data.
+ */
+static void
+admit_newest_copies (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (oracle.newest & 1U << (m - world.members) && !oracle.has_diverged &&
+        world.setup != SETUP_MACHINES && member_is_present (m) && member_leg (m) != NULL)
+      member_leg (m)->off_limits = NULL;
+}
+
 void
 oracle_start (struct server *s)
 {
   s->begun = tick ();
+  admit_newest_copies ();
   oracle.legs_written = count_legs_written ();
   oracle.names_changed = sim_names_changed;
   FOR_EACH_MEMBER (m)
@@ -825,7 +846,8 @@ protect_newest_copies (const struct server *s)
         is_only &= !member_is_present (other) || (!leg_has_right (other, b) && is_ahead (m, other));
       if (is_only) {
         sim_count ("a start goes back, and leaves a newer leg behind");
-        member_leg (m)->off_limits = "it alone has the newest data (L3, Q7)";
+        member_leg (m)->off_limits = HAS_NEWEST;
+        oracle.newest |= 1U << (m - world.members);
       }
     }
 }

@@ -222,6 +222,7 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
     m->has_log = is_known; /* the command may have been cut short */
   m->is_listed = is_known;
   m->was_in_use |= in_use && !m->has_leg;
+  m->was_left_behind &= !in_use;
   if (!m->belongs || !in_use)
     m->copies_since = 0;
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "logs.h"
 #include "oracle.h"
 #include "volume/scrub/scrub.h"
 
@@ -549,6 +550,47 @@ write_unreadable_blocks (struct server *s, struct damage_list *damage)
       client_write (s, &(struct client_order){ b, 1, .flushes = true });
 }
 
+/* What has taken the place of a voter has no vote until a majority without it has been seen (Q4).
+ */
+static bool
+lacks_half_of_the_voters (void)
+{
+  unsigned int replaced = 0, voters = 0;
+
+  FOR_EACH_MEMBER (m) {
+    voters += m->belongs && m->has_log;
+    replaced += m->belongs && m->has_log && m->is_meddled;
+  }
+  return world.setup == SETUP_MACHINES && 2 * replaced >= voters;
+}
+
+static bool
+has_forked (const struct member *m)
+{
+  FOR_EACH_MEMBER (other)
+    if (other->belongs && other->has_log && logs_knows_more (m, other) &&
+        logs_knows_more (other, m))
+      return true;
+  return false;
+}
+
+/* After degraded=yes, a copy of the log that was newer is left untouched as split brain (limit 7).
+ * If no leg waits for 'dmioctl add --overwrite', the server says to move the copy away.
+ */
+static void
+move_forked_logs_away (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->kind == MEMBER_LOG && m->was_left_behind && has_forked (m)) {
+      g_autofree char *path = member_spec (m, "");
+
+      sim_trace ("$ %s is moved away", path);
+      limit_use (LIMIT_DEGRADED);
+      names_put (path, NULL);
+      m->was_left_behind = false;
+    }
+}
+
 void
 user_mend (struct server *s, void *is_done)
 {
@@ -558,7 +600,7 @@ user_mend (struct server *s, void *is_done)
   volume_resync_pause (s->volume, false, &error);
   volume_resync_rate (s->volume, 0, &error);
   for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
-    if (round > 3 && s->has_met_command) {
+    if (round > 3 && (s->has_met_command || lacks_half_of_the_voters ())) {
       limit_use (LIMIT_TOO_FEW);
       server_update_line ();
       *(bool *)is_done = false;
@@ -577,6 +619,8 @@ user_mend (struct server *s, void *is_done)
       take_legs_back (s, round > 0);
     if (round > 1)
       choose_among_peers (s);
+    if (round > 2)
+      move_forked_logs_away ();
     if (round > 0)
       write_unreadable_blocks (s, damage);
   }

@@ -469,7 +469,10 @@ make_members (const struct plan *plan)
   }
   for (unsigned int i = 0; i < plan->witnesses; i++)
     member_new (MEMBER_WITNESS);
-  for (unsigned int n = world.has_labels ? 0 : pick (1, 2); n > 0; n--)
+  for (unsigned int n = world.has_labels ? 0 :
+                        plan->logs != 0  ? plan->logs :
+                                           pick (1, 2);
+       n > 0; n--)
     member_new (MEMBER_LOG);
   if (plan->has_log_disk && world.has_labels && !plan->is_unusual)
     world.says_log = member_new_log_disk () != NULL;
@@ -500,7 +503,7 @@ world_create (const struct plan *plan)
                plan->is_unusual || plan->faults & FAULTS_HANGS ? 2 :
                                                                  0,
     .is_named = !plan->is_unnamed && (!is_local || !plan->is_unusual || chance (30)),
-    .has_labels = !is_local || !plan->is_unusual || chance (60),
+    .has_labels = plan->logs == 0 && (!is_local || !plan->is_unusual || chance (60)),
     .is_wide = plan->is_wide || (plan->blocks == 0 && chance (25)),
     .integrity = !plan->no_integrity,
   };

@@ -189,7 +189,8 @@ reset_if_gone (struct connection *c)
 {
   if (c->machine->is_off || c->machine->asleep_until > sim_now || is_cut (c))
     return;
-  c->refusal = c->has_greeting ? 0 : ECONNREFUSED;
+  if (!c->has_greeting)
+    c->refusal = ECONNREFUSED;
   end_for_client (c);
 }
 
