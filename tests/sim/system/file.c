@@ -257,6 +257,8 @@ file_flush (struct block_device *bdev)
     medium_flush (f->medium, version);
   else if (!is_dead (f))
     medium_fail_flush (f->medium);
+  else
+    f->medium->was_opaque = true;
   return -error;
 }
 

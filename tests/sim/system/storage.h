@@ -63,10 +63,10 @@ struct sim_medium {
   struct sim_fault fault;
   const char *off_limits;             /* NULL, or why it is a finding if the product changes it */
   uint64_t bytes_read, bytes_written; /* by the product */
-  bool was_opaque;                    /* a read has failed, or a range could not leave the cache */
-  uint64_t version;                   /* grows with each change, also of what is stable */
-  struct sim_lock *lock;              /* of file.c */
-  struct leg *leg;                    /* NULL, or for the hooks below */
+  bool was_opaque;       /* a read or flush has failed, or a range stayed in the cache */
+  uint64_t version;      /* grows with each change, also of what is stable */
+  struct sim_lock *lock; /* of file.c */
+  struct leg *leg;       /* NULL, or for the hooks below */
 
   /* For medium.c. */
   struct page_table **tables;
