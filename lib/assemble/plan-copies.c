@@ -32,6 +32,17 @@ is_planned (const struct planner *p, const struct spec *location)
   return false;
 }
 
+/* Between files that contradict each other only the state file decides; else the log refuses. */
+static bool
+has_other_history (struct planner *p, const struct inspection *seen, bool is_named)
+{
+  if (seen->identity.kind == IDENTITY_LABEL)
+    return strcmp (seen->uuid, p->uuid) == 0 && history_is_foreign (p, seen->log, is_named);
+  return inspection_is (seen, LOCATION_FILE) && p->own != NULL && seen->log != NULL &&
+         strcmp (seen->log->log.uuid, p->uuid) == 0 &&
+         log_descriptions_conflict (&seen->log->log, &p->own->log);
+}
+
 /* Append the copy at LOCATION, which the log knows as RECORDED; that may be NULL. */
 static struct planned_copy *
 append (struct planner *p, struct spec *location, const struct spec *recorded,
@@ -43,8 +54,7 @@ append (struct planner *p, struct spec *location, const struct spec *recorded,
 
   if (recorded != NULL && p->plan->log != NULL && !p->is_copied && !p->are_clones)
     copy.known = judge_recorded_copy (p->plan->log, recorded);
-  if (kind != COPY_OWN && p->plan->log != NULL && seen->identity.kind == IDENTITY_LABEL &&
-      strcmp (seen->uuid, p->uuid) == 0 && history_is_foreign (p, seen->log, kind == COPY_NAMED))
+  if (kind != COPY_OWN && p->plan->log != NULL && has_other_history (p, seen, kind == COPY_NAMED))
     spec_refuse (&copy.left, location,
                  "has another history of this mirror (split brain), and is left as it is; if that "
                  "may be lost, use 'dmioctl log remove' and 'dmioctl log add --overwrite'");

@@ -1392,6 +1392,27 @@ stranger_for_unrecorded_log_is_left_alone (void)
   history_finish ();
 }
 
+/* The state file has missed that the second copy failed, but knows which was served last. */
+static void
+forked_log_file_refuses_no_start (void)
+{
+  begin_with ((struct plan){ SETUP_FILES, .legs = 2, .logs = 2 });
+  write_and_flush (OLD);
+  sim_sleep (2 * SECOND);
+  member_pull (MEMBER (3));
+  server_spawn (server, client_write, &(struct client_order){ FAR, .count = 1 }, "client");
+  while (logs_read (MEMBER (2), true).generation == logs_read (MEMBER (3), true).generation)
+    sim_sleep (MSEC / 100);
+  machine_cut_power (world.host);
+  member_pull (MEMBER (2));
+  member_plug (MEMBER (3));
+  if (try_start (world.host)) {
+    write_and_flush (OLD);
+    stop ();
+  }
+  history_finish ();
+}
+
 /* The server is about to make the file of the checksums again. */
 static void
 stranger_for_checksums_is_left_alone (void)
@@ -1580,6 +1601,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (failed_log_copy_is_not_shown_in_use),
   CASE (file_that_goes_refuses_no_start),
   CASE (stranger_for_unrecorded_log_is_left_alone),
+  CASE (forked_log_file_refuses_no_start),
   CASE (stranger_for_checksums_is_left_alone),
   CASE (newest_disk_rules_after_a_start_without_it),
   CASE (two_machines_lose_their_state),

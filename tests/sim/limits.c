@@ -639,8 +639,8 @@ limits_start (const struct server *s)
   oracle_note_logs ();
   note_dirty_chunks ();
   note_older_sums ();
-  if (s->start.degraded && lacks_newest_log ()) {
-    limits.has_forked = true;
+  if ((s->start.degraded || (server_is_named (s) && limits.state_lags)) && lacks_newest_log ()) {
+    limits.has_forked |= s->start.degraded;
     FOR_EACH_MEMBER (m)
       m->was_left_behind |= !member_is_present (m);
   }

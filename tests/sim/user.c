@@ -574,7 +574,7 @@ has_forked (const struct member *m)
   return false;
 }
 
-/* After degraded=yes, a copy of the log that was newer is left untouched as split brain (limit 7).
+/* A newer copy of the log that a start has missed is left untouched as split brain (limits 6, 7).
  * If no leg waits for 'dmioctl add --overwrite', the server says to move the copy away.
  */
 static void
@@ -585,7 +585,7 @@ move_forked_logs_away (void)
       g_autofree char *path = member_spec (m, "");
 
       sim_trace ("$ %s is moved away", path);
-      limit_use (LIMIT_DEGRADED);
+      limit_use (limits_has_forked () ? LIMIT_DEGRADED : LIMIT_STATE_LAGS);
       names_put (path, NULL);
       m->was_left_behind = false;
     }

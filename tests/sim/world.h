@@ -80,7 +80,7 @@ struct member {
   bool is_restored;        /* and put back an older log */
   bool has_bad_journal;    /* of the checksums */
   bool has_lapsed;         /* these have, under a server that was being taken over */
-  bool was_left_behind;    /* by degraded=yes, with a newer log; and not in use since */
+  bool was_left_behind;    /* by a degraded start, with a newer log; and not in use since */
   bool has_had_errors;     /* ever */
   bool may_be_foreign;     /* ever: the mirror may want the user's word for it (L3) */
   uint64_t full_until;
