@@ -104,6 +104,14 @@ def on_filled_files(s: Setting) -> list[Server]:
     return s.fill(on_files(FILLED, s), FILLED)
 
 
+def on_direct_files(s: Setting) -> list[Server]:
+    floor = [helpers.path["floor-direct"], *s.files("floor", FILLED)]
+    return s.fill([*(host.create("m", *flags_of(host),
+                                 *map(cases.direct, s.files(host.name, FILLED)))
+                     for host in s.hosts("no checksums")),
+                   s.serve("floor", lambda socket: cases.nbdkit(socket) + floor)], FILLED)
+
+
 def on_disks(s: Setting) -> list[Server]:
     def disks(peer: str, size: int) -> list[str]:
         return [s.stack.enter_context(loop_device(path)) for path in s.files(peer, size)]
@@ -206,6 +214,8 @@ PARTS = [
         "write-4k-d1": 0.9, "write-4k-d32": 0.85, "write-flush": 0.85})),
     ("create-filled-files", partial(run, on_filled_files, "floor", {
         "write-1m": 0.85, "read-1m": 0.92, "read-4k-d32": 0.92})),
+    ("create-direct-files", partial(run, on_direct_files, "floor", dict.fromkeys(
+        ("write-4k-d1", "write-4k-d32", "write-1m", "read-4k-d32")))),
     ("create-labelled", partial(run, on_disks, "floor", dict.fromkeys(
         ("write-4k-d1", "write-4k-d32", "write-flush", "write-1m", "read-4k-d32")))),
     ("create-machines", partial(run, on_machines, "quorum", {
