@@ -211,6 +211,7 @@ plugin_tests = \
 	plugin/test-health.sh \
 	plugin/test-hung-checkpoint.sh \
 	plugin/test-hung-commands.sh \
+	plugin/test-hung-direct.sh \
 	plugin/test-caught.sh \
 	plugin/test-slow-leg.sh \
 	crash/test-hangs.sh \

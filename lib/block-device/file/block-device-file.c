@@ -163,6 +163,7 @@ set_up (struct file_bdev *f, const char *path, enum kind kind,
   if (kind == BLOCK_DEVICE)
     f->common.rotational =
       direct_queue_attribute (f->rdev, "rotational") != 0;
+  fd_pin (f);
   return 0;
 }
 

@@ -43,6 +43,7 @@ struct file_bdev {
   struct open_file *file;       /* has the lock on the file (S4); NULL for a memory device or
                                  * with BDEV_NO_LOCK */
   bool direct;                  /* open with O_DIRECT */
+  bool is_pinned;               /* see file_pin */
   char *path;                   /* absolute; only of a file or block device that is locked, else
                                  * NULL */
   GSList *old_paths;            /* that it had before its gate led to another; owned by choice */
@@ -88,6 +89,10 @@ extern int fd_prefetch (struct block_device *bdev, uint64_t offset,
                         uint64_t length);
 extern void fd_quiesce (struct block_device *bdev);
 extern void fd_close (struct block_device *bdev);
+
+/* Call these when f->fd has become another open file, and before it stops being that: see file_pin. */
+extern void fd_pin (struct file_bdev *f);
+extern void fd_unpin (struct file_bdev *f);
 
 /* fallocate with FALLOC_FL_KEEP_SIZE.  Returns 0 or a negative errno: -EOPNOTSUPP whenever the
  * kernel, the file system or the device cannot do it.

@@ -19,6 +19,7 @@
 #include <liburing.h>
 
 #include "block-device/file/file-bdev.h"
+#include "block-device/file/file-lock.h"
 #include "block-device/file/uring.h"
 
 /* The calls without vectors are cheaper, for small requests noticeably. */
@@ -94,6 +95,25 @@ fd_allocate (int fd, int mode, uint64_t offset, uint64_t length)
                                   length));
 }
 
+void
+fd_pin (struct file_bdev *f)
+{
+  if (!f->direct || f->common.read_only || !fd_is_local (f->fd))
+    return;
+  f->is_pinned = file_pin (f->file->fd, f->fd) == 0;
+  if (!f->is_pinned)
+    g_warning ("%s: a lock cannot be taken: %s; if this server is killed, the next does not wait for its last writes",
+               f->common.name, g_strerror (errno));
+}
+
+void
+fd_unpin (struct file_bdev *f)
+{
+  if (f->is_pinned)
+    file_unpin (f->fd);
+  f->is_pinned = false;
+}
+
 /* Ends the calling thread's ring.  The rings of other threads end with those threads. */
 void
 fd_quiesce (struct block_device *bdev)
@@ -111,6 +131,7 @@ fd_close (struct block_device *bdev)
   struct file_bdev *f = (struct file_bdev *) bdev;
 
   file_end_watch (f);
+  fd_unpin (f);
   if (f->file != NULL)
     open_file_put (f->file, bdev_is_released (bdev));
   close (f->fd);

@@ -12,8 +12,13 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "block-device/block-device.h"
 #include "block-device/file/file-lock.h"
+
+/* How long to wait for the last writes of a server that was killed. */
+#define PINS_NSEC (5 * NSEC_PER_SEC)
+#define PINS_POLL_USEC 2000
 
 /* The bytes of qemu's image locks.  qemu takes a shared lock on one byte for each thing that it
  * does, and on another for each thing that others must not do.  Then it looks whether others
@@ -67,13 +72,45 @@ lock_to_read (int fd, int cmd)
   return 0;
 }
 
-/* An exclusive lock on the whole file conflicts with all locks of others. */
+/* An exclusive lock on the whole file conflicts with all locks of others.  Fails with ETIMEDOUT if
+ * only pins are in the way, and they stay.
+ */
 static int
 lock_to_write (int fd)
 {
-  struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+  struct flock all = { .l_type = F_WRLCK }, before_pins = { .l_type = F_WRLCK, .l_len = FILE_LOCK_PINS };
+  const uint64_t end = clock_now () + PINS_NSEC;
 
-  return fcntl (fd, F_OFD_SETLK, &lock);
+  while (fcntl (fd, F_OFD_SETLK, &all) == -1) {
+    if (errno != EAGAIN || fcntl (fd, F_OFD_SETLK, &before_pins) == -1)
+      return -1;
+    if (clock_now () >= end) {
+      errno = ETIMEDOUT;
+      return -1;
+    }
+    g_usleep (PINS_POLL_USEC);
+  }
+  return 0;
+}
+
+int
+file_pin (int locked_fd, int fd)
+{
+  return lock_byte (locked_fd, F_OFD_SETLK, F_UNLCK, FILE_LOCK_PINS + fd) == -1 ? -1 :
+    lock_byte (fd, F_OFD_SETLK, F_WRLCK, FILE_LOCK_PINS + fd);
+}
+
+void
+file_unpin (int fd)
+{
+  lock_byte (fd, F_OFD_SETLK, F_UNLCK, FILE_LOCK_PINS + fd);
+}
+
+static void
+report_abandoned (const char *path, char **error)
+{
+  bdev_open_failed (ETIMEDOUT, error, "%s: has not answered the last requests of a server that has ended; it "
+                    "can be used when it has", path);
 }
 
 bool
@@ -86,8 +123,7 @@ file_is_abandoned (int fd, const char *path, char **error)
     errno = err;
     return false;
   }
-  bdev_open_failed (ETIMEDOUT, error, "%s: has not answered the last requests of a server that has ended; it "
-                    "can be used when it has", path);
+  report_abandoned (path, error);
   return true;
 }
 
@@ -98,7 +134,9 @@ file_lock (int fd, const char *path, bool read_only, char **error)
     return 0;
   if (file_is_abandoned (fd, path, error))
     return -1;
-  if (errno == EAGAIN || errno == EACCES)
+  if (errno == ETIMEDOUT)
+    report_abandoned (path, error);
+  else if (errno == EAGAIN || errno == EACCES)
     bdev_open_failed (EBUSY, error, "%s: is locked: another server serves it "
                       "or a program such as qemu has it open; stop that one "
                       "first", path);

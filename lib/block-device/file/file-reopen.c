@@ -80,8 +80,10 @@ why_unlike (struct file_bdev *f, int fd, bool asked)
 static int
 take_fd (struct file_bdev *f, int fd)
 {
+  fd_unpin (f);
   if (dup3 (fd, f->fd, O_CLOEXEC) == -1)
     return -errno;
+  fd_pin (f);
   file_end_watch (f);
   known_data_forget (&f->known, 0, INT64_MAX);
   __atomic_store_n (&f->common.shrunk, false, __ATOMIC_RELAXED);
@@ -200,8 +202,10 @@ release (struct file_bdev *f)
     return -errno;
   set_released (f, true);
   file_end_watch (f);
+  fd_unpin (f);
   if (dup3 (nothing, f->fd, O_CLOEXEC) == -1) {
     r = -errno;
+    fd_pin (f);
     set_released (f, false);
   }
   else
