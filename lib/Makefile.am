@@ -97,6 +97,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/timeout/timeout-inline.c \
 	block-device/file/timeout/timeout-io.c \
 	block-device/file/timeout/timeout-private.h \
+	block-device/file/timeout/timeout-ring-thread.c \
 	block-device/file/timeout/timeout-ring.c \
 	block-device/file/timeout/timeout-watchdog.c \
 	block-device/file/timeout/timeout.c \

@@ -3,8 +3,8 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# Direct requests in an io_uring hang (P2).  If the server is killed, the next one cannot take the
-# leg before they have ended.
+# Direct requests in an io_uring hang (P2).  The client gets all its answers, and its connection
+# ends.  If the server is killed, the next one cannot take the leg before the requests have ended.
 
 # shellcheck source=lib/own-mounts.sh
 . "$(dirname "$0")/../lib/own-mounts.sh"
@@ -27,7 +27,55 @@ has_write_in_flight ()
   awk '{ exit $2 == 0 }' "/sys/block/${1#/dev/}/inflight"
 }
 
+cat > guest.py << 'END'
+import subprocess
+import sys
+
+import nbd
+
+h = nbd.NBD()
+h.connect_uri(sys.argv[1])
+BLOCKS = 64
+
+
+def wait(cookies):
+    while h.aio_in_flight():
+        h.poll(-1)
+    assert all(h.aio_command_completed(c) for c in cookies)
+
+
+def write_and_read(first):
+    blocks = [bytes([first + i]) * 4096 for i in range(BLOCKS)]
+    wait([h.aio_pwrite(nbd.Buffer.from_bytearray(bytearray(block)), 4096 * i)
+          for i, block in enumerate(blocks)])
+    buffers = [nbd.Buffer(4096) for _ in blocks]
+    wait([h.aio_pread(buffer, 4096 * i) for i, buffer in enumerate(buffers)])
+    assert [buffer.to_bytearray() for buffer in buffers] == blocks
+
+
+write_and_read(1)
+write_and_read(2)
+subprocess.run(sys.argv[2:], check=True)
+write_and_read(3)
+write_and_read(4)
+h.shutdown()
+END
+
 make_frozen_leg 8M
+
+# The log is elsewhere, so that the writes to the leg are the first to meet the hang.
+make_regions 8M a.img
+start_mirror {"$leg",a.img},direct=on log=a.dmlog init=clean timeout=2
+bounded "$python" guest.py "$uri" "${to_hang[@]}"
+has_state 0 failed
+go_on
+wait_in_sync 120
+holds "$leg" 0 4096 4
+same a.img "$leg"
+
+# Nor does the client notice a file that is truncated.
+bounded "$python" guest.py "$uri" truncate -s 0 "$leg"
+stop_server
 
 truncate -s 8M frozen/disk
 attach frozen/disk

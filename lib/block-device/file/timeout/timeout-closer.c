@@ -67,7 +67,9 @@ run_closer (void *unused)
 {
   const uint64_t death = UINT64_C (1) << (SIGUSR1 - 1);
   const struct timespec grace = { .tv_sec = 1 }; /* for the last requests to the other media */
-  const struct flock mark = { .l_type = F_UNLCK, .l_start = FILE_LOCK_ABANDONED, .l_len = FILE_LOCK_PINS - FILE_LOCK_ABANDONED };
+  const struct flock mark = { .l_type = F_UNLCK,
+                              .l_start = FILE_LOCK_ABANDONED,
+                              .l_len = FILE_LOCK_PINS - FILE_LOCK_ABANDONED };
 
   syscall (SYS_prctl, PR_SET_NAME, "dmio-closer", 0, 0, 0);
   syscall (SYS_prctl, PR_SET_PDEATHSIG, SIGUSR1, 0, 0, 0);

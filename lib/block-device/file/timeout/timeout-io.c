@@ -14,6 +14,10 @@
 #include "block-device/poll-devices.h"
 #include "block-device/file/timeout/timeout-private.h"
 
+/* For larger requests, copying costs more than a ring thread saves, and is better done in parallel.
+ */
+#define RING_THREAD_BYTES (64 << 10)
+
 static bool
 has_data (const struct bdev_io *io)
 {
@@ -84,6 +88,18 @@ run_in_caller (struct bdev_io *io)
   io->done (io, error);
 }
 
+/* The only request of a file is quicker in an I/O thread of its own. */
+static bool
+start_in_ring (struct transfer_request *t, bool is_alone)
+{
+  const struct timeout_layer *layer = t->request.layer;
+
+  if (layer->is_disk)
+    return timeout_ring_add (t);
+  return layer->ring_thread != NULL && !is_alone && t->io.length <= RING_THREAD_BYTES &&
+         ring_thread_add (layer->ring_thread, t);
+}
+
 static void
 start (struct bdev_io *io, bool with_ring)
 {
@@ -94,17 +110,16 @@ start (struct bdev_io *io, bool with_ring)
     return;
   }
   pthread_mutex_lock (&timeout_lock);
-  if (timeout_admit (&t->request) && !(with_ring && timeout_ring_add (t)))
+  const bool is_alone = t->request.layer->running.length == 0;
+
+  if (timeout_admit (&t->request) && !(with_ring && start_in_ring (t, is_alone)))
     timeout_dispatch (&t->request);
 }
 
-/* Only disks use io_uring: a file system may block the submitter, for example on its journal. */
 void
 timeout_start (struct bdev_io *io)
 {
-  const struct timeout_layer *layer = layer_of (io->bdev);
-
-  start (io, layer->is_disk && layer->file->direct && has_data (io) && io->flags == 0);
+  start (io, layer_of (io->bdev)->file->direct && has_data (io) && io->flags == 0);
 }
 
 void

@@ -6,7 +6,8 @@
 /* The inside of the timeout layer.  Each device has one struct timeout_layer.
  *
  * - timeout.c: the list of layers, the life of a request, stall times, and abandoning a device.
- * - timeout-io.c: reads, writes and flushes; timeout-ring.c: those of disks, through io_uring.
+ * - timeout-io.c: reads, writes and flushes; timeout-ring.c: direct ones, through io_uring.
+ * - timeout-ring-thread.c: the thread that has the io_uring for a direct file.
  * - timeout-inline.c: writes that the client's thread makes itself.
  * - timeout-calls.c: the other operations of a device; attaching a layer, and closing.
  * - timeout-watchdog.c: abandons devices during a start.
@@ -71,7 +72,8 @@ struct timeout_layer {
   dev_t medium;
   int fds[2]; /* the descriptor for I/O, and the one that holds the file's lock or else -1 */
   bool is_disk;
-  bool is_local; /* fstat never waits, and a write is a copy in memory */
+  bool is_local;                   /* fstat never waits, and a write is a copy in memory */
+  struct ring_thread *ring_thread; /* NULL unless it is a direct file on a local disk */
 
   uint64_t timeout;     /* atomic to read: its own timeout in nsec, or 0 */
   bool lacks_nowait;    /* atomic: its file system does not know RWF_NOWAIT */
@@ -156,15 +158,33 @@ struct transfer_request {
   struct bdev_io io; /* a copy, whose data is the request's buffer */
   int error;         /* 0 or a positive errno */
   struct uring_call call;
+  struct iovec iov; /* of the call */
+  GList queue_link; /* while it is queued for a ring thread */
 };
+
+static inline struct transfer_request *
+transfer_of (const struct uring_call *call)
+{
+  return (struct transfer_request *)((char *)call - offsetof (struct transfer_request, call));
+}
 
 /* See struct bdev_ops. */
 extern enum bdev_way timeout_way (const struct bdev_io *io);
 extern int timeout_run (struct bdev_io *io, uint64_t *now);
 extern void timeout_start (struct bdev_io *io);
 
-/* False if this thread's ring cannot take the request. */
+/* Put an admitted request into this thread's ring, for timeout_await.  False if it cannot go there.
+ */
 extern bool timeout_ring_add (struct transfer_request *t);
+/* The same for a caller that has made room, and set t->call.  Its done has to call the second. */
+extern bool timeout_ring_begin (struct transfer_request *t);
+extern void timeout_ring_end (struct uring_call *call, int32_t result);
+
+extern struct ring_thread *ring_thread_new (void);
+extern void ring_thread_unref (struct ring_thread *r);
+/* Give it an admitted request, whose device stays open during this call.  False if it takes none.
+ */
+extern bool ring_thread_add (struct ring_thread *r, struct transfer_request *t);
 
 /* Without the lock: a layer is new, or about to be closed. */
 extern void timeout_watchdog_add (struct timeout_layer *layer);

@@ -3,9 +3,10 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Requests to disks go through the io_uring of the thread that waits for them.  A request is one
- * read or write.  If that transfers only a part, or cannot be submitted, an I/O thread repeats the
- * request with ordinary system calls.
+/* Requests to disks go through the io_uring of the thread that waits for them, and those to files
+ * through that of a ring thread.  A request is one read or write.  If that transfers only a part,
+ * or cannot be submitted, an I/O thread repeats the request with ordinary system calls, which also
+ * report a truncated file.
  */
 
 #include <config.h>
@@ -15,16 +16,10 @@
 #include "block-device/file/timeout/timeout-private.h"
 #include "block-device/transfer.h"
 
-static struct transfer_request *
-request_of (const struct uring_call *call)
+void
+timeout_ring_end (struct uring_call *call, int32_t result)
 {
-  return (struct transfer_request *)((char *)call - offsetof (struct transfer_request, call));
-}
-
-static void
-take_result (struct uring_call *call, int32_t result)
-{
-  struct transfer_request *t = request_of (call);
+  struct transfer_request *t = transfer_of (call);
 
   request_age_end (&t->io.bdev->age, t->io.generation);
   if (result == URING_NOT_SUBMITTED || result == -EAGAIN || result == -EINTR ||
@@ -42,24 +37,31 @@ static bool
 is_abandoned (const struct uring_call *call)
 {
   pthread_mutex_lock (&timeout_lock);
-  const bool has_waiter = request_of (call)->request.waiter != NULL;
+  const bool has_waiter = transfer_of (call)->request.waiter != NULL;
   pthread_mutex_unlock (&timeout_lock);
   return !has_waiter;
 }
 
 bool
-timeout_ring_add (struct transfer_request *t)
+timeout_ring_begin (struct transfer_request *t)
 {
+  struct block_device *bdev = t->io.bdev;
   struct io_uring_sqe sqe = { 0 };
 
-  if (t->io.length > INT32_MAX || !uring_prepare () || uring_room () == 0)
+  t->iov = (struct iovec){ t->request.buffer, t->io.length };
+  if (bdev->ops->ring_prepare (bdev, t->io.op, &t->iov, 1, t->io.offset, &sqe) < 0)
     return false;
-  io_uring_prep_rw (t->io.op == DM_IO_READ ? IORING_OP_READ : IORING_OP_WRITE, &sqe,
-                    t->request.layer->file->fd, t->request.buffer, t->io.length, t->io.offset);
-  t->io.generation = request_age_begin (&t->io.bdev->age);
-  t->call = (struct uring_call){ .done = take_result, .is_abandoned = is_abandoned };
+  t->io.generation = request_age_begin (&bdev->age);
   uring_add (&t->call, &sqe);
   return true;
+}
+
+bool
+timeout_ring_add (struct transfer_request *t)
+{
+  t->call = (struct uring_call){ .done = timeout_ring_end, .is_abandoned = is_abandoned };
+  return t->io.length <= INT32_MAX && uring_prepare () && uring_room () > 0 &&
+         timeout_ring_begin (t);
 }
 
 void

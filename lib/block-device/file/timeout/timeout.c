@@ -60,6 +60,7 @@ free_layer (struct timeout_layer *layer)
   *link = layer->next;
   if (layers == NULL)
     buffer_cache_clear ();
+  g_clear_pointer (&layer->ring_thread, ring_thread_unref);
   pthread_cond_destroy (&layer->slot_is_free);
   g_free (layer->stem);
   g_free (layer->real_stem);
