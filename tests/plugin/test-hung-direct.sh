@@ -77,8 +77,33 @@ same a.img "$leg"
 bounded "$python" guest.py "$uri" truncate -s 0 "$leg"
 stop_server
 
-truncate -s 8M frozen/disk
+# The writes are more than the queue of the disk takes.
+cat > flood.py << 'END'
+import subprocess
+import sys
+
+import nbd
+
+h = nbd.NBD()
+h.connect_uri(sys.argv[1])
+SIZE = 8 << 20
+data = nbd.Buffer.from_bytearray(bytearray(b"\x44" * SIZE))
+subprocess.run(sys.argv[2:], check=True)
+cookies = [h.aio_pwrite(data, SIZE * i) for i in range(12)]
+while h.aio_in_flight():
+    h.poll(-1)
+assert all(h.aio_command_completed(c) for c in cookies)
+h.shutdown()
+END
+
+make_regions 96M frozen/disk c.img
 attach frozen/disk
+start_mirror "$loop" c.img log=c.dmlog init=clean timeout=1
+bounded "$python" flood.py "$uri" "${to_hang[@]}"
+has_state 0 failed
+go_on
+stop_server
+
 start_mirror "$loop" log=disk.dmlog init=clean
 hang
 client "write 0 4096 0x55" 2> /dev/null &

@@ -486,7 +486,7 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
                                    .is_local = fd_has_local_cache (f->fd),
                                    .timeout = timeout * NSEC_PER_SEC };
   pthread_cond_init (&layer->slot_is_free, NULL);
-  if (f->direct && !layer->is_disk && fd_is_local (f->fd))
+  if (f->direct && fd_is_local (f->fd))
     layer->ring_thread = ring_thread_new ();
   replace_operations (&layer->ops);
   f->must_not_seek = layer->is_local;

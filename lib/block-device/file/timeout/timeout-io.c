@@ -94,7 +94,7 @@ start_in_ring (struct transfer_request *t, bool is_alone)
 {
   const struct timeout_layer *layer = t->request.layer;
 
-  if (layer->is_disk)
+  if (layer->is_disk && !__atomic_load_n (&layer->lacks_nowait, __ATOMIC_RELAXED))
     return timeout_ring_add (t);
   return layer->ring_thread != NULL && !is_alone && t->io.length <= RING_THREAD_BYTES &&
          ring_thread_add (layer->ring_thread, t);

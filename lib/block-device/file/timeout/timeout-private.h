@@ -73,10 +73,10 @@ struct timeout_layer {
   int fds[2]; /* the descriptor for I/O, and the one that holds the file's lock or else -1 */
   bool is_disk;
   bool is_local;                   /* fstat never waits, and a write is a copy in memory */
-  struct ring_thread *ring_thread; /* NULL unless it is a direct file on a local disk */
+  struct ring_thread *ring_thread; /* NULL unless the device is direct and local */
 
   uint64_t timeout;     /* atomic to read: its own timeout in nsec, or 0 */
-  bool lacks_nowait;    /* atomic: its file system does not know RWF_NOWAIT */
+  bool lacks_nowait;    /* atomic: its file system or disk does not know RWF_NOWAIT */
   bool neighbour_hangs; /* atomic: so no thread writes inline */
   GQueue running, queued;
   struct timed_request *closing; /* the close, while it waits for the running requests */
@@ -177,7 +177,7 @@ extern void timeout_start (struct bdev_io *io);
  */
 extern bool timeout_ring_add (struct transfer_request *t);
 /* The same for a caller that has made room, and set t->call.  Its done has to call the second. */
-extern bool timeout_ring_begin (struct transfer_request *t);
+extern bool timeout_ring_begin (struct transfer_request *t, int flags);
 extern void timeout_ring_end (struct uring_call *call, int32_t result);
 
 extern struct ring_thread *ring_thread_new (void);

@@ -6,7 +6,8 @@
 /* The ring thread of a direct file.  A file system may block the thread that submits to an
  * io_uring, for example on its journal, and that thread then gets no results from other devices
  * either.  With IOSQE_ASYNC it could not exit.  So clients do not submit requests to files
- * themselves.  They queue them for one I/O thread, which submits and completes many at a time.
+ * themselves.  They queue them for one I/O thread, which submits and completes many at a time.  The
+ * same holds for a disk that does not know RWF_NOWAIT.
  *
  * That thread goes back to the pool when the file is idle.  While it waits for requests, its ring
  * also reads an eventfd, by which clients wake it.
@@ -132,7 +133,7 @@ serve (struct ring_thread *r, bool has_ring)
       struct transfer_request *t = g_queue_pop_head_link (&requests)->data;
 
       t->call = (struct uring_call){ .done = take_result };
-      if (has_ring && uring_room () > 1 && timeout_ring_begin (t))
+      if (has_ring && uring_room () > 1 && timeout_ring_begin (t, 0))
         r->in_flight++;
       else
         timeout_dispatch (&t->request);

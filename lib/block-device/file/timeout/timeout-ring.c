@@ -22,8 +22,11 @@ timeout_ring_end (struct uring_call *call, int32_t result)
   struct transfer_request *t = transfer_of (call);
 
   request_age_end (&t->io.bdev->age, t->io.generation);
-  if (result == URING_NOT_SUBMITTED || result == -EAGAIN || result == -EINTR ||
-      result == -ECANCELED || (result >= 0 && (uint64_t)result < t->io.length)) {
+  if (result == -EOPNOTSUPP)
+    __atomic_store_n (&t->request.layer->lacks_nowait, true, __ATOMIC_RELAXED);
+  if (result == URING_NOT_SUBMITTED || result == -EOPNOTSUPP || result == -EAGAIN ||
+      result == -EINTR || result == -ECANCELED ||
+      (result >= 0 && (uint64_t)result < t->io.length)) {
     timeout_dispatch (&t->request);
     return;
   }
@@ -43,7 +46,7 @@ is_abandoned (const struct uring_call *call)
 }
 
 bool
-timeout_ring_begin (struct transfer_request *t)
+timeout_ring_begin (struct transfer_request *t, int flags)
 {
   struct block_device *bdev = t->io.bdev;
   struct io_uring_sqe sqe = { 0 };
@@ -51,17 +54,21 @@ timeout_ring_begin (struct transfer_request *t)
   t->iov = (struct iovec){ t->request.buffer, t->io.length };
   if (bdev->ops->ring_prepare (bdev, t->io.op, &t->iov, 1, t->io.offset, &sqe) < 0)
     return false;
+  sqe.rw_flags |= flags;
   t->io.generation = request_age_begin (&bdev->age);
   uring_add (&t->call, &sqe);
   return true;
 }
 
+/* Without RWF_NOWAIT, a worker of the kernel would wait for room in the disk's queue.  If the disk
+ * hangs, this thread could not exit then, and its client's connection would not end.
+ */
 bool
 timeout_ring_add (struct transfer_request *t)
 {
   t->call = (struct uring_call){ .done = timeout_ring_end, .is_abandoned = is_abandoned };
   return t->io.length <= INT32_MAX && uring_prepare () && uring_room () > 0 &&
-         timeout_ring_begin (t);
+         timeout_ring_begin (t, RWF_NOWAIT);
 }
 
 void
