@@ -158,7 +158,6 @@ struct transfer_request {
   struct bdev_io io; /* a copy, whose data is the request's buffer */
   int error;         /* 0 or a positive errno */
   struct uring_call call;
-  struct iovec iov; /* of the call */
   GList queue_link; /* while it is queued for a ring thread */
 };
 

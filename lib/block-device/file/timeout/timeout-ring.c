@@ -45,16 +45,19 @@ is_abandoned (const struct uring_call *call)
   return !has_waiter;
 }
 
+/* ring_prepare checks the file.  The kernel takes a plain buffer more quickly than its vector. */
 bool
 timeout_ring_begin (struct transfer_request *t, int flags)
 {
   struct block_device *bdev = t->io.bdev;
+  const struct iovec iov = { t->request.buffer, t->io.length };
   struct io_uring_sqe sqe = { 0 };
 
-  t->iov = (struct iovec){ t->request.buffer, t->io.length };
-  if (bdev->ops->ring_prepare (bdev, t->io.op, &t->iov, 1, t->io.offset, &sqe) < 0)
+  if (bdev->ops->ring_prepare (bdev, t->io.op, &iov, 1, t->io.offset, &sqe) < 0)
     return false;
-  sqe.rw_flags |= flags;
+  io_uring_prep_rw (t->io.op == DM_IO_READ ? IORING_OP_READ : IORING_OP_WRITE, &sqe, sqe.fd,
+                    iov.iov_base, iov.iov_len, t->io.offset);
+  sqe.rw_flags = flags;
   t->io.generation = request_age_begin (&bdev->age);
   uring_add (&t->call, &sqe);
   return true;
