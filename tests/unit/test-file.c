@@ -391,6 +391,7 @@ test_truncated_unnoticed (struct files *f, gconstpointer unused)
     bdev->needed_size = NEEDED;
     g_test_expect_message ("dmio", G_LOG_LEVEL_WARNING, "*/region0*truncated*");
     g_assert_true (write_page (f, bdev, 0));
+    g_assert_false (is_noticed (f, bdev, BY_READ));
     g_assert_cmpint (truncate (f->path[0], HOLE), ==, 0);
     if (write_page (f, bdev, SIZE / 2))
       g_assert_true (is_noticed (f, bdev, way++));

@@ -58,6 +58,9 @@ struct file_bdev {
   uint64_t unproved;            /* atomic: mtime of the last stamp, or 0 once a later mtime is
                                  * durable; see file-state.c */
   uint64_t checked;             /* atomic: clock_tick when a write last checked the size */
+  uint64_t writes_begun, writes_ended; /* atomic: by writev of a regular file */
+  uint64_t read_checked;        /* atomic: clock_tick when a read last checked the size, */
+  uint64_t writes_checked;      /* atomic: and how many writes had ended by then, with none under way */
   struct known_data known;
   struct file_watch watch;
 };
@@ -141,6 +144,9 @@ file_check_size (struct file_bdev *f)
     return errno == EBADF ? -EBADF : -EIO; /* it was released, or its file system has failed */
   return size < (off_t) bdev_size (&f->common) ? file_shrunk (f) : 0;
 }
+
+/* Like file_check_size, after a read of a regular file that has got all its bytes. */
+extern int file_check_after_read (struct file_bdev *f);
 
 /* Get the status of the open file.  False if that is not possible or it was released. */
 static inline bool

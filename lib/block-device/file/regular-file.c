@@ -9,6 +9,7 @@
  * a write checks the size before.  That system call slows down writes to the page cache.  So those that end before
  * needed_size (see struct block_device) make it only once in each tick of the clock: the file stays too short after
  * them, which the next start notices, and so does whatever could see the zeroes, by a check afterwards.
+ * Reads make that check once in each tick, and after each write.
  */
 
 #include <config.h>
@@ -44,6 +45,12 @@ needed_size (const struct file_bdev *f)
   return f->direct ? 0 : __atomic_load_n (&f->common.needed_size, __ATOMIC_ACQUIRE);
 }
 
+static bool
+has_other_users (const struct file_bdev *f)
+{
+  return f->file == NULL || __atomic_load_n (&f->file->users, __ATOMIC_RELAXED) > 1;
+}
+
 /* True if a write up to END has to check the size.  Another user of the file may need less of it. */
 static bool
 must_check (struct file_bdev *f, uint64_t end)
@@ -51,9 +58,29 @@ must_check (struct file_bdev *f, uint64_t end)
   uint64_t tick = clock_tick ();
 
   if (tick == __atomic_load_n (&f->checked, __ATOMIC_RELAXED))
-    return end >= needed_size (f) || f->file == NULL || __atomic_load_n (&f->file->users, __ATOMIC_RELAXED) > 1;
+    return end >= needed_size (f) || has_other_users (f);
   __atomic_store_n (&f->checked, tick, __ATOMIC_RELAXED);
   return true;
+}
+
+int
+file_check_after_read (struct file_bdev *f)
+{
+  const uint64_t ended = __atomic_load_n (&f->writes_ended, __ATOMIC_SEQ_CST);
+  const uint64_t begun = __atomic_load_n (&f->writes_begun, __ATOMIC_SEQ_CST);
+  const uint64_t tick = clock_tick ();
+
+  if (needed_size (f) != 0 && !has_other_users (f) && !bdev_is_truncated (&f->common) &&
+      begun == __atomic_load_n (&f->writes_checked, __ATOMIC_SEQ_CST) &&
+      tick == __atomic_load_n (&f->read_checked, __ATOMIC_RELAXED))
+    return 0;
+
+  const int r = file_check_size (f);
+  if (r == 0 && begun == ended) {
+    __atomic_store_n (&f->writes_checked, ended, __ATOMIC_SEQ_CST);
+    __atomic_store_n (&f->read_checked, tick, __ATOMIC_RELAXED);
+  }
+  return r;
 }
 
 /* Check the file before a transfer.  Returns 0 or a negative errno. */
@@ -89,7 +116,7 @@ file_readv (struct block_device *bdev, const struct iovec *iov, int iovcnt,
   if (r == 0)
     r = file_result (f, DM_IO_READ, fd_readv (bdev, iov, iovcnt, offset));
   if (needed_size (f) != 0 && r == (ssize_t) count_bytes (iov, iovcnt)) /* else the read is not done yet */
-    error = file_check_size (f);
+    error = file_check_after_read (f);
   return error < 0 ? error : r;
 }
 
@@ -98,9 +125,14 @@ file_writev (struct block_device *bdev, const struct iovec *iov, int iovcnt,
              uint64_t offset, bool fua)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
-  int r = file_prepare (f, DM_IO_WRITE, iov, iovcnt, offset);
+  ssize_t r = file_prepare (f, DM_IO_WRITE, iov, iovcnt, offset);
 
-  return r < 0 ? r : fd_writev (bdev, iov, iovcnt, offset, fua);
+  if (r < 0)
+    return r;
+  __atomic_add_fetch (&f->writes_begun, 1, __ATOMIC_SEQ_CST);
+  r = fd_writev (bdev, iov, iovcnt, offset, fua);
+  __atomic_add_fetch (&f->writes_ended, 1, __ATOMIC_SEQ_CST);
+  return r;
 }
 
 static int

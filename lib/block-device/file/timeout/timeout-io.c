@@ -160,7 +160,7 @@ try_read (struct timeout_layer *layer, const struct bdev_io *io)
 
   if (n == -1 && errno == EOPNOTSUPP)
     __atomic_store_n (&layer->lacks_nowait, true, __ATOMIC_RELAXED);
-  return n == (ssize_t)io->length && (layer->is_disk || file_check_size (layer->file) == 0);
+  return n == (ssize_t)io->length && (layer->is_disk || file_check_after_read (layer->file) == 0);
 }
 
 int
