@@ -221,7 +221,7 @@ read_page (struct dm_sum *s, uint64_t index)
 
   page->reading = true;
   FOR_EACH_COPY (i, sum_usable (s) != 0 ? sum_usable (s) : s->current)
-    if (!page->cached || !(s->current & 1UL << i) ||
+    if (!page->cached || !(s->current & 1UL << i) || s->copies[i].unproven ||
         sum_io (s, i, DM_IO_READ, sum_page_at (index), 1, data) != 0)
       m.unread |= 1UL << i;
     else
@@ -279,6 +279,25 @@ unlist (struct dm_sum *s, uint64_t index)
   }
   sum_report_lost (s, index * SUM_PER_PAGE);
   sum_list (s, index, SUM_PAGE_UNKNOWN);
+}
+
+void
+sum_keep_only_cached (struct dm_sum *s)
+{
+  for (uint64_t index = 0; index < sum_pages (s->blocks); index++) {
+    if (sum_listed (s, index) != SUM_PAGE_STORED)
+      continue;
+    struct sum_page *page = find (s, index);
+
+    if (page != NULL && !page->reading) {
+      page->is_new = true;
+      sum_set_dirty (s, page);
+      continue;
+    }
+    if (page != NULL)
+      sum_uncache (s, page);
+    unlist (s, index);
+  }
 }
 
 struct sum_page *

@@ -10,7 +10,8 @@
  * and its header.
  *
  * The last copies that are up to date are never dropped (E5).  If they fail they are tried again,
- * and are still read, also to fill another copy.
+ * and are still read, also to fill another copy.  A device that is opened again may have been
+ * restored from an image meanwhile, so such a copy has to show the header that it was last given.
  */
 
 #include <config.h>
@@ -238,16 +239,18 @@ find_displaced (struct dm_sum *s)
  */
 
 /* Old pages do no harm, as the directory does not list them.  Without the magic, a file that has
- * grown in an upgrade would be taken for somebody else's.
+ * grown in an upgrade would be taken for somebody else's.  The random token distinguishes this
+ * header from one that was erased earlier.
  */
 void
 sum_erase_headers (struct dm_sum *s, unsigned long copies)
 {
-  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, 1);
+  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, SUM_MAX_COPIES);
+  const struct sum_header erased = { .token = sum_random () };
 
-  sum_encode_header (sum_transfer_page (t, 0), dm_log_uuid (s->log), &(struct sum_header){ 0 });
-  sum_transfer_add (s, t, copies, SUM_HEADER, 0, 1);
-  sum_transfer_run (s, t);
+  FOR_EACH_COPY (i, copies)
+    sum_encode_header (sum_transfer_page (t, i), dm_log_uuid (s->log), &erased);
+  sum_send_headers (s, t, copies);
 }
 
 /* The pages of the journal's room up to the hole in which it ends; all, if that is not known. */
@@ -292,6 +295,7 @@ static void
 begin_copy (struct dm_sum *s, unsigned int copy)
 {
   s->copies[copy].base = 1;
+  s->copies[copy].unproven = false;
   if (!prepare (s, copy))
     return;
   s->written |= 1UL << copy;
@@ -373,7 +377,64 @@ fill_copy (struct dm_sum *s, unsigned int copy)
  * Maintenance
  */
 
-/* All copies that are up to date have failed: use those again that can be opened. */
+/* Set *HASH to that of the header on the medium, or to 0 if that is a bad sector.  False if the
+ * copy cannot be read at all.
+ */
+static bool
+hash_header (struct dm_sum *s, unsigned int copy, uint64_t *hash)
+{
+  unsigned char page[SUM_PAGE];
+
+  sum_drop_cache (s, copy, SUM_HEADER, 1);
+  for (unsigned int tries = 0; tries < 2; tries++) { /* a passing error may end between the reads */
+    if (sum_io (s, copy, DM_IO_READ, SUM_HEADER, 1, page) == 0) {
+      *hash = sum_hash (page, SUM_RECORD, 0);
+      return true;
+    }
+    sum_drop_cache (s, copy, sum_directory_at (0), 1);
+    if (sum_io (s, copy, DM_IO_READ, sum_directory_at (0), 1, page) != 0)
+      return false;
+  }
+  *hash = 0;
+  return true;
+}
+
+/* Open a copy that has failed.  True if it can be used again.  With its last header it has the
+ * tables of the last sync, and all later changes are still in memory.  Without that header nothing
+ * in it is believed: it is dropped, or if it is the only one, written again from memory.
+ */
+static bool
+take_back (struct dm_sum *s, unsigned int copy)
+{
+  struct sum_copy *c = &s->copies[copy];
+  uint64_t header;
+
+  c->unproven = true;
+  if (window_is_stale (c->region.bdev)) /* it can be read again only after a flush has failed */
+    sum_io (s, copy, DM_IO_FLUSH, 0, 0, NULL);
+  const bool is_prepared = prepare (s, copy);
+
+  if (!(s->current & 1UL << copy) || !hash_header (s, copy, &header))
+    return false;
+  c->unproven = header != c->known_header && header != c->sent_header;
+  if (!is_prepared)
+    return false;
+  if (c->unproven && s->current != 1UL << copy) {
+    sum_drop_copies (s, 1UL << copy);
+    return false;
+  }
+  if (c->unproven) {
+    sum_report_damage (s, copy);
+    sum_keep_only_cached (s);
+    sum_directory_renew (s, false);
+    sum_forget_reservations (s);
+  }
+  c->known_header = c->sent_header = header;
+  c->unproven = false;
+  return true;
+}
+
+/* All copies that are up to date have failed: use those again that can be taken back. */
 static void
 revive (struct dm_sum *s)
 {
@@ -385,7 +446,7 @@ revive (struct dm_sum *s)
   FOR_EACH_COPY (i, s->failing & ~sum_follow_log (s)) {
     if (s->copies[i].retry_at != 0) /* else it has only waited for its copy of the log */
       s->retry_at = clock_now () + RETRY_NSEC;
-    if (s->copies[i].users == 0 && prepare (s, i))
+    if (s->copies[i].users == 0 && take_back (s, i))
       revived |= 1UL << i;
   }
   s->failing &= ~revived;

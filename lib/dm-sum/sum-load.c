@@ -39,8 +39,10 @@ read_header (struct dm_sum *s, struct found *f, unsigned int copy)
     sum_fail_copy (s, copy, error);
   if (r < 0 || sum_io (s, copy, DM_IO_READ, SUM_HEADER, 1, page) != 0)
     f->unread |= r != -ENOTSUP ? f->in_use & 1UL << copy : 0;
-  else if (sum_decode_header (page, dm_log_uuid (s->log), &f->headers[copy]))
+  else if (sum_decode_header (page, dm_log_uuid (s->log), &f->headers[copy])) {
     f->valid |= 1UL << copy;
+    s->copies[copy].known_header = s->copies[copy].sent_header = sum_hash (page, SUM_RECORD, 0);
+  }
 }
 
 /* Read the headers of the copies whose copies of the log are IN_USE, or of the other copies. */

@@ -74,6 +74,10 @@ struct sum_copy {
   bool reported;           /* its failure was reported, and it has not been up to date since */
   bool reported_damage;    /* its damage was reported, and has not been repaired since */
 
+  /* Hashes of the header that it was last known to have, and of the last that was sent to it. */
+  uint64_t known_header, sent_header;
+  bool unproven; /* it was opened again, and is not read until it has shown one of these */
+
   bool journal_busy;        /* a thread is writing its journal */
   uint64_t journal_version; /* the version of the journal that it has */
   uint64_t journal_at;      /* the first record of which it lacks something */
@@ -382,6 +386,8 @@ extern void sum_end_pending (struct dm_sum *s);
 extern void sum_write_dirty (struct dm_sum *s);
 extern void sum_end_writing (struct dm_sum *s, bool durable);
 extern void sum_forget_pages (struct dm_sum *s);
+/* No copy has the table any more: the cached pages have to be written, and the others are lost. */
+extern void sum_keep_only_cached (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
  * sum-journal.c
@@ -487,6 +493,8 @@ extern void sum_suspects_free (struct dm_sum *s);
  * sum-sync.c.  With maintenance; I/O.  They return false if no copy could be written.
  */
 
+/* Write each of COPIES its header: copy i gets page i of T, which is freed. */
+extern void sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies);
 /* Only the pages and the directory. */
 extern bool sum_sync_tables (struct dm_sum *s);
 /* The headers, too, with a new token if NEW_TOKEN is set: the caller gives that to the log. */

@@ -87,11 +87,22 @@ sum_sync_tables (struct dm_sum *s)
   return conclude (s);
 }
 
+void
+sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies)
+{
+  FOR_EACH_COPY (i, copies) {
+    s->copies[i].sent_header = sum_hash (sum_transfer_page (t, i), SUM_RECORD, 0);
+    sum_transfer_add (s, t, 1UL << i, SUM_HEADER, i, 1);
+  }
+  sum_transfer_run (s, t);
+  FOR_EACH_COPY (i, copies & ~s->failing)
+    s->copies[i].known_header = s->copies[i].sent_header;
+}
+
 static void
 write_headers (struct dm_sum *s, struct sum_header header)
 {
   struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, SUM_MAX_COPIES);
-  size_t n = 0;
 
   sum_follow_log (s);
   header.token = s->token;
@@ -101,10 +112,9 @@ write_headers (struct dm_sum *s, struct sum_header header)
     header.base = s->copies[i].base;
     header.cache =
       s->lead & 1UL << i && s->journal.live && !sum_memory_leads (s) ? s->copies[i].cache : 0;
-    sum_encode_header (sum_transfer_page (t, n), dm_log_uuid (s->log), &header);
-    sum_transfer_add (s, t, 1UL << i, SUM_HEADER, n++, 1);
+    sum_encode_header (sum_transfer_page (t, i), dm_log_uuid (s->log), &header);
   }
-  sum_transfer_run (s, t);
+  sum_send_headers (s, t, sum_usable (s));
 }
 
 /* Writes that the legs have not flushed stay in the journal, so that a replay knows them, unless

@@ -218,6 +218,98 @@ test_one_truncated (void)
   sums_close (f);
 }
 
+/* Write to each page of the table.  Then all copies fail, and the first returns as it was before.
+ */
+static void
+restore_first (struct sums *f)
+{
+  const size_t size = PAGE_AT (BLOCKS / SPAN);
+  g_autofree void *image = g_memdup2 (mock_data (f->devices[0]), size);
+
+  for (uint64_t at = 0; at < BLOCKS; at += SPAN)
+    g_assert_true (sums_write (f, at, 1));
+  sums_clean (f);
+  g_assert_true (sums_write (f, 1, 1));
+  for (unsigned int i = 0; i < f->n; i++)
+    fail (f->devices[i], MOCK_ANY, 0, 0);
+  g_assert_false (sums_flush (f));
+  mock_set (f->devices[0], 0, image, size);
+  mock_clear_faults (f->devices[0]);
+}
+
+static void
+check_none_is_old (struct sums *f)
+{
+  for (uint64_t i = 0; i < BLOCKS; i++) {
+    const struct dm_sum_entry entry = sums_entry (f, i);
+
+    if (i < SPAN || entry.trust != DM_SUM_UNKNOWN)
+      g_assert_cmphex (entry.sum, ==, f->model[i].sum);
+  }
+}
+
+/* What is in memory is kept, and the rest is said to be missing. */
+static void
+test_last_restored (void)
+{
+  struct sums *f = make_full (1);
+
+  restore_first (f);
+  await_copies (f, 1);
+  g_assert_true (sums_flush (f));
+  check_none_is_old (f);
+  g_assert_cmpuint (log_lines_count ("*damaged in all*"), ==, 1);
+  g_assert_cmpuint (sums_status (f).filled, <, BLOCKS);
+  sums_restart (f, 1);
+  check_none_is_old (f);
+  sums_close (f);
+}
+
+/* The directory of the image says that all blocks are zero, and memory has the whole table. */
+static void
+test_directory_restored (void)
+{
+  struct sums *f = sums_make (1, DM_SUM_CACHE);
+
+  restore_first (f);
+  await_copies (f, 1);
+  sums_clean (f);
+  sums_restart (f, 1);
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* Nothing is lost, although the restored copy is the first to work again. */
+static void
+test_one_restored (void)
+{
+  struct sums *f = make_full (2);
+
+  restore_first (f);
+  g_usleep (2UL * G_USEC_PER_SEC);
+  sums_tend (f);
+  mock_clear_faults (f->devices[1]);
+  await_copies (f, 2);
+  sums_clean (f);
+  check_alone (f, 0, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* A header that cannot be read proves nothing, but does not stop writes for ever. */
+static void
+test_last_has_bad_header (void)
+{
+  const struct mock_fault bad = { MOCK_READ, 0, SECTOR, .until_written = true, .error = EIO };
+  struct sums *f = make_full (1);
+
+  restore_first (f);
+  mock_fault (f->devices[0], &bad);
+  await_copies (f, 1);
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  check_none_is_old (f);
+  sums_close (f);
+}
+
 static bool
 is_flushed (struct block_device *bdev)
 {
@@ -486,6 +578,10 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/last-deleted", test_last_deleted);
   g_test_add_func ("/sums/last-truncated", test_last_truncated);
   g_test_add_func ("/sums/one-truncated", test_one_truncated);
+  g_test_add_func ("/sums/last-restored", test_last_restored);
+  g_test_add_func ("/sums/directory-restored", test_directory_restored);
+  g_test_add_func ("/sums/one-restored", test_one_restored);
+  g_test_add_func ("/sums/last-has-bad-header", test_last_has_bad_header);
   g_test_add_func ("/sums/idle-is-flushed", test_idle_is_flushed);
   g_test_add_data_func ("/sums/one-fails/lead", GUINT_TO_POINTER (0), test_one_fails);
   g_test_add_data_func ("/sums/one-fails/other", GUINT_TO_POINTER (1), test_one_fails);
