@@ -280,7 +280,7 @@ dmio_after_fork (void)
   if (dmio.socket != NULL)
     r = control_start (dmio.socket, dmio.volume, &dmio.control);
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
-    r = -shutdown_prepare (clients_exist, end_volume);
+    r = -shutdown_prepare (end_volume);
   if (r < 0)
     report_error ("cannot start a thread: %s", strerror (-r));
   return r < 0 ? -1 : 0;
@@ -333,6 +333,12 @@ dmio_open (int readonly)
     report_error ("no memory for another client");
     return NULL;
   }
+  const int err = shutdown_add_client ();
+  if (err != 0) {
+    report_error ("cannot start a thread for another client: %s; raise the limit of tasks", g_strerror (err));
+    free (client);
+    return NULL;
+  }
   shutdown_enter ();
   dm_mirror_client_init_born (dmio.mirror, client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
   shutdown_leave (true);
@@ -348,6 +354,7 @@ dmio_close (void *handle)
   dm_mirror_client_end (dmio.mirror, handle);
   shutdown_leave (true);
   clients_remove (handle);
+  shutdown_remove_client ();
   malloc_trim (0);
 }
 

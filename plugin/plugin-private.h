@@ -28,9 +28,13 @@ extern struct client peer_describe (void);
  * with ESHUTDOWN after SIGTERM, and run until the clients leave.
  */
 
-/* For .after_fork.  If the process is told to end while HAS_CLIENTS is true, END is called once no
+/* For .after_fork.  If the process is told to end while it has clients, END is called once no
  * request is under way, and the process ends.  Returns 0 or an errno. */
-extern int shutdown_prepare (bool (*has_clients) (void), void (*end) (void));
+extern int shutdown_prepare (void (*end) (void));
+
+/* For .open and .close.  The first returns 0 or an errno. */
+extern int shutdown_add_client (void);
+extern void shutdown_remove_client (void);
 
 /* For .cleanup: nbdkit ends by itself.  Does not return if that shutdown has begun. */
 extern void shutdown_cancel (void);

@@ -18,7 +18,6 @@
 #include "block-device/watcher.h"
 #include "plugin-private.h"
 #include "request/request.h"
-#include "text/log.h"
 
 #define PAUSE_USEC 20000
 
@@ -28,17 +27,24 @@ enum stage { SERVING, ENDING, CANCELLED };
 
 static struct {
   bool is_prepared;
-  bool (*has_clients) (void);
   void (*end) (void);
   struct sigaction nbdkit; /* nbdkit's own action for these signals */
   struct pollfd signalled; /* an eventfd */
   struct watcher *watcher;
   struct watch watch;
-  enum stage stage;        /* atomic */
-  unsigned int active;     /* atomic: requests under way */
-  pthread_mutex_t turn;    /* spaces out the replies to clients that have gone; a leaf */
-  pthread_mutex_t passing; /* held over nbdkit's handler, whose pipe is closed at cleanup */
-} state = { .turn = PTHREAD_MUTEX_INITIALIZER, .passing = PTHREAD_MUTEX_INITIALIZER };
+  enum stage stage;     /* atomic */
+  unsigned int active;  /* atomic: requests under way */
+  pthread_mutex_t turn; /* spaces out the replies to clients that have gone; a leaf */
+
+  /* Owns the rest.  It is held over nbdkit's handler, whose pipe is closed at cleanup. */
+  pthread_mutex_t passing;
+  pthread_cond_t changed; /* the stage or the number of clients */
+  unsigned int clients;
+  pthread_t ender;
+  bool ender_waits, ender_is_joinable;
+} state = { .turn = PTHREAD_MUTEX_INITIALIZER,
+            .passing = PTHREAD_MUTEX_INITIALIZER,
+            .changed = PTHREAD_COND_INITIALIZER };
 
 static __thread bool has_stopped_waiting;
 
@@ -73,9 +79,18 @@ on_signal (int number)
   errno = err;
 }
 
+/* This thread exists while there are clients, since none may be available when the signal comes. */
 static void *
-end_process (void *unused)
+await_end (void *unused)
 {
+  pthread_mutex_lock (&state.passing);
+  while (state.clients > 0 && !is_ending ())
+    pthread_cond_wait (&state.changed, &state.passing);
+  const bool ends = is_ending ();
+  state.ender_waits = ends;
+  pthread_mutex_unlock (&state.passing);
+  if (!ends)
+    return NULL;
   while (__atomic_load_n (&state.active, __ATOMIC_SEQ_CST) > 0)
     g_usleep (PAUSE_USEC / 10);
   state.end ();
@@ -86,28 +101,47 @@ end_process (void *unused)
 static void
 take_signal (void *unused)
 {
-  pthread_t thread;
-
-  if (!state.has_clients () || !begin_stage (ENDING)) {
+  if (state.clients > 0 && begin_stage (ENDING))
+    pthread_cond_signal (&state.changed);
+  else
     state.nbdkit.sa_handler (SIGTERM);
-    return;
-  }
-
-  const int err = create_thread (&thread, end_process, NULL);
-  if (err == 0)
-    return;
-  report_error ("cannot start a thread to stop in order: %s; the next start recovers as after a "
-                "crash",
-                g_strerror (err));
-  _exit (EXIT_FAILURE);
 }
 
 int
-shutdown_prepare (bool (*has_clients) (void), void (*end) (void))
+shutdown_add_client (void)
+{
+  int err = 0;
+
+  if (!state.is_prepared)
+    return 0;
+  pthread_mutex_lock (&state.passing);
+  if (!state.ender_waits) {
+    if (state.ender_is_joinable)
+      pthread_join (state.ender, NULL);
+    err = create_thread (&state.ender, await_end, NULL);
+    state.ender_waits = state.ender_is_joinable = err == 0;
+  }
+  state.clients += err == 0;
+  pthread_mutex_unlock (&state.passing);
+  return err;
+}
+
+void
+shutdown_remove_client (void)
+{
+  if (!state.is_prepared)
+    return;
+  pthread_mutex_lock (&state.passing);
+  if (--state.clients == 0)
+    pthread_cond_signal (&state.changed);
+  pthread_mutex_unlock (&state.passing);
+}
+
+int
+shutdown_prepare (void (*end) (void))
 {
   const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
 
-  state.has_clients = has_clients;
   state.end = end;
   sigaction (SIGTERM, NULL, &state.nbdkit);
   if (state.nbdkit.sa_handler == SIG_DFL || state.nbdkit.sa_handler == SIG_IGN)
@@ -138,9 +172,14 @@ shutdown_cancel (void)
   begin_stage (CANCELLED);
   if (state.watcher != NULL)
     watcher_remove (state.watcher, &state.watch);
+  state.clients = 0; /* nbdkit does not close those that are left */
+  pthread_cond_signal (&state.changed);
   pthread_mutex_unlock (&state.passing);
   if (is_ending ())
     await_exit ();
+  if (state.ender_is_joinable)
+    pthread_join (state.ender, NULL);
+  state.ender_is_joinable = false;
   watcher_put (g_steal_pointer (&state.watcher));
 }
 

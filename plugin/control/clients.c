@@ -62,17 +62,6 @@ clients_remove_all (void)
   pthread_mutex_unlock (&lock);
 }
 
-bool
-clients_exist (void)
-{
-  pthread_mutex_lock (&lock);
-
-  const bool any = connections.length > 0;
-
-  pthread_mutex_unlock (&lock);
-  return any;
-}
-
 /* Returns 0 unless FIRST is the oldest connection of its client. */
 static unsigned int
 count_connections (const struct connection *first)

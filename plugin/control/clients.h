@@ -24,7 +24,6 @@ struct client {
 extern void clients_add (void *handle, const struct client *client);
 extern void clients_remove (void *handle);
 extern void clients_remove_all (void);
-extern bool clients_exist (void);
 
 /* A list, floating, with one object for each process or host but the process EXCEPT. */
 extern GVariant *clients_as_variant (pid_t except);
