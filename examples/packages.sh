@@ -35,7 +35,7 @@ packages_fuzz=(clang-19 git libclang-rt-19-dev llvm-19)
 # Also needed by the long run.
 # shellcheck disable=SC2034
 packages_long=(build-essential curl debhelper debootstrap fio libvirt-clients lintian nbd-client
-               prometheus systemd valgrind btrfs-progs)
+               prometheus systemd valgrind btrfs-progs xfsprogs)
 
 # Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034

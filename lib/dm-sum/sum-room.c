@@ -139,12 +139,12 @@ struct reservation {
   uint64_t first, n;
 };
 
-/* A plain NBD server may store zeroes without taking room for them, so it gets them as data. */
+/* A server may store zeroes without keeping room for them, so it gets them as data. */
 static struct sum_transfer *
 new_zeroing (const struct dm_sum *s, unsigned long copies, uint64_t n)
 {
   FOR_EACH_COPY (i, copies)
-    if (bdev_whole (s->copies[i].region.bdev)->zeroes_may_fill) {
+    if (bdev_is_on_server (s->copies[i].region.bdev)) {
       struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
 
       memset (sum_transfer_page (t, 0), 0, n * SUM_PAGE);

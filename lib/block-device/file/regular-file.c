@@ -28,6 +28,7 @@
 #include "block-device/file/file-bdev.h"
 
 #define ZFS_SUPER_MAGIC 0x2fc12fc1
+#define NEARLY_FULL (UINT64_C (256) << 20)
 
 static uint64_t
 count_bytes (const struct iovec *iov, int iovcnt)
@@ -207,6 +208,18 @@ file_punch (struct block_device *bdev, uint64_t offset, uint64_t length)
   return r;
 }
 
+/* XFS zeroes a range by freeing it and allocating it again.  When it is nearly full, the second step can fail, and a
+ * range that had its room has lost it (E10).
+ */
+static bool
+may_lose_room (int fd, uint64_t length)
+{
+  struct statfs fs;
+
+  return fstatfs (fd, &fs) == 0 && (unsigned long) fs.f_type == XFS_SUPER_MAGIC &&
+    fs.f_bavail * fs.f_frsize < length + NEARLY_FULL;
+}
+
 static int
 file_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
 {
@@ -215,6 +228,8 @@ file_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
 
   if (r < 0)
     return r;
+  if (may_lose_room (f->fd, length))
+    return -EOPNOTSUPP;
   r = fd_allocate (f->fd, FALLOC_FL_ZERO_RANGE, offset, length);
   known_data_forget (&f->known, offset, length);
   return r;
