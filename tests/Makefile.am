@@ -15,6 +15,7 @@ unit_tests = \
 	unit/test-buffers \
 	unit/test-cache \
 	unit/test-damage \
+	unit/test-hangs \
 	unit/test-control \
 	unit/test-direct \
 	unit/test-direct-open \
@@ -161,6 +162,7 @@ plugin_tests = \
 	plugin/test-completion.sh \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
+	space/test-xfs.sh \
 	space/test-files.sh \
 	space/test-machines.sh \
 	space/test-upgrade.sh \
@@ -172,6 +174,7 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
+	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \
@@ -359,6 +362,7 @@ long_tests += \
 	crash/test-life.sh \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
+	space/test-xfs.sh \
 	names/test-cluster-many.sh \
 	nbd/test-far-compare.sh \
 	names/test-clones.sh \

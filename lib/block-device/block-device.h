@@ -97,6 +97,8 @@ struct bdev_silence {
   uint64_t timeout;             /* its own, or else the one that was given */
   bool is_busy;                 /* anything is under way, or was left behind and has not ended */
   bool neighbour_hangs;         /* it, or another on its disk or file system, is beyond its timeout */
+  uint64_t medium;              /* tells that disk or file system from others */
+  uint64_t medium_age;          /* the highest age of the devices there */
 };
 
 /* The operations of a kind of device.  Offsets and lengths are in bytes and inside the device.

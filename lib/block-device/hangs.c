@@ -25,6 +25,15 @@ stall_of (const struct hang_watch *watch, struct block_device *bdev)
   return bdev->ops->silence (bdev, watch->timeout);
 }
 
+/* An idle device shows nothing of its own, so its neighbours speak for it.  But not for one on the
+ * medium of the device that is JUDGED: there, only its own requests tell the two apart.
+ */
+static uint64_t
+age_beside (const struct bdev_silence *s, const struct bdev_silence *judged)
+{
+  return s->medium == judged->medium ? s->age : MAX (s->age, s->medium_age);
+}
+
 /* The complete devices that have stalled for less than half as long as device I. */
 static unsigned long
 find_answering (const struct hang_group *group, const struct bdev_silence *stalls, unsigned int i)
@@ -33,7 +42,8 @@ find_answering (const struct hang_group *group, const struct bdev_silence *stall
 
   for (unsigned int k = 0; k < DM_IO_MAX_REGIONS; k++)
     if (group->whole & 1UL << k && group->bdevs[k] != NULL && !bdev_is_away (group->bdevs[k]) &&
-        !bdev_is_given_up (group->bdevs[k]) && stalls[k].age < stalls[i].age / 2)
+        !bdev_is_given_up (group->bdevs[k]) &&
+        age_beside (&stalls[k], &stalls[i]) < stalls[i].age / 2)
       found |= 1UL << k;
   return found;
 }

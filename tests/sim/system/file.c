@@ -393,11 +393,13 @@ timeout_stall_time (struct block_device *bdev, uint64_t timeout)
 {
   const struct file *f = file_of (bdev);
   struct bdev_silence s = { age_of (f), unexcused_of (f), f->timeout != 0 ? f->timeout : timeout,
-                            .is_busy = f->errands != NULL };
+                            .is_busy = f->errands != NULL, .medium = (uintptr_t)f->medium->drive };
 
   for (const struct file *other = files; other != NULL; other = other->next)
-    s.neighbour_hangs |= other->process == f->process && other->medium->drive == f->medium->drive &&
-                         other->errands != NULL && unexcused_of (other) >= s.timeout;
+    if (other->process == f->process && other->medium->drive == f->medium->drive) {
+      s.neighbour_hangs |= other->errands != NULL && unexcused_of (other) >= s.timeout;
+      s.medium_age = MAX (s.medium_age, age_of (other));
+    }
   return s;
 }
 

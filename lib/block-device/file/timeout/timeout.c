@@ -305,6 +305,13 @@ oldest (const struct timeout_layer *layer, bool takes_long, uint64_t now)
 /* The stall time is the age of the oldest running request.  But a flush of gigabytes is no stall
  * while the medium takes data, so a long request counts only from the last progress on (P1).
  */
+static uint64_t
+stalled_since (const struct timeout_layer *layer, uint64_t now)
+{
+  return MIN (oldest (layer, false, now),
+              MAX (oldest (layer, true, now), MIN (layer->worked_at, now)));
+}
+
 struct bdev_silence
 timeout_stall_time (struct block_device *bdev, uint64_t timeout)
 {
@@ -319,12 +326,12 @@ timeout_stall_time (struct block_device *bdev, uint64_t timeout)
       layer->worked_at = now;
     pthread_mutex_lock (&timeout_lock);
   }
-  const uint64_t of_short = oldest (layer, false, now), of_long = oldest (layer, true, now);
-  const uint64_t since = MIN (of_short, MAX (of_long, layer->worked_at));
+  const uint64_t since = stalled_since (layer, now);
   struct bdev_silence s = { .age = now - since,
                             .unexcused = now - MAX (since, layer->excused_at),
                             .timeout = layer->timeout != 0 ? layer->timeout : timeout,
-                            .is_busy = is_busy (layer) };
+                            .is_busy = is_busy (layer),
+                            .medium = layer->medium };
 
   layer->hangs = s.unexcused >= s.timeout;
   layer->is_stalled = s.age >= NSEC_PER_SEC;
@@ -332,8 +339,10 @@ timeout_stall_time (struct block_device *bdev, uint64_t timeout)
     timeout_closer_start ();
   s.neighbour_hangs = timeout_neighbour_hangs (layer);
   for (struct timeout_layer *other = layers; other != NULL; other = other->next)
-    if (other->medium == layer->medium)
+    if (other->medium == layer->medium) {
       __atomic_store_n (&other->neighbour_hangs, s.neighbour_hangs, __ATOMIC_RELAXED);
+      s.medium_age = MAX (s.medium_age, now - stalled_since (other, now));
+    }
   pthread_mutex_unlock (&timeout_lock);
   return s;
 }
