@@ -147,6 +147,20 @@ note_doubt (struct dm_mirror *m, const struct leg_failure *f)
     }
 }
 
+/* LEGS are not in sync, or are about to leave.  A connection that ends loses no cache. */
+static void
+note_failed_flush (struct dm_mirror *m, const struct leg_failure *f, unsigned long legs)
+{
+  struct members *ms = m->members;
+
+  STORE (ms->failed_flush, ms->failed_flush | legs);
+  FOR_EACH_LEG (i, legs)
+    if (!bdev_is_away (members_bdev (m, i)) && f->errors[i] != ENOTCONN &&
+        f->errors[i] != ETIMEDOUT && f->errors[i] != ESHUTDOWN &&
+        (f->op == DM_IO_FLUSH || f->errors[i] == EIO))
+      STORE (ms->refused_flush, ms->refused_flush | 1UL << i);
+}
+
 /*----------------------------------------------------------------------
  * Requests that fail
  */
@@ -216,8 +230,7 @@ members_drop (struct dm_mirror *m, const struct leg_failure *f)
   const unsigned long dropped = choose_dropped (m, f);
   /* Of those that stay in sync, choose_dropped has noted what may have lost writes. */
   if (f->op == DM_IO_FLUSH || f->fua)
-    STORE (m->members->failed_flush,
-           m->members->failed_flush | (f->legs & (dropped | ~members_in_sync (m))));
+    note_failed_flush (m, f, f->legs & (dropped | ~members_in_sync (m)));
   FOR_EACH_LEG (i, dropped) {
     g_autofree char *reason =
       bdev_is_pulled (members_bdev (m, i)) ?
@@ -400,10 +413,11 @@ compare_caches (const struct dm_mirror *m, unsigned int leg, bool same)
   return members_bdev (m, leg)->leg_server != NULL && cache != 0 && (cache == known.cache) == same;
 }
 
+/* A server whose flush fails takes another cache id, but only a new connection shows that. */
 bool
 members_has_same_cache (const struct dm_mirror *m, unsigned int leg)
 {
-  return compare_caches (m, leg, true);
+  return !(LOAD (m->members->refused_flush) & 1UL << leg) && compare_caches (m, leg, true);
 }
 
 bool
@@ -589,6 +603,7 @@ members_end_rewrite (struct dm_mirror *m, unsigned long legs, unsigned int losse
   if (done) {
     STORE (ms->unflushed, ms->unflushed & ~legs);
     STORE (ms->failed_flush, ms->failed_flush & ~legs);
+    STORE (ms->refused_flush, ms->refused_flush & ~legs);
   }
   else
     members_copy_again (m);

@@ -81,7 +81,8 @@ struct members {
   unsigned long all, in_sync, recovering, unflushed, in_doubt, write_mostly;
   unsigned long suspect; /* not owned by lock */
   unsigned long stale_cache, failed_flush, kept_cache, lost_cache;
-  unsigned long partial; /* recovering legs on which only chunks in doubt are out of sync */
+  unsigned long refused_flush; /* of failed_flush: not just because the connection ended */
+  unsigned long partial;       /* recovering legs on which only chunks in doubt are out of sync */
   unsigned int num_legs, partial_changes;
   unsigned int losses, losses_notified; /* the count, and the last that a client was notified of */
   unsigned int differences;

@@ -539,7 +539,7 @@ members_free_slot (struct dm_mirror *m, unsigned int slot)
   struct members *ms = members_admit (m);
   unsigned long *const sets[] = { &ms->removed,      &ms->write_mostly, &ms->stale_cache,
                                   &ms->failed_flush, &ms->kept_cache,   &ms->lost_cache,
-                                  &ms->unverified,   &ms->absent_peers };
+                                  &ms->unverified,   &ms->absent_peers, &ms->refused_flush };
   struct leg *l = &ms->legs[slot];
 
   for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)

@@ -109,6 +109,7 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   STORE (ms->recovering, with (ms->recovering, leg, state == DM_MIRROR_RECOVERING));
   const unsigned long proved = state == DM_MIRROR_IN_SYNC ? 1UL << leg : 0;
   STORE (ms->failed_flush, (ms->failed_flush | (ms->unflushed & 1UL << leg)) & ~proved);
+  STORE (ms->refused_flush, (ms->refused_flush | (ms->unflushed & 1UL << leg)) & ~proved);
   STORE (ms->stale_cache, ms->stale_cache & ~proved);
   STORE (ms->unflushed, with (ms->unflushed, leg, false));
   if (is_written (l->state))
