@@ -117,9 +117,9 @@ replay_change (struct dm_sum *s, const struct sum_change *change)
 {
   struct sum_change limited = *change;
 
-  if (change->unflushed && s->defers)
+  if (change->unflushed) /* a failed flush of this server can still lose it */
     sum_suspects_add_change (s, change);
-  else if (change->unflushed)
+  if (change->unflushed && !s->defers)
     limited.run.trust = MIN (limited.run.trust, DM_SUM_EARLIER);
   if (change->synced && s->defers)
     return;
