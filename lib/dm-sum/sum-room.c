@@ -301,15 +301,23 @@ set_unstored (struct dm_sum *s, struct sum_page *page, bool unstored)
   page->unstored = unstored;
 }
 
-/* The page may belong to a write that is refused, and then is not needed.  So it is tried twice.
- * After that, one copy with room is better than none, and the full copies fail.
+static unsigned int
+most_unstored (const struct dm_sum *s)
+{
+  return s->max_pages / UNSTORED_PART + 1;
+}
+
+/* The page may belong to a write that is refused, and then is not needed.  So it is tried twice, if
+ * it can wait in memory.  After that, one copy with room is better than none, and the full copies
+ * fail.
  */
 void
 sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)
 {
   const bool is_needed = page->unstored && listing_without (page) == SUM_PAGE_UNKNOWN;
+  const bool may_wait = !is_needed && (page->unstored || s->num_unstored < most_unstored (s));
   const bool unstored =
-    page->is_new && full & sum_usable (s) && !(is_needed && sum_usable (s) & ~full);
+    page->is_new && full & sum_usable (s) && (may_wait || !(sum_usable (s) & ~full));
 
   set_unstored (s, page, unstored);
   s->lacks_room = s->lacks_room || (unstored && is_needed);
@@ -360,7 +368,7 @@ sum_limit_unstored (struct dm_sum *s)
       continue;
 
     const enum sum_listing listing = listing_without (page);
-    if (listing == SUM_PAGE_UNKNOWN && s->num_unstored <= s->max_pages / UNSTORED_PART + 1)
+    if (listing == SUM_PAGE_UNKNOWN && s->num_unstored <= most_unstored (s))
       continue;
     if (listing == SUM_PAGE_UNKNOWN)
       note_dropped (s);
