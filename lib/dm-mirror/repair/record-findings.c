@@ -259,7 +259,9 @@ findings_report_lost (const struct comparison *s, const struct finding *f)
 }
 
 /* If only legs that have kept their caches over the crash had the other data, that may have been an
- * acknowledged write (E2), unless the journal has all writes.
+ * acknowledged write (E2), unless the journal has all writes.  If another such leg has the data of
+ * the checksum, the write was in flight or that leg has lost it, so only the range is reported
+ * (E8).
  */
 void
 findings_note_overruled (const struct comparison *s, const struct finding *f)
@@ -270,7 +272,8 @@ findings_note_overruled (const struct comparison *s, const struct finding *f)
   if (f->wrong & kept && !(f->right & s->legs & kept) &&
       !(f->verdict == VERDICT_PROVED && dm_sum_was_kept (m->sums)))
     members_note_undone (m, FIRST (f->wrong & kept), f->sector);
-  else if (f->verdict == VERDICT_PROVED && !(f->right & s->legs))
+  else if (f->verdict == VERDICT_PROVED &&
+           (!(f->right & s->legs) || (f->wrong & kept && !dm_sum_was_kept (m->sums))))
     members_notify (m, FIRST (f->wrong), NOTICE_DATA_CHOSEN,
                     ": %" PRIu64 " bytes at offset %" PRIu64
                     " were damaged, or of a write that was not flushed; "
