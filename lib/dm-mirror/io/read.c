@@ -170,8 +170,18 @@ sum_differences (struct dm_mirror *m, unsigned int all, sector_t sector, sector_
   return sum;
 }
 
+/* A read-only volume resyncs no leg (M4), so a leg that is out of sync is never read in part.  But
+ * a comparison takes the blocks from it that match their checksums.
+ */
 static bool
-read_reconciled (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
+read_from_stale (struct dm_mirror *m, void *data, sector_t sector, sector_t count)
+{
+  return m->options.read_only && members_in_sync (m) != members_all (m) &&
+         repair_read (m, data, sector, count, false) == 0;
+}
+
+static bool
+read_reconciled (struct dm_mirror *m, void *data, sector_t sector, sector_t count, bool verified,
                  struct dm_io_result *results)
 {
   memset (results, 0, dm_mirror_num_legs (m) * sizeof results[0]);
@@ -180,7 +190,8 @@ read_reconciled (struct dm_mirror *m, void *data, sector_t sector, sector_t coun
     return false;
   range_wait (m->ranges, sector, count);
 
-  const bool ok = read_parts (m, data, sector, count, results);
+  const bool ok = read_parts (m, data, sector, count, results) ||
+                  (verified && read_from_stale (m, data, sector, count));
   if (m->has_majority) /* a write that has come between may never reach the quorum */
     range_wait (m->ranges, sector, count);
   return ok;
@@ -196,7 +207,7 @@ read_settled (struct dm_mirror *m, void *data, sector_t sector, sector_t count, 
   for (;;) {
     const unsigned int all = members_differences (m);
     const unsigned int before = sum_differences (m, all, sector, count);
-    const bool ok = read_reconciled (m, data, sector, count, results) &&
+    const bool ok = read_reconciled (m, data, sector, count, verified, results) &&
                     (!verified || verify (m, data, sector, count));
     const unsigned int now = members_differences (m);
 
