@@ -601,6 +601,19 @@ one_copy_with_room_keeps_checksums (void)
   history_finish ();
 }
 
+/* More pages find no room on one copy than may wait in memory. */
+static void
+one_full_copy_costs_no_checksums (void)
+{
+  world_create (&(struct plan){ SETUP_FILES, .legs = 3, .blocks = 2048, .chunk_blocks = 16 });
+  start ();
+  fault_fill (MEMBER (0), sim_now + 20 * SECOND);
+  order ((struct client_order){ 500, .count = 20 });
+  order ((struct client_order){ 1500, 40, .flushes = true });
+  sim_sleep (10 * SECOND);
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * Members that return
  */
@@ -613,6 +626,40 @@ machine_returns_after_failed_flush (void)
   write_and_flush (OLD);
   sim_sleep (2 * SECOND);
   wait_until_whole ();
+  history_finish ();
+}
+
+/* The log keeps the leg in sync for the quorum, and its connection has never ended (F1). */
+static void
+kept_machine_tells_its_failed_flush (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  machine_cut_power (MEMBER (1)->machine);
+  write_and_flush (OLD);
+  fail_requests (MEMBER (0), member_leg (MEMBER (0)), SIM_FLUSHES, 1);
+  server_spawn (server, client_write, &(struct client_order){ OLD, 8, .flushes = true }, "client");
+  sim_sleep (SECOND / 4);
+  machine_cut_power (MEMBER (2)->machine);
+  sim_sleep (30 * SECOND);
+  if (server->losses == 0)
+    sim_fail ("a leg whose flush has failed goes on alone, and no loss is announced");
+  history_finish ();
+}
+
+/* The last server's writes are in the cache when the first flushes of the next one fail. */
+static void
+failed_flush_after_restart_is_no_damage (void)
+{
+  begin (SETUP_FILES, 1, 0);
+  order ((struct client_order){ OLD, .count = 12 });
+  server_kill (server);
+  fail_requests (MEMBER (0), member_leg (MEMBER (0)), SIM_FLUSHES, 10);
+  start ();
+  for (unsigned int i = 0; i < 8; i++) {
+    read_all ();
+    order ((struct client_order){ FAR, 1, .flushes = true });
+    sim_sleep (SECOND);
+  }
   history_finish ();
 }
 
@@ -1280,6 +1327,21 @@ source_is_read_as_a_volume (void)
   history_finish ();
 }
 
+/* A sample takes the first leg out of sync, and a reader resyncs no leg (M4). */
+static void
+source_is_read_from_an_outvoted_leg (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  stop ();
+  rot (MEMBER (0), OLD);
+  medium_set_bad (member_leg (MEMBER (1)),
+                  member_leg (MEMBER (1))->leg->offset / SECTOR + FAR * BLOCK_SECTORS);
+  oracle_bad_block (FAR);
+  if (!operator_read_from (MEMBER (0)))
+    sim_fail ("the mirror cannot be read from a damaged leg");
+  history_finish ();
+}
+
 /* The start may mend the first; the second is left for the scrub. */
 static void
 damaged_label_is_mended (void)
@@ -1486,6 +1548,24 @@ partial_write_waits_for_checksums (void)
   history_finish ();
 }
 
+/* The journal of the write goes with its host, and one of the other legs has lost the write. */
+static void
+write_undone_by_old_checksum_is_reported (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  write_and_flush (OLD);
+  member_leg (MEMBER (2))->leg->loses = OLD + 1;
+  order ((struct client_order){ OLD, .count = 1 });
+  machine_cut_power (MEMBER (0)->machine);
+  start_on (MEMBER (2)->machine);
+  sim_sleep (10 * SECOND);
+  if (!leg_has_right (MEMBER (1), OLD) && blocks[OLD].reported == 0)
+    sim_fail ("an acknowledged write is undone, and no event names its block");
+  history_finish ();
+}
+
 static void
 suspended_host_serves_nothing_stale (void)
 {
@@ -1555,9 +1635,12 @@ const struct scripted_case scripted_cases[] = {
   CASE (full_files_keep_their_data),
   CASE (full_machines_keep_their_data),
   CASE (one_copy_with_room_keeps_checksums),
+  CASE (one_full_copy_costs_no_checksums),
   CASE (undone_block_is_reported),
   CASE (failed_fua_stops_no_later_write),
   CASE (machine_returns_after_failed_flush),
+  CASE (kept_machine_tells_its_failed_flush),
+  CASE (failed_flush_after_restart_is_no_damage),
   CASE (failed_flush_counts_for_all_of_a_disk),
   CASE (two_of_three_disks_stay_in_sync),
   CASE (disk_returns_under_its_link),
@@ -1596,6 +1679,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (added_last_disk_tells_its_loss),
   CASE (replugged_disk_gets_what_it_missed),
   CASE (source_is_read_as_a_volume),
+  CASE (source_is_read_from_an_outvoted_leg),
   CASE (damaged_label_is_mended),
   CASE (returned_disk_is_not_failed_again),
   CASE (failed_log_copy_is_not_shown_in_use),
@@ -1606,6 +1690,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (newest_disk_rules_after_a_start_without_it),
   CASE (two_machines_lose_their_state),
   CASE (partial_write_waits_for_checksums),
+  CASE (write_undone_by_old_checksum_is_reported),
   CASE (suspended_host_serves_nothing_stale),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

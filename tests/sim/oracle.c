@@ -243,6 +243,20 @@ do_two_agree_wrongly (uint32_t b)
   return false;
 }
 
+/* Legs that have lost their caches may have missed a write that another has kept (E2). */
+static bool
+may_majority_have_missed (uint32_t b)
+{
+  bool has_kept = false;
+
+  FOR_EACH_MEMBER (m)
+    if (m->leg_since != 0 && !m->has_lost_cache && leg_has_right (m, b))
+      return false;
+    else
+      has_kept |= m->leg_since != 0 && !m->has_lost_cache;
+  return has_kept && blocks[b].was_dirty && blocks[b].is_bare;
+}
+
 /* Even without a checksum, two legs in sync that agree are not overruled by one (E2, E8). */
 static bool
 is_kept_by_majority (const struct member *m, uint32_t b)
@@ -251,7 +265,8 @@ is_kept_by_majority (const struct member *m, uint32_t b)
     return false; /* growth copies the new part from one leg */
   return m->leg_since != 0 && count_right (b, NULL) >= 2 && !blocks[b].was_misread &&
          !blocks[b].was_lost && !blocks[b].was_outvoted && !blocks[b].is_destroyed &&
-         !do_two_agree_wrongly (b) && versions_is_flushed (b) && limits_rollback () == LIMIT_NONE;
+         !do_two_agree_wrongly (b) && !may_majority_have_missed (b) && versions_is_flushed (b) &&
+         limits_rollback () == LIMIT_NONE;
 }
 
 static void
@@ -600,6 +615,16 @@ judge_older_data (const struct request *read, uint32_t b)
   versions_lose (b);
 }
 
+/* 'create --from' lacks the journal= of the server that has died, so all dirty chunks are in doubt.
+ * That excuses no later server, which has the journal.
+ */
+static bool
+is_doubted_by_reader (const struct server *s, uint32_t b)
+{
+  return s->start.is_source && world.is_named && limits_has_crashed () && blocks[b].was_dirty &&
+         blocks[b].is_lied && count_right (b, NULL) == 0 && blocks[b].reported > s->begun;
+}
+
 static void
 judge_sector (const struct request *read, uint32_t sector, uint32_t value)
 {
@@ -617,6 +642,8 @@ judge_sector (const struct request *read, uint32_t sector, uint32_t value)
   else if (versions_may_return (sector, value) && !server_is_superseded (read->server) &&
            (!status_has_other (NULL) || (is_suspect (b) && blocks[b].is_doubted)))
     judge_older_data (read, b);
+  else if (is_doubted_by_reader (read->server, b))
+    limit_use (LIMIT_DOUBT);
   else if (!let_pass (b, read->begun))
     sim_fail ("wrong data: server %u has %u in sector %u (block %u), whose versions are%s",
               read->server->number, value, sector, b, versions_describe (sector));

@@ -299,6 +299,8 @@ status_look (struct server *s)
     is_stale = before != doubts;
     if (!is_stale && !s->is_contested && !s->start.readonly && s->start.copy == NULL)
       learn (s, &status, is_complete);
+    else if (s->is_contested && s == server_current ())
+      world.quorum = status.quorum; /* a command may have changed it */
     health_clear (&health);
     dm_mirror_status_clear (&status);
   } while (is_stale);
