@@ -164,6 +164,12 @@ extern void dm_log_add_copy (struct dm_log *log,
 extern bool dm_log_is_set_back (struct dm_log *log, unsigned int leg,
                                 const struct block_device *bdev);
 
+/* The legs without an mtime whose own copies were found to be restored while they were in use (L2).
+ * Such a copy is kept as evidence until the caller has dealt with the leg, and says so.
+ */
+extern unsigned long dm_log_rolled_back (struct dm_log *log);
+extern void dm_log_end_rollback (struct dm_log *log, unsigned int leg);
+
 /* Before dm_log_start, and after dm_log_pair: true if the voter on the leg's machine has commits that this log has not
  * (Q7).  Then the leg may differ anywhere.
  */

@@ -41,8 +41,12 @@
 
 #include "base/clock.h"
 #include "base/notice.h"
+#include "dm-io/window.h"
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
+
+/* Superblocks that were written or checked less than this long ago are not read back. */
+#define FRESH_NSEC (NSEC_PER_SEC / 2)
 
 /*----------------------------------------------------------------------
  * The superblock
@@ -102,6 +106,7 @@ put_super (struct dm_log *log, unsigned long copies)
   }
   for (copies &= ~failed; copies != 0; copies &= copies - 1)
     log->copies[__builtin_ctzl (copies)].newest ^= 1;
+  log->supers_at = clock_now ();
   return failed;
 }
 
@@ -351,15 +356,64 @@ copies_done (struct dm_log *log, unsigned long copies)
   log->known = log_position_of (&log->super);
 }
 
-/* Locked, but for the I/O.  Steps 1 and 2. */
+/* Locked, but for the I/O.  Give COPIES all blocks again.  Returns those that failed. */
+static unsigned long
+rewrite_blocks (struct dm_log *log, unsigned long copies)
+{
+  g_autofree uint64_t *blocks = g_new0 (uint64_t, log->block_words);
+
+  log_flag_all (log, blocks);
+  log->super_wanted++;
+  log->copy_missing = true;     /* a new epoch, which replaces both superblocks */
+  pthread_mutex_unlock (&log->lock);
+  log_write_where (log, &log->writer, copies);
+  const unsigned long failed = log_write_blocks (log, &log->writer, copies, blocks, LOG_AS_ON_DISK);
+  pthread_mutex_lock (&log->lock);
+  return failed;
+}
+
+/* Locked, but for the I/O.  A new superblock would hide that a copy was restored from an image
+ * while it was in use (L2).  Such a copy fails; if no other is left, it is written again from
+ * memory.  Returns the copies that fail.
+ */
+static unsigned long
+check_supers (struct dm_log *log)
+{
+  const unsigned long copies = log->current & ~log->unwanted;
+  const uint64_t sequence = log->durable_sequence;
+
+  if (sequence == 0 || log->starting || log->growing || log->dead ||
+      clock_now () - log->supers_at < FRESH_NSEC)
+    return 0;
+  pthread_mutex_unlock (&log->lock);
+  const unsigned long older = log_find_older (log, copies, sequence);
+  pthread_mutex_lock (&log->lock);
+  log->supers_at = clock_now ();
+  for (unsigned long left = older; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+    const int leg = log_leg_of (log, copy);
+
+    if (leg >= 0 && !log->legs[leg].info.stamp.valid)
+      log->rolled_back |= 1UL << leg;
+    window_tell_loss (copy->region.bdev);
+    notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
+            "log copy %s: it was set back to an older state while it was in use: it is written again",
+            copy->name);
+  }
+  if (older != 0 && older == copies && log->voters == 0)
+    return rewrite_blocks (log, older);
+  return older | (log_hanging (log) & copies);
+}
+
+/* Locked, but for the I/O.  Steps 1 and 2.  Some of the copies may have FAILED already. */
 static bool
-commit_sets (struct dm_log *log, unsigned long *copies, uint64_t version)
+commit_sets (struct dm_log *log, unsigned long *copies, unsigned long failed, uint64_t version)
 {
   bool changed = version != log->super_durable || log->joining != 0 ||
     log->dead;
-  unsigned long failed = (*copies | log->joining) & log->unwanted;
   bool ok = true;
 
+  failed |= (*copies | log->joining) & log->unwanted;
   pthread_mutex_unlock (&log->lock);
   failed |= log_write_blocks (log, &log->writer,
                               (*copies | log->joining) & ~failed,
@@ -441,6 +495,7 @@ log_died (struct dm_log *log)
 void
 log_run_commit (struct dm_log *log)
 {
+  const unsigned long failed = check_supers (log);
   unsigned long copies = log->current;
   bool clears = log->clear_waiters > 0;
   uint64_t number = ++log->begun, drops = log->drops_wanted, version;
@@ -448,7 +503,7 @@ log_run_commit (struct dm_log *log)
   if (!log->dead)
     log->last = copies;
   snapshot (log, clears, &version);
-  if (!commit_sets (log, &copies, version)) {
+  if (!commit_sets (log, &copies, failed, version)) {
     log_died (log);
     return;
   }

@@ -116,6 +116,23 @@ dm_log_is_set_back (struct dm_log *log, unsigned int leg,
 }
 
 unsigned long
+dm_log_rolled_back (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const unsigned long legs = log->rolled_back;
+  pthread_mutex_unlock (&log->lock);
+  return legs;
+}
+
+void
+dm_log_end_rollback (struct dm_log *log, unsigned int leg)
+{
+  pthread_mutex_lock (&log->lock);
+  log->rolled_back &= ~(1UL << leg);
+  pthread_mutex_unlock (&log->lock);
+}
+
+unsigned long
 log_forked (const struct dm_log *log)
 {
   unsigned long copies = 0;
@@ -160,6 +177,8 @@ is_evidence (struct dm_log *log, const struct log_copy *copy, const struct log_f
 {
   const int leg = log_leg_of (log, copy);
 
+  if (leg >= 0 && log->rolled_back & 1UL << leg && !log->dead)
+    return true;
   return leg >= 0 && log->absent & 1UL << leg && !log->dead && find->what == LOG_FIND_VALID &&
     !log->legs[leg].info.stamp.valid && find->super.sequence < log->legs[leg].info.label &&
     log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) < log->g.chunks;

@@ -117,7 +117,9 @@ has_ended (const struct part *part)
   return __atomic_load_n (&part->ended, __ATOMIC_ACQUIRE);
 }
 
-/* Begin to write N blocks of the buffer to block AT of a copy, or to flush it. */
+/* Begin to write N blocks of the buffer to block AT of a copy, or to flush it.  A part that reads
+ * has the next N blocks of the buffer to itself.
+ */
 static void
 start_part (struct log_transfer *t, struct log_copy *copy, unsigned int i, enum dm_io_op op,
             unsigned int flags, unsigned int at, unsigned int n)
@@ -129,10 +131,11 @@ start_part (struct log_transfer *t, struct log_copy *copy, unsigned int i, enum 
     .sector = copy->region.sector + (sector_t) block * LOG_BLOCK_SECTORS,
     .count = (sector_t) n * LOG_BLOCK_SECTORS,
   };
+  unsigned char *data = t->buffer + (op == DM_IO_READ ? (size_t) t->num_parts * n * LOG_BLOCK : 0);
   struct part *part = &t->parts[t->num_parts++];
   const struct dm_io_request request = {
     .op = op, .flags = flags,
-    .mem = { .type = DM_IO_VM, .length = (uint64_t) n * LOG_BLOCK, .ptr.vm = t->buffer },
+    .mem = { .type = DM_IO_VM, .length = (uint64_t) n * LOG_BLOCK, .ptr.vm = data },
     .fn = part_ended, .context = part, .results = &part->result,
   };
 
@@ -199,10 +202,18 @@ give_up (struct dm_log *log, struct log_writer *writer, uint64_t begun)
   other = unwanted ? new_transfer () : NULL;
   if (other == NULL)
     return false;
-  memcpy (other->buffer, t->buffer, LOG_BUFFER_BLOCKS * LOG_BLOCK);
   writer->transfer = other;
   writer->buffer = other->buffer;
   return true;
+}
+
+static void
+keep_given_up (struct dm_log *log, struct log_transfer *t)
+{
+  pthread_mutex_lock (&log->lock);
+  t->next = log->given_up;
+  log->given_up = t;
+  pthread_mutex_unlock (&log->lock);
 }
 
 static void
@@ -253,12 +264,63 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
   dm_log_note_times (log, done, places, nsec);
   __atomic_or_fetch (&log->stumbled, failed, __ATOMIC_RELAXED);
   if (t != writer->transfer) {
-    pthread_mutex_lock (&log->lock);
-    t->next = log->given_up;
-    log->given_up = t;
-    pthread_mutex_unlock (&log->lock);
+    memcpy (writer->buffer, t->buffer, LOG_BUFFER_BLOCKS * LOG_BLOCK);
+    keep_given_up (log, t);
   }
   return failed;
+}
+
+/* SLOTS are the two superblocks of a copy.  One that is damaged may have been the newer. */
+static bool
+is_older (const struct dm_log *log, const unsigned char *slots, uint64_t sequence)
+{
+  struct log_super super;
+  uint64_t newest = 0, damaged = 0;
+
+  for (size_t i = 0; i < 2; i++) {
+    const enum log_verdict verdict = log_decode_super (slots + i * LOG_BLOCK, &super, log->writer.checksum);
+
+    if (verdict == LOG_VALID && memcmp (super.uuid, log->uuid, LOG_UUID) == 0)
+      newest = MAX (newest, super.sequence);
+    else
+      damaged += verdict != LOG_BLANK;
+  }
+  return newest != 0 && newest + damaged < sequence;
+}
+
+/* The page cache of a disk does not show what was done to the medium below it. */
+static void
+start_reading_supers (struct log_transfer *t, struct log_copy *copy, unsigned int i)
+{
+  const struct io_region *region = &copy->region;
+
+  if (!bdev_shows_changes (region->bdev))
+    bdev_uncache (region->bdev, region->sector * DM_IO_SECTOR_SIZE, UINT64_C (2) * LOG_BLOCK);
+  start_part (t, copy, i, DM_IO_READ, 0, LOG_SUPER_AT, 2);
+}
+
+unsigned long
+log_find_older (struct dm_log *log, unsigned long copies, uint64_t sequence)
+{
+  unsigned long older = 0;
+
+  while (copies != 0) {
+    struct log_transfer *t = log->writer.transfer;
+    const uint64_t begun = clock_now ();
+
+    for (t->num_parts = 0; copies != 0 && t->num_parts < LOG_BUFFER_BLOCKS / 2; copies &= copies - 1)
+      start_reading_supers (t, &log->copies[__builtin_ctzl (copies)], __builtin_ctzl (copies));
+    while (t->unfinished > 0)
+      if (!await_part (t) && give_up (log, &log->writer, begun))
+        break;
+    for (size_t i = 0; i < t->num_parts; i++)
+      if (has_ended (&t->parts[i]) && t->parts[i].result.error == 0 &&
+          is_older (log, t->buffer + 2 * i * LOG_BLOCK, sequence))
+        older |= 1UL << t->parts[i].copy;
+    if (t != log->writer.transfer)
+      keep_given_up (log, t);
+  }
+  return older;
 }
 
 /*----------------------------------------------------------------------

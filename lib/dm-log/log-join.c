@@ -14,6 +14,8 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
+#include "dm-io/window.h"
 #include "dm-log/log-private.h"
 
 static void
@@ -188,11 +190,14 @@ log_remake (struct dm_log *log, unsigned int copy)
     return false;
   log_wait_to_lead (log);
   pthread_mutex_unlock (&log->lock);
+  if (bdev_place (log->copies[copy].region.bdev) == BDEV_IN_PLACE)
+    window_tell_loss (log->copies[copy].region.bdev); /* the checksums may be there, too */
   revived = bdev_revive (log->copies[copy].region.bdev) == 0;
   if (revived)
     written = write_anew (log, copy, blocks);
   pthread_mutex_lock (&log->lock);
   log->super_wanted++;
+  log->supers_at = clock_now (); /* an old superblock is no news */
   if (written)
     log_run_commit (log);
   else if (revived) {           /* the old file is closed: no copy is left */

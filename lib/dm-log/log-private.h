@@ -161,6 +161,7 @@ struct dm_log {
    * holds a torn one.
    */
   unsigned long behind, torn;
+  unsigned long rolled_back;    /* legs: see dm_log_rolled_back */
   unsigned long away;           /* legs: see dm_log_set_away */
   unsigned long stumbled;       /* atomic: copies where I/O has failed, and no commit has succeeded since */
   unsigned long unwanted;       /* copies that the next commit takes out of use: log_expel */
@@ -256,6 +257,7 @@ struct dm_log {
    */
   uint64_t heard, may_have_heard, may_have_heard_last;
   struct log_writer writer;
+  uint64_t supers_at;           /* clock_now: when the superblocks were last written or checked */
   unsigned long unread;         /* copies that dm_log_load could not read */
   unsigned long unlabelled;     /* copies in use that have no valid label yet */
   bool copy_missing;            /* a copy in use was not found at the start */
@@ -494,6 +496,10 @@ extern unsigned long log_copies_io (struct dm_log *log,
                                     unsigned long copies, enum dm_io_op op,
                                     unsigned int flags, unsigned int at,
                                     unsigned int n);
+/* Those of COPIES whose newest valid superblock has a number below SEQUENCE.  Waits as
+ * log_copies_io does.  Called without the lock, by the thread that is leading.
+ */
+extern unsigned long log_find_older (struct dm_log *log, unsigned long copies, uint64_t sequence);
 /* Locked.  The copies on which a request that was given up has not ended yet: they must not be used, closed
  * or removed.
  */

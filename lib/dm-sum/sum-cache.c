@@ -204,6 +204,9 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
   }
   FOR_EACH_COPY (i, (m->damaged | m->unread) & sum_usable (s))
     sum_report_damage (s, i);
+  s->others_were_read = true;
+  if (page->index == s->unread_page)
+    s->unread_last = 0;
   page->stored = hash_page (page);
   if (m->differs || (m->damaged | m->unread) != 0)
     sum_set_dirty (s, page);
@@ -245,19 +248,26 @@ discard_page (struct dm_sum *s, uint64_t index)
   return page;
 }
 
-/* A page cannot be read.  A server that is away still has it, so that error is not permanent. */
+/* A page cannot be read.  A server that is away still has it, so that error is not permanent.
+ * While other pages can be read, only one page at a time is watched for a permanent error.
+ */
 static bool
-is_lasting_error (struct dm_sum *s)
+is_lasting_error (struct dm_sum *s, uint64_t index)
 {
   const uint64_t now = clock_now ();
+  const bool is_watched = !s->others_were_read || index == s->unread_page;
 
-  if (s->unread_last == 0 || now - s->unread_last > UNREAD_NSEC / 2)
+  if (s->unread_last == 0 || now - s->unread_last > UNREAD_NSEC / 2 ||
+      (!is_watched && now - s->unread_since > 2 * UNREAD_NSEC)) {
     s->unread_since = now;
+    s->unread_page = index;
+    s->others_were_read = false;
+  }
   s->unread_last = now;
   FOR_EACH_COPY (i, s->current)
     if (bdev_is_on_server (s->copies[i].region.bdev) && bdev_is_away (s->copies[i].region.bdev))
       s->unread_since = now;
-  return now - s->unread_since >= UNREAD_NSEC;
+  return is_watched && now - s->unread_since >= UNREAD_NSEC;
 }
 
 static bool
@@ -310,14 +320,14 @@ sum_get_page (struct dm_sum *s, uint64_t index)
       page->used = true;
       return page;
     }
-    if (page != NULL)
+    if (page != NULL || s->proving)
       pthread_cond_wait (&s->idle, &s->lock);
     else if (are_all_truncated (s))
       unlist (s, index);
     else {
       sum_follow_log (s);
       if (!read_page (s, index))
-        return is_lasting_error (s) ? discard_page (s, index) : NULL;
+        return is_lasting_error (s, index) ? discard_page (s, index) : NULL;
     }
   }
   return NULL;

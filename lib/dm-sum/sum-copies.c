@@ -446,8 +446,11 @@ revive (struct dm_sum *s)
   FOR_EACH_COPY (i, s->failing & ~sum_follow_log (s)) {
     if (s->copies[i].retry_at != 0) /* else it has only waited for its copy of the log */
       s->retry_at = clock_now () + RETRY_NSEC;
+    s->proving = true;
     if (s->copies[i].users == 0 && take_back (s, i))
       revived |= 1UL << i;
+    s->proving = false;
+    pthread_cond_broadcast (&s->idle);
   }
   s->failing &= ~revived;
 }

@@ -104,17 +104,28 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
     sum_drop_copies (s, 1UL << copy);
 }
 
+/* True if reads fail for a reason that says nothing about the medium. */
+static bool
+is_absent (const struct block_device *bdev)
+{
+  return bdev != NULL &&
+         (bdev_is_away (bdev) || bdev_has_returned (bdev) || window_is_stale (bdev));
+}
+
 void
 sum_report_damage (struct dm_sum *s, unsigned int copy)
 {
   struct sum_copy *c = &s->copies[copy];
 
+  s->repairs = true;
+  if (is_absent (c->region.bdev))
+    return;
   if (!c->reported_damage)
     notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
             "the checksums beside log copy %s: a part of them is damaged or cannot be read, and is "
             "written again; check that disk, and look for more with 'dmioctl scrub start'",
             sum_location (s, c));
-  c->reported_damage = s->repairs = true;
+  c->reported_damage = true;
 }
 
 void
@@ -209,6 +220,13 @@ end_request (struct sum_copy *c, enum dm_io_op op, unsigned int flags)
     c->unflushed = true;
 }
 
+/* A device that has failed stays so until it is revived, and has lost its cache. */
+static bool
+fails_copy (const struct block_device *bdev, enum dm_io_op op, int error)
+{
+  return error != 0 && (op != DM_IO_READ || __atomic_load_n (&bdev->failed, __ATOMIC_ACQUIRE));
+}
+
 int
 sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n, void *data)
 {
@@ -223,9 +241,7 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
   g_assert (r == 0 || r == -EIO);
   pthread_mutex_lock (&s->lock);
   end_request (c, op, 0);
-  /* A device that has failed stays so until it is revived, and has lost its cache. */
-  if (result.error != 0 &&
-      (op != DM_IO_READ || __atomic_load_n (&where.bdev->failed, __ATOMIC_ACQUIRE)))
+  if (fails_copy (where.bdev, op, result.error))
     sum_fail_copy (s, copy, g_strerror (result.error));
   return result.error;
 }
@@ -375,7 +391,7 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool abandoned)
     else if (!part->counted) {
       part->counted = true;
       end_request (&s->copies[part->copy], t->op, t->flags);
-      if (part->result.error == 0 || abandoned)
+      if (abandoned || !fails_copy (part->where.bdev, t->op, part->result.error))
         continue;
       if (t->full != NULL && bdev_lacks_room (part->result.error) && part->where.bdev->may_fill)
         *t->full |= 1UL << part->copy;
@@ -407,8 +423,9 @@ note_times (const struct dm_sum *s, const struct sum_transfer *t)
   dm_log_note_times (s->log, done, locations, nsec);
 }
 
-void
-sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
+/* False if T was abandoned.  Then it stays valid until the lock is released. */
+static bool
+await_transfer (struct dm_sum *s, struct sum_transfer *t)
 {
   for (;;) {
     pthread_mutex_unlock (&s->lock);
@@ -416,14 +433,21 @@ sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
     pthread_mutex_lock (&s->lock);
     const unsigned long left = count_parts (s, t, false);
     if (t->unfinished == 0)
-      break;
+      return true;
     const unsigned long orphans = sum_follow_log (s);
     if (left != 0 && (left & s->written & ~orphans) == 0) {
       t->next = s->abandoned;
       s->abandoned = t;
-      return;
+      return false;
     }
   }
+}
+
+void
+sum_transfer_end (struct dm_sum *s, struct sum_transfer *t)
+{
+  if (!await_transfer (s, t))
+    return;
   note_times (s, t);
   free_transfer (t);
 }
@@ -433,6 +457,31 @@ sum_transfer_run (struct dm_sum *s, struct sum_transfer *t)
 {
   start_transfer (s, t);
   sum_transfer_end (s, t);
+}
+
+unsigned long
+sum_find_rolled_back (struct dm_sum *s, unsigned long copies)
+{
+  struct sum_transfer *t = sum_transfer_new (DM_IO_READ, 0, SUM_MAX_COPIES);
+  unsigned long found = 0;
+
+  FOR_EACH_COPY (i, copies)
+    sum_transfer_add (s, t, 1UL << i, SUM_HEADER, i, 1);
+  start_transfer (s, t);
+  const bool has_ended = await_transfer (s, t);
+
+  for (unsigned int i = 0; i < t->parts->len; i++) {
+    const struct part *part = &g_array_index (t->parts, struct part, i);
+    struct sum_header header;
+
+    if (part->counted && part->result.error == 0 &&
+        sum_decode_header (part->data, dm_log_uuid (s->log), &header) &&
+        sum_hash (part->data, SUM_RECORD, 0) != s->copies[part->copy].known_header)
+      found |= 1UL << part->copy;
+  }
+  if (has_ended)
+    free_transfer (t);
+  return found;
 }
 
 struct sum_transfer *

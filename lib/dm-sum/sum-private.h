@@ -107,7 +107,7 @@ struct dm_sum {
   uint64_t chunk; /* blocks */
 
   /* One thread at a time opens copies, writes their tables or headers, or turns checksums on or
-   * off.  It owns the next six.
+   * off.  It owns the next seven.
    */
   pthread_mutex_t maintenance;
   uint64_t cursor;           /* the next page for the copy that is being filled */
@@ -115,6 +115,7 @@ struct dm_sum {
   uint64_t token, token_before;
   uint64_t idle_head;       /* of the journal, at the last sync or sum_maintain */
   struct sum_header header; /* of the last sync, but for the tokens */
+  uint64_t headers_at;      /* clock_now: when the headers were last written or checked; or 0 */
 
   pthread_mutex_t lock; /* owns the rest; never held over I/O */
   pthread_cond_t idle;  /* a page or a journal is no longer busy, or a copy has failed */
@@ -129,6 +130,7 @@ struct dm_sum {
   bool none_stale;        /* see dm_sum_none_was_stale */
   bool token_is_stale;    /* a lapse was of a copy, not only of room in the journal */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
+  bool proving;           /* a copy that has failed is being asked for its header: readers wait */
   bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
 
   struct sum_copy copies[SUM_MAX_COPIES];
@@ -174,6 +176,8 @@ struct dm_sum {
   bool reported_lost;                 /* a loss was reported since all were last filled in */
   bool repairs;                       /* a sync is due, since a copy is damaged */
   uint64_t unread_since, unread_last; /* clock_now: reads of pages have kept failing */
+  uint64_t unread_page;               /* the first of those pages */
+  bool others_were_read;              /* since then */
   GHashTable *table;                  /* pages that are cached, by their index */
   /* Changes to pages that could not be read, as dirty pages, by their index.  For a block without a
    * value, the trust is an upper limit for the stored checksum.
@@ -265,7 +269,7 @@ extern void sum_uncache (struct dm_sum *s, struct sum_page *page);
 extern void sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why);
 /* Stop using these copies.  If any of them is current, another copy has to be current, too. */
 extern void sum_drop_copies (struct dm_sum *s, unsigned long copies);
-/* Part of a copy is not valid, and will be written again. */
+/* Part of a copy is not valid, and will be written again.  A copy that is away is not blamed. */
 extern void sum_report_damage (struct dm_sum *s, unsigned int copy);
 /* Checksums from this block on are valid on no copy, and have to be taken from the legs. */
 extern void sum_report_lost (struct dm_sum *s, uint64_t block);
@@ -298,6 +302,8 @@ extern void sum_transfer_excuse (struct sum_transfer *t, unsigned long *full);
 extern void sum_transfer_end (struct dm_sum *s, struct sum_transfer *t);
 /* I/O.  Start the requests, and end them in the same way. */
 extern void sum_transfer_run (struct dm_sum *s, struct sum_transfer *t);
+/* I/O.  Those of COPIES that have a valid header, but not the one that they were last given. */
+extern unsigned long sum_find_rolled_back (struct dm_sum *s, unsigned long copies);
 /* I/O.  Begin to flush these copies. */
 extern struct sum_transfer *sum_start_flush (struct dm_sum *s, unsigned long copies);
 /* Free the abandoned transfers that have ended.  With WAIT, which does I/O, free all. */

@@ -23,6 +23,8 @@
  */
 #define FEW_PAGES 2048
 #define WAIT_NSEC NSEC_PER_SEC
+/* Headers that were written or checked less than this long ago are not read back. */
+#define FRESH_NSEC (NSEC_PER_SEC / 2)
 
 static bool
 is_far_behind (const struct dm_sum *s)
@@ -99,6 +101,20 @@ sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies
     s->copies[i].known_header = s->copies[i].sent_header;
 }
 
+/* A new header would hide that a copy was restored from an image while it was in use (E5). */
+static void
+check_headers (struct dm_sum *s)
+{
+  if (s->headers_at == 0 || clock_now () - s->headers_at < FRESH_NSEC)
+    return;
+  sum_follow_log (s);
+  const unsigned long rolled_back = sum_find_rolled_back (s, sum_usable (s));
+
+  FOR_EACH_COPY (i, rolled_back & sum_usable (s))
+    sum_fail_copy (s, i, "they were set back to an older state while they were in use");
+  s->headers_at = clock_now ();
+}
+
 static void
 write_headers (struct dm_sum *s, struct sum_header header)
 {
@@ -115,6 +131,7 @@ write_headers (struct dm_sum *s, struct sum_header header)
     sum_encode_header (sum_transfer_page (t, i), dm_log_uuid (s->log), &header);
   }
   sum_send_headers (s, t, sum_usable (s));
+  s->headers_at = clock_now ();
 }
 
 /* Writes that the legs have not flushed stay in the journal, so that a replay knows them, unless
@@ -162,6 +179,8 @@ note_durable (struct dm_sum *s, uint64_t changes)
 bool
 sum_sync_headers (struct dm_sum *s, bool new_token)
 {
+  check_headers (s);
+
   struct sum_journal *j = &s->journal;
   const uint64_t head = j->head, changes = j->changes, token = s->token;
   const bool overflowed = j->overflowed;
@@ -226,6 +245,7 @@ confirm (struct dm_sum *s)
   if (sum_usable (s) == 0 || s->token == s->token_before || dm_log_sums (s->log) != s->token ||
       !is_log_alive (s))
     return;
+  check_headers (s);
   s->token_before = s->token;
   s->journal.version++;
   sum_journal_write_first (s, false);

@@ -1507,6 +1507,28 @@ suspended_host_serves_nothing_stale (void)
   history_finish ();
 }
 
+/* The disk is not pulled, and no request to it fails (L2). */
+static void
+disk_is_rolled_back_in_use (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  struct sim_drive *image = drive_new_disk (world.host, 0);
+
+  sim_sleep (7 * SECOND);
+  drive_copy (image, MEMBER (1)->drive);
+  write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  MEMBER (1)->is_meddled = MEMBER (1)->may_be_rewritten = true;
+  status_doubt (MEMBER (1), sim_now + 10 * SECOND);
+  drive_copy (MEMBER (1)->drive, image);
+  write_and_flush (FAR);
+  sim_sleep (10 * SECOND);
+  wait_until_whole ();
+  if (!versions_match (OLD, leg_block (MEMBER (1), OLD)))
+    sim_fail ("a disk that was rolled back is in sync with old data");
+  history_finish ();
+}
+
 static void
 newest_copy_is_left_alone (void)
 {
@@ -1607,6 +1629,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (two_machines_lose_their_state),
   CASE (partial_write_waits_for_checksums),
   CASE (suspended_host_serves_nothing_stale),
+  CASE (disk_is_rolled_back_in_use),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },
 };

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 
+#include "dm-io/window.h"
 #include "log-fixture.h"
 
 #define REPAIRED "log copy copy-b: 1 block was damaged or unreadable, and it has been repaired"
@@ -117,6 +118,58 @@ test_lost_write (gconstpointer data)
   logs_close (&f);
 }
 
+/* Leg 2 misses a write.  Then the first of N copies is restored to what it was before. */
+static void
+restore_first (struct logs *f, unsigned int n)
+{
+  logs_make (f, n);
+  const size_t size = (size_t)USED_BLOCKS (LEGS) * LOG_BLOCK;
+  g_autofree void *image = g_memdup2 (copy_block (f, 0, 0), size);
+
+  chunk_write (f->log, 5);
+  dm_log_drop (f->log, 1UL << 2);
+  g_assert_cmpint (dm_log_commit (f->log), ==, 0);
+  mock_set (f->where[0].bdev, copy_block (f, 0, 0) - mock_data (f->where[0].bdev), image, size);
+  log_lines_clear ();
+}
+
+/* No request to the copy fails, so only its superblock shows that. */
+static void
+test_restored_in_use (gconstpointer copies)
+{
+  struct logs f;
+
+  restore_first (&f, GPOINTER_TO_UINT (copies));
+  g_usleep (G_USEC_PER_SEC * 6 / 10);
+  dm_log_set_cache (f.log, 0, 1);
+  g_assert_cmpint (dm_log_commit (f.log), ==, 0);
+  g_assert_cmpuint (log_lines_count ("log copy copy-a: *set back*"), ==, 1);
+  g_assert_cmpuint (copies_in_use (f.log), ==, 1);
+  dm_log_restore (f.log);
+  g_assert_cmpuint (copies_in_use (f.log), ==, f.n);
+  assert_sound (&f);
+  logs_load (&f, 1);
+  g_assert_cmpuint (dm_log_out_of_sync (f.log, 2), ==, 1);
+  logs_close (&f);
+}
+
+/* The checksums behind the only copy learn that its server has returned with an image. */
+static void
+test_last_returns_restored (void)
+{
+  struct logs f;
+
+  restore_first (&f, 1);
+  struct block_device *window = window_open (&f.where[0]);
+
+  f.where[0].bdev->returned = true;
+  dm_log_look_after (f.log);
+  g_assert_true (window_is_stale (window));
+  assert_sound (&f);
+  dm_bdev_close (window);
+  logs_close (&f);
+}
+
 static void
 make_unreadable (struct logs *f, bool until_written)
 {
@@ -179,7 +232,7 @@ test_read_hangs (void)
   struct logs f;
 
   begin (&f);
-  mock_fault (f.where[1].bdev, &(struct mock_fault){ .ops = MOCK_READ, .gate = &gate });
+  mock_fault (f.where[1].bdev, &(struct mock_fault){ .ops = MOCK_READ, .times = 1, .gate = &gate });
   GThread *thread = g_thread_new ("verify", verify, f.log);
   mock_gate_await (&gate, 1);
   chunk_write (f.log, 50);
@@ -234,6 +287,9 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-verify/each-block", test_each_block);
   g_test_add_data_func ("/log-verify/lost-write/bitmap", GINT_TO_POINTER (0), test_lost_write);
   g_test_add_data_func ("/log-verify/lost-write/superblock", GINT_TO_POINTER (1), test_lost_write);
+  g_test_add_data_func ("/log-verify/restored/last", GUINT_TO_POINTER (1), test_restored_in_use);
+  g_test_add_data_func ("/log-verify/restored/one", GUINT_TO_POINTER (2), test_restored_in_use);
+  g_test_add_func ("/log-verify/restored/last-returns", test_last_returns_restored);
   g_test_add_func ("/log-verify/unreadable", test_unreadable);
   g_test_add_func ("/log-verify/unwritable", test_unwritable);
   g_test_add_func ("/log-verify/read-hangs", test_read_hangs);

@@ -163,6 +163,73 @@ test_lasting_error (void)
   sums_close (f);
 }
 
+/* Errors that pass do not add up to a permanent one. */
+static void
+test_passing_errors (void)
+{
+  struct sums *f = make_full (1);
+
+  for (uint64_t i = 0; i < 10; i++) {
+    fail (f->devices[0], MOCK_READ, 0, 0);
+    g_assert_true (sums_entry (f, i % 5 * SPAN).unread);
+    mock_clear_faults (f->devices[0]);
+    for (uint64_t page = 0; page < BLOCKS / SPAN; page++)
+      g_assert_cmpint (sums_entry (f, page * SPAN).trust, ==, DM_SUM_SURE);
+    g_usleep (10UL * G_USEC_PER_SEC);
+  }
+  sums_close (f);
+}
+
+static void *
+tend (void *f)
+{
+  sums_tend (f);
+  return NULL;
+}
+
+static void *
+open_later (void *gate)
+{
+  g_usleep (G_USEC_PER_SEC / 10);
+  mock_gate_open (gate);
+  return NULL;
+}
+
+/* A read stays verified while the last copy, which cannot be written, is asked for its header. */
+static void
+test_read_during_retry (void)
+{
+  struct mock_gate gate = MOCK_GATE_INIT (0);
+  struct sums *f = make_full (1);
+
+  fail (f->devices[0], MOCK_WRITE, 0, 0);
+  g_assert_false (sums_write (f, 0, 1));
+  g_usleep (2UL * G_USEC_PER_SEC);
+  mock_fault (f->devices[0], &(struct mock_fault){ MOCK_READ, 0, SECTOR, .gate = &gate });
+  GThread *retry = g_thread_new ("retry", tend, f);
+  mock_gate_await (&gate, 1);
+  GThread *opener = g_thread_new ("opener", open_later, &gate);
+  g_assert_false (sums_entry (f, 4 * SPAN).unread);
+  g_thread_join (opener);
+  g_thread_join (retry);
+  sums_close (f);
+}
+
+static void
+test_away_is_not_damaged (void)
+{
+  struct sums *f = make_full (2);
+
+  fail (f->devices[1], MOCK_READ, 0, 0);
+  f->devices[1]->offline = true;
+  g_assert_cmpint (sums_entry (f, 4 * SPAN).trust, ==, DM_SUM_SURE);
+  g_assert_cmpuint (log_lines_count ("*check that disk*"), ==, 0);
+  f->devices[1]->offline = false;
+  g_assert_cmpint (sums_entry (f, 5 * SPAN).trust, ==, DM_SUM_SURE);
+  g_assert_cmpuint (log_lines_count ("*check that disk*"), ==, 1);
+  sums_close (f);
+}
+
 static void
 test_last_deleted (void)
 {
@@ -292,6 +359,30 @@ test_one_restored (void)
   await_copies (f, 2);
   sums_clean (f);
   check_alone (f, 0, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* The first of so many COPIES is restored while the mirror is idle, and no request to it fails. */
+static void
+test_restored_in_use (const void *copies)
+{
+  struct sums *f = make_full (GPOINTER_TO_UINT (copies));
+  const size_t size = PAGE_AT (BLOCKS / SPAN);
+  g_autofree void *image = g_memdup2 (mock_data (f->devices[0]), size);
+
+  for (uint64_t at = 0; at < BLOCKS; at += SPAN)
+    g_assert_true (sums_write (f, at, 1));
+  sums_clean (f);
+  g_assert_true (sums_write (f, 1, 1));
+  mock_set (f->devices[0], 0, image, size);
+  g_usleep (G_USEC_PER_SEC);
+  dm_sum_sync (f->sums);
+  g_assert_cmpuint (log_lines_count ("*set back to an older state*"), ==, 1);
+  await_copies (f, f->n);
+  sums_clean (f);
+  if (f->n > 1)
+    check_alone (f, 0, DM_SUM_SURE);
+  check_none_is_old (f);
   sums_close (f);
 }
 
@@ -575,12 +666,17 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/last-unreadable", test_last_unreadable);
   g_test_add_func ("/sums/bad-sector", test_bad_sector);
   g_test_add_func ("/sums/lasting-error", test_lasting_error);
+  g_test_add_func ("/sums/passing-errors", test_passing_errors);
+  g_test_add_func ("/sums/read-during-retry", test_read_during_retry);
+  g_test_add_func ("/sums/away-is-not-damaged", test_away_is_not_damaged);
   g_test_add_func ("/sums/last-deleted", test_last_deleted);
   g_test_add_func ("/sums/last-truncated", test_last_truncated);
   g_test_add_func ("/sums/one-truncated", test_one_truncated);
   g_test_add_func ("/sums/last-restored", test_last_restored);
   g_test_add_func ("/sums/directory-restored", test_directory_restored);
   g_test_add_func ("/sums/one-restored", test_one_restored);
+  g_test_add_data_func ("/sums/restored-in-use/last", GUINT_TO_POINTER (1), test_restored_in_use);
+  g_test_add_data_func ("/sums/restored-in-use/one", GUINT_TO_POINTER (2), test_restored_in_use);
   g_test_add_func ("/sums/last-has-bad-header", test_last_has_bad_header);
   g_test_add_func ("/sums/idle-is-flushed", test_idle_is_flushed);
   g_test_add_data_func ("/sums/one-fails/lead", GUINT_TO_POINTER (0), test_one_fails);

@@ -103,6 +103,22 @@ watch_legs (struct dm_mirror *m)
       members_resume_kept (m, i);
 }
 
+#define ROLLED_BACK "was set back to an older state while it was in use, as its label was"
+
+/* Such a leg is unverified (L3).  The last leg in sync has to stay. */
+static void
+watch_rollbacks (struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, dm_log_rolled_back (m->log)) {
+    if (members_reject (m, i, REJECT_DATA, "it " ROLLED_BACK))
+      members_report (m, i, NOTICE_LEG_FAILED, ROLLED_BACK ": all of it is compared");
+    else if (members_in_sync (m) & 1UL << i)
+      members_report (m, i, NOTICE_WRITES_LOST,
+                      ROLLED_BACK ", and no other is in sync: what was written since is lost");
+    dm_log_end_rollback (m->log, i);
+  }
+}
+
 /* A leg server may have been restarted while it had nothing to lose. */
 static void
 watch_caches (struct dm_mirror *m)
@@ -141,6 +157,7 @@ uint64_t
 monitor_watch_job (struct dm_mirror *m)
 {
   if (m->log != NULL) {
+    watch_rollbacks (m);
     watch_legs (m);
     watch_caches (m);
     watch_quality (m);
