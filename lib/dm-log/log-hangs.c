@@ -21,13 +21,35 @@ belongs_to_failed_leg (const struct dm_log *log, const struct log_copy *copy)
   return leg >= 0 && log->legs[leg].info.state == DM_LOG_FAILED;
 }
 
+/* Those of the WHOLE copies that can stand in for one that hangs.  With checksums, a disk is
+ * written only while its own copy is in use (E6), so then only the copies of legs in sync count.
+ */
+static unsigned long
+find_stand_ins (const struct dm_log *log, unsigned long whole)
+{
+  unsigned long own = 0;
+  bool has_disk = false;
+
+  for (unsigned long left = log->sums != 0 ? whole : 0; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+    const int leg = log_leg_of (log, copy);
+
+    if (leg < 0 || log->legs[leg].info.state != DM_LOG_IN_SYNC)
+      continue;
+    own |= left & -left;
+    has_disk |= !bdev_shows_changes (copy->region.bdev) && !bdev_is_on_server (copy->region.bdev);
+  }
+  return has_disk ? own : whole;
+}
+
 bool
 dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch)
 {
   pthread_mutex_lock (&log->lock);
   const unsigned long stumbled = __atomic_load_n (&log->stumbled, __ATOMIC_RELAXED);
   struct hang_group copies = { .in_use = log->current,
-                               .whole = log->current & ~log->unwanted & ~stumbled };
+                               .whole =
+                                 find_stand_ins (log, log->current & ~log->unwanted & ~stumbled) };
 
   for (unsigned int i = 0; i < log->num_copies; i++) {
     copies.bdevs[i] = log->copies[i].region.bdev;

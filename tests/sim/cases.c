@@ -1401,6 +1401,19 @@ failed_log_copy_is_not_shown_in_use (void)
   history_finish ();
 }
 
+/* A disk is written only with its own copy of the log (E6), so no other copy can stand in. */
+static void
+last_disk_keeps_its_log_in_a_hang (void)
+{
+  begin_with (
+    (struct plan){ SETUP_DISKS, FAULTS_HANGS | FAULTS_CHANGES, .legs = 2, .has_log_disk = true });
+  fail_leg (MEMBER (0));
+  sim_sleep (20 * SECOND);
+  hang (MEMBER (1), 7);
+  write_and_flush (FAR);
+  history_finish ();
+}
+
 static void
 file_that_goes_refuses_no_start (void)
 {
@@ -1715,6 +1728,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (write_undone_by_old_checksum_is_reported),
   CASE (suspended_host_serves_nothing_stale),
   CASE (disk_is_rolled_back_in_use),
+  CASE (last_disk_keeps_its_log_in_a_hang),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },
 };
