@@ -197,6 +197,8 @@ main (int argc, char **argv)
   before = answered;
   begun = g_get_monotonic_time ();
   run (requests == 0 ? begun + usec : G_MAXINT64, requests == 0 ? UINT64_MAX : requests);
+  if (answered == before)       /* a stall is a low rate, not none */
+    run (G_MAXINT64, MAX (sent, before + 1));
   printf ("%" PRIu64 " %.6f %" PRIu64 "\n", answered - before,
           (double) (g_get_monotonic_time () - begun) / G_USEC_PER_SEC, first + sent);
   run (G_MAXINT64, sent);
