@@ -45,9 +45,6 @@
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
 
-/* Superblocks that were written or checked less than this long ago are not read back. */
-#define FRESH_NSEC (NSEC_PER_SEC / 2)
-
 /*----------------------------------------------------------------------
  * The superblock
  */
@@ -106,7 +103,6 @@ put_super (struct dm_log *log, unsigned long copies)
   }
   for (copies &= ~failed; copies != 0; copies &= copies - 1)
     log->copies[__builtin_ctzl (copies)].newest ^= 1;
-  log->supers_at = clock_now ();
   return failed;
 }
 
@@ -374,21 +370,24 @@ rewrite_blocks (struct dm_log *log, unsigned long copies)
 
 /* Locked, but for the I/O.  A new superblock would hide that a copy was restored from an image
  * while it was in use (L2).  Such a copy fails; if no other is left, it is written again from
- * memory.  Returns the copies that fail.
+ * memory.  A server cannot be restored without losing its connection.  Returns the copies that fail.
  */
 static unsigned long
 check_supers (struct dm_log *log)
 {
-  const unsigned long copies = log->current & ~log->unwanted;
+  const unsigned long in_use = log->current & ~log->unwanted;
   const uint64_t sequence = log->durable_sequence;
+  const bool writes_super = log->super_wanted != log->super_durable || log->super.quiet > 0;
+  unsigned long copies = 0;
 
-  if (sequence == 0 || log->starting || log->growing || log->dead ||
-      clock_now () - log->supers_at < FRESH_NSEC)
+  for (unsigned long left = in_use; left != 0; left &= left - 1)
+    copies |= bdev_is_on_server (log->copies[__builtin_ctzl (left)].region.bdev) ? 0 : left & -left;
+  if (!writes_super || copies == 0 || sequence == 0 || log->starting || log->growing || log->dead ||
+      log->is_remade)
     return 0;
   pthread_mutex_unlock (&log->lock);
   const unsigned long older = log_find_older (log, copies, sequence);
   pthread_mutex_lock (&log->lock);
-  log->supers_at = clock_now ();
   for (unsigned long left = older; left != 0; left &= left - 1) {
     const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
     const int leg = log_leg_of (log, copy);
@@ -400,7 +399,7 @@ check_supers (struct dm_log *log)
             "log copy %s: it was set back to an older state while it was in use: it is written again",
             copy->name);
   }
-  if (older != 0 && older == copies && log->voters == 0)
+  if (older != 0 && older == in_use && log->voters == 0)
     return rewrite_blocks (log, older);
   return older | (log_hanging (log) & copies);
 }

@@ -270,7 +270,9 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
   return failed;
 }
 
-/* SLOTS are the two superblocks of a copy.  One that is damaged may have been the newer. */
+/* SLOTS are the two superblocks of a copy.  One that is damaged may have been the newer.  Blank ones
+ * are from before the mirror was made.
+ */
 static bool
 is_older (const struct dm_log *log, const unsigned char *slots, uint64_t sequence)
 {
@@ -285,7 +287,7 @@ is_older (const struct dm_log *log, const unsigned char *slots, uint64_t sequenc
     else
       damaged += verdict != LOG_BLANK;
   }
-  return newest != 0 && newest + damaged < sequence;
+  return (newest != 0 || damaged == 0) && newest + damaged < sequence;
 }
 
 /* The page cache of a disk does not show what was done to the medium below it. */

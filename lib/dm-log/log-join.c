@@ -197,13 +197,14 @@ log_remake (struct dm_log *log, unsigned int copy)
     written = write_anew (log, copy, blocks);
   pthread_mutex_lock (&log->lock);
   log->super_wanted++;
-  log->supers_at = clock_now (); /* an old superblock is no news */
+  log->is_remade = true;
   if (written)
     log_run_commit (log);
   else if (revived) {           /* the old file is closed: no copy is left */
     log->last = 1UL << copy;
     log_died (log);
   }
+  log->is_remade = false;
   log_end_to_lead (log);
   return written && !log->dead;
 }

@@ -257,7 +257,7 @@ struct dm_log {
    */
   uint64_t heard, may_have_heard, may_have_heard_last;
   struct log_writer writer;
-  uint64_t supers_at;           /* clock_now: when the superblocks were last written or checked */
+  bool is_remade;               /* during log_remake: the last copy is known to lack its superblock */
   unsigned long unread;         /* copies that dm_log_load could not read */
   unsigned long unlabelled;     /* copies in use that have no valid label yet */
   bool copy_missing;            /* a copy in use was not found at the start */

@@ -107,7 +107,7 @@ struct dm_sum {
   uint64_t chunk; /* blocks */
 
   /* One thread at a time opens copies, writes their tables or headers, or turns checksums on or
-   * off.  It owns the next seven.
+   * off.  It owns the next six.
    */
   pthread_mutex_t maintenance;
   uint64_t cursor;           /* the next page for the copy that is being filled */
@@ -115,7 +115,6 @@ struct dm_sum {
   uint64_t token, token_before;
   uint64_t idle_head;       /* of the journal, at the last sync or sum_maintain */
   struct sum_header header; /* of the last sync, but for the tokens */
-  uint64_t headers_at;      /* clock_now: when the headers were last written or checked; or 0 */
 
   pthread_mutex_t lock; /* owns the rest; never held over I/O */
   pthread_cond_t idle;  /* a page or a journal is no longer busy, or a copy has failed */
@@ -130,6 +129,7 @@ struct dm_sum {
   bool none_stale;        /* see dm_sum_none_was_stale */
   bool token_is_stale;    /* a lapse was of a copy, not only of room in the journal */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
+  bool has_headers;       /* this process has written them */
   bool proving;           /* a copy that has failed is being asked for its header: readers wait */
   bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
 

@@ -23,8 +23,6 @@
  */
 #define FEW_PAGES 2048
 #define WAIT_NSEC NSEC_PER_SEC
-/* Headers that were written or checked less than this long ago are not read back. */
-#define FRESH_NSEC (NSEC_PER_SEC / 2)
 
 static bool
 is_far_behind (const struct dm_sum *s)
@@ -101,18 +99,21 @@ sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies
     s->copies[i].known_header = s->copies[i].sent_header;
 }
 
-/* A new header would hide that a copy was restored from an image while it was in use (E5). */
+/* A new header would hide that a copy was restored from an image while it was in use (E5).  A
+ * server cannot be restored without losing its connection.
+ */
 static void
 check_headers (struct dm_sum *s)
 {
-  if (s->headers_at == 0 || clock_now () - s->headers_at < FRESH_NSEC)
-    return;
+  unsigned long local = 0;
+
   sum_follow_log (s);
-  const unsigned long rolled_back = sum_find_rolled_back (s, sum_usable (s));
+  FOR_EACH_COPY (i, s->has_headers ? sum_usable (s) : 0)
+    local |= bdev_is_on_server (s->copies[i].region.bdev) ? 0 : 1UL << i;
+  const unsigned long rolled_back = local != 0 ? sum_find_rolled_back (s, local) : 0;
 
   FOR_EACH_COPY (i, rolled_back & sum_usable (s))
     sum_fail_copy (s, i, "they were set back to an older state while they were in use");
-  s->headers_at = clock_now ();
 }
 
 static void
@@ -131,7 +132,7 @@ write_headers (struct dm_sum *s, struct sum_header header)
     sum_encode_header (sum_transfer_page (t, i), dm_log_uuid (s->log), &header);
   }
   sum_send_headers (s, t, sum_usable (s));
-  s->headers_at = clock_now ();
+  s->has_headers = true;
 }
 
 /* Writes that the legs have not flushed stay in the journal, so that a replay knows them, unless

@@ -140,7 +140,6 @@ test_restored_in_use (gconstpointer copies)
   struct logs f;
 
   restore_first (&f, GPOINTER_TO_UINT (copies));
-  g_usleep (G_USEC_PER_SEC * 6 / 10);
   dm_log_set_cache (f.log, 0, 1);
   g_assert_cmpint (dm_log_commit (f.log), ==, 0);
   g_assert_cmpuint (log_lines_count ("log copy copy-a: *set back*"), ==, 1);

@@ -375,7 +375,6 @@ test_restored_in_use (const void *copies)
   sums_clean (f);
   g_assert_true (sums_write (f, 1, 1));
   mock_set (f->devices[0], 0, image, size);
-  g_usleep (G_USEC_PER_SEC);
   dm_sum_sync (f->sums);
   g_assert_cmpuint (log_lines_count ("*set back to an older state*"), ==, 1);
   await_copies (f, f->n);

@@ -105,16 +105,20 @@ watch_legs (struct dm_mirror *m)
 
 #define ROLLED_BACK "was set back to an older state while it was in use, as its label was"
 
-/* Such a leg is unverified (L3).  The last leg in sync has to stay. */
+/* Such a leg is unverified (L3).  The last leg in sync has to stay: then the others may differ from
+ * it anywhere. */
 static void
 watch_rollbacks (struct dm_mirror *m)
 {
   FOR_EACH_LEG (i, dm_log_rolled_back (m->log)) {
     if (members_reject (m, i, REJECT_DATA, "it " ROLLED_BACK))
       members_report (m, i, NOTICE_LEG_FAILED, ROLLED_BACK ": all of it is compared");
-    else if (members_in_sync (m) & 1UL << i)
+    else if (members_in_sync (m) & 1UL << i) {
       members_report (m, i, NOTICE_WRITES_LOST,
                       ROLLED_BACK ", and no other is in sync: what was written since is lost");
+      FOR_EACH_LEG (k, members_all (m) & ~(1UL << i))
+        members_reject (m, k, REJECT_DATA, "the leg in sync was set back");
+    }
     dm_log_end_rollback (m->log, i);
   }
 }
