@@ -22,24 +22,27 @@ belongs_to_failed_leg (const struct dm_log *log, const struct log_copy *copy)
 }
 
 /* Those of the WHOLE copies that can stand in for one that hangs.  With checksums, a disk is
- * written only while its own copy is in use (E6), so then only the copies of legs in sync count.
+ * written only while its own copy is in use (E6).  So if all legs in sync are such disks, only
+ * their copies count.
  */
 static unsigned long
 find_stand_ins (const struct dm_log *log, unsigned long whole)
 {
-  unsigned long own = 0;
-  bool has_disk = false;
+  unsigned long own = 0, disks = 0, in_sync = 0;
 
+  for (unsigned int leg = 0; leg < log->num_legs; leg++)
+    in_sync |= log->legs[leg].info.state == DM_LOG_IN_SYNC ? 1UL << leg : 0;
   for (unsigned long left = log->sums != 0 ? whole : 0; left != 0; left &= left - 1) {
     const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
     const int leg = log_leg_of (log, copy);
 
-    if (leg < 0 || log->legs[leg].info.state != DM_LOG_IN_SYNC)
-      continue;
-    own |= left & -left;
-    has_disk |= !bdev_shows_changes (copy->region.bdev) && !bdev_is_on_server (copy->region.bdev);
+    if (leg >= 0 && in_sync & 1UL << leg && !bdev_shows_changes (copy->region.bdev) &&
+        !bdev_is_on_server (copy->region.bdev)) {
+      own |= left & -left;
+      disks |= 1UL << leg;
+    }
   }
-  return has_disk ? own : whole;
+  return own != 0 && disks == in_sync ? own : whole;
 }
 
 bool
