@@ -96,12 +96,22 @@ analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
 printf '%s\n' "${flags[@]}" >"$build/compile_flags.txt"
 tidy=("clang-tidy-$clang" --quiet -p "$build")
 
+# ShellCheck takes ten times as long if it reads what a script sources.  So the short run does that
+# only for scripts that have findings without it, apart from those that then come in any case.
+doubtful=("${shell[@]}")
+if [ -n "${DMIO_SHORT:-}" ] && [ ${#shell[@]} -gt 0 ]; then
+  found=$(shellcheck --format=gcc --exclude=SC1091,SC2034,SC2154,SC2164 "${shell[@]}") ||
+    [ $? -eq 1 ] || finding "shellcheck cannot be run"
+  # shellcheck disable=SC2034 # lint reads it by name
+  mapfile -t doubtful < <(cut -s -d: -f1 <<<"$found" | sort -u)
+fi
+
 check_list
 lint c 100 "clang-format-$clang" --dry-run -Werror
 lint other_c 20 "${tidy[@]}"
 lint product 20 "${tidy[@]}" "$analyser"
 lint variadic 1 "${tidy[@]}" "$analyser"
-lint shell 1 shellcheck --external-sources --source-path=SCRIPTDIR:tests
+lint doubtful 1 shellcheck --external-sources --source-path=SCRIPTDIR:tests
 lint python 100 flake8
 echo "lint: ${#c[@]} C files ($((${#c[@]} - ${#other_c[@]})) analysed), ${#shell[@]} shell," \
      "${#python[@]} Python"

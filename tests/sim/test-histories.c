@@ -41,7 +41,7 @@
 #endif
 
 /* The short run has this part of them. */
-#define SLICE 50
+#define SLICE 75
 
 /* In so many histories each kind of event happens. */
 #define ENOUGH_FOR_ALL 30000
