@@ -32,10 +32,15 @@ has_said ()
   grep -q "$2" "$DMIO_ROOT/var/lib/dmio/$1.messages"
 }
 
+first_sector ()
+{
+  dmioctl -m "$1" status | sed -n 's/^region 0 .*sector=\([0-9]*\).*/\1/p'
+}
+
 ends_equal ()
 {
   local sector
-  sector=$(dmioctl -m "$1" status | sed -n 's/^region 0 .*sector=\([0-9]*\).*/\1/p')
+  sector=$(first_sector "$1")
   dmioctl -m "$1" wait --timeout 100
   dmioctl stop "$1"
   cmp -i $(( sector * 512 )) -n 8M "$1".{a,b}
@@ -65,7 +70,28 @@ wait_for has_said last 'no other is in sync'
 dmioctl -m last add 0
 ends_equal last
 
+# A leg that would return by itself has the only copy of the data.
 make_frozen_leg 4M
+truncate -s 96M frozen/good wiped
+attach frozen/good; a=$loop
+attach wiped; b=$loop
+dmioctl create kept --size 8M "$a" "$b"
+restart_with kept timeout=2
+uri=$(dmioctl uri kept)
+client "write 1265664 4096 2" flush
+dmioctl restart kept
+hang
+client "write 4194304 4096 3" flush
+fallocate -p -l 96M wiped
+blockdev --flushbufs "$b"
+client "write 6291456 4096 4" flush || true
+wait_for eval 'dmioctl -m kept status | grep "may have data that the leg in sync has lost"'
+go_on
+! dmioctl -m kept wait --timeout 5 || die "the leg was taken back"
+sector=$(first_sector kept)
+dmioctl stop kept
+holds frozen/good $(( sector * 512 + 1265664 )) 4096 2
+
 truncate -s 96M frozen/disk
 attach frozen/disk
 dmioctl create mixed --size 4M "$loop" mixed.img --log mixed.log

@@ -105,8 +105,22 @@ watch_legs (struct dm_mirror *m)
 
 #define ROLLED_BACK "was set back to an older state while it was in use, as its label was"
 
-/* Such a leg is unverified (L3).  The last leg in sync has to stay: then the others may differ from
- * it anywhere. */
+/* The only leg in sync was set back.  The OTHERS may differ from it anywhere, and may have the only
+ * copy of what it has lost, so only the user's command lets it overwrite them (L8).
+ */
+static void
+set_aside (struct dm_mirror *m, unsigned long others)
+{
+  FOR_EACH_LEG (i, others) {
+    members_reject (m, i, REJECT_UNTIL_ADDED,
+                    "it may have data that the leg in sync has lost; copy it with "
+                    "'dmioctl create --from' before 'dmioctl add' overwrites it");
+    if (members_get (m, i).by_user)
+      members_write_off (m, i);
+  }
+}
+
+/* Such a leg is unverified (L3).  The last leg in sync has to stay. */
 static void
 watch_rollbacks (struct dm_mirror *m)
 {
@@ -115,9 +129,10 @@ watch_rollbacks (struct dm_mirror *m)
       members_report (m, i, NOTICE_LEG_FAILED, ROLLED_BACK ": all of it is compared");
     else if (members_in_sync (m) & 1UL << i) {
       members_report (m, i, NOTICE_WRITES_LOST,
-                      ROLLED_BACK ", and no other is in sync: what was written since is lost");
-      FOR_EACH_LEG (k, members_all (m) & ~(1UL << i))
-        members_reject (m, k, REJECT_DATA, "the leg in sync was set back");
+                      ROLLED_BACK
+                      ", and no other is in sync: what was written since is lost there; "
+                      "copy the other legs before 'dmioctl add' overwrites them");
+      set_aside (m, members_all (m) & ~(1UL << i));
     }
     dm_log_end_rollback (m->log, i);
   }
