@@ -370,7 +370,8 @@ rewrite_blocks (struct dm_log *log, unsigned long copies)
 
 /* Locked, but for the I/O.  A new superblock would hide that a copy was restored from an image
  * while it was in use (L2).  Such a copy fails; if no other is left, it is written again from
- * memory.  A server cannot be restored without losing its connection.  Returns the copies that fail.
+ * memory.  Copies on servers
+ * are not read back, since a slow one would hold up clients.  Returns the copies that fail.
  */
 static unsigned long
 check_supers (struct dm_log *log)
