@@ -11,6 +11,8 @@
 
 #include "base/clock.h"
 #include "dm-log/log-format.h"
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/monitor/monitor-private.h"
 #include "volume.h"
 
 /* The leg misses a write to this chunk, and the mirror is stopped. */
@@ -703,6 +705,38 @@ test_s4_behind (struct volume *v, unsigned int behind)
                          "*leg0*may be an old copy*", 1);
 }
 
+static struct volume *touched_volume;
+
+static int
+stamp_and_touch (struct block_device *bdev)
+{
+  checkpoint_stamp (touched_volume->mirror);
+  mock_touch (bdev, clock_date () + 1);
+  return 0;
+}
+
+/* A checkpoint comes after one leg was touched and before the next is.  After a crash, the first
+ * does not look like an old copy.
+ */
+static void
+test_s4_stamp_during_touch (struct volume *v, unsigned int unused)
+{
+  unsigned long absent;
+
+  volume_start_quiet (v);
+  touched_volume = v;
+  ((struct bdev_ops *) v->legs[1]->ops)->touch = stamp_and_touch;
+  g_assert_cmpint (dm_log_begin (v->log, 0, 1, &absent), ==, 0);
+  leg_io_touch (v->mirror, ALL_LEGS, "");
+  dm_log_end (v->log, 0, 1);
+  g_assert_cmpint (dm_log_sync (v->log), ==, 0);
+  volume_crash (v, 1);
+  log_lines_clear ();
+  volume_start (v);
+  volume_await_in_sync (v);
+  g_assert_cmpuint (log_lines_count ("*is out of sync*"), ==, 0);
+}
+
 /* Stamps are taken whenever chunks become clean, also while others stay dirty. */
 static void
 test_s4_stamps (struct volume *v, unsigned int unused)
@@ -791,6 +825,7 @@ static const struct volume_test tests[] = {
   { "s4-behind/some-time", test_s4_behind, SOME_TIME, &volume_stamped },
   { "s4-behind/before-cleaning", test_s4_behind, BEFORE_CLEANING,
     &volume_stamped },
+  { "s4-stamp-during-touch", test_s4_stamp_during_touch, 0, &volume_stamped },
   { "s4-stamps", test_s4_stamps, 0, &volume_stamped },
   { "r16-crash/in-time", test_r16_crash, 0, &volume_stamped },
   { "r16-crash/later", test_r16_crash, 1, &volume_stamped },

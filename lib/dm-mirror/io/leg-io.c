@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "dm-mirror/io/io-private.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/free-space.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
@@ -24,6 +25,8 @@ struct leg_io {
   struct read_balance balance;               /* counts those of leg_io_read */
   uint64_t copied;
   unsigned long untouchable; /* legs whose mtime cannot be set; a warning was logged */
+  uint64_t touches_begun, touches_ended;
+  bool owes_stamps; /* a touch has spoilt stamps, so they have to be taken again after it */
 };
 
 struct leg_io *
@@ -296,11 +299,32 @@ leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp)
   return r == 0;
 }
 
+/* A touch gives the legs their new mtimes one by one.  With stamps from the middle of it, a start
+ * after a crash would take the first legs for old copies, as only the others have changed since.
+ */
+bool
+leg_io_stamp_all (struct dm_mirror *m, unsigned long legs, struct bdev_stamp *stamps)
+{
+  struct leg_io *io = m->leg_io;
+  const uint64_t ended = __atomic_load_n (&io->touches_ended, __ATOMIC_SEQ_CST);
+  bool ok = true;
+
+  FOR_EACH_LEG (i, legs)
+    ok = leg_io_stamp (m, i, &stamps[i]) && ok;
+  if (__atomic_load_n (&io->touches_begun, __ATOMIC_SEQ_CST) == ended)
+    return ok;
+  __atomic_store_n (&io->owes_stamps, true, __ATOMIC_SEQ_CST);
+  if (__atomic_load_n (&io->touches_ended, __ATOMIC_SEQ_CST) != ended)
+    jobs_wake (m, JOB_CHECKPOINT);
+  return false;
+}
+
 void
 leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 {
   struct bdev_stamp stamp;
 
+  __atomic_add_fetch (&m->leg_io->touches_begun, 1, __ATOMIC_SEQ_CST);
   FOR_EACH_LEG (i, legs) {
     const struct member *leg = members_leg (m, i);
 
@@ -316,6 +340,9 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
                  dm_mirror_leg_number (m, i), leg->name, g_strerror (-r), advice);
     leg_io_stamp (m, i, &stamp);
   }
+  __atomic_add_fetch (&m->leg_io->touches_ended, 1, __ATOMIC_SEQ_CST);
+  if (__atomic_exchange_n (&m->leg_io->owes_stamps, false, __ATOMIC_SEQ_CST))
+    jobs_wake (m, JOB_CHECKPOINT);
 }
 
 int

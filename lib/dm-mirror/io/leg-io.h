@@ -77,6 +77,10 @@ extern bool leg_io_advance_generation (struct dm_mirror *m, unsigned long legs);
 
 /* Flush a leg, and set *STAMP.  False if the leg has failed. */
 extern bool leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp);
+/* The same for all LEGS, with STAMPS by leg.  Also false if leg_io_touch ran meanwhile: the
+ * checkpoint job is then woken when that has ended.
+ */
+extern bool leg_io_stamp_all (struct dm_mirror *m, unsigned long legs, struct bdev_stamp *stamps);
 /* Give the files of LEGS a new mtime, durably; a chunk has to be dirty meanwhile.  ADVICE is for
  * the warning if that is not possible.
  */

@@ -54,11 +54,8 @@ checkpoint_stamp (struct dm_mirror *m)
   struct bdev_stamp stamps[DM_IO_MAX_REGIONS] = { 0 };
   const struct members_snapshot before = members_snapshot (m);
   const uint64_t outside_writes = outside_writes_version (m), begun = clock_now ();
-  bool ok = true;
 
-  FOR_EACH_LEG (i, before.written)
-    ok = leg_io_stamp (m, i, &stamps[i]) && ok;
-  if (!ok)
+  if (!leg_io_stamp_all (m, before.written, stamps))
     return false;
   outside_writes_examine (m, before.written, begun);
   const unsigned long unstamped = outside_writes_unstamped (m);

@@ -46,7 +46,7 @@ extern uint64_t checkpoint_lease_job (struct dm_mirror *m);
  */
 extern void checkpoint_clean (struct dm_mirror *m, bool thorough);
 /* Only record the stamps.  False if a leg cannot be flushed, the log cannot be written, or legs
- * have changed meanwhile.
+ * have changed or were touched meanwhile.
  */
 extern bool checkpoint_stamp (struct dm_mirror *m);
 /* The last checkpoint, when no job runs and no client writes any more. */
