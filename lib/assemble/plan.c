@@ -13,6 +13,7 @@
 
 #include "assemble/judge.h"
 #include "assemble/plan-private.h"
+#include "base/path.h"
 
 static void
 clear_leg (void *data)
@@ -117,7 +118,7 @@ ignore (struct planner *p, const struct spec *region)
   const struct spec *disk = locate_cloned (p, region);
   /* The configuration of a named mirror keeps the device names of its first day. */
   const bool is_first_name =
-    p->given->state.uuid != NULL && g_str_has_prefix (region->absolute, "/dev/");
+    p->given->state.uuid != NULL && path_is_among_devices (region->absolute);
 
   if (disk != NULL)
     plan_remark (p, "region '%s': is a clone of the leg that is at %s now, and is ignored",

@@ -103,3 +103,9 @@ path_absolute (const char *path, const char *directory)
     append (result, "");
   return g_string_free (result, FALSE);
 }
+
+bool
+path_is_among_devices (const char *path)
+{
+  return g_str_has_prefix (path, "/dev/") && !g_str_has_prefix (path, "/dev/shm/");
+}

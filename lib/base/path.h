@@ -8,6 +8,7 @@
 #ifndef DMIO_PATH_H
 #define DMIO_PATH_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* A sidecar has the name of its owner, the stem, with one of these suffixes. */
@@ -21,6 +22,11 @@
 
 /* The length of PATH without such a suffix. */
 extern size_t path_stem_length (const char *path);
+
+/* True if the absolute PATH is where device nodes are.  A mistyped name there would make a file in
+ * memory.
+ */
+extern bool path_is_among_devices (const char *path);
 
 /* Returns an absolute path that leads where PATH leads from DIRECTORY, which is absolute; to be
  * freed with g_free.  If DIRECTORY is NULL it is the current one, and "~/" stands for the home

@@ -31,13 +31,6 @@
 
 static const char *const sidecars[] = { SIDECAR_LOG, SIDECAR_SUMS, SIDECAR_SCRUB };
 
-/* A mistyped name there would make a file in memory. */
-static bool
-is_among_devices (const char *path)
-{
-  return g_str_has_prefix (path, "/dev/") && !g_str_has_prefix (path, "/dev/shm/");
-}
-
 struct location *
 location_new (struct task *task, const char *text, bool is_log)
 {
@@ -53,7 +46,7 @@ location_new (struct task *task, const char *text, bool is_log)
   if (spec->is_uri || spec->has_sector || spec->has_count)
     return l;
   l->is_missing = stat (spec->absolute, &st) == -1;
-  if (l->is_missing && (errno != ENOENT || is_among_devices (spec->absolute))) {
+  if (l->is_missing && (errno != ENOENT || path_is_among_devices (spec->absolute))) {
     location_fail (l, "%m");
     g_clear_pointer (&l, location_free);
   }

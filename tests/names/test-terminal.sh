@@ -113,6 +113,9 @@ grep -F 'say 0 or ./c' screen
 refused 'is a setting' -m m add --create timeout=2
 rm legs/c legs/c.*
 exits 1 "taken by .dmioctl add" -m m replace --create 0 legs/c
+refused 'only whole files' -m m add --create /dev/dmio-test-mistyped
+dmioctl -m m add --create "$memory/d"
+dmioctl -m m remove "$memory/d"
 dmioctl -m m add --create "$tmp/legs/c"
 dmioctl wait m
 typed '' -m m backup legs/backup

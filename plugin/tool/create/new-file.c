@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
+#include "base/path.h"
 #include "base/value.h"
 #include "config/params.h"
 #include "devices/write-gate.h"
@@ -84,7 +85,7 @@ new_file_make (GIOStream *stream, const char *text)
   if (lstat (spec->absolute, &made.st) == 0)
     return;
   if (spec->is_uri || spec->has_sector || spec->has_count ||
-      g_str_has_prefix (spec->absolute, "/dev/") || text[strspn (text, "0123456789")] == '\0')
+      path_is_among_devices (spec->absolute) || text[strspn (text, "0123456789")] == '\0')
     die ("'%s': --create and --size make only whole files; name one, or leave them out", text);
 
   const int r = write_gate_create (spec->absolute, size, &like);
