@@ -343,7 +343,7 @@ sum_store_page (struct dm_sum *s, uint64_t index, bool insist)
   const enum sum_listing listing = sum_listed (s, index);
   if (listing == SUM_PAGE_STORED)
     return insist ? get_pending (s, index) : NULL;
-  page = make_page (s, index, (int)sum_listed (s, index));
+  page = make_page (s, index, MIN ((int)listing, s->zeroes_lapsed ? DM_SUM_WEAK : DM_SUM_SURE));
   page->is_new = true;
   sum_list (s, index, SUM_PAGE_STORED);
   sum_set_dirty (s, page);

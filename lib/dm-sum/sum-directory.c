@@ -124,16 +124,21 @@ load_group (struct dm_sum *s, uint64_t group)
 }
 
 bool
-sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed)
+sum_directory_load (struct dm_sum *s, uint64_t blocks)
 {
   blocks = MIN (blocks, s->blocks);
   for (uint64_t group = 0; group < sum_groups (blocks); group++)
     if (!load_group (s, group))
       return false;
-  for (uint64_t page = 0; lapsed && page < sum_pages (blocks); page++)
+  return true;
+}
+
+void
+sum_directory_forget_zeroes (struct dm_sum *s)
+{
+  for (uint64_t page = 0; page < sum_pages (s->blocks); page++)
     if (sum_listed (s, page) > SUM_PAGE_STORED)
       sum_list (s, page, SUM_PAGE_UNKNOWN);
-  return true;
 }
 
 /*----------------------------------------------------------------------

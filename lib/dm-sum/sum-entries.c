@@ -97,6 +97,8 @@ change_listing (struct dm_sum *s, const struct sum_change *change, uint64_t firs
 
   if (listing == SUM_PAGE_STORED || change->run.values != NULL)
     return false;
+  if (s->zeroes_lapsed && trust == DM_SUM_WEAK) /* a listing then stands for no more than that */
+    return true;
   trust = change->limit ? MIN (trust, (enum dm_sum_trust)listing) : trust;
   const enum sum_listing wanted = trust == DM_SUM_WEAK ? SUM_PAGE_UNKNOWN : (int)trust;
   if (wanted != listing && (first % SUM_PER_PAGE != 0 || n < MIN (SUM_PER_PAGE, s->blocks - first)))

@@ -192,12 +192,17 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   s->none_stale = past->lapsed ? past->none_stale : header->none_stale != 0;
   if (past->lapsed)
     weaken_all (s);
-  if (!sum_directory_load (s, header->blocks, past->lapsed))
+  if (!sum_directory_load (s, header->blocks))
     return false;
+  /* A page whose first write is only in the journal keeps the checksums of its other blocks. */
+  s->zeroes_lapsed = past->lapsed;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
   s->defers = past->recent != NULL && !past->lapsed;
   const enum dm_sum_trust left = sum_journal_replay (s, header, kept, replay_change);
 
+  if (past->lapsed)
+    sum_directory_forget_zeroes (s);
+  s->zeroes_lapsed = false;
   if (s->defers)
     sum_doubt_recent (s, left != DM_SUM_SURE ? past->recent : NULL);
   if (left == DM_SUM_WEAK && (dm_log_is_dirty (s->log) || s->num_lacking > 0)) {

@@ -126,6 +126,7 @@ struct dm_sum {
   bool crowded;                                        /* atomic: see dm_sum_wants_maintenance */
   bool alone, exact;                                   /* see dm_sum_note_alone, dm_sum_is_exact */
   bool upgraded, limited; /* by this start: from version 1; to less trust */
+  bool zeroes_lapsed;     /* during the start: pages that are listed as zero are at most weak */
   bool none_stale;        /* see dm_sum_none_was_stale */
   bool token_is_stale;    /* a lapse was of a copy, not only of room in the journal */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
@@ -327,10 +328,10 @@ extern uint64_t sum_count_listed (const struct dm_sum *s, uint64_t first, uint64
 extern bool sum_directory_resize (struct dm_sum *s, uint64_t blocks);
 /* The whole directory has to be written.  With FORGET, all pages become UNKNOWN first. */
 extern void sum_directory_renew (struct dm_sum *s, bool forget);
-/* I/O.  Read the directory for so many blocks.  If the checksums have LAPSED, no page is surely
- * zero.  False if a part can be read on no copy.
- */
-extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed);
+/* I/O.  Read the directory for so many blocks.  False if a part can be read on no copy. */
+extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks);
+/* The pages that are listed as zero become unknown, since no listing is weak. */
+extern void sum_directory_forget_zeroes (struct dm_sum *s);
 /* Take a snapshot of the changed pages.  The second function writes it (I/O), and frees it. */
 extern GArray *sum_directory_snapshot (struct dm_sum *s);
 extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);

@@ -1448,6 +1448,26 @@ start_degraded (void)
     sim_fail ("it does not start: %s", server->refusal);
 }
 
+/* Only the journal shows that the page of the table has been written (limit 4). */
+static void
+rot_beside_a_first_write_is_reported (void)
+{
+  world_create (&(struct plan){ SETUP_FILES, .legs = 2, .logs = 2, .blocks = 32, .chunk_blocks = 16,
+                                .is_unnamed = true });
+  start ();
+  if (chance (50))
+    order ((struct client_order){ 0, 32, .trims = true });
+  write_and_flush (OLD);
+  rot (MEMBER (0), NEIGHBOUR);
+  rot (MEMBER (1), NEIGHBOUR);
+  machine_cut_power (world.host);
+  member_pull (MEMBER (2));
+  machine_boot (world.host);
+  start_degraded ();
+  read_all ();
+  history_finish ();
+}
+
 /* The only copy that the start finds has never heard of that place. */
 static void
 stranger_for_unrecorded_log_is_left_alone (void)
@@ -1719,6 +1739,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (returned_disk_is_not_failed_again),
   CASE (failed_log_copy_is_not_shown_in_use),
   CASE (file_that_goes_refuses_no_start),
+  CASE (rot_beside_a_first_write_is_reported),
   CASE (stranger_for_unrecorded_log_is_left_alone),
   CASE (forked_log_file_refuses_no_start),
   CASE (stranger_for_checksums_is_left_alone),
