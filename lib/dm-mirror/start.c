@@ -41,9 +41,6 @@
 /* The mtimes of legs that were stamped together differ by less than this, unless one was slow. */
 #define ALIKE_NSEC NSEC_PER_SEC
 
-/* If more samples than this are wrong on both legs, they are taken for other disks. */
-#define DAMAGED_SAMPLES 8
-
 /* What the start has found out about the legs.  Most fields are sets of legs. */
 struct findings {
   unsigned long given;      /* named by the caller */

@@ -824,6 +824,24 @@ checksums_decide_after_an_outage (void)
   history_finish ();
 }
 
+/* The same on disks.  The first that is back has to supply the checksum of a failed write alone. */
+static void
+checksum_of_a_sample_decides_after_an_outage (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  write_and_flush (FAR);
+  rot (MEMBER (1), OLD);
+  member_pull (MEMBER (0));
+  member_pull (MEMBER (1));
+  order ((struct client_order){ FAR, .count = 1 });
+  sim_sleep (2 * SECOND);
+  member_plug (MEMBER (1));
+  sim_sleep (20 * SECOND);
+  member_plug (MEMBER (0));
+  wait_until_whole ();
+  history_finish ();
+}
+
 static void
 blank_witness_of_idle_mirror_is_renewed (void)
 {
@@ -1706,6 +1724,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (degraded_start_leaves_newer_leg_alone),
   CASE (bad_sample_refuses_no_start),
   CASE (checksums_decide_after_an_outage),
+  CASE (checksum_of_a_sample_decides_after_an_outage),
   CASE (blank_witness_of_idle_mirror_is_renewed),
   CASE (torn_label_refuses_no_start),
   CASE (hung_disk_keeps_its_log),

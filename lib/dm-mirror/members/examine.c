@@ -175,6 +175,19 @@ examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector)
   return legs;
 }
 
+bool
+examine_checksums_decide (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t at)
+{
+  int r = verify_decides_all (m) ? 0 : 1;
+
+  for (unsigned int n = 0; r > 0 && n < DAMAGED_SAMPLES; n++) {
+    if (examine_by_checksum (m, 1UL << source | 1UL << leg, at) == 0)
+      return false;
+    r = examine_samples (m, source, leg, &members_leg (m, leg)->region, at + 1, &at);
+  }
+  return r == 0;
+}
+
 enum leg_return
 examine_log_copies (struct dm_mirror *m, unsigned int leg, const struct block_device *bdev,
                     char **error)

@@ -13,6 +13,9 @@
 
 #include "dm-mirror/members/members.h"
 
+/* If more samples than this are wrong, that is taken for another disk, and not for local damage. */
+#define DAMAGED_SAMPLES 8
+
 /* True if the region with this NAME is writable, still has BEFORE sectors, and its size and blocks
  * fit the volume.
  */
@@ -52,6 +55,12 @@ extern int examine_likeness (struct dm_mirror *m, unsigned int leg, const struct
 /* Returns the LEGS whose block at SECTOR matches its checksum; 0 if that is weak or unknown (E3).
  */
 extern unsigned long examine_by_checksum (struct dm_mirror *m, unsigned long legs, sector_t sector);
+
+/* SOURCE and LEG differ in the sample AT.  True if checksums show which is right: they can judge
+ * every block, or else only a few samples differ, and one of the legs matches its checksum in each.
+ */
+extern bool examine_checksums_decide (struct dm_mirror *m, unsigned int source, unsigned int leg,
+                                      sector_t at);
 
 /* May a leg that is not written return?  The copies of the log that belong to it decide.
  * SPLIT_BRAIN: a copy has seen changes that this mirror has not, so the user has to decide; *ERROR

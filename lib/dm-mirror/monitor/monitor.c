@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dm-mirror/io/verify.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
@@ -224,7 +223,8 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
     return -ENOTCONN;
   if (in_use && (r == -EIO || r == -ENXIO))
     return 0;
-  if (r >= 0 && !members_trust_source (m, source, leg, r == 0) && !verify_decides_all (m)) {
+  if (r >= 0 && !members_trust_source (m, source, leg, r == 0) &&
+      !examine_checksums_decide (m, source, leg, at)) {
     members_notify (
       m, leg, NOTICE_LEG_CHANGED,
       " differs from region %u in the block at offset %" PRIu64 ", for one, and both "
