@@ -1617,6 +1617,27 @@ write_undone_by_old_checksum_is_reported (void)
   history_finish ();
 }
 
+/* The quorum keeps the first leg in sync (Q2) during a run whose journal lacks its last write. */
+static void
+write_in_flight_is_no_fault_of_a_kept_leg (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  write_and_flush (NEIGHBOUR);
+  fault_cut_off (MEMBER (0)->machine, sim_now + 20 * SECOND);
+  server_spawn (server, client_write, &(struct client_order){ OLD, .count = 2 }, "client");
+  sim_sleep (SECOND);
+  server_kill (server);
+  machine_cut_power (MEMBER (2)->machine);
+  machine_boot (MEMBER (2)->machine);
+  sim_sleep (SECOND);
+  start_on (MEMBER (1)->machine);
+  sim_sleep (pick (0, 3000) * USEC);
+  server_kill (server);
+  history_finish ();
+}
+
 static void
 suspended_host_serves_nothing_stale (void)
 {
@@ -1766,6 +1787,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (two_machines_lose_their_state),
   CASE (partial_write_waits_for_checksums),
   CASE (write_undone_by_old_checksum_is_reported),
+  CASE (write_in_flight_is_no_fault_of_a_kept_leg),
   CASE (suspended_host_serves_nothing_stale),
   CASE (disk_is_rolled_back_in_use),
   CASE (last_disk_keeps_its_log_in_a_hang),

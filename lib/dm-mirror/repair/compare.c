@@ -533,6 +533,28 @@ is_known_damage (const struct comparison *s, const struct finding *f, uint64_t s
          written == sum;
 }
 
+static bool
+is_as_written (const struct comparison *s, const struct finding *f, unsigned int leg)
+{
+  uint64_t written[COMPARE_BLOCKS];
+
+  if (!remote_compare_written (s->mirror, 1UL << leg, f->sector, dm_sum_blocks (f->count), written))
+    return false;
+  for (sector_t at = 0; at < f->count; at += DM_SUM_SECTORS)
+    if (written[at / DM_SUM_SECTORS] != dm_sum_of (data_of (s, leg, f->sector + at), f->count - at))
+      return false;
+  return true;
+}
+
+unsigned long
+compare_as_written (const struct comparison *s, const struct finding *f, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    if (!is_as_written (s, f, i))
+      legs &= ~(1UL << i);
+  return legs;
+}
+
 /* The list is recorded first, since a weak checksum alone fails no read.  The checksum does not
  * come from the legs, so any ticket will do.
  */

@@ -77,6 +77,10 @@ extern void compare_clear (struct comparison *s);
 extern void compare_overrule (const struct comparison *s, struct finding *f, unsigned int leg);
 /* True if the legs may differ there without a fault: after a crash, or a write that has failed. */
 extern bool compare_may_differ (const struct comparison *s, const struct finding *f);
+/* Returns the LEGS, which were read, whose servers say that they have what was last written to
+ * them. */
+extern unsigned long compare_as_written (const struct comparison *s, const struct finding *f,
+                                         unsigned long legs);
 /* True if one of the finding's chunks is dirty. */
 extern bool compare_is_dirty (const struct comparison *s, const struct finding *f);
 

@@ -122,7 +122,10 @@ find_overruled (const struct repair *r, const struct finding *f)
   return f->verdict != VERDICT_MAJORITY || compare_may_differ (&r->comparison, f) ? f->wrong : 0;
 }
 
-/* Returns the OVERRULED legs if they cannot just have lost a write, and so are at fault. */
+/* Returns the OVERRULED legs that cannot just have lost a write, and so are at fault.  Even against
+ * a sure checksum, a leg that the log has kept in sync while it was away (Q2) may have a write that
+ * was in flight, and that no journal in use knows.
+ */
 static unsigned long
 find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
 {
@@ -130,7 +133,11 @@ find_faulty (const struct repair *r, const struct finding *f, unsigned long over
                           (f->verdict != VERDICT_PROVED || !(f->right & r->comparison.legs) ||
                            compare_is_dirty (&r->comparison, f));
 
-  return is_excused ? 0 : overruled;
+  if (is_excused || overruled == 0)
+    return 0;
+  if (f->verdict == VERDICT_PROVED && compare_may_differ (&r->comparison, f))
+    overruled &= ~compare_as_written (&r->comparison, f, overruled);
+  return overruled;
 }
 
 /* Give the legs in sync the data.  Returns true if any needed it, and all have it now. */
