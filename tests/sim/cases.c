@@ -1526,6 +1526,28 @@ forked_log_file_refuses_no_start (void)
   history_finish ();
 }
 
+/* The same with a disk for the log, which the user removes and adds as the server advises. */
+static void
+forked_log_disk_is_added_again (void)
+{
+  begin_on_disks (1, true);
+
+  const uint64_t generation = logs_read (MEMBER (1), true).generation;
+
+  member_pull (MEMBER (0));
+  server_spawn (server, client_write, &(struct client_order){ FAR, .count = 1 }, "client");
+  while (logs_read (MEMBER (1), true).generation == generation)
+    sim_sleep (MSEC / 100);
+  machine_cut_power (world.host);
+  member_pull (MEMBER (1));
+  member_plug (MEMBER (0));
+  if (try_start (world.host)) {
+    write_and_flush (OLD);
+    stop ();
+  }
+  history_finish ();
+}
+
 /* The server is about to make the file of the checksums again. */
 static void
 stranger_for_checksums_is_left_alone (void)
@@ -1782,6 +1804,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (rot_beside_a_first_write_is_reported),
   CASE (stranger_for_unrecorded_log_is_left_alone),
   CASE (forked_log_file_refuses_no_start),
+  CASE (forked_log_disk_is_added_again),
   CASE (stranger_for_checksums_is_left_alone),
   CASE (newest_disk_rules_after_a_start_without_it),
   CASE (two_machines_lose_their_state),

@@ -574,19 +574,33 @@ has_forked (const struct member *m)
   return false;
 }
 
+static void
+renew_log_disk (struct server *s, struct member *m)
+{
+  begin_change (m);
+  end_change (s, m,
+              COMMAND (s, volume_log_remove, .what = spec_of (m)) &&
+                COMMAND (s, volume_log_add, .what = spec_of (m), .cmd.overwrite = true));
+}
+
 /* A newer copy of the log that a start has missed is left untouched as split brain (limits 6, 7).
- * If no leg waits for 'dmioctl add --overwrite', the server says to move the copy away.
+ * If no leg waits for 'dmioctl add --overwrite', the server says to move a file away, or to remove
+ * a disk and add it again.
  */
 static void
-move_forked_logs_away (void)
+give_up_forked_logs (struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->kind == MEMBER_LOG && m->was_left_behind && has_forked (m)) {
+    if (m->belongs && !m->has_leg && !member_is_remote (m) && m->was_left_behind &&
+        has_forked (m)) {
       g_autofree char *path = member_spec (m, "");
 
-      sim_trace ("$ %s is moved away", path);
+      sim_trace ("$ %s is given up", path);
       limit_use (limits_has_forked () ? LIMIT_DEGRADED : LIMIT_STATE_LAGS);
-      names_put (path, NULL);
+      if (m->kind == MEMBER_DISK)
+        renew_log_disk (s, m);
+      else
+        names_put (path, NULL);
       m->was_left_behind = false;
     }
 }
@@ -620,7 +634,7 @@ user_mend (struct server *s, void *is_done)
     if (round > 1)
       choose_among_peers (s);
     if (round > 2)
-      move_forked_logs_away ();
+      give_up_forked_logs (s);
     if (round > 0)
       write_unreadable_blocks (s, damage);
   }
