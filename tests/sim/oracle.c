@@ -42,8 +42,8 @@ static struct {
   bool
     has_void_write;  /* one of a server that was taken over has failed, perhaps on some legs only */
   uint64_t ended_at; /* when the last server did */
-  uint64_t legs_written;             /* tick, before a start */
-  struct log_view logs[MAX_MEMBERS]; /* then */
+  bool has_written_leg;              /* the last server that was started */
+  struct log_view logs[MAX_MEMBERS]; /* before that start */
   unsigned int names_changed;        /* then */
   unsigned int in_sync;              /* members, when the last server has stopped; or 0 */
   unsigned int newest;               /* members that a start from an older state has left behind */
@@ -329,6 +329,7 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   leg->leg->mends = was_bad && (offset + length) % BLOCK != 0 ? b + 1 : 0;
   blocks[b].written = tick ();
   blocks[b].written_at = sim_now;
+  oracle.has_written_leg |= !network_serves_the_dead (sim_process ());
   if (m == NULL || !m->belongs || world.uuid[0] == '\0')
     return true;
   if (!is_new && length == BLOCK && !memory_is_zero (data, BLOCK))
@@ -717,16 +718,6 @@ oracle_flush_end (const struct request *flush, struct answer answer, bool is_unt
  * Servers
  */
 
-static uint64_t
-count_legs_written (void)
-{
-  uint64_t n = 0;
-
-  for (uint32_t b = 0; b < world.blocks; b++)
-    n = MAX (n, blocks[b].written);
-  return n;
-}
-
 /* If the older half has not been written, there is no split brain, and the newer half rules at the
  * next start (S2).  Then its log is written, and check_overwrite guards its data.
  */
@@ -744,7 +735,7 @@ oracle_start (struct server *s)
 {
   s->begun = tick ();
   admit_newest_copies ();
-  oracle.legs_written = count_legs_written ();
+  oracle.has_written_leg = false;
   oracle.names_changed = sim_names_changed;
   FOR_EACH_MEMBER (m)
     oracle.logs[m - world.members] = logs_read (m, false);
@@ -787,11 +778,13 @@ judge_refusal (const struct server *s, const char *error)
     is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled)) ||
                    (m->kind == MEMBER_LOG && m->is_on_line && !m->belongs && m->is_pulled);
   }
-  if (world.setup != SETUP_MACHINES && count_legs_written () != oracle.legs_written)
+  if (world.setup != SETUP_MACHINES && oracle.has_written_leg)
     sim_fail ("a start writes a leg, and is refused: %s", error);
   if (world.setup != SETUP_MACHINES && !has_errors && sim_names_changed != oracle.names_changed)
     sim_fail ("a start makes or removes a file, and is refused: %s", error);
   if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested || is_misnamed)
+    return;
+  if (strangers_excuse_refusal (error))
     return;
   if (s->start.is_source && !oracle.logs[s->start.seed - world.members].is_valid)
     return; /* the user has named nothing that leads to the mirror */

@@ -23,9 +23,10 @@
 struct stranger {
   enum stranger_kind kind;
   struct sim_drive *drive;
-  uint64_t sequence; /* of the log on a clone */
-  bool is_waiting;   /* for a name */
-  bool is_named;     /* by the user, in a command that has not been refused */
+  const struct member *like; /* of a disk: the member whose size it has, or whose clone it is */
+  uint64_t sequence;         /* of the log on a clone */
+  bool is_waiting;           /* for a name */
+  bool is_named;             /* by the user, in a command that has not been refused */
   bool is_being_named;
 };
 
@@ -108,6 +109,7 @@ new_disk (enum stranger_kind kind, const struct member *like)
 
   struct stranger *s = add (kind, drive);
 
+  s->like = like;
   s->sequence = logs_read (like, false).sequence;
   return s;
 }
@@ -431,6 +433,24 @@ strangers_end_start (const struct server *server)
     sim_fail ("wrong data: a start takes %s, although %s", s->drive->path,
               s->drive->disk->off_limits);
   return !world.is_over;
+}
+
+/* No hardware is recorded for a leg whose addition was cut short.  So its clone may be that leg,
+ * and stops a start if it has been served elsewhere (L8).  The user takes it away, as the refusal
+ * says.
+ */
+bool
+strangers_excuse_refusal (const char *refusal)
+{
+  FOR_EACH_STRANGER (s)
+  if (s->kind == STRANGER_USED_CLONE && s->drive->is_present && s->like->is_added &&
+      !s->like->was_in_use && g_str_has_prefix (refusal, s->drive->path) &&
+      g_str_has_prefix (refusal + strlen (s->drive->path), " has been served on ")) {
+    sim_trace ("stranger %u is pulled", (unsigned int)(s - strangers.all));
+    drive_pull (s->drive);
+    return true;
+  }
+  return false;
 }
 
 /*----------------------------------------------------------------------

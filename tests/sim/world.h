@@ -453,6 +453,9 @@ extern void strangers_end_command (bool is_refused);
 /* A server has stopped in order. */
 extern void strangers_note_stop (void);
 
+/* True if the refusal of a start rightly names a stranger, which is then pulled. */
+extern bool strangers_excuse_refusal (const char *refusal);
+
 /* See that a server which is about to serve has none open.  False if the history is over. */
 extern bool strangers_end_start (const struct server *server);
 

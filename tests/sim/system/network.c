@@ -151,7 +151,9 @@ carry_out (void *arg)
       return end_thread (c);
     sim_count ("a write arrives after the end of its connection");
   }
+  c->running++;
   plugin_run (c->listener->plugin, c->handle, command);
+  c->running--;
   if (travel (c) && !c->has_end) {
     for (last = &c->answers; *last != NULL; last = &(*last)->next_answer)
       ;
@@ -265,6 +267,15 @@ network_note_end (const struct sim_process *process)
       else
         reset_if_gone (c);
     }
+}
+
+bool
+network_serves_the_dead (const struct sim_process *server)
+{
+  for (const struct connection *c = connections; c != NULL; c = c->next)
+    if (c->listener->process == server && c->running > 0 && !c->client->is_alive)
+      return true;
+  return false;
 }
 
 void

@@ -40,6 +40,9 @@ extern void network_stop (struct sim_process *server);
 extern void network_cut (const struct sim_machine *a, const struct sim_machine *b, uint64_t until);
 extern bool network_is_cut (const struct sim_machine *a, const struct sim_machine *b);
 
+/* True while the server carries out a request of a process that has ended (S5). */
+extern bool network_serves_the_dead (const struct sim_process *server);
+
 /* The clients of the server find their connections reset; it may not know for a while. */
 extern void network_reset_connections (const struct sim_process *server);
 
@@ -90,8 +93,9 @@ struct connection {
   struct export_offer offer;
   struct command *answers;
 
-  uint64_t closed_at; /* by the client; or 0 */
-  unsigned int busy;  /* threads of the server */
+  uint64_t closed_at;   /* by the client; or 0 */
+  unsigned int busy;    /* threads of the server */
+  unsigned int running; /* those of them that are in the plugin with a request */
 };
 
 /* For the running process. */
