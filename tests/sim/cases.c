@@ -824,6 +824,24 @@ checksums_decide_after_an_outage (void)
   history_finish ();
 }
 
+/* The same on disks.  The first that is back has to supply the checksum of a failed write alone. */
+static void
+checksum_of_a_sample_decides_after_an_outage (void)
+{
+  begin (SETUP_DISKS, 2, 0);
+  write_and_flush (FAR);
+  rot (MEMBER (1), OLD);
+  member_pull (MEMBER (0));
+  member_pull (MEMBER (1));
+  order ((struct client_order){ FAR, .count = 1 });
+  sim_sleep (2 * SECOND);
+  member_plug (MEMBER (1));
+  sim_sleep (20 * SECOND);
+  member_plug (MEMBER (0));
+  wait_until_whole ();
+  history_finish ();
+}
+
 static void
 blank_witness_of_idle_mirror_is_renewed (void)
 {
@@ -1448,6 +1466,26 @@ start_degraded (void)
     sim_fail ("it does not start: %s", server->refusal);
 }
 
+/* Only the journal shows that the page of the table has been written (limit 4). */
+static void
+rot_beside_a_first_write_is_reported (void)
+{
+  world_create (&(struct plan){ SETUP_FILES, .legs = 2, .logs = 2, .blocks = 32, .chunk_blocks = 16,
+                                .is_unnamed = true });
+  start ();
+  if (chance (50))
+    order ((struct client_order){ 0, 32, .trims = true });
+  write_and_flush (OLD);
+  rot (MEMBER (0), NEIGHBOUR);
+  rot (MEMBER (1), NEIGHBOUR);
+  machine_cut_power (world.host);
+  member_pull (MEMBER (2));
+  machine_boot (world.host);
+  start_degraded ();
+  read_all ();
+  history_finish ();
+}
+
 /* The only copy that the start finds has never heard of that place. */
 static void
 stranger_for_unrecorded_log_is_left_alone (void)
@@ -1481,6 +1519,28 @@ forked_log_file_refuses_no_start (void)
   machine_cut_power (world.host);
   member_pull (MEMBER (2));
   member_plug (MEMBER (3));
+  if (try_start (world.host)) {
+    write_and_flush (OLD);
+    stop ();
+  }
+  history_finish ();
+}
+
+/* The same with a disk for the log, which the user removes and adds as the server advises. */
+static void
+forked_log_disk_is_added_again (void)
+{
+  begin_on_disks (1, true);
+
+  const uint64_t generation = logs_read (MEMBER (1), true).generation;
+
+  member_pull (MEMBER (0));
+  server_spawn (server, client_write, &(struct client_order){ FAR, .count = 1 }, "client");
+  while (logs_read (MEMBER (1), true).generation == generation)
+    sim_sleep (MSEC / 100);
+  machine_cut_power (world.host);
+  member_pull (MEMBER (1));
+  member_plug (MEMBER (0));
   if (try_start (world.host)) {
     write_and_flush (OLD);
     stop ();
@@ -1576,6 +1636,27 @@ write_undone_by_old_checksum_is_reported (void)
   sim_sleep (10 * SECOND);
   if (!leg_has_right (MEMBER (1), OLD) && blocks[OLD].reported == 0)
     sim_fail ("an acknowledged write is undone, and no event names its block");
+  history_finish ();
+}
+
+/* The quorum keeps the first leg in sync (Q2) during a run whose journal lacks its last write. */
+static void
+write_in_flight_is_no_fault_of_a_kept_leg (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  write_and_flush (NEIGHBOUR);
+  fault_cut_off (MEMBER (0)->machine, sim_now + 20 * SECOND);
+  server_spawn (server, client_write, &(struct client_order){ OLD, .count = 2 }, "client");
+  sim_sleep (SECOND);
+  server_kill (server);
+  machine_cut_power (MEMBER (2)->machine);
+  machine_boot (MEMBER (2)->machine);
+  sim_sleep (SECOND);
+  start_on (MEMBER (1)->machine);
+  sim_sleep (pick (0, 3000) * USEC);
+  server_kill (server);
   history_finish ();
 }
 
@@ -1686,6 +1767,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (degraded_start_leaves_newer_leg_alone),
   CASE (bad_sample_refuses_no_start),
   CASE (checksums_decide_after_an_outage),
+  CASE (checksum_of_a_sample_decides_after_an_outage),
   CASE (blank_witness_of_idle_mirror_is_renewed),
   CASE (torn_label_refuses_no_start),
   CASE (hung_disk_keeps_its_log),
@@ -1719,13 +1801,16 @@ const struct scripted_case scripted_cases[] = {
   CASE (returned_disk_is_not_failed_again),
   CASE (failed_log_copy_is_not_shown_in_use),
   CASE (file_that_goes_refuses_no_start),
+  CASE (rot_beside_a_first_write_is_reported),
   CASE (stranger_for_unrecorded_log_is_left_alone),
   CASE (forked_log_file_refuses_no_start),
+  CASE (forked_log_disk_is_added_again),
   CASE (stranger_for_checksums_is_left_alone),
   CASE (newest_disk_rules_after_a_start_without_it),
   CASE (two_machines_lose_their_state),
   CASE (partial_write_waits_for_checksums),
   CASE (write_undone_by_old_checksum_is_reported),
+  CASE (write_in_flight_is_no_fault_of_a_kept_leg),
   CASE (suspended_host_serves_nothing_stale),
   CASE (disk_is_rolled_back_in_use),
   CASE (last_disk_keeps_its_log_in_a_hang),
