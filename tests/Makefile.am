@@ -189,6 +189,7 @@ plugin_tests = \
 	names/test-create.sh \
 	names/test-clones.sh \
 	names/test-twin-disks.sh \
+	names/test-create-from-disk.sh \
 	names/test-create-from-leg.sh \
 	names/test-create-killed.sh \
 	names/test-plans.sh \

@@ -94,28 +94,16 @@ assemble (struct source_image *image, const struct spec *log, const struct membe
   return own_volume_open (&image->source, parameters);
 }
 
+/* True if the start has found that LEG has missed no write.  It may still have taken the leg out of
+ * sync, as for bit rot in a sample.  A clone or an old image does not pass.
+ */
 static bool
-is_in_sync (struct volume *volume, const struct spec *leg)
+is_current (struct volume *volume, const struct spec *leg)
 {
   g_autofree char *id = spec_id (leg);
   const int slot = dm_mirror_find_leg (volume_mirror (volume), id);
 
-  return slot >= 0 && dm_mirror_get_slots (volume_mirror (volume)).in_sync & 1UL << slot;
-}
-
-/* True if the leg in SLOT of its own LOG has missed nothing that another copy of the log knows. */
-static bool
-is_current (const struct membership *log, int slot)
-{
-  bool is = slot >= 0 && log->log.legs[slot].state == DM_LOG_IN_SYNC;
-
-  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS && is; i++) {
-    const bool is_other = log->log.copies >> i & 1 && log->copies[i] != NULL;
-    g_autoptr (Membership) other = is_other ? member_read_membership (log->copies[i]) : NULL;
-
-    is = other == NULL || log_description_knows_no_more (&other->log, &log->log);
-  }
-  return is;
+  return slot >= 0 && dm_mirror_get_slots (volume_mirror (volume)).current_at_start & 1UL << slot;
 }
 
 /* The slot of LEG in its own LOG, or -1. */
@@ -220,12 +208,8 @@ source_leg_open (struct source_image *image, const struct spec *log, char *const
 
   if (!task_is_ok (image->task))
     return false;
-
-  /* A current leg on a machine is taken out if a sample of it has bit rot; the others stand in. */
-  const bool may_have_rot = membership != NULL && leg->is_uri && is_current (membership, slot);
-
   if (flaw == NULL && membership != NULL && !is_last && may_use_others (membership, slot) &&
-      assemble (image, log, membership, false) && (may_have_rot || is_in_sync (own->volume, leg)) &&
+      assemble (image, log, membership, false) && is_current (own->volume, leg) &&
       volume_start_jobs (own->volume, &own->error))
     return true;
   if (flaw == NULL && membership != NULL && assemble (image, log, membership, true) &&

@@ -29,6 +29,7 @@ struct dm_mirror {
   bool has_majority;   /* the log has voters */
   unsigned int quorum, block_size;
   sector_t sectors, sectors_at_start;
+  unsigned long current_at_start; /* see struct dm_mirror_slots */
 
   struct range_locks ranges[1]; /* sectors that are being written or copied (W5, S1) */
   struct range_locks held[1];   /* the same for clients' writes that may wait (hold.c) */

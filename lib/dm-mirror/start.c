@@ -709,6 +709,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
   if (!choose_legs (m, f, error) || !legs_are_alike (m, f, error))
     return false;
   choose_behind (m, f);
+  m->current_at_start = f->in_sync | f->outvoted | f->unreadable;
   prefer_kept_caches (m, f);
   choose_doubtful (m, f);
   check_recent (m, f);

@@ -328,7 +328,7 @@ struct dm_mirror_slots
 dm_mirror_get_slots (struct dm_mirror *m)
 {
   const struct members *ms = members_lock_now (m);
-  struct dm_mirror_slots s = { 0 };
+  struct dm_mirror_slots s = { .current_at_start = m->current_at_start };
 
   FOR_EACH_LEG (i, ms->all) {
     const enum dm_mirror_state state = ms->legs[i].state;
