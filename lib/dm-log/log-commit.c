@@ -368,39 +368,52 @@ rewrite_blocks (struct dm_log *log, unsigned long copies)
   return failed;
 }
 
+/* Locked.  The legs that would be restored together with this copy, and have no mtime to show that. */
+static unsigned long
+legs_dated_by (const struct dm_log *log, const struct log_copy *copy)
+{
+  const int own = log_leg_of (log, copy);
+  unsigned long legs = (own >= 0 ? 1UL << own : copy->pace.legs) & log_all_legs (log);
+
+  for (unsigned long left = legs; left != 0; left &= left - 1)
+    if (log->legs[__builtin_ctzl (left)].info.stamp.valid)
+      legs &= ~(left & -left);
+  return legs;
+}
+
+/* Locked.  True if all copies in use have the superblock of log->durable_sequence. */
+static bool
+knows_supers (const struct dm_log *log)
+{
+  return log->durable_sequence != 0 && !log->starting && !log->growing && !log->dead && !log->is_remade;
+}
+
 /* Locked, but for the I/O.  A new superblock would hide that a copy was restored from an image
- * while it was in use (L2).  Such a copy fails; if no other is left, it is written again from
- * memory.  Copies on servers
- * are not read back, since a slow one would hold up clients.  Returns the copies that fail.
+ * while it was in use (L2), so the old ones are read first.  Such a copy fails; if no other is left,
+ * it is written again from memory.  Returns the copies that fail.
  */
 static unsigned long
 check_supers (struct dm_log *log)
 {
-  const unsigned long in_use = log->current & ~log->unwanted;
+  const unsigned long copies = log->current & ~log->unwanted;
   const uint64_t sequence = log->durable_sequence;
   const bool writes_super = log->super_wanted != log->super_durable || log->super.quiet > 0;
-  unsigned long copies = 0;
 
-  for (unsigned long left = in_use; left != 0; left &= left - 1)
-    copies |= bdev_is_on_server (log->copies[__builtin_ctzl (left)].region.bdev) ? 0 : left & -left;
-  if (!writes_super || copies == 0 || sequence == 0 || log->starting || log->growing || log->dead ||
-      log->is_remade)
+  if (!writes_super || copies == 0 || !knows_supers (log))
     return 0;
   pthread_mutex_unlock (&log->lock);
   const unsigned long older = log_find_older (log, copies, sequence);
   pthread_mutex_lock (&log->lock);
   for (unsigned long left = older; left != 0; left &= left - 1) {
     const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
-    const int leg = log_leg_of (log, copy);
 
-    if (leg >= 0 && !log->legs[leg].info.stamp.valid)
-      log->rolled_back |= 1UL << leg;
+    log->rolled_back |= legs_dated_by (log, copy);
     window_tell_loss (copy->region.bdev);
     notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
             "log copy %s: it was set back to an older state while it was in use: it is written again",
             copy->name);
   }
-  if (older != 0 && older == in_use && log->voters == 0)
+  if (older != 0 && older == copies && log->voters == 0)
     return rewrite_blocks (log, older);
   return older | (log_hanging (log) & copies);
 }
@@ -563,6 +576,44 @@ log_commit (struct dm_log *log, bool clears)
     log_step (log);
   log->clear_waiters -= clears;
   return log->dead ? -EIO : 0;
+}
+
+/* Locked, but for the I/O.  True if one of COPIES shows an old superblock, or its read was given up.
+ * Then a commit has to follow.
+ */
+static bool
+is_any_older (struct dm_log *log, unsigned long copies)
+{
+  const uint64_t sequence = log->durable_sequence;
+
+  if (copies == 0 || log->leading || !knows_supers (log))
+    return false;
+  log_wait_to_lead (log);
+  pthread_mutex_unlock (&log->lock);
+  const unsigned long older = log_find_older (log, copies, sequence);
+  pthread_mutex_lock (&log->lock);
+  log_end_to_lead (log);
+  return (older | (log_hanging (log) & copies)) != 0;
+}
+
+/* Local disks of a clean mirror are not read, so that they can sleep. */
+void
+dm_log_check_rollbacks (struct dm_log *log)
+{
+  unsigned long dating = 0, on_servers = 0;
+
+  pthread_mutex_lock (&log->lock);
+  for (unsigned long left = log->current & ~log->unwanted; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+
+    dating |= legs_dated_by (log, copy) & ~log->absent ? left & -left : 0;
+    on_servers |= bdev_is_on_server (copy->region.bdev) && !bdev_is_away (copy->region.bdev) ? left & -left : 0;
+  }
+  if (log_has_dirty (log) ? dating != 0 : is_any_older (log, dating & on_servers)) {
+    log->super_wanted++;
+    log_commit (log, false);
+  }
+  pthread_mutex_unlock (&log->lock);
 }
 
 /* Overwrite torn superblocks, which the last server did not write to the end.  If the next

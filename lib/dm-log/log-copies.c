@@ -110,7 +110,8 @@ dm_log_is_set_back (struct dm_log *log, unsigned int leg,
   unsigned int i;
 
   for (i = 0; i < log->num_copies; i++)
-    if (log->copies[i].set_back && is_of_leg (log, &log->copies[i], leg, bdev))
+    if (log->copies[i].set_back &&
+        (is_of_leg (log, &log->copies[i], leg, bdev) || log_votes_of (log, 1UL << leg) & 1UL << i))
       return true;
   return false;
 }

@@ -99,8 +99,8 @@ sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies
     s->copies[i].known_header = s->copies[i].sent_header;
 }
 
-/* A new header would hide that a copy was restored from an image while it was in use (E5).  Copies
- * on servers are not read back, since a slow one would hold up clients.
+/* A new header would hide that a copy was restored from an image while it was in use (E5).  A copy
+ * on a server is not read back: it shares its export with a copy of the log, and fails with that.
  */
 static void
 check_headers (struct dm_sum *s)

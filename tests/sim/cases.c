@@ -1600,26 +1600,168 @@ suspended_host_serves_nothing_stale (void)
   history_finish ();
 }
 
+/* The files of a machine's replica, or a disk, are overwritten with those of IMAGE while in use. */
+static void
+roll_back (struct member *m, struct sim_drive *image)
+{
+  struct member old = *m;
+  uint64_t offset;
+
+  old.drive = image;
+  m->is_meddled = m->may_be_rewritten = true;
+  status_doubt (m, sim_now + 10 * SECOND);
+  medium_copy (member_leg (m), member_leg (&old));
+  medium_copy (member_log (m, &offset), member_log (&old, &offset));
+}
+
+static struct sim_drive *
+take_image (const struct member *m)
+{
+  struct sim_drive *image = m->drive->disk != NULL ?
+                              drive_new_disk (m->machine, 0) :
+                              drive_new_file_system (m->machine, "/sim/image");
+
+  drive_copy (image, m->drive);
+  return image;
+}
+
+static void
+check_caught_up (const struct member *m)
+{
+  sim_sleep (10 * SECOND);
+  wait_until_whole ();
+  if (!versions_match (OLD, leg_block (m, OLD)))
+    sim_fail ("a leg that was rolled back is in sync with old data");
+}
+
 /* The disk is not pulled, and no request to it fails (L2). */
 static void
 disk_is_rolled_back_in_use (void)
 {
   begin (SETUP_DISKS, 2, 0);
-  struct sim_drive *image = drive_new_disk (world.host, 0);
-
   sim_sleep (7 * SECOND);
-  drive_copy (image, MEMBER (1)->drive);
+  struct sim_drive *image = take_image (MEMBER (1));
+
   write_and_flush (OLD);
   sim_sleep (20 * SECOND);
-  MEMBER (1)->is_meddled = MEMBER (1)->may_be_rewritten = true;
-  status_doubt (MEMBER (1), sim_now + 10 * SECOND);
-  drive_copy (MEMBER (1)->drive, image);
+  roll_back (MEMBER (1), image);
   write_and_flush (FAR);
-  sim_sleep (10 * SECOND);
-  wait_until_whole ();
-  if (!versions_match (OLD, leg_block (MEMBER (1), OLD)))
-    sim_fail ("a disk that was rolled back is in sync with old data");
+  check_caught_up (MEMBER (1));
   history_finish ();
+}
+
+/* Nothing is written afterwards. */
+static void
+machine_is_rolled_back_in_use (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  sim_sleep (7 * SECOND);
+  struct sim_drive *image = take_image (MEMBER (1));
+
+  write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  roll_back (MEMBER (1), image);
+  check_caught_up (MEMBER (1));
+  history_finish ();
+}
+
+/* The volume is so large that the samples of a start miss the block. */
+static struct sim_drive *
+begin_with_old_image (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 1024 });
+  sim_sleep (7 * SECOND);
+  struct sim_drive *image = take_image (MEMBER (1));
+
+  write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  return image;
+}
+
+/* Only the last commits of the server see it. */
+static void
+machine_is_rolled_back_before_a_stop (void)
+{
+  roll_back (MEMBER (1), begin_with_old_image ());
+  stop ();
+  start ();
+  check_caught_up (MEMBER (1));
+  history_finish ();
+}
+
+/* Its leg server goes on running, and so keeps its generation number. */
+static void
+machine_is_rolled_back_after_a_stop (void)
+{
+  struct sim_drive *image = begin_with_old_image ();
+
+  stop ();
+  roll_back (MEMBER (1), image);
+  start ();
+  check_caught_up (MEMBER (1));
+  history_finish ();
+}
+
+static void
+machine_is_rolled_back_before_a_crash (void)
+{
+  roll_back (MEMBER (1), begin_with_old_image ());
+  server_kill (server);
+  start ();
+  check_caught_up (MEMBER (1));
+  history_finish ();
+}
+
+/* The log has no majority until their copies are written again. */
+static void
+two_machines_are_rolled_back_in_use (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 1024 });
+  sim_sleep (7 * SECOND);
+  struct sim_drive *first = take_image (MEMBER (0)), *second = take_image (MEMBER (1));
+
+  write_and_flush (OLD);
+  sim_sleep (20 * SECOND);
+  roll_back (MEMBER (0), first);
+  roll_back (MEMBER (1), second);
+  check_caught_up (MEMBER (0));
+  check_caught_up (MEMBER (1));
+  history_finish ();
+}
+
+static void
+keep_chunk_dirty (unsigned int seconds)
+{
+  for (const uint64_t end = sim_now + seconds * SECOND; sim_now < end; sim_sleep (SECOND / 5))
+    write_and_flush (NEIGHBOUR);
+}
+
+/* No write in that time needs a commit. */
+static void
+roll_back_within_a_dirty_chunk (struct plan plan)
+{
+  begin_with (plan);
+  keep_chunk_dirty (3);
+  struct sim_drive *image = take_image (MEMBER (1));
+
+  write_and_flush (OLD);
+  keep_chunk_dirty (3);
+  roll_back (MEMBER (1), image);
+  keep_chunk_dirty (1);
+  check_caught_up (MEMBER (1));
+  history_finish ();
+}
+
+static void
+busy_disk_is_rolled_back (void)
+{
+  roll_back_within_a_dirty_chunk ((struct plan){ SETUP_DISKS, .legs = 2 });
+}
+
+static void
+busy_machine_is_rolled_back (void)
+{
+  roll_back_within_a_dirty_chunk ((struct plan){ SETUP_MACHINES, .legs = 3 });
 }
 
 static void
@@ -1728,6 +1870,13 @@ const struct scripted_case scripted_cases[] = {
   CASE (write_undone_by_old_checksum_is_reported),
   CASE (suspended_host_serves_nothing_stale),
   CASE (disk_is_rolled_back_in_use),
+  CASE (machine_is_rolled_back_in_use),
+  CASE (machine_is_rolled_back_before_a_stop),
+  CASE (machine_is_rolled_back_after_a_stop),
+  CASE (machine_is_rolled_back_before_a_crash),
+  CASE (two_machines_are_rolled_back_in_use),
+  CASE (busy_disk_is_rolled_back),
+  CASE (busy_machine_is_rolled_back),
   CASE (last_disk_keeps_its_log_in_a_hang),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

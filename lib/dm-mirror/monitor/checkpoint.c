@@ -207,6 +207,10 @@ checkpoint_lease_job (struct dm_mirror *m)
 {
   if (dm_log_is_dirty (m->log) || members_recovering (m) != 0)
     dm_log_keep_lease (m->log);
+  if (!m->options.read_only)
+    dm_log_check_rollbacks (m->log);
+  if (dm_log_rolled_back (m->log) != 0)
+    jobs_wake (m, JOB_WATCH);
   if (m->has_majority) {
     members_record_loss (m);
     dm_log_commit (m->log);
@@ -242,6 +246,7 @@ checkpoint_final (struct dm_mirror *m)
   else
     checkpoint_stamp (m);
   record_suspects (m);
+  monitor_reject_rolled_back (m);
   members_stop_recovering (m);
   for (unsigned int i = 0; i < dm_mirror_num_legs (m); i++) {
     outside_writes_stamp_left (m, i);

@@ -23,6 +23,9 @@ extern uint64_t monitor_watch_job (struct dm_mirror *m);
  */
 extern uint64_t monitor_retry_job (struct dm_mirror *m);
 
+/* Fail the legs of dm_log_rolled_back.  The watch job does that while it runs. */
+extern void monitor_reject_rolled_back (struct dm_mirror *m);
+
 /* Report if writes begin or cease to be refused, and call the watcher. */
 extern void monitor_report_health (struct dm_mirror *m);
 
@@ -38,7 +41,9 @@ extern void checkpoint_free (struct checkpoint *c);
  * are in use, restores copies of the log that have failed, and finds out when the mirror is idle.
  */
 extern uint64_t checkpoint_job (struct dm_mirror *m);
-/* Extends the mtime window.  It is a separate job, so that it never waits for a leg. */
+/* Extends the mtime window, and looks for rollbacks (L2).  It is a separate job, so that it never
+ * waits for a leg.
+ */
 extern uint64_t checkpoint_lease_job (struct dm_mirror *m);
 
 /* One checkpoint.  Chunks that were written since the last stay dirty.  Unless it is THOROUGH, it

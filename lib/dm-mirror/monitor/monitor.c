@@ -103,7 +103,7 @@ watch_legs (struct dm_mirror *m)
       members_resume_kept (m, i);
 }
 
-#define ROLLED_BACK "was set back to an older state while it was in use, as its label was"
+#define ROLLED_BACK "was set back to an older state while it was in use, as its log copy was"
 
 /* The only leg in sync was set back.  The OTHERS may differ from it anywhere, and may have the only
  * copy of what it has lost, so only the user's command lets it overwrite them (L8).
@@ -121,8 +121,8 @@ set_aside (struct dm_mirror *m, unsigned long others)
 }
 
 /* Such a leg is unverified (L3).  The last leg in sync has to stay. */
-static void
-watch_rollbacks (struct dm_mirror *m)
+void
+monitor_reject_rolled_back (struct dm_mirror *m)
 {
   FOR_EACH_LEG (i, dm_log_rolled_back (m->log)) {
     if (members_reject (m, i, REJECT_DATA, "it " ROLLED_BACK))
@@ -176,7 +176,7 @@ uint64_t
 monitor_watch_job (struct dm_mirror *m)
 {
   if (m->log != NULL) {
-    watch_rollbacks (m);
+    monitor_reject_rolled_back (m);
     watch_legs (m);
     watch_caches (m);
     watch_quality (m);
