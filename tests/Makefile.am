@@ -194,6 +194,7 @@ plugin_tests = \
 	names/test-create-killed.sh \
 	names/test-plans.sh \
 	names/test-create-disks.sh \
+	names/test-create-from-disk.sh \
 	names/test-many.sh \
 	names/test-named.sh \
 	names/test-user.sh \

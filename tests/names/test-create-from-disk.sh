@@ -12,6 +12,7 @@
 . "$srcdir/names/named.sh"
 is_root || skip "loop devices need root"
 requires losetup
+requires_python_nbd
 set -x
 
 # put DISK FILE: the start of the volume on that disk becomes FILE.
@@ -46,7 +47,7 @@ put "$a" image
 
 # The mirror goes on, and an image of the first disk is beside it.
 dmioctl start m
-ask m "write 0 8192 7" flush
+uri=$(dmioctl uri m) client "write 0 8192 7" flush
 dmioctl stop m
 new_disk clone clone.disk
 gives "$clone" image
@@ -58,10 +59,11 @@ gives "$a" image
 
 # A disk that has missed a write.
 dmioctl start m
+dmioctl -m m add "$a"
 dmioctl -m m wait --timeout 120
 dmioctl -m m fail 0
-ask m "write 0 8192 8" flush
+uri=$(dmioctl uri m) client "write 0 8192 8" flush
 dmioctl stop m
 dmioctl create n --from "$a" legs/n
-ask n "read 0 8192 7"
+uri=$(dmioctl uri n) client "read 0 8192 7"
 dmioctl stop n
