@@ -158,20 +158,21 @@ extern const struct notice_sink *dm_log_sink (const struct dm_log *log);
 extern void dm_log_add_copy (struct dm_log *log,
                              const struct dm_log_copy *copy);
 
-/* Before dm_log_start: true if the copy beside the leg, on its device BDEV or on its machine, is older
- * than a copy in use can be.  Then it was restored to an older state, and the leg probably with it.
+/* Before dm_log_start: true if the copy beside the leg, on its device BDEV or on its machine, is
+ * older than a copy in use can be.  Then it was restored to an older state, and the leg probably
+ * with it.
  */
 extern bool dm_log_is_set_back (struct dm_log *log, unsigned int leg,
                                 const struct block_device *bdev);
 
-/* Call this regularly.  While chunks are dirty it checks and renews the superblocks, since writes to those chunks need no
- * commit: so an image of a leg without an mtime that is older than the last call shows its age (L2).  Otherwise it only
- * checks those on servers.  Waits for the copies.
+/* Call this regularly.  While chunks are dirty it checks and renews the superblocks, since writes
+ * to those chunks need no commit: so an image of a leg without an mtime that is older than the last
+ * call shows its age (L2).  Otherwise it only checks those on servers.  Waits for the copies.
  */
 extern void dm_log_check_rollbacks (struct dm_log *log);
 
-/* The legs without an mtime whose own copies or voters were found to be restored while they were in use (L2).
- * An own copy is kept as evidence until the caller has dealt with the leg, and says so.
+/* The legs without an mtime whose own copies or voters were found to be restored while they were in
+ * use (L2).  An own copy is kept as evidence until the caller has dealt with the leg, and says so.
  */
 extern unsigned long dm_log_rolled_back (struct dm_log *log);
 extern void dm_log_end_rollback (struct dm_log *log, unsigned int leg);

@@ -368,7 +368,8 @@ rewrite_blocks (struct dm_log *log, unsigned long copies)
   return failed;
 }
 
-/* Locked.  The legs that would be restored together with this copy, and have no mtime to show that. */
+/* Locked.  The legs that would be restored together with this copy, and have no mtime to show that.
+ */
 static unsigned long
 legs_dated_by (const struct dm_log *log, const struct log_copy *copy)
 {
@@ -385,12 +386,13 @@ legs_dated_by (const struct dm_log *log, const struct log_copy *copy)
 static bool
 knows_supers (const struct dm_log *log)
 {
-  return log->durable_sequence != 0 && !log->starting && !log->growing && !log->dead && !log->is_remade;
+  return log->durable_sequence != 0 && !log->starting && !log->growing && !log->dead &&
+    !log->is_remade;
 }
 
 /* Locked, but for the I/O.  A new superblock would hide that a copy was restored from an image
- * while it was in use (L2), so the old ones are read first.  Such a copy fails; if no other is left,
- * it is written again from memory.  Returns the copies that fail.
+ * while it was in use (L2), so the old ones are read first.  Such a copy fails; if no other is
+ * left, it is written again from memory.  Returns the copies that fail.
  */
 static unsigned long
 check_supers (struct dm_log *log)
@@ -578,8 +580,8 @@ log_commit (struct dm_log *log, bool clears)
   return log->dead ? -EIO : 0;
 }
 
-/* Locked, but for the I/O.  True if one of COPIES shows an old superblock, or its read was given up.
- * Then a commit has to follow.
+/* Locked, but for the I/O.  True if one of COPIES shows an old superblock, or its read was given
+ * up.  Then a commit has to follow.
  */
 static bool
 is_any_older (struct dm_log *log, unsigned long copies)
@@ -606,8 +608,10 @@ dm_log_check_rollbacks (struct dm_log *log)
   for (unsigned long left = log->current & ~log->unwanted; left != 0; left &= left - 1) {
     const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
 
-    dating |= legs_dated_by (log, copy) & ~log->absent ? left & -left : 0;
-    on_servers |= bdev_is_on_server (copy->region.bdev) && !bdev_is_away (copy->region.bdev) ? left & -left : 0;
+    if (legs_dated_by (log, copy) & ~log->absent)
+      dating |= left & -left;
+    if (bdev_is_on_server (copy->region.bdev) && !bdev_is_away (copy->region.bdev))
+      on_servers |= left & -left;
   }
   if (log_has_dirty (log) ? dating != 0 : is_any_older (log, dating & on_servers)) {
     log->super_wanted++;

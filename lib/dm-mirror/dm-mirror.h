@@ -372,7 +372,7 @@ struct dm_mirror_slots {
   unsigned long used;           /* in sync, or recovering */
   unsigned long missing;
   unsigned long by_user;        /* see struct dm_mirror_leg_status */
-  unsigned long current_at_start; /* in sync by their metadata then, whatever samples and caches showed */
+  unsigned long current_at_start; /* in sync by their metadata, whatever samples showed */
 };
 
 extern struct dm_mirror_slots dm_mirror_get_slots (struct dm_mirror *mirror);

@@ -26,10 +26,11 @@ keep_hot (struct volume *v, uint64_t chunk, unsigned int seconds)
 }
 
 /* An idle chunk becomes clean.  A chunk that is written all the time stays dirty, and costs no
- * writes to the log.  One with a write in flight stays dirty, too, however long that takes.
+ * writes to the log, but for the RENEWALS of the superblock that date legs without stamps (L2).
+ * One with a write in flight stays dirty, too, however long that takes.
  */
 static void
-test_r2_hot (struct volume *v, unsigned int unused)
+test_r2_hot (struct volume *v, unsigned int renewals)
 {
   const struct mock_fault hold = {
     .ops = MOCK_WRITE, .gate = &v->gate, .length = SECTOR,
@@ -49,7 +50,7 @@ test_r2_hot (struct volume *v, unsigned int unused)
   before = volume_count_copies (v, MOCK_WRITE);
   keep_hot (v, 0, 7);
   g_assert_cmpuint (volume_count_copies (v, MOCK_WRITE) - before, <=,
-                    4 * v->num_copies);
+                    (4 + renewals) * v->num_copies);
   mock_power_off ();
   mock_gate_open (&v->gate);
   g_assert_false (client_finish (&writer));
@@ -138,7 +139,8 @@ test_superseded (struct volume *v, unsigned int unused)
 
 static const struct volume_test tests[] = {
   { "t3-superseded", test_superseded, 0, &volume_stamped },
-  { "r2-hot-chunk", test_r2_hot, 0, &volume_plain },
+  { "r2-hot-chunk", test_r2_hot, 3, &volume_plain },
+  { "r2-hot-chunk/stamped", test_r2_hot, 0, &volume_stamped },
   { "idle", test_idle, 0, &volume_plain },
   { "idle/stamped", test_idle, 0, &volume_stamped },
   { "rouse/write", test_rouse, true, &volume_plain },
