@@ -255,6 +255,7 @@ plugin_tests = \
 	nbd/test-nbd-slow.sh \
 	nbd/test-nbd-stopped.sh \
 	nbd/test-nbd-timeout.sh \
+	nbd/test-state-export.sh \
 	nbd/test-other-servers.sh \
 	clients/test-nbdcopy.sh \
 	nbd/test-netns-cable.sh \

@@ -59,7 +59,7 @@ append (struct planner *p, struct spec *location, const struct spec *recorded,
                  "has another history of this mirror (split brain), and is left as it is; if that "
                  "may be lost, use 'dmioctl log remove' and 'dmioctl log add --overwrite'");
   g_array_append_val (p->plan->copies, copy);
-  p->plan->is_provisional |= location->is_uri && !seen->export.is_tried;
+  p->plan->is_provisional |= plan_is_unasked (p, location);
   return PLANNED_COPY (p->plan, p->plan->copies->len - 1);
 }
 
@@ -408,6 +408,18 @@ add_log_disks (struct planner *p)
       location = plan_keep (p, spec_nowhere (location));
     append_judged (p, location, recorded, COPY_RECORDED);
   }
+}
+
+bool
+copies_ask_state_file (struct planner *p)
+{
+  const GPtrArray *logs = p->given->state.logs;
+  const bool asks_others = p->plan->is_provisional;
+
+  for (guint i = 0; i < logs->len && !asks_others; i++)
+    if (plan_is_unasked (p, logs->pdata[i]))
+      add (p, logs->pdata[i], COPY_RECORDED, NULL);
+  return p->plan->is_provisional;
 }
 
 void

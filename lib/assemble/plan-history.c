@@ -465,6 +465,30 @@ read_regions (struct planner *p)
   }
 }
 
+static bool
+had_disks (const struct planner *p)
+{
+  const GPtrArray *regions = p->given->state.regions;
+
+  for (guint i = 0; i < regions->len; i++)
+    if (((const struct spec *)regions->pdata[i])->has_sector)
+      return true;
+  return false;
+}
+
+/* A search waits for every disk of the machine, so a volume without disks asks its servers first.
+ */
+static bool
+asks_exports_first (const struct planner *p)
+{
+  const GPtrArray *logs = p->given->state.logs;
+
+  for (guint i = 0; i < logs->len; i++)
+    if (plan_is_unasked (p, logs->pdata[i]))
+      return !had_disks (p) && p->given->state.hardware->len == 0;
+  return false;
+}
+
 void
 history_read_named (struct planner *p)
 {
@@ -474,7 +498,7 @@ history_read_named (struct planner *p)
   read_logs (p);
   read_regions (p);
   if (wanted != NULL && newest_of (p, wanted) == NULL &&
-      s->params->log_quorum != LOG_QUORUM_MAJORITY)
+      s->params->log_quorum != LOG_QUORUM_MAJORITY && !asks_exports_first (p))
     history_disks (p);
   p->uuid = wanted == NULL ? choose_volume (p) : newest_of (p, wanted) != NULL ? wanted : NULL;
 }
@@ -497,17 +521,6 @@ find_own (const struct planner *p, bool exactly)
       elsewhere = elsewhere != NULL ? elsewhere : f.log;
     }
   return elsewhere;
-}
-
-static bool
-had_disks (const struct planner *p)
-{
-  const GPtrArray *regions = p->given->state.regions;
-
-  for (guint i = 0; i < regions->len; i++)
-    if (((const struct spec *)regions->pdata[i])->has_sector)
-      return true;
-  return false;
 }
 
 static bool

@@ -63,6 +63,13 @@ plan_exists (const struct planner *p, const struct spec *spec)
   return inspection_exists (plan_see (p, spec));
 }
 
+/* True if SPEC is an export that has not been connected to yet. */
+static inline bool
+plan_is_unasked (const struct planner *p, const struct spec *spec)
+{
+  return spec->is_uri && !plan_see (p, spec)->export.is_tried;
+}
+
 static inline bool
 plan_meet (const struct planner *p, const struct spec *a, const struct spec *b)
 {
@@ -174,6 +181,11 @@ extern void match_legs (struct planner *p, bool loosely);
 /* Add the copies that the log records to the finds.  With a majority log, add the voters. */
 extern void copies_consider (struct planner *p);
 extern void copies_plan (struct planner *p);
+
+/* For a start that has not found the log as the state file knows it.  Once the planned exports have
+ * been asked, add those in which that file records a copy.  True if any is still to be asked.
+ */
+extern bool copies_ask_state_file (struct planner *p);
 
 /* recognise.c: Matches regions with the legs of the mirror: first by their own log copies, then by
  * identity, then by name, then by location.  No I/O is done, and any thread can call this.

@@ -474,10 +474,15 @@ plan_without_log (struct planner *p)
   const char *wanted = params->volume != NULL ? params->volume : p->given->state.uuid;
   const struct spec *first = p->named->len > 0 ? p->named->pdata[0] : NULL;
 
+  p->plan->is_waiting = p->logs->len == 0 && params->init == INIT_NOT_SAID;
+
+  /* Without log=, no region is opened until a log says that it is a leg (L7). */
+  if (p->logs->len == 0 && copies_ask_state_file (p))
+    return;
   for (guint i = 0; i < p->named->len; i++)
     append (p, p->named->pdata[i], -1, true);
   copies_plan (p);
-  p->plan->is_waiting = p->logs->len == 0 && params->init == INIT_NOT_SAID;
+  copies_ask_state_file (p);
   if (wanted != NULL && p->logs->len == 0)
     refuse (
       &p->plan->refusal,
@@ -501,6 +506,8 @@ plan_with_log (struct planner *p)
     return;
   settle_legs (p);
   copies_plan (p);
+  if (!p->is_copied && !state_file_is_reached (&p->given->state, &plan->log->log))
+    copies_ask_state_file (p);
   remark_on_disks (p);
   plan->is_copy = p->is_copied || p->are_clones;
   if (plan->is_copy)

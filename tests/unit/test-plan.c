@@ -33,6 +33,7 @@ struct row {
  *   u  used on another host since, without the others  m  of another mirror
  *   p  something has been put over its label
  * In a plan, a member in parentheses is left as it is.  "copy" says that the original is not used.
+ * With the word "export", the state file has a log copy on an NBD server, whose place is n.
  */
 static const struct row disks[] = {
   { "whole", "a:0 b:1 g:2", "a b state", "0=a 1=b | a b g" },
@@ -80,6 +81,9 @@ static const struct row files[] = {
   { "copy-is-named", "a:0 b:1 d:1c", "d", "1=d | d copy" },
   { "copy-and-original", "a:0 b:1 d:1c", "a d", "is a copy of leg 1" },
   { "copy-with-state-of-original", "a:0 b:1 d:1c", "d state", "of which this is a copy" },
+  { "export-is-asked", "a:x", "a b state export", "| n" },
+  { "export-is-asked-beside-old-images", "a:0o b:1o", "a b state export", "0=a 1=b | a b n" },
+  { "export-is-not-needed", "a:0 b:1", "a b state export", "0=a 1=b | a b" },
 };
 
 static bool on_disks;
@@ -252,6 +256,8 @@ give (struct named_members *given, struct params *params, const char *word)
 
   if (strcmp (word, "state") == 0)
     give_state (given, params);
+  else if (strcmp (word, "export") == 0)
+    g_ptr_array_add (given->state.logs, spec_parse_log ("nbd://an-nbd-server/", NULL));
   else if (strcmp (word, "degraded=yes") == 0)
     params->degraded = true;
   else if (g_str_has_prefix (word, "log="))
