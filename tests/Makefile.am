@@ -216,6 +216,7 @@ plugin_tests = \
 	plugin/test-hung-checkpoint.sh \
 	plugin/test-hung-commands.sh \
 	plugin/test-hung-direct.sh \
+	plugin/test-overwrite-hung.sh \
 	plugin/test-caught.sh \
 	plugin/test-slow-leg.sh \
 	crash/test-hangs.sh \

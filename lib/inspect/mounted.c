@@ -4,7 +4,9 @@
  */
 
 /* Looks at loop devices and mounts.  Root asks the devices, and so also learns of mounts in other
- * namespaces.  Other users have to do with sysfs and their own table of mounts.
+ * namespaces.  Other users have to do with sysfs and their own table of mounts.  Any of these may
+ * lead to something that hangs, so only probes follow them (P2).  A probe that hangs can delay the
+ * end of the process, so none enters a share on which the file cannot be.
  */
 
 #include <config.h>
@@ -68,9 +70,9 @@ mounted_backing_file (const struct spec *spec)
   return disk != NULL ? attribute (disk, "loop/backing_file") : NULL;
 }
 
-/* Where LENGTH bytes of PATH are, from OFFSET on. */
+/* Where all of the file or block device at PATH is. */
 static bool
-find_storage (const char *path, uint64_t offset, uint64_t length, struct storage *storage)
+find_storage (const char *path, struct storage *storage)
 {
   struct stat st;
   int fd = -1;
@@ -82,26 +84,27 @@ find_storage (const char *path, uint64_t offset, uint64_t length, struct storage
   storage_find (fd, &st, storage);
   if (fd != -1)
     close (fd);
-  storage->begin += offset;
-  storage->end = storage->begin + length;
   return true;
 }
 
-/* DIRECTORY is that of the loop device in sysfs.  REGION, which is at the canonical PATH, has just
- * answered: so a loop device that hangs is somewhere else (P2).
- */
 static bool
-loop_overlaps (const char *device, const char *directory, const char *path,
-               const struct storage *region)
+find_file (const char *path, struct storage *storage)
 {
-  g_autofree char *file = attribute (directory, "loop/backing_file");
-  const uint64_t size = number (directory, "size") * DM_IO_SECTOR_SIZE;
-  struct storage loop;
+  struct stat st;
 
-  return file != NULL && (g_strcmp0 (file, path) == 0 || !probe_loop_hangs (device, file)) &&
-         (find_storage (device, 0, size, &loop) ||
-          find_storage (file, number (directory, "loop/offset"), size, &loop)) &&
-         storage_overlaps (&loop, region);
+  if (stat (path, &st) == -1 || !S_ISREG (st.st_mode))
+    return false;
+  storage_find (-1, &st, storage);
+  return true;
+}
+
+/* LENGTH bytes of WHOLE, from OFFSET on. */
+static struct storage
+part_of (struct storage whole, uint64_t offset, uint64_t length)
+{
+  whole.begin += offset;
+  whole.end = whole.begin + length;
+  return whole;
 }
 
 /* True if PATH names DEVICE or one of its partitions. */
@@ -112,31 +115,72 @@ is_part_of (const char *path, const char *device)
          (path[strlen (device)] == '\0' || path[strlen (device)] == 'p');
 }
 
-/* FUSE and EROFS mount files without a loop device. */
-static bool
-is_same_file (const char *source, const char *file)
-{
-  struct stat a, b;
+struct mount {
+  char *source, *directory, *type;
+};
 
-  return source[0] == '/' && stat (source, &a) == 0 && S_ISREG (a.st_mode) &&
-         stat (file, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+static void
+clear_mount (void *data)
+{
+  struct mount *mount = data;
+
+  g_free (mount->source);
+  g_free (mount->directory);
+  g_free (mount->type);
 }
 
-/* Where the first source that MATCHES PATH is mounted, to be freed with g_free; or NULL. */
-static char *
-find_mount (bool (*matches) (const char *source, const char *path), const char *path)
+/* An array of struct mount, in the order of mounting. */
+static GArray *
+read_mounts (void)
 {
+  GArray *mounts = g_array_new (FALSE, FALSE, sizeof (struct mount));
   FILE *table = setmntent ("/proc/self/mounts", "re");
-  char line[4096], *directory = NULL;
   struct mntent entry;
+  char line[4096];
 
+  g_array_set_clear_func (mounts, clear_mount);
   if (table == NULL)
-    return NULL;
-  while (directory == NULL && getmntent_r (table, &entry, line, sizeof line) != NULL)
-    if (matches (entry.mnt_fsname, path))
-      directory = g_strdup (entry.mnt_dir);
+    return mounts;
+  while (getmntent_r (table, &entry, line, sizeof line) != NULL) {
+    const struct mount mount = { g_strdup (entry.mnt_fsname), g_strdup (entry.mnt_dir),
+                                 g_strdup (entry.mnt_type) };
+
+    g_array_append_val (mounts, mount);
+  }
   endmntent (table);
-  return directory;
+  return mounts;
+}
+
+/* The type of the file system that has PATH, going by names alone. */
+static const char *
+type_at (const GArray *mounts, const char *path)
+{
+  const char *type = "";
+  size_t longest = 0;
+
+  for (guint i = 0; i < mounts->len; i++) {
+    const struct mount *mount = &g_array_index (mounts, struct mount, i);
+    const size_t length = strlen (mount->directory);
+
+    if (length >= longest && g_str_has_prefix (path, mount->directory) &&
+        (length == 1 || path[length] == '/' || path[length] == '\0')) {
+      type = mount->type;
+      longest = length;
+    }
+  }
+  return type;
+}
+
+/* True if a file system of this TYPE waits for a server or a daemon. */
+static bool
+is_share (const char *type)
+{
+  static const char *const prefixes[] = { "9p", "ceph", "cifs", "fuse", "nfs", "smb", "virtiofs" };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (prefixes); i++)
+    if (g_str_has_prefix (type, prefixes[i]))
+      return true;
+  return false;
 }
 
 static bool
@@ -185,36 +229,119 @@ has_writer (const char *device)
 }
 
 static char *
-how_loop_is_used (const char *device, const char *directory)
+how_loop_is_used (const GArray *mounts, const char *device, const char *directory)
 {
-  g_autofree char *mount = find_mount (is_part_of, device);
+  for (guint i = 0; i < mounts->len; i++) {
+    const struct mount *mount = &g_array_index (mounts, struct mount, i);
 
-  if (mount != NULL)
-    return g_strdup_printf ("is mounted on %s, through %s", mount, device);
+    if (is_part_of (mount->source, device))
+      return g_strdup_printf ("is mounted on %s, through %s", mount->directory, device);
+  }
   if (is_claimed (device, directory) || has_writer (device))
     return g_strdup_printf ("is behind the loop device %s, which is in use", device);
   return NULL;
 }
 
-/* The loop device that PATH itself names is left out: whoever opens that claims it. */
-static char *
-search_loops (const char *path, const struct storage *region, char **idle)
+/* A mount or a loop device.  It uses LENGTH bytes of what its lookup finds, from OFFSET on. */
+struct user {
+  const char *mount;              /* its directory; or NULL for a loop device, which has: */
+  const char *device, *directory; /* the second is in sysfs */
+  uint64_t offset, length;
+};
+
+struct users {
+  GArray *all;     /* struct user */
+  GArray *lookups; /* struct probe_lookup, one for each */
+  GStringChunk *strings;
+  const GArray *mounts;
+  const char *own;  /* the canonical path of the file or device whose users are wanted */
+  bool own_is_loop; /* so that path does not show where its bytes are */
+};
+
+static const char *
+keep (const struct users *users, const char *text)
 {
-  g_autofree char *own = disk_in_sysfs (path), *real = realpath (path, NULL);
+  return g_string_chunk_insert (users->strings, text);
+}
+
+/* A file with the same last name may be ours all the same, by a link or in another namespace. */
+static bool
+is_on_other_share (const struct users *users, const char *name)
+{
+  const char *type = type_at (users->mounts, name);
+
+  return is_share (type) && !users->own_is_loop &&
+         strcmp (type, type_at (users->mounts, users->own)) != 0 &&
+         !g_str_has_suffix (name, strrchr (users->own, '/'));
+}
+
+/* NAME is what the kernel calls the file of USER. */
+static void
+add_user (const struct users *users, struct user user, const char *name, struct probe_lookup lookup)
+{
+  if (is_on_other_share (users, name))
+    return;
+  lookup.is_awaited = strcmp (name, users->own) == 0;
+  g_array_append_val (users->all, user);
+  g_array_append_val (users->lookups, lookup);
+}
+
+/* FUSE and EROFS mount files without a loop device. */
+static void
+add_mounts (const struct users *users)
+{
+  for (guint i = 0; i < users->mounts->len; i++) {
+    const struct mount *mount = &g_array_index (users->mounts, struct mount, i);
+
+    if (mount->source[0] == '/')
+      add_user (users, (struct user){ mount->directory, .length = UINT64_MAX }, mount->source,
+                (struct probe_lookup){ find_file, .path = mount->source });
+  }
+}
+
+/* DISK is NULL, or a directory in sysfs.  That device is left out: whoever opens it claims it. */
+static void
+add_loops (const struct users *users, const char *disk)
+{
   g_autoptr (GDir) disks = g_dir_open ("/sys/block", 0, NULL);
   const char *name;
-  char *how = NULL;
 
-  while (how == NULL && disks != NULL && (name = g_dir_read_name (disks)) != NULL) {
+  while (disks != NULL && (name = g_dir_read_name (disks)) != NULL) {
     g_autofree char *directory = g_build_filename ("/sys/block", name, NULL);
     g_autofree char *device = g_build_filename ("/dev", name, NULL);
+    g_autofree char *file = attribute (directory, "loop/backing_file");
 
-    if ((own != NULL && strcmp (strrchr (own, '/') + 1, name) == 0) ||
-        !loop_overlaps (device, directory, real, region))
+    if (file == NULL || (disk != NULL && strcmp (strrchr (disk, '/') + 1, name) == 0))
       continue;
-    how = how_loop_is_used (device, directory);
-    if (how == NULL && own == NULL && *idle == NULL)
-      *idle = g_steal_pointer (&device);
+
+    const bool may_ask = faccessat (AT_FDCWD, device, R_OK, AT_EACCESS) == 0;
+    const struct user loop = { .device = keep (users, device),
+                               .directory = keep (users, directory),
+                               .offset = may_ask ? 0 : number (directory, "loop/offset"),
+                               .length = number (directory, "size") * DM_IO_SECTOR_SIZE };
+
+    add_user (users, loop, file,
+              (struct probe_lookup){ find_storage, .path = keep (users, may_ask ? device : file) });
+  }
+}
+
+/* Sets *IDLE to the first loop device that has a part of REGION and is not in use. */
+static char *
+how_used (const struct users *users, const struct storage *region, const char **idle)
+{
+  char *how = NULL;
+
+  for (guint i = 0; i < users->all->len && how == NULL; i++) {
+    const struct user *user = &g_array_index (users->all, struct user, i);
+    const struct probe_lookup *lookup = &g_array_index (users->lookups, struct probe_lookup, i);
+    const struct storage used = part_of (lookup->storage, user->offset, user->length);
+
+    if (!lookup->is_found || !storage_overlaps (&used, region))
+      continue;
+    how = user->mount != NULL ? g_strdup_printf ("is mounted on %s", user->mount) :
+                                how_loop_is_used (users->mounts, user->device, user->directory);
+    if (how == NULL && *idle == NULL)
+      *idle = user->device;
   }
   return how;
 }
@@ -222,16 +349,33 @@ search_loops (const char *path, const struct storage *region, char **idle)
 char *
 mounted_how_path (const char *path, uint64_t offset, uint64_t length, char **idle)
 {
-  g_autofree char *mount = NULL;
-  struct storage region;
+  const struct probe_lookup own = { find_storage, .path = path };
+  g_autofree char *real = realpath (path, NULL);
+  const char *idle_loop = NULL;
+  struct storage whole;
 
   *idle = NULL;
-  if (!find_storage (path, offset, length, &region))
+  if (real == NULL || !find_storage (path, &whole))
     return NULL;
-  mount = find_mount (is_same_file, path);
-  if (mount != NULL)
-    return g_strdup_printf ("is mounted on %s", mount);
-  return search_loops (path, &region, idle);
+
+  g_autofree char *disk = disk_in_sysfs (path);
+  g_autoptr (GArray) mounts = read_mounts ();
+  g_autoptr (GArray) all = g_array_new (FALSE, FALSE, sizeof (struct user));
+  g_autoptr (GArray) lookups = g_array_new (FALSE, FALSE, sizeof (struct probe_lookup));
+  g_autoptr (GStringChunk) strings = g_string_chunk_new (1024);
+  const struct users users = { all,    lookups, strings,
+                               mounts, real,    .own_is_loop = disk != NULL && whole.ino != 0 };
+  const struct storage region = part_of (whole, offset, length);
+
+  if (disk == NULL)
+    add_mounts (&users);
+  add_loops (&users, disk);
+  probe_look_up (&g_array_index (lookups, struct probe_lookup, 0), lookups->len, &own);
+
+  char *how = how_used (&users, &region, &idle_loop);
+
+  *idle = disk == NULL ? g_strdup (idle_loop) : NULL;
+  return how;
 }
 
 char *

@@ -8,9 +8,8 @@
 #include <config.h>
 
 #include <fcntl.h>
-#include <linux/loop.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
@@ -22,10 +21,13 @@
 #include "base/path.h"
 #include "block-device/file/timeout/probe.h"
 
-#define LOOP_NSEC (2 * NSEC_PER_SEC)
 /* A path that has answered is not probed again for so long. */
 #define FRESH_NSEC (NSEC_PER_SEC / 2)
 #define POLL_USEC 10000
+/* A lookup is given up when its thread was asleep at so many polls.  Unlike a timeout, that holds
+ * on a machine of any speed.
+ */
+#define MOST_SLEEPS 20
 #define BLOCK 4096
 
 struct settings {
@@ -34,14 +36,17 @@ struct settings {
 };
 
 struct probe {
-  void (*ask) (const struct probe *p);
-  char *path, *file;
+  char *path;
   bool will_write;
-  pid_t process; /* that has the thread; a forked child does not */
+  struct probe_lookup lookup; /* find is NULL unless it is one; the thread's until it has ended */
+  pid_t process;              /* that has the thread; a forked child does not */
+  pid_t task;                 /* atomic: the id of the thread, once that runs; or 0 */
+  pthread_t thread;
   uint64_t since;
   uint64_t ended_at; /* atomic; or 0 */
   sem_t ended;
-  bool is_awaited; /* by the thread that has started it, so it must not be freed */
+  bool is_abandoned;    /* atomic */
+  unsigned int waiters; /* it is not freed while it has any */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
@@ -101,59 +106,81 @@ ask_path (const struct probe *p)
     await_thaw (p->path);
 }
 
-static void
-ask_loop (const struct probe *p)
-{
-  const int fd = open (p->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  struct loop_info64 info;
-  struct stat st;
-
-  if (fd == -1)
-    stat (p->file, &st);
-  else {
-    ioctl (fd, LOOP_GET_STATUS64, &info);
-    close (fd);
-  }
-}
-
 /*----------------------------------------------------------------------
  * Threads
  */
+
+static bool
+has_ended (const struct probe *p)
+{
+  return __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) != 0;
+}
 
 static void *
 probe_main (void *probe)
 {
   struct probe *p = probe;
 
-  p->ask (p);
+  __atomic_store_n (&p->task, gettid (), __ATOMIC_RELAXED);
+  if (p->lookup.find != NULL)
+    p->lookup.is_found = p->lookup.find (p->path, &p->lookup.storage);
+  else
+    ask_path (p);
   sem_post (&p->ended);
   __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   return NULL;
 }
 
-/* With the lock.  Returns the probe of the same kind and path, or NULL.  Frees outdated probes. */
-static const struct probe *
+/* With the lock.  Returns the probe of the same kind and path, or NULL.  Frees outdated probes; the
+ * result of a lookup is outdated at once.
+ */
+static struct probe *
 find (const struct probe *like)
 {
-  const struct probe *found = NULL;
+  struct probe *found = NULL;
 
   for (GSList *l = probes, *next; l != NULL; l = next) {
     struct probe *p = l->data;
     const uint64_t ended_at = __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE);
+    const bool is_outdated =
+      ended_at != 0 && (p->lookup.find != NULL || clock_now () >= ended_at + FRESH_NSEC);
 
     next = l->next;
-    if (p->process != getpid () ||
-        (ended_at != 0 && !p->is_awaited && clock_now () >= ended_at + FRESH_NSEC)) {
+    if (p->process != getpid () || (is_outdated && p->waiters == 0)) {
       probes = g_slist_delete_link (probes, l);
       sem_destroy (&p->ended);
       g_free (p->path);
-      g_free (p->file);
       g_free (p);
     }
-    else if (p->ask == like->ask && strcmp (p->path, like->path) == 0)
+    else if (!is_outdated && p->lookup.find == like->lookup.find &&
+             strcmp (p->path, like->path) == 0)
       found = p;
   }
   return found;
+}
+
+/* With the lock.  The caller is its first waiter. */
+static struct probe *
+add (const struct probe *like)
+{
+  struct probe *p = g_new (struct probe, 1);
+
+  *p = (struct probe){ g_strdup (like->path), like->will_write, like->lookup, getpid (),
+                       .since = clock_now (), .waiters = 1 };
+  sem_init (&p->ended, 0, 0);
+  probes = g_slist_prepend (probes, p);
+  return p;
+}
+
+static void
+abandon (struct probe *p)
+{
+  void (*const report) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
+
+  __atomic_store_n (&p->is_abandoned, true, __ATOMIC_RELAXED);
+  pthread_detach (p->thread);
+  if (report != NULL)
+    report ();
 }
 
 /* With the lock, which it releases meanwhile.  If no thread can be started, the path counts as
@@ -162,27 +189,17 @@ find (const struct probe *like)
 static void
 run (const struct probe *like, uint64_t timeout)
 {
-  struct probe *p = g_new (struct probe, 1);
-  pthread_t thread;
+  struct probe *p = add (like);
 
-  *p = (struct probe){ like->ask, g_strdup (like->path), g_strdup (like->file), like->will_write,
-                       getpid (), .since = clock_now (), .is_awaited = true };
-  sem_init (&p->ended, 0, 0);
-  probes = g_slist_prepend (probes, p);
   pthread_mutex_unlock (&lock);
-  if (create_thread (&thread, probe_main, p) != 0)
+  if (create_thread (&p->thread, probe_main, p) != 0)
     __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   else if (semaphore_wait (&p->ended, p->since + timeout))
-    pthread_join (thread, NULL);
-  else {
-    void (*const report) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
-
-    pthread_detach (thread);
-    if (report != NULL)
-      report ();
-  }
+    pthread_join (p->thread, NULL);
+  else
+    abandon (p);
   pthread_mutex_lock (&lock);
-  p->is_awaited = false;
+  p->waiters--;
 }
 
 static bool
@@ -196,7 +213,7 @@ is_overdue (const struct probe *like, uint64_t timeout)
   for (;;) {
     const struct probe *p = find (like);
 
-    is_stalled = p != NULL && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0;
+    is_stalled = p != NULL && !has_ended (p);
     if (!is_stalled || clock_now () >= p->since + timeout)
       break;
     pthread_mutex_unlock (&lock);
@@ -228,14 +245,8 @@ probe_path_hangs (const char *path)
   g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
   g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
 
-  return is_overdue (&(struct probe){ ask_path, .path = stem, .will_write = s.will_write },
+  return is_overdue (&(struct probe){ .path = stem, .will_write = s.will_write },
                      s.seconds * NSEC_PER_SEC);
-}
-
-bool
-probe_loop_hangs (const char *device, const char *file)
-{
-  return is_overdue (&(struct probe){ ask_loop, (char *)device, .file = (char *)file }, LOOP_NSEC);
 }
 
 void
@@ -253,7 +264,7 @@ probe_is_under_way (void)
   for (const GSList *l = probes; l != NULL; l = l->next) {
     const struct probe *p = l->data;
 
-    any = any || (p->process == getpid () && __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE) == 0);
+    any = any || (p->process == getpid () && !has_ended (p));
   }
   pthread_mutex_unlock (&lock);
   return any;
@@ -263,4 +274,102 @@ unsigned int
 probe_count_hangs (void)
 {
   return hangs;
+}
+
+/*----------------------------------------------------------------------
+ * Lookups
+ */
+
+/* One caller's wait for a probe, which other callers may share. */
+struct wait {
+  struct probe *probe;
+  bool has_thread; /* this caller has to join or abandon it */
+  unsigned int sleeps;
+};
+
+/* Most lookups end at once, so they are given a moment, and few threads exist at a time.  If none
+ * can be started, the caller does the lookup, since it must not miss a user of its file.
+ */
+static struct wait
+begin_lookup (const struct probe_lookup *lookup)
+{
+  const struct probe like = { .path = (char *)lookup->path, .lookup.find = lookup->find };
+
+  pthread_mutex_lock (&lock);
+  struct probe *const shared = find (&like), *p = shared != NULL ? shared : add (&like);
+  p->waiters += shared != NULL;
+  pthread_mutex_unlock (&lock);
+
+  if (shared != NULL)
+    return (struct wait){ .probe = p };
+  if (create_thread (&p->thread, probe_main, p) != 0)
+    probe_main (p);
+  else if (semaphore_wait (&p->ended, clock_now () + POLL_USEC * UINT64_C (1000)))
+    pthread_join (p->thread, NULL);
+  else
+    return (struct wait){ .probe = p, .has_thread = true };
+  return (struct wait){ .probe = p };
+}
+
+/* False if the thread runs, or waits only for a processor. */
+static bool
+is_asleep (const struct probe *p)
+{
+  const pid_t task = __atomic_load_n (&p->task, __ATOMIC_RELAXED);
+  g_autofree char *path = g_strdup_printf ("/proc/self/task/%d/status", task), *text = NULL;
+
+  return task != 0 &&
+         (!g_file_get_contents (path, &text, NULL, NULL) || strstr (text, "\nState:\tR") == NULL);
+}
+
+static bool
+may_answer (struct wait *w, const struct probe_lookup *lookup)
+{
+  if (has_ended (w->probe) || w->sleeps == MOST_SLEEPS)
+    return false;
+  if (!lookup->is_awaited && is_asleep (w->probe))
+    w->sleeps =
+      __atomic_load_n (&w->probe->is_abandoned, __ATOMIC_RELAXED) ? MOST_SLEEPS : w->sleeps + 1;
+  return w->sleeps < MOST_SLEEPS;
+}
+
+static void
+end_lookup (const struct wait *w, struct probe_lookup *lookup)
+{
+  struct probe *p = w->probe;
+  const bool is_back = has_ended (p);
+
+  lookup->is_found = is_back && p->lookup.is_found;
+  if (lookup->is_found)
+    lookup->storage = p->lookup.storage;
+  if (w->has_thread && is_back)
+    pthread_join (p->thread, NULL);
+  else if (w->has_thread)
+    abandon (p);
+  pthread_mutex_lock (&lock);
+  p->waiters--;
+  pthread_mutex_unlock (&lock);
+}
+
+/* OWN is asked before each poll: if that is slow, so are the lookups that lead to it. */
+void
+probe_look_up (struct probe_lookup *lookups, size_t n, const struct probe_lookup *own)
+{
+  g_autofree struct wait *waits = g_new (struct wait, n);
+  struct storage unused;
+
+  for (size_t i = 0; i < n; i++)
+    waits[i] = begin_lookup (&lookups[i]);
+  for (;;) {
+    bool any = false;
+
+    own->find (own->path, &unused);
+    for (size_t i = 0; i < n; i++)
+      any |= may_answer (&waits[i], &lookups[i]);
+    if (!any)
+      break;
+    g_usleep (POLL_USEC);
+  }
+  for (size_t i = 0; i < n; i++)
+    end_lookup (&waits[i], &lookups[i]);
 }

@@ -12,6 +12,9 @@
 #define DMIO_TIMEOUT_PROBE_H
 
 #include <stdbool.h>
+#include <stddef.h>
+
+#include "block-device/file/storage.h"
 
 /* Set the timeout of the calling thread's probes.  If the thread WILL_WRITE, a frozen file system
  * hangs, too.  A thread that has never called this uses the values that any thread has set last.
@@ -20,11 +23,24 @@
 extern void probe_set_timeout (unsigned int seconds, bool will_write);
 
 extern bool probe_path_hangs (const char *path);
-/* Asking a loop DEVICE for its status waits for the file system of its FILE.  Timeout: 2 seconds.
- */
-extern bool probe_loop_hangs (const char *device, const char *file);
-/* How often these two have returned true in this thread. */
+/* How often that has returned true in this thread. */
 extern unsigned int probe_count_hangs (void);
+
+/* Where a path leads.  FIND may hang, and returns false if it leads nowhere. */
+struct probe_lookup {
+  bool (*find) (const char *path, struct storage *storage);
+  const char *path;
+  bool is_awaited; /* however long it takes, as it probably leads to the caller's own file */
+  bool is_found;
+  struct storage storage;
+};
+
+/* Do N LOOKUPS, for a caller that wants to know which of them lead to the same place as OWN.  Each
+ * runs in a probe.  A probe that keeps sleeping while OWN answers waits for something else, so it
+ * is left behind as not found.  That takes a fraction of a second for all of them together, and no
+ * time in later calls.
+ */
+extern void probe_look_up (struct probe_lookup *lookups, size_t n, const struct probe_lookup *own);
 
 /* REPORT is called whenever a probe is abandoned.  A probe is under way until its path answers. */
 extern void probe_report_hangs (void (*report) (void));
