@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include <signal.h>
 #include <sys/eventfd.h>
 
 #include "block-device/nbd/nbd-bdev.h"
@@ -32,8 +33,13 @@ int
 __wrap_pthread_create (pthread_t *thread, const pthread_attr_t *attr, void *(*run) (void *),
                        void *arg)
 {
-  return g_atomic_int_get (&has_no_threads) ? EAGAIN :
-                                              __real_pthread_create (thread, attr, run, arg);
+  sigset_t blocked;
+
+  /* Only create_thread blocks all signals, so the servers still get their threads. */
+  pthread_sigmask (SIG_BLOCK, NULL, &blocked);
+  if (g_atomic_int_get (&has_no_threads) && sigismember (&blocked, SIGTERM))
+    return EAGAIN;
+  return __real_pthread_create (thread, attr, run, arg);
 }
 
 static unsigned int
@@ -193,6 +199,55 @@ test_no_threads (struct nbd *f, gconstpointer unused)
   assert_reads (f);
 }
 
+static void
+test_reconnect_without_threads (struct nbd *f, gconstpointer unused)
+{
+  start_idle (f, LONG_TIMEOUT);
+  g_atomic_int_set (&has_no_threads, true);
+  fake_server_hang_up (f->server, false);
+  await_offline (f, true);
+  fake_server_accept (f->server, true);
+  await_offline (f, false);
+  assert_reads (f);
+  g_atomic_int_set (&has_no_threads, false);
+}
+
+static void
+note_superseded (void *context, const char *name, const struct term_report *other)
+{
+  g_atomic_int_set ((gint *)context, true);
+}
+
+/* T3 */
+static void
+test_takeover_without_threads (struct nbd *f, gconstpointer unused)
+{
+  static gint is_superseded;
+  static const struct term_claim claim = { .term = { .number = 1, .owner = "x-one" },
+                                           .superseded = note_superseded,
+                                           .context = &is_superseded };
+  const struct fake_server_fault fence = { SERVER_READ, .what = SERVER_SAYS_ERROR,
+                                           .error = ESHUTDOWN };
+  struct fake_server_options options = ordinary;
+  g_autofree char *error = NULL;
+  unsigned char buf[SECTOR];
+
+  options.description = "dmio-leg term 1.x-one.1";
+  start_server (f, &options);
+  open_it (f, LONG_TIMEOUT);
+  g_assert_cmpint (bdev_claim (f->bdev, &claim, &error), ==, 0);
+  g_assert_cmpint (bdev_activate (f->bdev), ==, 0);
+  make_idle (f);
+
+  g_atomic_int_set (&has_no_threads, true);
+  options.description = "dmio-leg term 2.x-two.1";
+  fake_server_set_options (f->server, &options);
+  fake_server_fault (f->server, &fence);
+  g_assert_cmpint (run_at (f, DM_IO_READ, 0, buf, 1, 1), ==, ESHUTDOWN);
+  AWAIT (g_atomic_int_get (&is_superseded));
+  g_atomic_int_set (&has_no_threads, false);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -204,5 +259,7 @@ main (int argc, char *argv[])
   add_nbd_test ("/idle/other-blocks", test_other_blocks);
   add_nbd_test ("/idle/release", test_release);
   add_nbd_test ("/idle/no-threads", test_no_threads);
+  add_nbd_test ("/idle/no-threads-to-reconnect", test_reconnect_without_threads);
+  add_nbd_test ("/idle/no-threads-at-takeover", test_takeover_without_threads);
   return g_test_run ();
 }

@@ -14,6 +14,11 @@
  * ends.  Its code stays loaded, as the plugin and the library are linked with
  * -z nodelete.
  *
+ * If no thread can be started, the user of the attempt drives it, and gets one
+ * connection.  It then waits for the resolver and for a TLS handshake, but not for
+ * a server that does not answer.  So a process at its limit of tasks still connects
+ * again, and learns of a takeover (T3).
+ *
  * Lock: attempt->lock owns has_ended, fd, ended and abandoned.  A leaf.
  */
 
@@ -56,6 +61,9 @@
 #define OTHERS_NSEC NSEC_PER_SEC
 #define OTHERS_TIMES 4
 
+/* How often an attempt without a thread is to be driven. */
+#define DRIVE_NSEC (NSEC_PER_SEC / 100)
+
 struct nbdev_attempt {
   char *uri;
   unsigned int timeout;
@@ -63,6 +71,7 @@ struct nbdev_attempt {
   uint64_t called_off_at;       /* clock_now; 0: it was not */
   int wake_fd;
   int cancel_fd;                /* an eventfd, written to by call_off */
+  bool has_thread;
   pthread_t thread;
 
   pthread_mutex_t lock;
@@ -72,14 +81,15 @@ struct nbdev_attempt {
   bool abandoned;               /* the thread has to free the attempt */
 
   /* Only the thread uses these until it has ended. */
-  uint64_t until;               /* deadline of the connection that is being made */
+  struct nbd_handle *pending;   /* the connection that is being made, or NULL; */
+  uint64_t until;               /* and its deadline */
   struct nbdev_connections connections;
   int err;                      /* 0, or an errno, */
   char *error;                  /* with this message */
 };
 
 /*----------------------------------------------------------------------
- * In the thread of an attempt
+ * In the thread of an attempt, or in the one that drives it
  */
 
 /* Note why the attempt has failed, with a hint if TEXT does not suggest the remedy. */
@@ -169,12 +179,13 @@ watch_tcp (int fd, unsigned int timeout)
                 sizeof options[i].value);
 }
 
-/* Wait until the connection is ready for commands.  False if it has failed, with
- * a->err set, or if the attempt was called off.
+/* Wait until a->pending is ready for commands, but not beyond PAUSE_AT: then false.  It
+ * is not ready if it has failed, with a->err set, or if the attempt was called off.
  */
 static bool
-wait_ready (struct nbdev_attempt *a, struct nbd_handle *nbd)
+wait_ready (struct nbdev_attempt *a, uint64_t pause_at)
 {
+  struct nbd_handle *nbd = a->pending;
   struct pollfd fds[2];
 
   while (!nbd_aio_is_ready (nbd)) {
@@ -183,19 +194,21 @@ wait_ready (struct nbdev_attempt *a, struct nbd_handle *nbd)
     };
     fds[1] = (struct pollfd) { .fd = a->cancel_fd, .events = POLLIN };
     set_fd (a, fds[0].fd);
-    if (poll (fds, 2, nbdev_poll_timeout (a->until)) == -1)
+    if (poll (fds, 2, nbdev_poll_timeout (MIN (a->until, pause_at))) == -1)
       continue;
     if (fds[1].revents != 0)
-      return false;
+      break;
     if (clock_now () >= a->until) {
       a->err = ETIMEDOUT;
       a->error = g_strdup_printf ("the server does not answer within %u "
                                   "seconds", a->timeout);
-      return false;
+      break;
     }
+    if (fds[0].revents == 0 && clock_now () >= pause_at)
+      return false;
     if (fds[0].revents != 0 && !nbdev_notify (nbd, &fds[0])) {
       failed_in_libnbd (a);
-      return false;
+      break;
     }
   }
   return true;
@@ -210,17 +223,15 @@ check_ca (struct nbdev_attempt *a)
   return false;
 }
 
-/* Make one more connection.  False if that failed. */
+/* Add a->pending to the connections.  False if it has failed. */
 static bool
-connect_one (struct nbdev_attempt *a)
+take_pending (struct nbdev_attempt *a)
 {
   struct nbdev_connections *c = &a->connections;
-  struct nbd_handle *nbd = check_ca (a) ? begin_one (a) : NULL;
+  struct nbd_handle *nbd = g_steal_pointer (&a->pending);
   int fd = -1;
 
-  if (nbd == NULL)
-    return false;
-  if (wait_ready (a, nbd) && check_ca (a)) {
+  if (nbd_aio_is_ready (nbd) && check_ca (a)) {
     fd = fcntl (nbd_aio_get_fd (nbd), F_DUPFD_CLOEXEC, 0);
     if (fd == -1)
       failed (a, errno, strerror (errno));
@@ -234,6 +245,20 @@ connect_one (struct nbdev_attempt *a)
   c->nbd[c->n] = nbd;
   c->fds[c->n++] = fd;
   return true;
+}
+
+static bool
+begin_pending (struct nbdev_attempt *a)
+{
+  a->pending = check_ca (a) ? begin_one (a) : NULL;
+  return a->pending != NULL;
+}
+
+/* Make one more connection.  False if that failed. */
+static bool
+connect_one (struct nbdev_attempt *a)
+{
+  return begin_pending (a) && wait_ready (a, UINT64_MAX) && take_pending (a);
 }
 
 static void
@@ -313,27 +338,43 @@ connect_others (struct nbdev_attempt *a)
   a->err = 0;
 }
 
-static void
-connect_all (struct nbdev_attempt *a)
+/* The first connection has been made.  False if its export cannot be used. */
+static bool
+accept_export (struct nbdev_attempt *a)
 {
   struct nbdev_connections *c = &a->connections;
-  uint64_t begun = clock_now (), now;
-  const char *wrong;
+  const char *wrong = describe (c->nbd[0], &c->export);
 
-  a->until = a->deadline;
-  if (!connect_one (a))
-    return;
-  wrong = describe (c->nbd[0], &c->export);
-  if (wrong == NULL) {
-    now = c->made_at = clock_now ();
-    a->until = MIN (a->deadline, now +
-                    MAX (OTHERS_NSEC, OTHERS_TIMES * (now - begun)));
-    connect_others (a);
-  }
-  else {
+  c->made_at = clock_now ();
+  if (wrong != NULL) {
     failed (a, EINVAL, wrong);
     nbdev_connections_close (c);
   }
+  return wrong == NULL;
+}
+
+static void
+connect_all (struct nbdev_attempt *a)
+{
+  const uint64_t begun = clock_now ();
+  uint64_t now;
+
+  if (!connect_one (a) || !accept_export (a))
+    return;
+  now = a->connections.made_at;
+  a->until = MIN (a->deadline, now + MAX (OTHERS_NSEC, OTHERS_TIMES * (now - begun)));
+  connect_others (a);
+}
+
+/* Go on with an attempt that has no thread, until it has ended or it is PAUSE_AT. */
+static void
+drive (struct nbdev_attempt *a, uint64_t pause_at)
+{
+  if (a->has_thread || a->ended || !wait_ready (a, pause_at))
+    return;
+  if (take_pending (a))
+    accept_export (a);
+  a->ended = true;
 }
 
 static void
@@ -382,7 +423,7 @@ nbdev_attempt_begin (const char *uri, unsigned int timeout, int wake_fd)
 
   a->uri = g_strdup (uri);
   a->timeout = timeout;
-  a->deadline = clock_now () + timeout * NSEC_PER_SEC;
+  a->until = a->deadline = clock_now () + timeout * NSEC_PER_SEC;
   a->wake_fd = wake_fd;
   a->fd = -1;
   pthread_mutex_init (&a->lock, NULL);
@@ -392,20 +433,28 @@ nbdev_attempt_begin (const char *uri, unsigned int timeout, int wake_fd)
   pthread_condattr_destroy (&monotonic);
 
   a->cancel_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
-  err = a->cancel_fd == -1 ? errno :
-    create_thread (&a->thread, attempt_thread, a);
-  if (err != 0) {
+  if (a->cancel_fd == -1) {
+    err = errno;
     free_attempt (a);
     errno = err;
     return NULL;
   }
+  a->has_thread = create_thread (&a->thread, attempt_thread, a) == 0;
+  if (!a->has_thread)
+    a->ended = !begin_pending (a);
   return a;
+}
+
+static uint64_t
+hangs_at (const struct nbdev_attempt *a)
+{
+  return (a->called_off_at != 0 ? a->called_off_at : a->deadline) + GRACE_NSEC;
 }
 
 uint64_t
 nbdev_attempt_deadline (const struct nbdev_attempt *a)
 {
-  return (a->called_off_at != 0 ? a->called_off_at : a->deadline) + GRACE_NSEC;
+  return a->has_thread ? hangs_at (a) : clock_now () + DRIVE_NSEC;
 }
 
 static void
@@ -424,10 +473,11 @@ nbdev_attempt_ended (struct nbdev_attempt *a)
 {
   bool ended;
 
+  drive (a, 0);
   pthread_mutex_lock (&a->lock);
   ended = a->ended;
   pthread_mutex_unlock (&a->lock);
-  if (ended || clock_now () < nbdev_attempt_deadline (a))
+  if (ended || clock_now () < hangs_at (a))
     return ended;
   if (a->called_off_at != 0)
     return true;                /* it hangs */
@@ -449,8 +499,9 @@ wait_until (struct nbdev_attempt *a, uint64_t time)
 void
 nbdev_attempt_wait (struct nbdev_attempt *a, uint64_t until)
 {
+  drive (a, until);
   pthread_mutex_lock (&a->lock);
-  wait_until (a, MIN (until, nbdev_attempt_deadline (a)));
+  wait_until (a, MIN (until, hangs_at (a)));
   pthread_mutex_unlock (&a->lock);
 }
 
@@ -464,8 +515,9 @@ nbdev_attempt_end (struct nbdev_attempt *a, struct nbdev_connections *connection
 
   if (!nbdev_attempt_ended (a) && a->called_off_at == 0)
     call_off (a);
+  drive (a, UINT64_MAX);
   pthread_mutex_lock (&a->lock);
-  wait_until (a, nbdev_attempt_deadline (a));
+  wait_until (a, hangs_at (a));
   ended = a->ended;
   a->abandoned = !ended;
   if (!ended)
@@ -475,7 +527,8 @@ nbdev_attempt_end (struct nbdev_attempt *a, struct nbdev_connections *connection
   *connections = (struct nbdev_connections) { 0 };
   *error = NULL;
   if (ended) {
-    pthread_join (a->thread, NULL);
+    if (a->has_thread)
+      pthread_join (a->thread, NULL);
     *connections = a->connections;
     if (connections->n > 0)
       err = 0;

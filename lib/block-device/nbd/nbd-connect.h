@@ -18,7 +18,8 @@ struct nbdev_attempt;
 
 /* Begin to connect to URI, which nbdev_check_uri has returned, for at most
  * TIMEOUT seconds.  When the attempt ends it writes to WAKE_FD, an eventfd.
- * Returns NULL with errno set if no eventfd or thread can be had.
+ * Returns NULL with errno set if no eventfd can be had.  If no thread can, the
+ * attempt advances only within the calls below, and WAKE_FD is not written to.
  */
 extern struct nbdev_attempt *nbdev_attempt_begin (const char *uri,
                                                   unsigned int timeout,
@@ -34,7 +35,7 @@ extern bool nbdev_attempt_ended (struct nbdev_attempt *attempt);
  */
 extern uint64_t nbdev_attempt_deadline (const struct nbdev_attempt *attempt);
 
-/* Wait until the attempt has ended, or until nbdev_attempt_deadline, but not beyond UNTIL. */
+/* Wait until the attempt has ended, or has taken too long, but not beyond UNTIL. */
 extern void nbdev_attempt_wait (struct nbdev_attempt *attempt, uint64_t until);
 
 /* Take the connections, and free the attempt.  One that has not ended is called
