@@ -151,6 +151,7 @@ apply_pending (struct dm_sum *s, struct sum_page *page)
 struct merge {
   uint64_t sequence[SUM_RECORDS]; /* the best of each record */
   unsigned long unread, damaged;  /* copies */
+  unsigned long missed;           /* copies that need not have it */
   bool differs;                   /* some copy has an older record */
 };
 
@@ -202,7 +203,7 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
     if (m->sequence[i] == 0 && first < s->blocks)
       sum_report_lost (s, first);
   }
-  FOR_EACH_COPY (i, (m->damaged | m->unread) & sum_usable (s))
+  FOR_EACH_COPY (i, ((m->damaged & ~m->missed) | m->unread) & sum_usable (s))
     sum_report_damage (s, i);
   s->others_were_read = true;
   if (page->index == s->unread_page)
@@ -216,11 +217,11 @@ conclude (struct dm_sum *s, struct sum_page *page, const struct merge *m)
 
 /* False if the page cannot be read.  Else it is cached, unless a copy has failed meanwhile. */
 static bool
-read_page (struct dm_sum *s, uint64_t index)
+read_page (struct dm_sum *s, uint64_t index, unsigned long missed)
 {
   struct sum_page *page = make_page (s, index, DM_SUM_UNKNOWN);
   unsigned char data[SUM_PAGE];
-  struct merge m = { 0 };
+  struct merge m = { .missed = missed };
 
   page->reading = true;
   FOR_EACH_COPY (i, sum_usable (s) != 0 ? sum_usable (s) : s->current)
@@ -235,6 +236,13 @@ read_page (struct dm_sum *s, uint64_t index)
     sum_uncache (s, page);
   pthread_cond_broadcast (&s->idle);
   return ok;
+}
+
+void
+sum_read_missed (struct dm_sum *s, const struct sum_missed *missed)
+{
+  if (s->current != 0)
+    read_page (s, missed->page, missed->copies);
 }
 
 static struct sum_page *
@@ -326,7 +334,7 @@ sum_get_page (struct dm_sum *s, uint64_t index)
       unlist (s, index);
     else {
       sum_follow_log (s);
-      if (!read_page (s, index))
+      if (!read_page (s, index, 0))
         return is_lasting_error (s, index) ? discard_page (s, index) : NULL;
     }
   }

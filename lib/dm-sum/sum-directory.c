@@ -97,21 +97,49 @@ merge_copy (struct dm_sum *s, unsigned int copy, uint64_t group, const unsigned 
   }
 }
 
+/* IMAGES has the directory page of each of these COPIES.  A damaged record says nothing. */
+static void
+find_missed (const struct dm_sum *s, uint64_t group, unsigned long copies,
+             const unsigned char *images, GArray *missed)
+{
+  g_autofree unsigned long *lacking = g_new0 (unsigned long, SUM_GROUP);
+  const uint64_t per_record = SUM_GROUP / SUM_RECORDS;
+  uint64_t words[SUM_WORDS];
+
+  FOR_EACH_COPY (copy, copies)
+    for (uint64_t i = 0; i < SUM_RECORDS; i++, images += SUM_RECORD) {
+      if (sum_decode_record (images, sum_seed (s->id, sum_directory_at (group), i), words) == 0)
+        continue;
+      for (uint64_t k = 0; k < per_record; k++)
+        if (sum_get_pair (words, k) != SUM_PAGE_STORED)
+          lacking[i * per_record + k] |= 1UL << copy;
+    }
+  for (uint64_t i = 0; i < SUM_GROUP; i++) {
+    const struct sum_missed page = { group * SUM_GROUP + i, lacking[i] };
+
+    if (page.copies != 0 && sum_listed (s, page.page) == SUM_PAGE_STORED)
+      g_array_append_val (missed, page);
+  }
+}
+
 /* Where no copy has a record, any page may be stored: reading it shows that. */
 static bool
-load_group (struct dm_sum *s, uint64_t group)
+load_group (struct dm_sum *s, uint64_t group, GArray *missed)
 {
+  const unsigned long copies = s->current;
+  unsigned char *images = g_malloc_n (__builtin_popcountl (copies), SUM_PAGE);
+  unsigned char *data = images;
   uint64_t best[SUM_RECORDS] = { 0 };
-  unsigned char data[SUM_PAGE];
   bool any = false;
 
   s->group_changed[group] = false;
-  FOR_EACH_COPY (i, s->current) {
+  FOR_EACH_COPY (i, copies) {
     if (sum_io (s, i, DM_IO_READ, sum_directory_at (group), 1, data) == 0)
       any = true;
     else
-      memset (data, 0, sizeof data);
+      memset (data, 0, SUM_PAGE);
     merge_copy (s, i, group, data, best);
+    data += SUM_PAGE;
   }
   for (uint64_t i = 0, page = group * SUM_GROUP; any && i < SUM_GROUP; i++, page++)
     if (page >= sum_pages (s->blocks))
@@ -120,15 +148,18 @@ load_group (struct dm_sum *s, uint64_t group)
       sum_list (s, page, SUM_PAGE_STORED);
       sum_report_lost (s, page * SUM_PER_PAGE);
     }
+  if (any && s->group_changed[group])
+    find_missed (s, group, copies, images, missed);
+  g_free (images);
   return any;
 }
 
 bool
-sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed)
+sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed, GArray *missed)
 {
   blocks = MIN (blocks, s->blocks);
   for (uint64_t group = 0; group < sum_groups (blocks); group++)
-    if (!load_group (s, group))
+    if (!load_group (s, group, missed))
       return false;
   for (uint64_t page = 0; lapsed && page < sum_pages (blocks); page++)
     if (sum_listed (s, page) > SUM_PAGE_STORED)

@@ -176,6 +176,21 @@ next_run (uint64_t last, bool lapsed)
   return (last / 3 + 1) * 3 + (lapsed ? 2 : 0);
 }
 
+/* A copy that has failed during the last sync, as when a takeover fenced it, can still have the
+ * token.  It gets the pages that it lacks before its directory lists them.
+ */
+static bool
+load_directory (struct dm_sum *s, uint64_t blocks, bool lapsed)
+{
+  g_autoptr (GArray) missed = g_array_new (FALSE, FALSE, sizeof (struct sum_missed));
+
+  if (!sum_directory_load (s, blocks, lapsed, missed))
+    return false;
+  for (guint i = 0; i < missed->len; i++)
+    sum_read_missed (s, &g_array_index (missed, struct sum_missed, i));
+  return true;
+}
+
 /* False if the tables cannot be read. */
 static bool
 load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
@@ -192,7 +207,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   s->none_stale = past->lapsed ? past->none_stale : header->none_stale != 0;
   if (past->lapsed)
     weaken_all (s);
-  if (!sum_directory_load (s, header->blocks, past->lapsed))
+  if (!load_directory (s, header->blocks, past->lapsed))
     return false;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
   s->defers = past->recent != NULL && !past->lapsed;

@@ -327,10 +327,17 @@ extern uint64_t sum_count_listed (const struct dm_sum *s, uint64_t first, uint64
 extern bool sum_directory_resize (struct dm_sum *s, uint64_t blocks);
 /* The whole directory has to be written.  With FORGET, all pages become UNKNOWN first. */
 extern void sum_directory_renew (struct dm_sum *s, bool forget);
-/* I/O.  Read the directory for so many blocks.  If the checksums have LAPSED, no page is surely
- * zero.  False if a part can be read on no copy.
+
+/* A stored page that these copies do not list, since they failed during the last sync. */
+struct sum_missed {
+  uint64_t page;
+  unsigned long copies;
+};
+
+/* I/O.  Read the directory for so many blocks, and add to MISSED, an array of struct sum_missed.
+ * If the checksums have LAPSED, no page is surely zero.  False if a part can be read on no copy.
  */
-extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed);
+extern bool sum_directory_load (struct dm_sum *s, uint64_t blocks, bool lapsed, GArray *missed);
 /* Take a snapshot of the changed pages.  The second function writes it (I/O), and frees it. */
 extern GArray *sum_directory_snapshot (struct dm_sum *s);
 extern void sum_directory_write (struct dm_sum *s, GArray *snapshot);
@@ -376,6 +383,10 @@ extern void sum_limit_unstored (struct dm_sum *s);
  * UNKNOWN then.
  */
 extern struct sum_page *sum_get_page (struct dm_sum *s, uint64_t index);
+/* I/O, at a start.  Read a page that is not cached, so that the next sync gives it to the copies
+ * that have MISSED it.  What they have in its place is no damage.
+ */
+extern void sum_read_missed (struct dm_sum *s, const struct sum_missed *missed);
 /* I/O.  Returns any page, which is STORED from now on.  If it cannot be read, the result is a page
  * of s->pending with INSIST, and else NULL.  It is also NULL if no copy is current.
  */

@@ -483,6 +483,31 @@ test_missed_pages (const void *data)
   }
 }
 
+/* The same for a page that is stored for the first time, as when a takeover fences one copy during
+ * a sync.  That copy never had the page, so it is not damaged, and the next start completes it.
+ */
+static void
+test_missed_new_page (const void *data)
+{
+  const unsigned int copy = GPOINTER_TO_UINT (data);
+
+  for (unsigned int steps = 0, ended = false; !ended; steps++) {
+    struct sums *f = sums_make (2, DM_SUM_CACHE);
+
+    g_assert_true (sums_write (f, 3 * SPAN, 1) && sums_flush (f));
+    fail (f->devices[copy], MOCK_WRITE, PAGE_AT (3), SUM_PAGE);
+    mock_power_off_after (steps);
+    dm_sum_sync (f->sums);
+    ended = !mock_power_is_off ();
+    sums_restart (f, KILL);
+    sums_check (f, DM_SUM_EARLIER);
+    g_assert_cmpuint (log_lines_count ("*damaged*"), ==, 0);
+    check_alone (f, copy, DM_SUM_EARLIER);
+    g_assert_cmpuint (log_lines_count ("*damaged*"), ==, 0);
+    sums_close (f);
+  }
+}
+
 /* The log fails as it is to record a new token: the copies must keep the one that it has. */
 static void
 test_log_fails (void)
@@ -682,6 +707,8 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums/one-fails/other", GUINT_TO_POINTER (1), test_one_fails);
   g_test_add_data_func ("/sums/missed-pages/lead", GUINT_TO_POINTER (0), test_missed_pages);
   g_test_add_data_func ("/sums/missed-pages/other", GUINT_TO_POINTER (1), test_missed_pages);
+  g_test_add_data_func ("/sums/missed-new-page/lead", GUINT_TO_POINTER (0), test_missed_new_page);
+  g_test_add_data_func ("/sums/missed-new-page/other", GUINT_TO_POINTER (1), test_missed_new_page);
   g_test_add_func ("/sums/log-fails", test_log_fails);
   g_test_add_func ("/sums/flush-during-sync", test_flush_during_sync);
   g_test_add_func ("/sums/hangs", test_hangs);
