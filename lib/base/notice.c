@@ -46,6 +46,8 @@ static const struct {
     "2f3b6c752b244eaa89b1a99e937e31f2" },
   [NOTICE_LOG_COPY_FAILED] = { "log-copy-failed", G_LOG_LEVEL_WARNING,
     "2d620ccf37ee4c13bbe727617f352b0c" },
+  [NOTICE_MEMBER_FENCED] = { "member-fenced", G_LOG_LEVEL_MESSAGE,
+    "918500527f60438dacc2721ff2de5b12" },
   [NOTICE_LOG_COPY_DAMAGED] = { "log-copy-damaged", G_LOG_LEVEL_WARNING,
     "2b6c94267e034a5bb9f03b84aaef87f4" },
   [NOTICE_LOG_COPY_USED] = { "log-copy-used", G_LOG_LEVEL_MESSAGE,

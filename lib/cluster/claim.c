@@ -28,7 +28,8 @@ struct claim {
   pthread_mutex_t lock;
   bool lost;         /* atomic; set under the lock */
   struct term rival; /* under the lock: who has last claimed a voter, */
-  char *voter;       /* and which */
+  char *voter;       /* and which; */
+  bool is_reported;  /* that voter was reported as failed */
   bool is_undecided; /* atomic: see claim_is_undecided */
 
   /* From claim_defend on, with a majority. */
@@ -72,6 +73,7 @@ meet_rival (struct claim *c, const char *name, const struct term *term, bool is_
     g_free (c->voter);
     c->voter = g_strdup (name);
     c->rival = *term;
+    c->is_reported = false;
     pthread_mutex_unlock (&c->lock);
   }
   log_rivals_note (&c->rivals, term->number, is_voter);
@@ -102,6 +104,22 @@ give_way (struct claim *c)
   lose_to (c, voter, &rival);
 }
 
+/* A fenced voter has caused no warning so far, as a takeover might have followed (H4). */
+static void
+report_voter (struct claim *c)
+{
+  pthread_mutex_lock (&c->lock);
+  g_autofree char *voter = c->is_reported ? NULL : g_strdup (c->voter);
+  const struct term rival = c->rival;
+  c->is_reported = true;
+  pthread_mutex_unlock (&c->lock);
+  if (voter != NULL)
+    notice (&c->owner->notices, NOTICE_LOG_COPY_FAILED, -1, voter,
+            "log copy %s: host %s has fenced it, but has not taken over; it is not used until it "
+            "can be written again",
+            voter, term_host (&rival));
+}
+
 static uint64_t
 defend_job (void *context)
 {
@@ -115,6 +133,7 @@ defend_job (void *context)
   case LOG_CONTEST_OPEN:
     break;
   case LOG_CONTEST_WON:
+    report_voter (c);
     __atomic_store_n (&c->of_copies.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
     __atomic_store_n (&c->of_legs.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
     owner_message (c->owner, "nobody has taken over: this server goes on with term %" PRIu64,
@@ -124,9 +143,11 @@ defend_job (void *context)
     give_way (c);
     break;
   case LOG_CONTEST_DRAW:
-    if (!c->is_draw)
+    if (!c->is_draw) {
+      report_voter (c);
       owner_error (c->owner, "a leg server obeys a term that is far above this server's; start the "
                              "volume again to have it back");
+    }
     c->is_draw = true;
   }
   return clock_now () + ROUND_NSEC;

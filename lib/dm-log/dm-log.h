@@ -273,6 +273,7 @@ struct dm_log_copy_status {
   bool is_slow;                 /* that is why it is not in use */
   bool on_server;               /* which can go away at any time */
   bool reachable;               /* its device is not away; one that is stays in use until a commit fails */
+  bool is_outbid;               /* see bdev_is_outbid */
   uint64_t oldest_request;      /* nsec for which one has been under way on its device, at least */
   bool cannot_flush;            /* see bdev_cannot_flush */
   bool old_server;              /* see bdev_is_on_old_server */

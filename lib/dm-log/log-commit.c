@@ -475,6 +475,18 @@ forget_disk (struct dm_log *log)
   }
 }
 
+bool
+log_is_fenced (const struct dm_log *log)
+{
+  unsigned long outbid = 0;
+
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    if (log_is_there (&log->copies[i]) && bdev_is_outbid (log->copies[i].region.bdev))
+      outbid |= 1UL << i;
+  const unsigned int theirs = __builtin_popcountl (log_seated (log, outbid));
+  return log->voters == 0 ? outbid != 0 : 2 * theirs >= log_count_voters (log);
+}
+
 /* Locked. */
 void
 log_died (struct dm_log *log)
@@ -486,6 +498,8 @@ log_died (struct dm_log *log)
   log->joining = 0;
   log->legs_changed |= log->legs_change; /* not every copy has recorded it */
   forget_disk (log);
+  if (log_is_fenced (log))      /* the takeover is reported instead */
+    return;
   notice (&log->sink, NOTICE_LOG_LOST, -1, NULL, "%s", log->voters == 0 ?
           "no copy of the log can be written: all writes to the volume are refused until one can be" :
           "no majority of the copies of the log can be written: requests to the volume wait until it can be");

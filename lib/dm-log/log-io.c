@@ -222,10 +222,13 @@ copy_failed (struct dm_log *log, unsigned int copy, enum dm_io_op op,
 {
   const char *name = log->copies[copy].name;
 
-  notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, name,
-          "log copy %s: %s of block %" PRIu64 " failed: %s; it is not "
-          "used until it can be written again", name, op == DM_IO_FLUSH ? "flush" : "write", block,
-          g_strerror (error));
+  if (bdev_is_outbid (log->copies[copy].region.bdev))
+    notice (&log->sink, NOTICE_MEMBER_FENCED, -1, name, "log copy %s: another server has fenced it", name);
+  else
+    notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, name,
+            "log copy %s: %s of block %" PRIu64 " failed: %s; it is not "
+            "used until it can be written again", name, op == DM_IO_FLUSH ? "flush" : "write", block,
+            g_strerror (error));
 }
 
 unsigned long

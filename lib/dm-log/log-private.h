@@ -632,6 +632,8 @@ extern void log_end_to_lead (struct dm_log *log);
 extern void log_run_commit (struct dm_log *log);
 /* No copy can be written: refuse all writes until one can. */
 extern void log_died (struct dm_log *log);
+/* Locked.  See dm_log_is_fenced. */
+extern bool log_is_fenced (const struct dm_log *log);
 
 /*----------------------------------------------------------------------
  * log-join.c.  Locked, but for the I/O, if nothing else is said.

@@ -40,19 +40,18 @@ have_a_voter (const struct log_rivals *r, const struct dm_log *log)
 }
 
 bool
+dm_log_is_fenced (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const bool is_fenced = log_is_fenced (log);
+  pthread_mutex_unlock (&log->lock);
+  return is_fenced;
+}
+
+bool
 log_rivals_have_won (const struct log_rivals *r, struct dm_log *log)
 {
-  unsigned long outbid = 0;
-
-  if (!have_a_voter (r, log))
-    return false;
-  pthread_mutex_lock (&log->lock);
-  for (unsigned int i = 0; i < log->num_copies; i++)
-    if (log_is_there (&log->copies[i]) && bdev_is_outbid (log->copies[i].region.bdev))
-      outbid |= 1UL << i;
-  const unsigned int theirs = __builtin_popcountl (log_seated (log, outbid));
-  pthread_mutex_unlock (&log->lock);
-  return 2 * theirs >= log_count_voters (log);
+  return have_a_voter (r, log) && dm_log_is_fenced (log);
 }
 
 /* Reserve this many term numbers after the server's own. */

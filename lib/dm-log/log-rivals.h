@@ -30,6 +30,9 @@ struct log_rivals {
 /* A leg server obeys a term with this NUMBER instead of ours.  Takes no lock. */
 extern void log_rivals_note (struct log_rivals *r, uint64_t number, bool is_voter);
 
+/* True if so many copies obey others that this server is about to end. */
+extern bool dm_log_is_fenced (struct dm_log *log);
+
 /* True if so many voters obey others that the rest is no majority.  Does not wait. */
 extern bool log_rivals_have_won (const struct log_rivals *r, struct dm_log *log);
 

@@ -180,6 +180,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
       .old_server = bdev_is_on_old_server (copy->region.bdev),
       .cannot_flush = bdev_cannot_flush (copy->region.bdev),
       .reachable = !bdev_is_away (copy->region.bdev),
+      .is_outbid = bdev_is_outbid (copy->region.bdev),
       .oldest_request = request_age_sample (&copy->region.bdev->age, clock_now ()),
     };
   }

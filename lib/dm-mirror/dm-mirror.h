@@ -305,6 +305,7 @@ struct dm_mirror_leg_status {
                                  * blocks */
   uint64_t oldest_request;      /* nsec for which one has been under way, at least */
   bool unreachable;             /* it is used, but its device is away */
+  bool is_outbid;               /* see bdev_is_outbid */
   bool meets_member;            /* its address leads to another leg (Q1) */
   bool slow;                    /* it is in sync, and much slower than the others (P3) */
   bool unflushed;               /* it is in sync, but a flush of it has failed (F1) */

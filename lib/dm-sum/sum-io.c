@@ -79,16 +79,24 @@ sum_drop_copies (struct dm_sum *s, unsigned long copies)
   pthread_cond_broadcast (&s->idle);
 }
 
-void
-sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
+/* A takeover is no fault of the copy.  If the other server gives up, a fault may still follow. */
+static void
+report_failure (struct dm_sum *s, unsigned int copy, const char *why)
 {
   struct sum_copy *c = &s->copies[copy];
+  const bool is_fenced = c->region.bdev != NULL && bdev_is_outbid (c->region.bdev);
 
-  if (why != NULL && !c->reported && c->region.bdev != NULL && window_is_stale (c->region.bdev))
+  if (c->reported && (is_fenced || !c->only_fenced))
+    return;
+  if (is_fenced)
+    notice (dm_log_sink (s->log), NOTICE_MEMBER_FENCED, -1, sum_location (s, c),
+            "the checksums beside log copy %s: another server has fenced them",
+            sum_location (s, c));
+  else if (c->region.bdev != NULL && window_is_stale (c->region.bdev))
     notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
             "the checksums beside log copy %s: they are written again, as that copy was out of use",
             sum_location (s, c));
-  else if (why != NULL && !c->reported)
+  else
     notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
             "the checksums beside log copy %s: %s; %s", sum_location (s, c), why,
             sum_usable (s) == 1UL << copy ?
@@ -96,7 +104,17 @@ sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
               "again, or 'dmioctl log add' gives them another place, or 'dmioctl integrity off' "
               "gives them up" :
               "they are not used until they can be written again");
-  c->reported = c->reported || why != NULL;
+  c->reported = true;
+  c->only_fenced = is_fenced;
+}
+
+void
+sum_fail_copy (struct dm_sum *s, unsigned int copy, const char *why)
+{
+  struct sum_copy *c = &s->copies[copy];
+
+  if (why != NULL)
+    report_failure (s, copy, why);
   c->retry_at = clock_now () + RETRY_NSEC;
   if (s->current & 1UL << copy)
     set_failing (s, 1UL << copy);

@@ -72,7 +72,8 @@ struct sum_copy {
   bool displaced;          /* its file was deleted, replaced or truncated */
   bool unflushed;          /* a change without FUA has ended since its last flush began */
   bool reported;           /* its failure was reported, and it has not been up to date since */
-  bool reported_damage;    /* its damage was reported, and has not been repaired since */
+  bool only_fenced;        /* that report was of a higher term, and of no fault */
+  bool reported_damage;    /* its damage was reported, and no scrub has begun since (H4) */
 
   /* Hashes of the header that it was last known to have, and of the last that was sent to it. */
   uint64_t known_header, sent_header;

@@ -163,7 +163,6 @@ report_in_use (struct dm_sum *s)
       notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_USED, -1, sum_location (s, c),
               "the checksums beside log copy %s: they are in use again", sum_location (s, c));
     c->reported = false;
-    c->reported_damage = c->reported_damage && s->filled < s->blocks;
   }
 }
 

@@ -182,6 +182,7 @@ dm_sum_verify (struct dm_sum *s, uint64_t first, uint64_t n)
     if (s->current != 0 && sum_is_ready (s) && (at > 0 || sum_sync (s))) {
       FOR_EACH_COPY (i, at == 0 ? s->current : 0)
         if (sum_usable (s) & 1UL << i) {
+          s->copies[i].reported_damage = false;
           verify_header (s, i);
           verify_journal (s, i);
         }

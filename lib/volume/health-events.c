@@ -89,16 +89,32 @@ report (const struct health_events *h, enum notice_kind kind, const struct healt
   notice_tell (&h->v->owner.notices, &notice);
 }
 
+/* True if a member is unreachable only because it obeys another server, as during a takeover. */
+static bool
+is_fenced (const struct dm_mirror_status *status, const struct health_problem *problem)
+{
+  for (unsigned int i = 0; problem->cause == HEALTH_LEG_UNREACHABLE && i < status->num_legs; i++)
+    if ((int)status->legs[i].number == problem->leg)
+      return status->legs[i].is_outbid;
+  for (unsigned int i = 0;
+       problem->cause == HEALTH_LOG_COPY_UNREACHABLE && i < status->log_copies_all; i++)
+    if ((int)status->copies[i].number == problem->copy)
+      return status->copies[i].is_outbid;
+  return false;
+}
+
 /* Returns true if there was any. */
 static bool
-report_new (const struct health_events *h, const struct health *now)
+report_new (const struct health_events *h, const struct dm_mirror_status *status,
+            const struct health *now)
 {
   const bool is_first = h->last.problems == NULL;
   bool any = false;
 
   for (unsigned int i = 0; i < now->problems->len; i++) {
     const struct health_problem *const problem = health_problem (now, i);
-    const enum notice_kind kind = events_of[problem->cause].begins;
+    const enum notice_kind kind =
+      is_fenced (status, problem) ? NOTICE_MEMBER_FENCED : events_of[problem->cause].begins;
 
     if (has_problem (&h->last, problem))
       continue;
@@ -198,7 +214,7 @@ check_health (void *context)
   dm_mirror_get_status (h->v->mirror, &status);
   health_assess (&status, &now);
   ended = report_ended (h, &status, &now);
-  if (report_new (h, &now) || ended)
+  if (report_new (h, &status, &now) || ended)
     report_change (h, &now);
   if (status.damage_version != h->damage_version)
     scrub_damage_changed (h->v->scrub);

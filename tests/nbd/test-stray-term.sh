@@ -42,6 +42,7 @@ client "write $block 4096 0x22" flush
 wait_for has_term 3
 wait_for has 0x22 n.img
 wait_in_sync 60
+told log-copy-failed
 
 # Only a machine that is away knows of it.
 stop_server

@@ -200,8 +200,10 @@ oracle_notice (struct server *s, const struct notice *notice)
     read_places (notice->message, true);
     break;
   case NOTICE_SUMS_COPY_FAILED:
+  case NOTICE_MEMBER_FENCED:
     FOR_EACH_MEMBER (m)
-      m->has_lapsed |= s->is_contested && strstr (notice->name, m->machine->name) != NULL;
+      m->has_lapsed |= s->is_contested && g_str_has_prefix (notice->message, "the checksums") &&
+                       strstr (notice->name, m->machine->name) != NULL;
     break;
   case NOTICE_SUMS_LOST:
     limits_note_sums_lost (notice->message);

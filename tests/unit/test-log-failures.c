@@ -62,6 +62,29 @@ test_r11_write_fails (void)
   check_copy_fails (MOCK_WRITE);
 }
 
+/* A takeover is no fault of the copy. */
+static void
+test_fenced (void)
+{
+  struct logs f;
+
+  logs_make (&f, 3);
+  f.where[1].bdev->outbid = true;
+  copy_fail (&f, 1, MOCK_WRITE);
+  chunk_write (f.log, 20);
+  g_assert_cmpuint (copies_in_use (f.log), ==, 2);
+  g_assert_cmpuint (log_lines_count ("*failed*"), ==, 0);
+  g_assert_cmpuint (log_lines_count ("log copy copy-b: another server has fenced*"), ==, 1);
+
+  for (unsigned int i = 0; i < 3; i++) {
+    f.where[i].bdev->outbid = true;
+    copy_fail (&f, i, MOCK_WRITE);
+  }
+  g_assert_cmpint (commit_drop (f.log, 1 << 0), <, 0);
+  g_assert_cmpuint (log_lines_count ("*"), ==, log_lines_count ("*has fenced*"));
+  logs_close (&f);
+}
+
 static void
 test_r11_flush_fails (void)
 {
@@ -465,5 +488,6 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/log-failures/remake-fails/flush",
                         GUINT_TO_POINTER (MOCK_WRITE | MOCK_FLUSH), test_remake_fails);
   g_test_add_func ("/log-failures/returns-as-another", test_returns_as_another);
+  g_test_add_func ("/log-failures/fenced", test_fenced);
   return g_test_run ();
 }

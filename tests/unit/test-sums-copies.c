@@ -230,6 +230,43 @@ test_away_is_not_damaged (void)
   sums_close (f);
 }
 
+/* H4: a sync repairs what was found, but does not end the cause. */
+static void
+test_damage_is_told_once (void)
+{
+  struct sums *f = make_full (2);
+
+  fail (f->devices[1], MOCK_READ, PAGE_AT (3), 4UL * SUM_PAGE);
+  for (uint64_t page = 3; page < 7; page++) {
+    g_assert_cmpint (sums_entry (f, page * SPAN).trust, ==, DM_SUM_SURE);
+    g_assert_true (dm_sum_sync (f->sums));
+  }
+  g_assert_cmpuint (log_lines_count ("*check that disk*"), ==, 1);
+  dm_sum_verify (f->sums, 0, BLOCKS);
+  g_assert_cmpuint (log_lines_count ("*check that disk*"), ==, 2);
+  sums_close (f);
+}
+
+/* A takeover is no fault of the copy.  A fault that follows is still reported. */
+static void
+test_fenced (void)
+{
+  struct sums *f = make_full (2);
+
+  f->devices[1]->outbid = true;
+  fail (f->devices[1], MOCK_WRITE, 0, 0);
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  g_assert_cmpuint (sums_status (f).copies, ==, 1);
+  g_assert_cmpuint (log_lines_count ("*another server has fenced*"), ==, 1);
+  g_assert_cmpuint (log_lines_count ("*Input/output error*"), ==, 0);
+
+  f->devices[1]->outbid = false;
+  g_assert_cmpint (dm_sum_turn (f->sums, true), ==, 0); /* tries the copy again */
+  sums_tend (f);
+  g_assert_cmpuint (log_lines_count ("*Input/output error*"), ==, 1);
+  sums_close (f);
+}
+
 static void
 test_last_deleted (void)
 {
@@ -693,6 +730,8 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/passing-errors", test_passing_errors);
   g_test_add_func ("/sums/read-during-retry", test_read_during_retry);
   g_test_add_func ("/sums/away-is-not-damaged", test_away_is_not_damaged);
+  g_test_add_func ("/sums/damage-is-told-once", test_damage_is_told_once);
+  g_test_add_func ("/sums/fenced", test_fenced);
   g_test_add_func ("/sums/last-deleted", test_last_deleted);
   g_test_add_func ("/sums/last-truncated", test_last_truncated);
   g_test_add_func ("/sums/one-truncated", test_one_truncated);

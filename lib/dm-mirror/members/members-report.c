@@ -13,6 +13,7 @@
 #include <stdarg.h>
 
 #include "base/failure-log.h"
+#include "dm-log/log-rivals.h"
 #include "dm-mirror/members/members-private.h"
 
 /*----------------------------------------------------------------------
@@ -74,6 +75,8 @@ members_report_refusal (struct dm_mirror *m)
                                  .leg = -1, .message = why != NULL ? why : "writes are done again",
                                  .unlogged = true };
 
+  if (why != NULL && m->log != NULL && dm_log_is_fenced (m->log)) /* the takeover is reported */
+    return;
   if (__atomic_exchange_n (&m->members->reported_refusal, why != NULL, __ATOMIC_RELAXED) !=
       (why != NULL))
     notice_tell (&m->options.sink, &change);
@@ -269,6 +272,7 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .faults = day_count_sum (&l->faults, clock_now ()),
     .oldest_request = bdev != NULL ? request_age_sample (&bdev->age, clock_now ()) : 0,
     .unreachable = written && bdev != NULL && bdev_is_away (bdev),
+    .is_outbid = bdev != NULL && bdev_is_outbid (bdev),
     .meets_member = bdev != NULL && bdev_has_met_other (bdev) && LOAD (bdev->has_met_member),
     .unflushed = ms->unflushed & 1UL << leg,
     .cannot_flush = written && bdev != NULL && bdev_cannot_flush (bdev),
