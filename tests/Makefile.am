@@ -218,6 +218,7 @@ plugin_tests = \
 	plugin/test-hung-checkpoint.sh \
 	plugin/test-hung-commands.sh \
 	plugin/test-hung-direct.sh \
+	plugin/test-overwrite-hung.sh \
 	plugin/test-caught.sh \
 	plugin/test-slow-leg.sh \
 	crash/test-hangs.sh \
@@ -257,6 +258,7 @@ plugin_tests = \
 	nbd/test-nbd-slow.sh \
 	nbd/test-nbd-stopped.sh \
 	nbd/test-nbd-timeout.sh \
+	nbd/test-state-export.sh \
 	nbd/test-other-servers.sh \
 	clients/test-nbdcopy.sh \
 	nbd/test-netns-cable.sh \
