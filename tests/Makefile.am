@@ -179,6 +179,7 @@ plugin_tests = \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \
 	names/test-hung-kill.sh \
+	names/test-hung-log-disk.sh \
 	names/test-owner.sh \
 	names/test-terminal.sh \
 	names/test-device-takeover.sh \
@@ -193,6 +194,7 @@ plugin_tests = \
 	names/test-create-killed.sh \
 	names/test-plans.sh \
 	names/test-create-disks.sh \
+	names/test-hung-log-disk.sh \
 	names/test-many.sh \
 	names/test-named.sh \
 	names/test-user.sh \

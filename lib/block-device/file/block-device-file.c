@@ -30,6 +30,7 @@
 #include "block-device/file/direct.h"
 #include "block-device/file/file-bdev.h"
 #include "block-device/file/file-lock.h"
+#include "block-device/file/storage.h"
 
 /* The kinds of file that can be a region. */
 enum kind { NOTHING, REGULAR_FILE, BLOCK_DEVICE, MEMORY_DEVICE };
@@ -109,7 +110,8 @@ find_size (struct file_bdev *f, const char *path, enum kind kind, off_t *size,
            char **error)
 {
   *size = kind == MEMORY_DEVICE ?
-    INT64_MAX - INT64_MAX % DM_IO_SECTOR_SIZE : lseek (f->fd, 0, SEEK_END);
+    INT64_MAX - INT64_MAX % DM_IO_SECTOR_SIZE :
+    kind == BLOCK_DEVICE ? storage_disk_size (f->fd) : lseek (f->fd, 0, SEEK_END);
   if (*size != -1)
     return 0;
   bdev_open_failed (errno, error, "%s: its size is unknown: %s", path,

@@ -16,6 +16,7 @@
 
 #include "block-device/file/direct.h"
 #include "block-device/file/file-bdev.h"
+#include "block-device/file/storage.h"
 
 /* Punching and zeroing drop pages from the page cache of the device.  If the device is claimed
  * (O_EXCL), the kernel allows that only on the descriptor that has the claim.
@@ -56,7 +57,7 @@ device_place (struct block_device *bdev)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
 
-  if (lseek (f->fd, 0, SEEK_END) == 0 && !__atomic_exchange_n (&bdev->pulled, true, __ATOMIC_ACQ_REL)) {
+  if (storage_disk_size (f->fd) == 0 && !__atomic_exchange_n (&bdev->pulled, true, __ATOMIC_ACQ_REL)) {
     __atomic_add_fetch (&f->pulls, 1, __ATOMIC_RELAXED);
     __atomic_store_n (&bdev->failed, true, __ATOMIC_RELAXED);
   }

@@ -7,6 +7,7 @@
 #include <config.h>
 
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <linux/loop.h>
 #include <linux/major.h>
 #include <sys/ioctl.h>
@@ -92,6 +93,14 @@ is_loop (int fd, const struct storage *s, struct loop_info64 *info)
     ioctl (fd, LOOP_GET_STATUS64, info) == 0;
 }
 
+off_t
+storage_disk_size (int fd)
+{
+  uint64_t size;
+
+  return ioctl (fd, BLKGETSIZE64, &size) == 0 ? (off_t) size : -1;
+}
+
 void
 storage_find (int fd, const struct stat *st, struct storage *s)
 {
@@ -103,7 +112,7 @@ storage_find (int fd, const struct stat *st, struct storage *s)
   };
   if (S_ISBLK (st->st_mode))
     *s = (struct storage) {
-      .dev = st->st_rdev, .end = lseek (fd, 0, SEEK_END),
+      .dev = st->st_rdev, .end = storage_disk_size (fd),
     };
   for (level = 0; s->ino == 0 && level < MAX_LEVELS; level++) {
     go_to_disk (s);

@@ -26,6 +26,11 @@ struct storage {
  */
 extern void storage_find (int fd, const struct stat *st, struct storage *s);
 
+/* The size of the block device FD in bytes, or -1 with errno.  This never waits, but lseek would: it
+ * takes the lock of the inode, which a read or write that hangs may hold (P2).
+ */
+extern off_t storage_disk_size (int fd);
+
 extern bool storage_overlaps (const struct storage *a,
                               const struct storage *b);
 
