@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -46,18 +47,30 @@ end_of (struct block_device *bdev, unsigned int which)
   return (struct io_region){ bdev, which == 0 ? 0 : size - count, count };
 }
 
-static bool
-transfer (struct io_region where, int rw, void *data)
+/* Returns 0 or an errno. */
+static int
+request (struct io_region where, enum dm_io_op op, void *data)
 {
-  return dm_io_sync_vm (1, &where, rw, data, NULL) == 0;
+  struct dm_io_result result = { .error = EINVAL };
+  const struct dm_io_request r = {
+    .op = op,
+    .mem = { .type = DM_IO_VM, .length = DM_IO_UNCHECKED, .ptr.vm = data },
+    .results = &result,
+  };
+
+  return dm_io (&r, 1, &where, NULL) == 0 ? 0 : result.error;
 }
 
 static bool
+transfer (struct io_region where, int rw, void *data)
+{
+  return request (where, rw == READ ? DM_IO_READ : DM_IO_WRITE, data) == 0;
+}
+
+static int
 flush (struct block_device *bdev)
 {
-  const struct io_region all = contents_whole (bdev);
-
-  return dm_io (&(struct dm_io_request){ .op = DM_IO_FLUSH }, 1, &all, NULL) == 0;
+  return request (contents_whole (bdev), DM_IO_FLUSH, NULL);
 }
 
 bool
@@ -68,7 +81,7 @@ labelling_clear (struct block_device *bdev)
     transfer (end_of (bdev, 1), WRITE, zeroes) && transfer (end_of (bdev, 0), WRITE, zeroes);
 
   g_free (zeroes);
-  return ok && flush (bdev);
+  return ok && flush (bdev) == 0;
 }
 
 bool
@@ -77,12 +90,16 @@ labelling_write_text (struct block_device *bdev, const char *text)
   const sector_t most = DISK_LABEL_SECOND_SECTOR - DISK_LABEL_SCRUB_SECTOR;
   const sector_t count =
     (strlen (text) / DISK_LABEL_BYTES + 1) * (DISK_LABEL_BYTES / DM_IO_SECTOR_SIZE);
-  g_autofree char *blocks = g_malloc0 (count * DM_IO_SECTOR_SIZE);
+  char *blocks = g_malloc0 (count * DM_IO_SECTOR_SIZE);
 
   g_stpcpy (blocks, text);
-  return count <= most &&
-         transfer ((struct io_region){ bdev, DISK_LABEL_SCRUB_SECTOR, count }, WRITE, blocks) &&
-         flush (bdev);
+
+  const bool ok =
+    count <= most &&
+    transfer ((struct io_region){ bdev, DISK_LABEL_SCRUB_SECTOR, count }, WRITE, blocks);
+
+  g_free (blocks);
+  return ok && flush (bdev) == 0;
 }
 
 bool
@@ -93,33 +110,43 @@ labelling_has_room (struct block_device *bdev, const struct disk_label *label, s
                                      disk_label_tail (label);
 }
 
+static int
+repair_part (struct block_device *bdev, struct disk_label_part *part, const char **wrong)
+{
+  const struct io_region where = { bdev, part->sector, part->count };
+  const size_t bytes = where.count * DM_IO_SECTOR_SIZE;
+  char *found = g_malloc (bytes);
+
+  /* The cache may still have a repair whose flush has failed. */
+  bdev_uncache (bdev, where.sector * DM_IO_SECTOR_SIZE, bytes);
+
+  int error = request (where, DM_IO_READ, found);
+  const bool is_right = error == 0 && memcmp (found, part->data, bytes) == 0;
+
+  g_free (found);
+  if (is_right || error == ETIMEDOUT)
+    return error;
+  *wrong = part->name;
+  error = request (where, DM_IO_WRITE, part->data);
+  return error != 0 ? error : flush (bdev);
+}
+
 /* The first copy of the disk label is written last, since it makes the disk a labelled one. */
-bool
+int
 labelling_repair (struct block_device *bdev, const struct disk_label *label, bool is_complete,
                   const char **wrong)
 {
-  struct disk_label_part *parts =
+  g_autofree struct disk_label_part *parts =
     disk_label_encode (label, is_complete, dm_bdev_sectors (bdev), dm_bdev_block_size (bdev));
-  char *found = g_malloc (DISK_LABEL_PART_BYTES);
-  bool ok = true;
+  int last_error = 0;
 
   *wrong = NULL;
-  for (unsigned int i = DISK_LABEL_PARTS; i-- > 0;) {
-    const struct io_region where = { bdev, parts[i].sector, parts[i].count };
+  for (unsigned int i = DISK_LABEL_PARTS; last_error != ETIMEDOUT && i-- > 0;) {
+    const int error = parts[i].count != 0 ? repair_part (bdev, &parts[i], wrong) : 0;
 
-    if (where.count == 0)
-      continue;
-    /* The cache may still have a repair whose flush has failed. */
-    bdev_uncache (bdev, where.sector * DM_IO_SECTOR_SIZE, where.count * DM_IO_SECTOR_SIZE);
-    if (transfer (where, READ, found) &&
-        memcmp (found, parts[i].data, where.count * DM_IO_SECTOR_SIZE) == 0)
-      continue;
-    *wrong = parts[i].name;
-    ok = transfer (where, WRITE, parts[i].data) && flush (bdev) && ok;
+    last_error = error != 0 ? error : last_error;
   }
-  g_free (found);
-  g_free (parts);
-  return ok;
+  return last_error;
 }
 
 static void
@@ -195,7 +222,7 @@ write_label (struct labelling *l, const struct device *d, const struct disk_labe
   g_ptr_array_add (l->undo, u);
   if (labelling_clear (bdev) &&
       (!l->is_unfinished || labelling_write_text (bdev, DISK_LABEL_UNFINISHED)) &&
-      labelling_repair (bdev, label, is_complete, &wrong))
+      labelling_repair (bdev, label, is_complete, &wrong) == 0)
     return part_of (d->spec, label);
   spec_refuse (error, d->spec, "%s cannot be written; name another disk", d->spec->absolute);
   return NULL;

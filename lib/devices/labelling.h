@@ -39,11 +39,12 @@ extern struct spec *labelling_add (struct labelling *l, struct devices *devices,
 extern void labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner);
 
 /* Read LABEL back from the disk BDEV, and rewrite any wrong part; see disk_label_encode for
- * IS_COMPLETE.  *WRONG is set to the name of the first wrong part, or NULL.  False if a part cannot
- * be written.
+ * IS_COMPLETE.  *WRONG is set to the name of the first wrong part, or NULL.  Returns 0, or the
+ * errno of a part that cannot be written.  ETIMEDOUT: the disk hangs, which says nothing of its
+ * label.
  */
-extern bool labelling_repair (struct block_device *bdev, const struct disk_label *label,
-                              bool is_complete, const char **wrong);
+extern int labelling_repair (struct block_device *bdev, const struct disk_label *label,
+                             bool is_complete, const char **wrong);
 
 /* False if the disk BDEV has become too small for a VOLUME of so many sectors.  Then
  * labelling_repair would put the end of its partition table into the data.

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 
+#include "inside.h"
 #include "logs.h"
 #include "oracle.h"
 
@@ -1415,6 +1416,23 @@ last_disk_keeps_its_log_in_a_hang (void)
 }
 
 static void
+run_verify_labels (struct server *s, void *unused)
+{
+  hang (MEMBER (0), 6);
+  if (inside_finds_damaged_label (s->volume))
+    sim_fail ("a hang passes for damage: %s", status_describe (s));
+}
+
+static void
+label_of_hung_disk_is_not_damaged (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, FAULTS_HANGS, .legs = 2 });
+  sim_sleep (6 * SECOND);
+  server_call (server, run_verify_labels, NULL);
+  history_finish ();
+}
+
+static void
 file_that_goes_refuses_no_start (void)
 {
   begin (SETUP_FILES, 2, 0);
@@ -1729,6 +1747,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (suspended_host_serves_nothing_stale),
   CASE (disk_is_rolled_back_in_use),
   CASE (last_disk_keeps_its_log_in_a_hang),
+  CASE (label_of_hung_disk_is_not_damaged),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },
 };

@@ -11,6 +11,7 @@
 
 #include "dm-log/log-private.h"
 #include "dm-mirror/members/members-private.h"
+#include "dm-mirror/monitor/health.h"
 #include "dm-sum/sum-private.h"
 #include "inside.h"
 #include "system/fiber.h"
@@ -41,4 +42,19 @@ inside_watch (struct volume *volume)
 {
   sim_before_wait = check_locks;
   sim_process ()->short_lock = volume != NULL ? &volume_mirror (volume)->members->lock : NULL;
+}
+
+bool
+inside_finds_damaged_label (struct volume *volume)
+{
+  struct dm_mirror_status status;
+  struct health health;
+
+  labels_verify (volume->labels, false);
+  dm_mirror_get_status (volume->mirror, &status);
+  health_assess (&status, &health);
+  for (unsigned int i = 0; i < health.problems->len; i++)
+    if (health_problem (&health, i)->cause == HEALTH_LABEL_DAMAGED)
+      return true;
+  return false;
 }

@@ -16,4 +16,7 @@ extern void inside_tune (struct volume *volume, bool wide);
 /* From now on, watch the locks of this volume in the running process; NULL: no longer. */
 extern void inside_watch (struct volume *volume);
 
+/* Verify the disk labels now.  True if the health then says that one is damaged. */
+extern bool inside_finds_damaged_label (struct volume *volume);
+
 #endif /* DMIO_SIM_INSIDE_H */

@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -66,14 +67,15 @@ is_in_sync (const struct labels *l, const struct identity *disk)
   return (membership_slots_of (log, disk) & dm_mirror_get_slots (l->mirror).in_sync) != 0;
 }
 
-void
+bool
 labels_verify (struct labels *l, bool is_expected)
 {
   if (l == NULL || devices_are_read_only (l->devices))
-    return;
+    return true;
 
   g_autoptr (GString) damaged = g_string_new (NULL);
   const bool is_complete = dm_log_features (l->log) & DM_LOG_DISK_LABELS;
+  bool have_answered = true;
 
   pthread_mutex_lock (&l->lock);
 
@@ -94,12 +96,14 @@ labels_verify (struct labels *l, bool is_expected)
     if (inspect_has_text (d->region.bdev, DISK_LABEL_SUSPECT) && is_in_sync (l, &disk.identity))
       labelling_write_text (d->region.bdev, "");
 
-    const bool is_whole = labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong);
+    const int error = labelling_repair (d->region.bdev, &disk.label, is_complete, &wrong);
 
     if (bdev_is_released (bdev_whole (d->region.bdev)) ||
         bdev_place (d->region.bdev) == BDEV_PULLED)
       continue; /* it has been failed by the user, or pulled */
-    if (!is_whole)
+    if (error == ETIMEDOUT)
+      have_answered = false;
+    else if (error != 0)
       g_string_append_printf (
         damaged, "%sthe label of %s is damaged (%s), and cannot be written: use 'dmioctl replace'",
         damaged->len > 0 ? "; " : "", d->spec->absolute, wrong);
@@ -111,6 +115,7 @@ labels_verify (struct labels *l, bool is_expected)
   dm_mirror_set_concern (l->mirror, DM_MIRROR_LABEL_DAMAGED,
                          damaged->len > 0 ? damaged->str : NULL);
   pthread_mutex_unlock (&l->lock);
+  return have_answered;
 }
 
 static bool

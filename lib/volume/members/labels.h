@@ -22,9 +22,10 @@ extern struct labels *labels_new (struct dm_mirror *mirror, struct dm_log *log,
 extern void labels_free (struct labels *l);
 
 /* Read the disk labels back, and rewrite any wrong part.  A repair is reported unless a change
- * IS_EXPECTED, as after an upgrade or when disks have grown.  L may be NULL here and below.
+ * IS_EXPECTED, as after an upgrade or when disks have grown.  False if a disk hangs, so that
+ * its label is still to be verified.  L may be NULL here and below.
  */
-extern void labels_verify (struct labels *l, bool is_expected);
+extern bool labels_verify (struct labels *l, bool is_expected);
 
 /* Read the scrub record of each disk, into an array that frees its strings; and store TEXT as the
  * record on all disks.  False if that fails on any disk.

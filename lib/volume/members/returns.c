@@ -377,8 +377,9 @@ disks_job (void *context)
     search (r, r->away);
   retry_own_logs (v, in_sync & ~r->away);
   if ((in_sync & ~r->in_sync) != 0 || clock_now () >= r->verify_at) {
-    labels_verify (v->labels, false);
-    r->verify_at = clock_now () + LABELS_NSEC;
+    const bool have_answered = labels_verify (v->labels, false);
+
+    r->verify_at = clock_now () + (have_answered ? LABELS_NSEC : 0);
   }
   if (r->away == 0)
     g_hash_table_remove_all (r->reported);

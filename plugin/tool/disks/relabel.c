@@ -107,7 +107,12 @@ command_label_repair (char **arguments)
          arguments[0]);
   if (disk.medium->overlay != NULL && !labelling_write_text (disk.bdev, DISK_LABEL_SUSPECT))
     die ("%s: cannot be written; use 'dmioctl replace' with another disk", arguments[0]);
-  if (!labelling_repair (disk.bdev, &disk.medium->label, is_complete, &wrong))
+
+  const int error = labelling_repair (disk.bdev, &disk.medium->label, is_complete, &wrong);
+
+  if (error == ETIMEDOUT)
+    die ("%s: " BDEV_HANGS, arguments[0]);
+  if (error != 0)
     die ("%s: cannot be written (%s); use 'dmioctl replace' with another disk", arguments[0],
          wrong);
   finish (&disk, wrong != NULL, wrong != NULL ? "is repaired" : "is whole");
