@@ -91,11 +91,12 @@ libdmio_core_la_SOURCES = \
 	block-device/file/ring.h \
 	block-device/file/storage.c \
 	block-device/file/storage.h \
+	block-device/file/timeout/closer.c \
+	block-device/file/timeout/closer.h \
 	block-device/file/timeout/medium-work.c \
 	block-device/file/timeout/probe.c \
 	block-device/file/timeout/probe.h \
 	block-device/file/timeout/timeout-calls.c \
-	block-device/file/timeout/timeout-closer.c \
 	block-device/file/timeout/timeout-inline.c \
 	block-device/file/timeout/timeout-io.c \
 	block-device/file/timeout/timeout-private.h \

@@ -14,6 +14,7 @@ unit_tests = \
 	unit/test-buffer-cache \
 	unit/test-buffers \
 	unit/test-cache \
+	unit/test-closer \
 	unit/test-damage \
 	unit/test-hangs \
 	unit/test-control \
@@ -179,6 +180,7 @@ plugin_tests = \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \
 	names/test-hung-kill.sh \
+	names/test-hung-kill-state.sh \
 	names/test-hung-log-disk.sh \
 	names/test-owner.sh \
 	names/test-terminal.sh \
@@ -194,6 +196,7 @@ plugin_tests = \
 	names/test-create-killed.sh \
 	names/test-plans.sh \
 	names/test-create-disks.sh \
+	names/test-hung-kill-state.sh \
 	names/test-hung-log-disk.sh \
 	names/test-many.sh \
 	names/test-named.sh \

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "block-device/file/timeout/timeout.h"
+#include "block-device/file/timeout/closer.h"
 #include "config/record.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"
@@ -40,7 +40,7 @@ struct registry {
   pthread_mutex_t watch_lock; /* after file_lock; owns the rest */
   struct dm_mirror *mirror;   /* whose health shows a failure; or NULL */
   uint64_t overdue_at;        /* of the write that is under way, or 0 */
-  bool is_stuck, failing;
+  bool failing;
 };
 
 static void
@@ -316,8 +316,6 @@ watchdog_job (void *context)
   pthread_mutex_lock (&r->watch_lock);
   if (r->overdue_at != 0 && clock_now () >= r->overdue_at) {
     r->overdue_at = 0;
-    r->is_stuck = true;
-    timeout_note_stuck_thread (true);
     report (r, "its file system does not answer");
   }
 
@@ -340,9 +338,6 @@ static void
 end_write (struct registry *r, const char *why)
 {
   pthread_mutex_lock (&r->watch_lock);
-  if (r->is_stuck)
-    timeout_note_stuck_thread (false);
-  r->is_stuck = false;
   r->overdue_at = 0;
   report (r, why);
   pthread_mutex_unlock (&r->watch_lock);
@@ -371,11 +366,14 @@ write_file (struct registry *r, bool exactly)
   g_autofree char *mark = g_strconcat (STATE_FILE_VOLUME, dm_log_uuid (r->log), NULL);
 
   if (g_strcmp0 (text, r->written) != 0) {
+    struct blocking_call *call = closer_call_begin (0);
+
     begin_write (r);
     if (write_gate_replace (r->path, mark, text, &why)) {
       g_free (r->written);
       r->written = g_steal_pointer (&text);
     }
+    closer_call_end (call);
   }
   end_write (r, why);
   pthread_mutex_unlock (&r->file_lock);

@@ -19,7 +19,19 @@ set -x
 
 has_closer ()
 {
-  grep -qs "(dmio-closer) . $1 " /proc/[0-9]*/stat
+  { grep -ls "(dmio-closer) . $1 " /proc/[0-9]*/stat || true; } | grep .
+}
+
+# The closer of a call that is only slow may end again.  That of a hang keeps its process id.
+has_lasting_closer ()
+{
+  local before
+  before=$(has_closer "$1") && sleep 0.3 && [ "$(has_closer "$1")" = "$before" ]
+}
+
+has_problem ()
+{
+  status m . | grep "\"$1\""
 }
 
 make_frozen_leg 4M
@@ -39,7 +51,7 @@ for legs in "legs/a.img $leg" "$healthy_disk $hanging_disk"; do
   server=$(< "$DMIO_ROOT/run/dmio/m/pid")
   hang
   client "write 4096 4096 2" flush 2> /dev/null &
-  wait_for has_closer "$server"
+  wait_for has_lasting_closer "$server"
   kill -KILL "$server"
   wait_for dmioctl start m
 
@@ -64,6 +76,7 @@ server=$(< "$DMIO_ROOT/run/dmio/m/pid")
 hang
 dmioctl fail 2 &
 wait_for has_closer "$server"
+wait_for has_problem state-unwritable
 exits 1 'its file system does not answer' status m --check
 go_on
 wait $!

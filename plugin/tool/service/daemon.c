@@ -174,6 +174,17 @@ has_exited (pid_t pid)
   return length == 0;
 }
 
+pid_t
+daemon_find_killed (const struct mirror *mirror)
+{
+  g_autofree char *text = NULL;
+  const pid_t pid = g_file_get_contents (mirror->pid, &text, NULL, NULL) ?
+                      (pid_t)g_ascii_strtoll (text, NULL, 10) :
+                      0;
+
+  return pid > 0 && is_own_nbdkit (pid) && has_exited (pid) && !has_ended (pid) ? pid : 0;
+}
+
 static bool
 await (bool (*is_done) (pid_t pid), pid_t pid, int64_t timeout)
 {

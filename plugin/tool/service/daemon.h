@@ -22,6 +22,8 @@ extern void daemon_adjust_oom_score (const char *score);
 
 /* The nbdkit of this user that serves the mirror, or 0. */
 extern pid_t daemon_find (const struct mirror *mirror);
+/* Its last server, if that was killed but a thread still waits in the kernel; or 0. */
+extern pid_t daemon_find_killed (const struct mirror *mirror);
 
 /* No server may be running.  Returns when the new one has assembled the mirror, or false when it
  * has ended.  *SAID is set to its messages so far, to be freed with g_free.

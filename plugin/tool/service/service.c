@@ -307,10 +307,17 @@ service_stop (const struct mirror *mirror)
   was_running |= daemon_stop (mirror);
   for (unsigned int i = 0; i < CLOSE_TRIES && !rpc_client_is_stopped (mirror); i++)
     g_usleep (G_USEC_PER_SEC / 10);
-  if (!rpc_client_is_stopped (mirror))
-    die ("mirror '%s': the server at %s was not started by dmioctl; end it as it was started",
-         mirror->name, mirror->control);
-  return was_running;
+  if (rpc_client_is_stopped (mirror))
+    return was_running;
+
+  const pid_t killed = daemon_find_killed (mirror);
+
+  if (killed != 0)
+    die ("mirror '%s': process %d was killed, but keeps its files until a disk that hangs has "
+         "answered; try again then",
+         mirror->name, (int)killed);
+  die ("mirror '%s': the server at %s was not started by dmioctl; end it as it was started",
+       mirror->name, mirror->control);
 }
 
 void

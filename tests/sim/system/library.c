@@ -20,6 +20,7 @@
 
 #include "base/mempool.h"
 #include "base/worker.h"
+#include "block-device/file/timeout/closer.h"
 #include "block-device/file/timeout/timeout.h"
 #include "block-device/file/timeout/probe.h"
 #include "block-device/file/ring.h"
@@ -188,8 +189,14 @@ probe_set_timeout (unsigned int seconds, bool will_write)
 {
 }
 
+struct blocking_call *
+closer_call_begin (dev_t medium)
+{
+  return NULL;
+}
+
 void
-timeout_note_stuck_thread (bool is_stuck)
+closer_call_end (struct blocking_call *call)
 {
 }
 

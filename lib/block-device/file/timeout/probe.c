@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/io-thread.h"
 #include "base/path.h"
+#include "block-device/file/timeout/closer.h"
 #include "block-device/file/timeout/probe.h"
 
 #define LOOP_NSEC (2 * NSEC_PER_SEC)
@@ -46,7 +47,6 @@ struct probe {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
 static GSList *probes;
-static void (*on_hang) (void);        /* atomic */
 static struct settings last_settings; /* atomic; for threads that have none of their own */
 static __thread struct settings own_settings;
 static __thread unsigned int hangs;
@@ -124,8 +124,10 @@ static void *
 probe_main (void *probe)
 {
   struct probe *p = probe;
+  struct blocking_call *call = closer_call_begin (0);
 
   p->ask (p);
+  closer_call_end (call);
   sem_post (&p->ended);
   __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   return NULL;
@@ -174,13 +176,8 @@ run (const struct probe *like, uint64_t timeout)
     __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   else if (semaphore_wait (&p->ended, p->since + timeout))
     pthread_join (thread, NULL);
-  else {
-    void (*const report) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
-
+  else
     pthread_detach (thread);
-    if (report != NULL)
-      report ();
-  }
   pthread_mutex_lock (&lock);
   p->is_awaited = false;
 }
@@ -236,12 +233,6 @@ bool
 probe_loop_hangs (const char *device, const char *file)
 {
   return is_overdue (&(struct probe){ ask_loop, (char *)device, .file = (char *)file }, LOOP_NSEC);
-}
-
-void
-probe_report_hangs (void (*report) (void))
-{
-  __atomic_store_n (&on_hang, report, __ATOMIC_RELAXED);
 }
 
 bool

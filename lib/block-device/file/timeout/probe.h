@@ -26,8 +26,7 @@ extern bool probe_loop_hangs (const char *device, const char *file);
 /* How often these two have returned true in this thread. */
 extern unsigned int probe_count_hangs (void);
 
-/* REPORT is called whenever a probe is abandoned.  A probe is under way until its path answers. */
-extern void probe_report_hangs (void (*report) (void));
+/* A probe is under way until its path answers. */
 extern bool probe_is_under_way (void);
 
 #endif /* DMIO_TIMEOUT_PROBE_H */

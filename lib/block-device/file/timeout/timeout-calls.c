@@ -487,7 +487,7 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
                                    .timeout = timeout * NSEC_PER_SEC };
   pthread_cond_init (&layer->slot_is_free, NULL);
   if (f->direct && fd_is_local (f->fd))
-    layer->ring_thread = ring_thread_new ();
+    layer->ring_thread = ring_thread_new (layer->medium);
   replace_operations (&layer->ops);
   f->must_not_seek = layer->is_local;
   bdev->always_waits |= !layer->is_local;

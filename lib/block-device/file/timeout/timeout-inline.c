@@ -128,10 +128,12 @@ timeout_write_inline (struct bdev_io *io, uint64_t *now)
   if (number < 0)
     return ETIMEDOUT;
   struct inline_slot *slot = &layer->slots[number];
+  struct blocking_call *call = closer_call_begin (layer->medium);
 
   __atomic_store_n (&slot->since, *now, __ATOMIC_RELAXED);
   const int error = bdev_is_given_up (io->bdev) ? ETIMEDOUT : bdev_run_here (io, now);
   __atomic_store_n (&slot->since, 0, __ATOMIC_RELAXED);
+  closer_call_end (call);
   if (!swap_writer (slot, &writer, NULL))
     return await_handler (slot, &writer);
   if (__atomic_load_n (&layer->waiting, __ATOMIC_SEQ_CST) > 0) {

@@ -82,9 +82,12 @@ run_in_caller (struct bdev_io *io)
     answer_transfer (&(struct timed_request){ .waiter = io }, false);
     return;
   }
+  struct blocking_call *call = closer_call_begin (layer_of (io->bdev)->medium);
+
   timeout_running_for = layer_of (io->bdev);
   const int error = bdev_run_here (io, &now);
   timeout_running_for = NULL;
+  closer_call_end (call);
   io->done (io, error);
 }
 
@@ -142,7 +145,7 @@ timeout_way (const struct bdev_io *io)
   if (io->op == DM_IO_READ)
     return BDEV_COPY;
   return timeout_own_handler != NULL && __atomic_load_n (&layer->timeout, __ATOMIC_RELAXED) == 0 &&
-             !__atomic_load_n (&layer->neighbour_hangs, __ATOMIC_RELAXED) &&
+             !__atomic_load_n (&layer->medium_stalls, __ATOMIC_RELAXED) &&
              !bdev_writes_are_slow (io->bdev) ?
            BDEV_SEATED :
            BDEV_START;

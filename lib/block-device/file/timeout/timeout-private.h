@@ -11,7 +11,6 @@
  * - timeout-inline.c: writes that the client's thread makes itself.
  * - timeout-calls.c: the other operations of a device; attaching a layer, and closing.
  * - timeout-watchdog.c: abandons devices during a start.
- * - timeout-closer.c: closes the healthy files if this process is killed while one hangs.
  * - medium-work.c: distinguishes a medium that is busy from one that hangs.
  *
  * The medium of a device is its disk or file system, and its neighbours are the devices on the same
@@ -30,6 +29,7 @@
 
 #include "base/io-thread.h"
 #include "block-device/file/file-bdev.h"
+#include "block-device/file/timeout/closer.h"
 #include "block-device/file/timeout/timeout.h"
 #include "block-device/file/uring.h"
 
@@ -75,9 +75,9 @@ struct timeout_layer {
   bool is_local;                   /* fstat never waits, and a write is a copy in memory */
   struct ring_thread *ring_thread; /* NULL unless the device is direct and local */
 
-  uint64_t timeout;     /* atomic to read: its own timeout in nsec, or 0 */
-  bool lacks_nowait;    /* atomic: its file system or disk does not know RWF_NOWAIT */
-  bool neighbour_hangs; /* atomic: so no thread writes inline */
+  uint64_t timeout;   /* atomic to read: its own timeout in nsec, or 0 */
+  bool lacks_nowait;  /* atomic: its file system or disk does not know RWF_NOWAIT */
+  bool medium_stalls; /* atomic: so no thread writes inline */
   GQueue running, queued;
   struct timed_request *closing; /* the close, while it waits for the running requests */
   bool is_closed;
@@ -128,7 +128,7 @@ extern void timeout_close (struct timed_request *req);
 extern void timeout_dispatch (struct timed_request *req);
 extern void timeout_finish (struct timed_request *req);
 
-/* The next six are called with the lock. */
+/* The next five are called with the lock. */
 
 /* Abandon the request of WAITER alone.  False if it is too late: the answer is on its way. */
 extern bool timeout_abandon_request (const void *waiter);
@@ -141,8 +141,6 @@ extern bool timeout_neighbour_hangs (const struct timeout_layer *layer);
 extern struct timeout_layer *timeout_find (const char *path, bool *is_stuck, char **real);
 extern bool timeout_are_all_closed (void);
 extern bool timeout_is_any_stuck (void);
-/* Put the descriptors of the devices whose medium is stalled into FDS.  Returns how many. */
-extern unsigned int timeout_list_stalled (int *fds, unsigned int most);
 
 /* The operations silence, excuse and give_up of struct bdev_ops. */
 extern struct bdev_silence timeout_stall_time (struct block_device *bdev, uint64_t timeout);
@@ -179,7 +177,7 @@ extern bool timeout_ring_add (struct transfer_request *t);
 extern bool timeout_ring_begin (struct transfer_request *t, int flags);
 extern void timeout_ring_end (struct uring_call *call, int32_t result);
 
-extern struct ring_thread *ring_thread_new (void);
+extern struct ring_thread *ring_thread_new (dev_t medium);
 extern void ring_thread_unref (struct ring_thread *r);
 /* Give it an admitted request, whose device stays open during this call.  False if it takes none.
  */
@@ -188,9 +186,6 @@ extern bool ring_thread_add (struct ring_thread *r, struct transfer_request *t);
 /* Without the lock: a layer is new, or about to be closed. */
 extern void timeout_watchdog_add (struct timeout_layer *layer);
 extern void timeout_watchdog_remove (struct timeout_layer *layer);
-
-/* With the lock, when something has stalled. */
-extern void timeout_closer_start (void);
 
 /* As bdev_run, in a thread that has a takeover handler. */
 extern int timeout_write_inline (struct bdev_io *io, uint64_t *now);

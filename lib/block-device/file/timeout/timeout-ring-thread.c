@@ -28,6 +28,7 @@
 /* The layer has one reference, and the thread another while it runs. */
 struct ring_thread {
   struct work work;
+  dev_t medium;
 
   pthread_mutex_t lock; /* owns the next five; a leaf */
   GQueue queued;
@@ -129,6 +130,8 @@ serve (struct ring_thread *r, bool has_ring)
   GQueue requests;
 
   while (take_queued (r, &requests)) {
+    struct blocking_call *call = closer_call_begin (r->medium);
+
     while (requests.length > 0) {
       struct transfer_request *t = g_queue_pop_head_link (&requests)->data;
 
@@ -142,6 +145,7 @@ serve (struct ring_thread *r, bool has_ring)
       read_eventfd (r);
     if (r->in_flight > 0 || r->reads_eventfd)
       uring_wait ();
+    closer_call_end (call);
   }
   ring_thread_unref (r);
 }
@@ -155,11 +159,12 @@ run (struct work *work)
 }
 
 struct ring_thread *
-ring_thread_new (void)
+ring_thread_new (dev_t medium)
 {
   struct ring_thread *r = g_atomic_rc_box_new0 (struct ring_thread);
 
   r->work.run = run;
+  r->medium = medium;
   r->eventfd = -1;
   pthread_mutex_init (&r->lock, NULL);
   return r;

@@ -77,6 +77,10 @@ timeout_ring_add (struct transfer_request *t)
 void
 timeout_await (void)
 {
-  while (uring_has_timed_calls ())
+  while (uring_has_timed_calls ()) {
+    struct blocking_call *call = closer_call_begin (0);
+
     uring_wait ();
+    closer_call_end (call);
+  }
 }

@@ -120,16 +120,28 @@ is_medium_stalled (dev_t medium)
   return false;
 }
 
-unsigned int
-timeout_list_stalled (int *fds, unsigned int most)
+/* Once a close has begun, other files may have the numbers of its descriptors. */
+static unsigned int
+list_files (struct listed_file *files, unsigned int most)
 {
   unsigned int n = 0;
 
-  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next)
-    for (size_t i = 0;
-         i < G_N_ELEMENTS (layer->fds) && n < most && is_medium_stalled (layer->medium); i++)
-      fds[n++] = layer->fds[i];
+  pthread_mutex_lock (&timeout_lock);
+  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next) {
+    const bool is_open = !layer->is_closed || layer->closing != NULL;
+
+    for (size_t i = 0; i < G_N_ELEMENTS (layer->fds) && n < most && is_open; i++)
+      files[n++] =
+        (struct listed_file){ layer->fds[i], layer->medium, is_medium_stalled (layer->medium) };
+  }
+  pthread_mutex_unlock (&timeout_lock);
   return n;
+}
+
+void
+timeout_let_go_at_death (void)
+{
+  closer_enable (list_files);
 }
 
 struct timeout_layer *
@@ -205,9 +217,12 @@ static void
 run_requests (struct work *work)
 {
   for (struct timed_request *req = (struct timed_request *)work; req != NULL; req = end (req)) {
+    struct blocking_call *call = closer_call_begin (req->layer->medium);
+
     timeout_running_for = req->layer;
     req->run (req);
     timeout_running_for = NULL;
+    closer_call_end (call);
   }
 }
 
@@ -336,11 +351,14 @@ timeout_stall_time (struct block_device *bdev, uint64_t timeout)
   layer->hangs = s.unexcused >= s.timeout;
   layer->is_stalled = s.age >= NSEC_PER_SEC;
   if (layer->is_stalled)
-    timeout_closer_start ();
+    closer_note_stall ();
   s.neighbour_hangs = timeout_neighbour_hangs (layer);
+
+  const bool medium_stalls = s.neighbour_hangs || is_medium_stalled (layer->medium);
+
   for (struct timeout_layer *other = layers; other != NULL; other = other->next)
     if (other->medium == layer->medium) {
-      __atomic_store_n (&other->neighbour_hangs, s.neighbour_hangs, __ATOMIC_RELAXED);
+      __atomic_store_n (&other->medium_stalls, medium_stalls, __ATOMIC_RELAXED);
       s.medium_age = MAX (s.medium_age, now - stalled_since (other, now));
     }
   pthread_mutex_unlock (&timeout_lock);

@@ -65,13 +65,10 @@ extern bool timeout_use_path (const char *path, const struct timeout_task *task)
 extern bool timeout_use_device (struct block_device *bdev, const struct timeout_task *task);
 
 /* For a server.  A process that is killed keeps all its files and sockets for as long as one thread
- * waits in the kernel.  After this call it keeps only the files and disks that hang.
+ * waits in the kernel.  After this call it keeps only the files and disks that hang, provided that
+ * the hang began 0.15 s or more before the kill.  See closer.h.
  */
 extern void timeout_let_go_at_death (void);
-/* Report a system call outside this layer that may keep a killed process alive in that way: with
- * true when the call is overdue, and with false when it has returned.
- */
-extern void timeout_note_stuck_thread (bool is_stuck);
 
 /* The mirror's watchdog does not run during a start, so the start has one of its own.  It watches
  * the devices that the calling thread opens until it calls timeout_watchdog_end, and abandons any
