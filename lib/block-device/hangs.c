@@ -34,6 +34,13 @@ age_beside (const struct bdev_silence *s, const struct bdev_silence *judged)
   return s->medium == judged->medium ? s->age : MAX (s->age, s->medium_age);
 }
 
+/* The device outside may show its stall only by a probe, which has begun later. */
+static bool
+lacks_support (const struct hang_group *group, unsigned int k, const struct bdev_silence *judged)
+{
+  return group->dependent & 1UL << k && group->outside_stall >= judged->age / 4;
+}
+
 /* The complete devices that have stalled for less than half as long as device I. */
 static unsigned long
 find_answering (const struct hang_group *group, const struct bdev_silence *stalls, unsigned int i)
@@ -42,7 +49,7 @@ find_answering (const struct hang_group *group, const struct bdev_silence *stall
 
   for (unsigned int k = 0; k < DM_IO_MAX_REGIONS; k++)
     if (group->whole & 1UL << k && group->bdevs[k] != NULL && !bdev_is_away (group->bdevs[k]) &&
-        !bdev_is_given_up (group->bdevs[k]) &&
+        !bdev_is_given_up (group->bdevs[k]) && !lacks_support (group, k, &stalls[i]) &&
         age_beside (&stalls[k], &stalls[i]) < stalls[i].age / 2)
       found |= 1UL << k;
   return found;
@@ -74,8 +81,10 @@ hangs_find (struct hang_watch *watch, const struct hang_group *group)
   struct hang_verdict verdict = { .answering = group->whole };
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-    if (group->bdevs[i] != NULL)
+    if (group->bdevs[i] != NULL) {
       stalls[i] = stall_of (watch, bdev_whole (group->bdevs[i]));
+      verdict.stalls[i] = MAX (stalls[i].age, stalls[i].medium_age);
+    }
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
     if (group->bdevs[i] == NULL || !bdev_is_guarded (bdev_whole (group->bdevs[i])))
       continue;
@@ -83,6 +92,7 @@ hangs_find (struct hang_watch *watch, const struct hang_group *group)
       verdict.drained |= stalls[i].is_busy ? 0 : 1UL << i;
     else if (stalls[i].age > 0)
       judge (group, stalls, i, &verdict);
+    watch->wants_probes |= group->in_use & 1UL << i && stalls[i].age >= stalls[i].timeout / 4;
     watch->is_alert |= stalls[i].age >= MOMENT_NSEC / 2;
   }
   return verdict;

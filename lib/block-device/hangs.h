@@ -21,9 +21,11 @@
 
 /* One round over all devices of a mirror. */
 struct hang_watch {
-  uint64_t timeout; /* nsec */
-  bool has_slept;   /* this process may have been stopped since the last round */
-  bool is_alert;    /* set if a device stalls, so that the next round should be soon */
+  uint64_t timeout;  /* nsec */
+  bool has_slept;    /* this process may have been stopped since the last round */
+  bool is_alert;     /* set if a device stalls, so that the next round should be soon */
+  bool wants_probes; /* set if one has stalled so long that idle legs should show if they answer */
+  uint64_t leg_stalls[DM_IO_MAX_REGIONS]; /* nsec, by slot: of each leg or its medium */
 };
 
 /* Devices that stand in for each other.  The sets are of their indexes. */
@@ -32,12 +34,18 @@ struct hang_group {
   unsigned long in_use;
   unsigned long whole;    /* those in use that are complete, and so can stand in */
   unsigned long unwanted; /* those not in use that nobody is to wait for */
+  /* Those of the whole ones that can stand in only together with a device outside the group, which
+   * has stalled for so many nsec.
+   */
+  unsigned long dependent;
+  uint64_t outside_stall;
 };
 
 struct hang_verdict {
   unsigned long hung;      /* to be abandoned */
   unsigned long answering; /* these can stand in for all that hang */
   unsigned long drained;   /* abandoned, and their requests have ended: to be taken back */
+  uint64_t stalls[DM_IO_MAX_REGIONS]; /* nsec: of each device or its medium */
 };
 
 extern struct hang_verdict hangs_find (struct hang_watch *watch, const struct hang_group *group);

@@ -21,28 +21,29 @@ belongs_to_failed_leg (const struct dm_log *log, const struct log_copy *copy)
   return leg >= 0 && log->legs[leg].info.state == DM_LOG_FAILED;
 }
 
-/* Those of the WHOLE copies that can stand in for one that hangs.  With checksums, a disk is
- * written only while its own copy is in use (E6).  So if all legs in sync are such disks, only
- * their copies count.
+/* With checksums, a disk is written only while its own copy is in use (E6).  So any other copy can
+ * stand in for that one only if a leg in sync answers that is no such disk.
  */
-static unsigned long
-find_stand_ins (const struct dm_log *log, unsigned long whole)
+static void
+find_dependent (const struct dm_log *log, const struct hang_watch *watch, struct hang_group *copies)
 {
-  unsigned long own = 0, disks = 0, in_sync = 0;
+  unsigned long own = 0, disks = 0;
 
-  for (unsigned int leg = 0; leg < log->num_legs; leg++)
-    in_sync |= log->legs[leg].info.state == DM_LOG_IN_SYNC ? 1UL << leg : 0;
-  for (unsigned long left = log->sums != 0 ? whole : 0; left != 0; left &= left - 1) {
+  for (unsigned long left = log->sums != 0 ? copies->whole : 0; left != 0; left &= left - 1) {
     const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
     const int leg = log_leg_of (log, copy);
 
-    if (leg >= 0 && in_sync & 1UL << leg && !bdev_shows_changes (copy->region.bdev) &&
-        !bdev_is_on_server (copy->region.bdev)) {
+    if (leg >= 0 && log->legs[leg].info.state == DM_LOG_IN_SYNC &&
+        !bdev_shows_changes (copy->region.bdev) && !bdev_is_on_server (copy->region.bdev)) {
       own |= left & -left;
       disks |= 1UL << leg;
     }
   }
-  return own != 0 && disks == in_sync ? own : whole;
+  copies->dependent = own != 0 ? copies->whole & ~own : 0;
+  copies->outside_stall = UINT64_MAX;
+  for (unsigned int leg = 0; leg < log->num_legs; leg++)
+    if (log->legs[leg].info.state == DM_LOG_IN_SYNC && !(disks & 1UL << leg))
+      copies->outside_stall = MIN (copies->outside_stall, watch->leg_stalls[leg]);
 }
 
 bool
@@ -51,9 +52,9 @@ dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch)
   pthread_mutex_lock (&log->lock);
   const unsigned long stumbled = __atomic_load_n (&log->stumbled, __ATOMIC_RELAXED);
   struct hang_group copies = { .in_use = log->current,
-                               .whole =
-                                 find_stand_ins (log, log->current & ~log->unwanted & ~stumbled) };
+                               .whole = log->current & ~log->unwanted & ~stumbled };
 
+  find_dependent (log, watch, &copies);
   for (unsigned int i = 0; i < log->num_copies; i++) {
     copies.bdevs[i] = log->copies[i].region.bdev;
     if (copies.bdevs[i] != NULL && belongs_to_failed_leg (log, &log->copies[i]))

@@ -1416,6 +1416,51 @@ last_disk_keeps_its_log_in_a_hang (void)
 }
 
 static void
+run_add_file (struct server *s, void *unused)
+{
+  struct member *m = member_new (MEMBER_FILE);
+
+  m->has_log = false;
+  if (!user_add (s, m))
+    sim_fail ("a file cannot be added");
+}
+
+/* Member 0 is a disk, 1 a disk for the log, and 2 a file that has no copy of the log. */
+static void
+write_in_a_hang (unsigned int disk_seconds, unsigned int file_seconds)
+{
+  begin_with (
+    (struct plan){ SETUP_DISKS, FAULTS_HANGS | FAULTS_CHANGES, .legs = 1, .has_log_disk = true });
+  server_call (server, run_add_file, NULL);
+  wait_until_whole ();
+  sim_sleep (20 * SECOND);
+  hang (MEMBER (0), disk_seconds);
+  hang (MEMBER (2), file_seconds);
+
+  const uint64_t begun = sim_now;
+
+  /* An inline write would keep the client's thread until the file answers. */
+  if (!order ((struct client_order){ FAR, 1, .is_fua = true }))
+    sim_fail ("a write fails in a hang");
+  if (sim_now - begun >= MAX (disk_seconds, file_seconds) * SECOND)
+    sim_fail ("hang: a write waits for one leg while the other answers");
+  history_finish ();
+}
+
+static void
+hung_disk_is_given_up_for_a_file (void)
+{
+  write_in_a_hang (25, 0);
+}
+
+/* The file gets no write while the log waits for the disk. */
+static void
+hung_disk_is_not_given_up_for_a_hung_file (void)
+{
+  write_in_a_hang (6, 25);
+}
+
+static void
 run_verify_labels (struct server *s, void *unused)
 {
   hang (MEMBER (0), 6);
@@ -1747,6 +1792,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (suspended_host_serves_nothing_stale),
   CASE (disk_is_rolled_back_in_use),
   CASE (last_disk_keeps_its_log_in_a_hang),
+  CASE (hung_disk_is_given_up_for_a_file),
+  CASE (hung_disk_is_not_given_up_for_a_hung_file),
   CASE (label_of_hung_disk_is_not_damaged),
   CASE (newest_copy_is_left_alone),
   { .name = NULL },

@@ -5,6 +5,9 @@
 
 #include <config.h>
 
+#include <string.h>
+
+#include "block-device/file/timeout/timeout.h"
 #include "block-device/hangs.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/slots.h"
@@ -50,6 +53,7 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
   }
   const struct hang_verdict verdict = hangs_find (watch, &legs);
 
+  memcpy (watch->leg_stalls, verdict.stalls, sizeof verdict.stalls);
   outside_writes_begin_own (m, verdict.hung);
   FOR_EACH_LEG (i, verdict.hung)
     if (members_drop_hung (m, i, verdict.answering)) {
@@ -69,6 +73,15 @@ watch_legs (struct dm_mirror *m, struct hang_watch *watch)
   hangs_take_back (&legs, verdict.drained);
 }
 
+/* While clients wait for another device, a leg gets no request that would show that it hangs, too.
+ */
+static void
+probe_legs (const struct dm_mirror *m)
+{
+  FOR_EACH_LEG (i, members_in_sync (m))
+    timeout_probe (bdev_whole (members_bdev (m, i)));
+}
+
 uint64_t
 watchdog_job (struct dm_mirror *m)
 {
@@ -80,6 +93,8 @@ watchdog_job (struct dm_mirror *m)
     jobs_wake (m, JOB_COMMIT);
   if (m->sums != NULL)
     dm_sum_watch_hangs (m->sums, &watch);
+  if (watch.wants_probes)
+    probe_legs (m);
   if (watch.is_alert)
     dm_mirror_rouse (m);
   m->watchdog->due = clock_now () + (watch.is_alert ? ALERT_NSEC : ROUND_NSEC);

@@ -429,6 +429,27 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
   f->ops.give_up = timeout_abandon;
 }
 
+void
+timeout_probe (struct block_device *bdev)
+{
+  if (!bdev_is_guarded (bdev) || bdev->given_up)
+    return;
+
+  struct file *f = file_of (bdev);
+  const uint64_t until = MAX (f->medium->fault.hangs_until, f->medium->drive->fault.hangs_until);
+
+  if (until <= sim_now || timeout_stall_time (bdev, 0).medium_age > 0)
+    return;
+
+  struct errand *e = g_new (struct errand, 1);
+
+  *e = (struct errand){
+    f->errands, { .bdev = bdev, .op = DM_IO_READ }, sim_monotonic (), .until = take_hang (f->medium)
+  };
+  f->errands = e;
+  sim_detach (sim_spawn (f->process, run_errand, e, "probe"));
+}
+
 bool
 timeout_path_hangs (const char *path, char **real)
 {

@@ -101,6 +101,14 @@ ask_path (const struct probe *p)
     await_thaw (p->path);
 }
 
+/* The leg may have no log copy next to it. */
+void
+probe_ask_leg (const char *path, bool will_write)
+{
+  ask_path (&(struct probe){ .path = (char *)path, .will_write = will_write });
+  read_medium (path);
+}
+
 static void
 ask_loop (const struct probe *p)
 {

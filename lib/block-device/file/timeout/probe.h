@@ -19,6 +19,9 @@
  */
 extern void probe_set_timeout (unsigned int seconds, bool will_write);
 
+/* Probe a leg in the calling thread, however long that takes. */
+extern void probe_ask_leg (const char *path, bool will_write);
+
 extern bool probe_path_hangs (const char *path);
 /* Asking a loop DEVICE for its status waits for the file system of its FILE.  Timeout: 2 seconds.
  */

@@ -10,6 +10,7 @@
 #include "base/buffer-cache.h"
 #include "base/clock.h"
 #include "base/path.h"
+#include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout-private.h"
 
 /* One device runs so many reads and writes at a time, and queues the rest (P1). */
@@ -363,6 +364,53 @@ timeout_stall_time (struct block_device *bdev, uint64_t timeout)
     }
   pthread_mutex_unlock (&timeout_lock);
   return s;
+}
+
+static bool
+has_old_request (dev_t medium)
+{
+  const uint64_t now = clock_now ();
+
+  for (const struct timeout_layer *layer = layers; layer != NULL; layer = layer->next)
+    if (layer->medium == medium &&
+        now - MIN (oldest (layer, false, now), oldest (layer, true, now)) >= LONG_NSEC)
+      return true;
+  return false;
+}
+
+static void
+run_probe (struct timed_request *req)
+{
+  probe_ask_leg (req->layer->file->path, !req->layer->file->common.read_only);
+}
+
+static void
+ignore_answer (struct timed_request *req, bool is_done)
+{
+}
+
+/* The request has a waiter, or else it would count as abandoned.  The caller never runs it. */
+void
+timeout_probe (struct block_device *bdev)
+{
+  if (!bdev_is_guarded (bdev) || bdev->ops->give_up != timeout_abandon)
+    return;
+  struct timeout_layer *layer = layer_of (bdev);
+
+  pthread_mutex_lock (&timeout_lock);
+  if (has_old_request (layer->medium)) {
+    pthread_mutex_unlock (&timeout_lock);
+    return;
+  }
+  struct timed_request *req = g_new (struct timed_request, 1);
+
+  *req = (struct timed_request){ .work.run = run_requests,
+                                 .layer = layer,
+                                 .run = run_probe,
+                                 .answer = ignore_answer,
+                                 .waiter = layer };
+  if (timeout_admit (req) && !io_thread_start (&req->work))
+    timeout_finish (req);
 }
 
 void

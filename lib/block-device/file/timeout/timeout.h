@@ -50,6 +50,11 @@ extern struct timeout_handler *timeout_set_handler (struct timeout_handler *hand
  */
 extern bool timeout_path_hangs (const char *path, char **real);
 
+/* If BDEV has a timeout layer and its medium has no old request, give it one that changes nothing,
+ * but stalls if the medium hangs.  Nobody waits for that request.
+ */
+extern void timeout_probe (struct block_device *bdev);
+
 /* A function of the caller that makes system calls, and runs as a request. */
 struct timeout_task {
   void (*run) (void *data);
