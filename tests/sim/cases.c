@@ -1473,6 +1473,7 @@ label_of_hung_disk_is_not_damaged (void)
 {
   begin_with ((struct plan){ SETUP_DISKS, FAULTS_HANGS, .legs = 2 });
   sim_sleep (6 * SECOND);
+  write_and_flush (OLD); /* the watchdog of an idle mirror sleeps */
   server_call (server, run_verify_labels, NULL);
   history_finish ();
 }
