@@ -31,6 +31,7 @@ struct errand {
   uint64_t begun, until;
   int error;
   bool has_ended;
+  bool is_probe; /* it has no caller, so it may outlast the use of its device */
 };
 
 struct file {
@@ -443,9 +444,11 @@ timeout_probe (struct block_device *bdev)
 
   struct errand *e = g_new (struct errand, 1);
 
-  *e = (struct errand){
-    f->errands, { .bdev = bdev, .op = DM_IO_READ }, sim_monotonic (), .until = take_hang (f->medium)
-  };
+  *e = (struct errand){ f->errands,
+                        { .bdev = bdev, .op = DM_IO_READ },
+                        sim_monotonic (),
+                        .until = take_hang (f->medium),
+                        .is_probe = true };
   f->errands = e;
   sim_detach (sim_spawn (f->process, run_errand, e, "probe"));
 }
@@ -746,8 +749,9 @@ file_close (struct block_device *bdev)
 {
   struct file *f = file_of (bdev), **link = &files;
 
-  if (f->errands != NULL && !bdev->given_up)
-    sim_fail ("%s is closed while a request is in flight", bdev->name);
+  for (const struct errand *e = f->errands; e != NULL; e = e->next)
+    if (!e->is_probe && !bdev->given_up)
+      sim_fail ("%s is closed while a request is in flight", bdev->name);
   while (f->errands != NULL && f->lock != NULL) /* they keep the file locked */
     sim_block (f, SIM_NEVER, "an errand");
   while (*link != f)
