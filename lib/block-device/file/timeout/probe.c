@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/io-thread.h"
 #include "base/path.h"
+#include "block-device/file/timeout/closer.h"
 #include "block-device/file/timeout/probe.h"
 
 /* A path that has answered is not probed again for so long. */
@@ -51,7 +52,6 @@ struct probe {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
 static GSList *probes;
-static void (*on_hang) (void);        /* atomic */
 static struct settings last_settings; /* atomic; for threads that have none of their own */
 static __thread struct settings own_settings;
 static __thread unsigned int hangs;
@@ -106,6 +106,14 @@ ask_path (const struct probe *p)
     await_thaw (p->path);
 }
 
+/* The leg may have no log copy next to it. */
+void
+probe_ask_leg (const char *path, bool will_write)
+{
+  ask_path (&(struct probe){ .path = (char *)path, .will_write = will_write });
+  read_medium (path);
+}
+
 /*----------------------------------------------------------------------
  * Threads
  */
@@ -120,12 +128,14 @@ static void *
 probe_main (void *probe)
 {
   struct probe *p = probe;
+  struct blocking_call *call = closer_call_begin (0);
 
   __atomic_store_n (&p->task, gettid (), __ATOMIC_RELAXED);
   if (p->lookup.find != NULL)
     p->lookup.is_found = p->lookup.find (p->path, &p->lookup.storage);
   else
     ask_path (p);
+  closer_call_end (call);
   sem_post (&p->ended);
   __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   return NULL;
@@ -175,12 +185,8 @@ add (const struct probe *like)
 static void
 abandon (struct probe *p)
 {
-  void (*const report) (void) = __atomic_load_n (&on_hang, __ATOMIC_RELAXED);
-
   __atomic_store_n (&p->is_abandoned, true, __ATOMIC_RELAXED);
   pthread_detach (p->thread);
-  if (report != NULL)
-    report ();
 }
 
 /* With the lock, which it releases meanwhile.  If no thread can be started, the path counts as
@@ -247,12 +253,6 @@ probe_path_hangs (const char *path)
 
   return is_overdue (&(struct probe){ .path = stem, .will_write = s.will_write },
                      s.seconds * NSEC_PER_SEC);
-}
-
-void
-probe_report_hangs (void (*report) (void))
-{
-  __atomic_store_n (&on_hang, report, __ATOMIC_RELAXED);
 }
 
 bool

@@ -22,6 +22,9 @@
  */
 extern void probe_set_timeout (unsigned int seconds, bool will_write);
 
+/* Probe a leg in the calling thread, however long that takes. */
+extern void probe_ask_leg (const char *path, bool will_write);
+
 extern bool probe_path_hangs (const char *path);
 /* How often that has returned true in this thread. */
 extern unsigned int probe_count_hangs (void);
@@ -42,8 +45,7 @@ struct probe_lookup {
  */
 extern void probe_look_up (struct probe_lookup *lookups, size_t n, const struct probe_lookup *own);
 
-/* REPORT is called whenever a probe is abandoned.  A probe is under way until its path answers. */
-extern void probe_report_hangs (void (*report) (void));
+/* A probe is under way until its path answers. */
 extern bool probe_is_under_way (void);
 
 #endif /* DMIO_TIMEOUT_PROBE_H */

@@ -50,6 +50,11 @@ extern struct timeout_handler *timeout_set_handler (struct timeout_handler *hand
  */
 extern bool timeout_path_hangs (const char *path, char **real);
 
+/* If BDEV has a timeout layer and its medium has no old request, give it one that changes nothing,
+ * but stalls if the medium hangs.  Nobody waits for that request.
+ */
+extern void timeout_probe (struct block_device *bdev);
+
 /* A function of the caller that makes system calls, and runs as a request. */
 struct timeout_task {
   void (*run) (void *data);
@@ -65,13 +70,10 @@ extern bool timeout_use_path (const char *path, const struct timeout_task *task)
 extern bool timeout_use_device (struct block_device *bdev, const struct timeout_task *task);
 
 /* For a server.  A process that is killed keeps all its files and sockets for as long as one thread
- * waits in the kernel.  After this call it keeps only the files and disks that hang.
+ * waits in the kernel.  After this call it keeps only the files and disks that hang, provided that
+ * the hang began 0.15 s or more before the kill.  See closer.h.
  */
 extern void timeout_let_go_at_death (void);
-/* Report a system call outside this layer that may keep a killed process alive in that way: with
- * true when the call is overdue, and with false when it has returned.
- */
-extern void timeout_note_stuck_thread (bool is_stuck);
 
 /* The mirror's watchdog does not run during a start, so the start has one of its own.  It watches
  * the devices that the calling thread opens until it calls timeout_watchdog_end, and abandons any
