@@ -309,6 +309,10 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 
 # What the leg server needs, too.  It can do without libblkid.
 libdmio_util_la_SOURCES = \
+	cluster/survey-format.c \
+	cluster/survey-format.h \
+	config/refuse.c \
+	config/refuse.h \
 	base/escape.c \
 	base/escape.h \
 	base/value.c \
@@ -338,8 +342,12 @@ libdmio_volume_la_SOURCES = \
 	backup/tracker.h \
 	cluster/claim.c \
 	cluster/claim.h \
+	cluster/inventory.c \
+	cluster/inventory.h \
 	cluster/machine.c \
 	cluster/machine.h \
+	cluster/survey.c \
+	cluster/survey.h \
 	config/account.c \
 	config/account.h \
 	config/config-file.c \

@@ -68,15 +68,22 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	$(in_both_plugins) \
 	leg/digests.c \
 	leg/directory.c \
+	leg/directory.h \
 	leg/export.c \
 	leg/fence.c \
 	leg/fence.h \
 	leg/label-file.c \
 	leg/leg-private.h \
 	leg/leg.c \
+	leg/notes.c \
+	leg/notes.h \
 	leg/options.c \
+	leg/questions.c \
+	leg/questions.h \
 	leg/recent-writes.c \
 	leg/recent-writes.h \
+	leg/surveyor.c \
+	leg/surveyor.h \
 	leg/written-sums.c \
 	leg/written-sums.h
 nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS)
@@ -154,6 +161,8 @@ dmioctl_SOURCES = \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/machines/known.c \
+	tool/machines/known.h \
 	tool/disks/examine.c \
 	tool/disks/member.c \
 	tool/disks/member.h \

@@ -78,6 +78,7 @@ struct replica_recent_entry {
 #define REPLICA_DISCARD "@discard=" /* and the token that came with REPLICA_DONE of that */
 #define REPLICA_LIST "@list"        /* lines of REPLICA_DONE: an export, its size, its host */
 #define REPLICA_GROW "@grow="       /* for a backup: "SIZE.TAIL", and TAIL bytes stay at its end */
+#define REPLICA_NOTE "@note="       /* "KEY.TEXT", in hexadecimal: see machine_note */
 #define REPLICA_ANSWER "dmio-leg answers\n"
 #define REPLICA_DONE "done "
 #define REPLICA_EXISTS "exists "

@@ -90,6 +90,22 @@ machine_volume_of (const char *text, const char *role)
 }
 
 char *
+machine_address_of (const char *text, const char *role)
+{
+  g_autofree char *name = machine_volume_of (text, role);
+  AUTO_SPEC *spec = name != NULL ? spec_parse_region (text, NULL) : NULL;
+  size_t length;
+
+  if (spec == NULL)
+    return NULL;
+
+  const char *export = find_export (spec->absolute, &length);
+  const bool has_query = export[length] != '\0';
+  return g_strdup_printf ("%.*s%s", (int)(export - spec->absolute - !has_query), spec->absolute,
+                          export + length);
+}
+
+char *
 machine_log_of (const char *text)
 {
   g_autofree char *name = machine_volume_of (text, REPLICA_LEG);
@@ -233,6 +249,18 @@ machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeo
   g_autofree char *question = g_strdup_printf (REPLICA_GROW "%" PRIu64 ".%" PRIu64, size, tail);
 
   return order (text, question, timeout, error);
+}
+
+bool
+machine_note (const char *text, const char *key, const char *note, unsigned int timeout,
+              char **error)
+{
+  g_autoptr (GString) question = g_string_new (NULL);
+
+  g_string_printf (question, REPLICA_NOTE "%s.", key);
+  for (const char *c = note; *c != '\0'; c++)
+    g_string_append_printf (question, "%02x", (unsigned char)*c);
+  return order (text, question->str, timeout, error);
 }
 
 char *

@@ -35,6 +35,9 @@ extern char *machine_spec (const struct machine *m, const char *name, const char
 /* The name of the volume, if the SPEC TEXT is such an export with that ROLE; else NULL. */
 extern char *machine_volume_of (const char *text, const char *role);
 
+/* The address of the machine that has the export with the SPEC TEXT and that ROLE; else NULL. */
+extern char *machine_address_of (const char *text, const char *role);
+
 /* The SPEC of the copy of the log that is on the machine of the leg TEXT; or NULL. */
 extern char *machine_log_of (const char *text);
 
@@ -80,6 +83,13 @@ extern bool machine_discard (const char *text, uint32_t token, unsigned int time
 /* Give the export of a backup SIZE bytes, which is at least TAIL more than it has.  Its last TAIL
  * bytes are copied to the new end. */
 extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
+                          char **error);
+
+/* Have the machine store NOTE under KEY, beside the export that the SPEC TEXT means; an empty NOTE
+ * removes it.  KEY has lower-case letters, digits and '-'; NOTE has at most 1900 bytes of UTF-8.
+ * Notes outlast a change of labels, so each should name its mirror.  A survey shows them.
+ */
+extern bool machine_note (const char *text, const char *key, const char *note, unsigned int timeout,
                           char **error);
 
 /* The SPEC TEXT could not be opened, with the errno ERR.  If the cause is that it names a machine,

@@ -21,19 +21,3 @@ remark (const struct volume_owner *owner, struct command_context *cmd, GLogLevel
   if (cmd != NULL && cmd->remarks != NULL)
     g_ptr_array_add (cmd->remarks, g_steal_pointer (&text));
 }
-
-bool
-refuse (char **error, const char *fmt, ...)
-{
-  va_list args;
-  char *old;
-
-  if (error == NULL)
-    return false;
-  old = *error;
-  va_start (args, fmt);
-  *error = g_strdup_vprintf (fmt, args);
-  va_end (args);
-  g_free (old);
-  return false;
-}

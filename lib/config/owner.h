@@ -12,6 +12,7 @@
 
 #include <glib.h>
 
+#include "config/refuse.h"
 #include "base/notice.h"
 
 /* The callbacks are called by any thread, with locks held, and must not use the volume. */
@@ -50,12 +51,7 @@ extern void remark (const struct volume_owner *owner, struct command_context *cm
 #define owner_message(owner, ...) remark (owner, NULL, G_LOG_LEVEL_MESSAGE, __VA_ARGS__)
 #define owner_debug(owner, ...) remark (owner, NULL, G_LOG_LEVEL_DEBUG, __VA_ARGS__)
 
-/* Replace *ERROR by a message, of which the old one can be a part; ERROR may be NULL.  Returns
- * false.
- */
-extern bool refuse (char **error, const char *fmt, ...) G_GNUC_PRINTF (2, 3);
-
-/* The same if there can be several reasons: the one before, if any, goes to the log. */
+/* Like refuse, if there can be several reasons: the one before, if any, goes to the log. */
 #define refuse_also(owner, error, ...)                                                             \
   (*(error) != NULL ? owner_error (owner, "%s", *(error)) : (void)0, refuse (error, __VA_ARGS__))
 

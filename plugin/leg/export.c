@@ -17,6 +17,7 @@
 
 #include <glib.h>
 
+#include "base/small-file.h"
 #include "leg/leg-private.h"
 #include "text/log.h"
 #include "inspect/mounted.h"
@@ -241,4 +242,18 @@ export_report (struct export *e, struct term_report *report)
   report->mark = stays_unlabelled (e) ? 0 : e->file.mark;
   report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&e->lock);
+}
+
+void
+export_report_closed (const char *path, const struct stat *st, struct term_report *report)
+{
+  g_autofree char *terms = g_strconcat (path, FENCE_SUFFIX, NULL), *text = NULL;
+  struct term term;
+  size_t length;
+
+  *report = (struct term_report){ .in_use = false };
+  if (small_file_read (terms, FENCE_MAX_FILE, &text, &length) == 0 &&
+      term_parse (g_strchomp (text), &term))
+    report->term = term;
+  label_file_peek (path, st, report);
 }

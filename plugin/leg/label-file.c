@@ -11,6 +11,7 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "base/small-file.h"
 #include "leg/leg-private.h"
 #include "text/log.h"
@@ -71,23 +72,22 @@ label_file_seal (struct label_file *file, struct block_device *bdev)
 
 /* Why the stored label is void, or NULL.  The mtime of a file that has grown proves nothing. */
 static const char *
-why_void (const struct label_file *file, GKeyFile *keys, struct block_device *bdev)
+why_void (const struct label_file *file, GKeyFile *keys, const struct bdev_stamp *now)
 {
   g_autofree char *text = g_key_file_get_string (keys, GROUP, "identity", NULL);
   const struct identity identity = identity_parse (text);
   const uint64_t size = g_key_file_get_uint64 (keys, GROUP, "size", NULL);
   const uint64_t mtime = g_key_file_get_uint64 (keys, GROUP, "mtime", NULL);
-  struct bdev_stamp now;
 
   if (identity_differs (&identity, &file->identity))
     return "it is another file or disk";
-  bdev_glance (bdev, &now);
-  if (size != 0 && now.valid && (now.size < size || (now.size == size && now.mtime != mtime)))
+  if (size != 0 && now->valid && (now->size < size || (now->size == size && now->mtime != mtime)))
     return "it was changed while it was not served";
   return NULL;
 }
 
-static bool
+/* Returns 0 or -errno; -EINVAL if the file holds no label. */
+static int
 load (struct label_file *file, GKeyFile *keys)
 {
   struct replica_wish found = { .replica.id = 0 };
@@ -96,17 +96,30 @@ load (struct label_file *file, GKeyFile *keys)
   const int r = small_file_read (file->path, FENCE_MAX_FILE, &text, &length);
 
   if (r == -ENOENT)
-    return true;
+    return 0;
   if (r == 0 && g_key_file_load_from_data (keys, text, length, G_KEY_FILE_NONE, NULL))
     word = g_key_file_get_string (keys, GROUP, "label", NULL);
   if (word != NULL && (*word == '\0' || replica_parse (word, &found))) {
     file->label = found.replica;
-    return true;
+    return 0;
   }
-  report_error ("%s: %s; move it away, and the mirror compares all of what is served here",
-                file->path,
-                r == 0 || r == -EINVAL || r == -EFBIG ? "holds no label" : g_strerror (-r));
-  return false;
+  return r == 0 || r == -EFBIG ? -EINVAL : r;
+}
+
+void
+label_file_peek (const char *served, const struct stat *st, struct term_report *report)
+{
+  g_autofree char *path = g_strconcat (served, SIDECAR_REPLICA, NULL);
+  struct label_file file = { .path = path, .identity = identity_of_path (served, st, 0) };
+  const struct bdev_stamp now = { true, st->st_size, clock_nsec (st->st_mtim) };
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+
+  report->mark = 1;
+  if (load (&file, keys) < 0 || file.label.id == 0 || report->term.number == 0 ||
+      why_void (&file, keys, &now) != NULL)
+    return;
+  report->replica = file.label;
+  report->mark = MAX (g_key_file_get_uint64 (keys, GROUP, "mark", NULL), 1);
 }
 
 bool
@@ -122,12 +135,20 @@ label_file_open (struct label_file *file, const char *terms, bool has_term, cons
   if (stat (served, &st) == 0)
     file->identity = identity_of_path (served, &st, 0);
   file->mark = 1;
-  if (!load (file, keys))
+
+  const int r = load (file, keys);
+  if (r < 0) {
+    report_error ("%s: %s; move it away, and the mirror compares all of what is served here",
+                  file->path, r == -EINVAL ? "holds no label" : g_strerror (-r));
     return false;
+  }
   if (file->label.id == 0)
     return true;
 
-  const char *why = has_term ? why_void (file, keys, bdev) : "its file of terms was removed";
+  struct bdev_stamp now;
+  bdev_glance (bdev, &now);
+
+  const char *why = has_term ? why_void (file, keys, &now) : "its file of terms was removed";
   const uint64_t mark = g_key_file_get_uint64 (keys, GROUP, "mark", NULL);
   if (why == NULL)
     return label_file_set (file, file->label, MAX (mark, 1));

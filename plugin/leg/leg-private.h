@@ -35,6 +35,11 @@ struct label_file {
 extern bool label_file_open (struct label_file *file, const char *terms, bool has_term,
                              const char *served, struct block_device *bdev);
 
+/* Set the label and the mark in REPORT to what label_file_open would find for the file SERVED,
+ * which ST describes, and whose term is in its sidecar.  Writes and reports nothing.
+ */
+extern void label_file_peek (const char *served, const struct stat *st, struct term_report *report);
+
 /* Store LABEL and MARK durably.  A label whose id is 0 removes the stored one. */
 extern bool label_file_set (struct label_file *file, struct replica label, uint64_t mark);
 
@@ -77,39 +82,19 @@ extern void export_note_loss (struct export *e);
 
 extern void export_report (struct export *e, struct term_report *report);
 
-/* directory.c: dir=: the replicas of many volumes.  That of the volume NAME is the directory NAME,
- * whose files leg.img and log.img are the exports NAME/leg and NAME/log.  Any thread can call these
- * functions, except for the first three.
- */
+/* The same for the file at PATH, which ST describes and no export has open.  Writes nothing. */
+extern void export_report_closed (const char *path, const struct stat *st,
+                                  struct term_report *report);
+
+/* The parameters of directory.h. */
 #define DIRECTORY_MAX_REPLICAS 1000
 #define DIRECTORY_MAX_SIZE (UINT64_C (64) << 40)
-
-struct directory;
 
 struct directory_options {
   char *path; /* absolute */
   unsigned int direct, max_replicas;
   uint64_t max_size; /* of a leg, in bytes */
 };
-
-/* OPTIONS must live as long as the result.  NULL after report_error. */
-extern struct directory *directory_open (const struct directory_options *options);
-
-/* Seal or close every export.  D may be NULL. */
-extern void directory_seal (struct directory *d);
-extern void directory_close (struct directory *d);
-
-/* The export NAME, to be given back with directory_put; NULL if there is none, or after
- * report_error.  It stays open, so that it keeps its cache (Q3). */
-extern struct export *directory_get (struct directory *d, const char *name);
-extern void directory_put (struct directory *d, const char *name);
-
-/* The names of all exports, in order. */
-extern GPtrArray *directory_names (struct directory *d);
-
-/* If the export NAME is a question (replica.h), the answer, to be freed with g_free; else NULL.
- * MAY_CHANGE: the client may write. */
-extern char *directory_answer (struct directory *d, const char *name, bool may_change);
 
 /* options.c: The parameters of a leg server: see nbdkit-dmio-leg-plugin(1). */
 #define OPTIONS_HELP                                                                               \

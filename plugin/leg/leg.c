@@ -21,7 +21,8 @@
 
 #include "base/failure-log.h"
 #include "base/worker.h"
-#include "leg/leg-private.h"
+#include "cluster/survey-format.h"
+#include "leg/questions.h"
 #include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
@@ -41,6 +42,7 @@ struct client {
   struct block_device *bdev;    /* of that */
   char *name;                   /* of that, with dir= */
   GBytes *answer;
+  char **surveyed;              /* the replicas whose logs follow the answer: see cluster/survey-format.h */
   bool has_term;                /* else it can only read, and needs no pass */
   bool knows_labels;
   bool is_log;                  /* so nobody will ask what it has written */
@@ -52,6 +54,7 @@ static struct {
   struct options options;
   struct export *export;        /* without dir= */
   struct directory *directory;  /* with it */
+  struct surveyor *surveyor;
   struct ratelimit *failures;
 
   /* .unload frees the clients that were still connected: nbdkit does not call .close for them. */
@@ -69,6 +72,7 @@ free_client (void *data)
   struct client *client = data;
 
   g_free (client->name);
+  g_strfreev (client->surveyed);
   g_clear_pointer (&client->answer, g_bytes_unref);
   g_free (client);
 }
@@ -89,6 +93,7 @@ leg_cleanup (void)
 {
   if (leg.export != NULL)
     export_seal (leg.export);
+  g_clear_pointer (&leg.surveyor, surveyor_free);
   directory_seal (leg.directory);
 }
 
@@ -97,6 +102,7 @@ leg_unload (void)
 {
   g_clear_pointer (&leg.failures, ratelimit_free);
   export_close (leg.export);
+  surveyor_free (leg.surveyor);
   directory_close (leg.directory);
   unaligned_end ();
   g_hash_table_destroy (leg.clients);
@@ -135,6 +141,7 @@ leg_get_ready (void)
   if (o->dir.path != NULL) {
     allow_many_files ();
     leg.directory = directory_open (&o->dir);
+    leg.surveyor = leg.directory != NULL ? surveyor_new (leg.directory) : NULL;
     return leg.directory != NULL ? 0 : -1;
   }
   leg.export = export_open (o->file, o->terms, o->dir.direct);
@@ -237,6 +244,25 @@ leg_close (void *handle)
   malloc_trim (0);
 }
 
+/* The answer if NAME is a question; else NULL. */
+static char *
+answer_question (struct client *client, const char *name, bool readonly)
+{
+  g_autoptr (GKeyFile) keys = NULL;
+  g_autofree char *text = NULL;
+
+  if (leg.directory == NULL)
+    return NULL;
+  if (strcmp (name, SURVEY_EXPORT) != 0)
+    return questions_answer (leg.directory, leg.surveyor, name, !readonly);
+  keys = surveyor_survey (leg.surveyor);
+  g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, readonly);
+  text = g_key_file_to_data (keys, NULL, NULL);
+  g_key_file_remove_group (keys, SURVEY_MACHINE, NULL);
+  client->surveyed = g_key_file_get_groups (keys, NULL);
+  return g_strconcat (SURVEY_MAGIC, text, NULL);
+}
+
 static void *
 leg_open (int readonly)
 {
@@ -251,7 +277,7 @@ leg_open (int readonly)
   g_hash_table_add (leg.clients, client);
   pthread_mutex_unlock (&leg.lock);
 
-  answer = leg.directory != NULL ? directory_answer (leg.directory, name, !readonly) : NULL;
+  answer = answer_question (client, name, readonly);
   client->answer = answer != NULL ? g_bytes_new_take (answer, strlen (answer)) : NULL;
   if (client->answer != NULL || connect_client (client, name, readonly))
     return client;
@@ -269,7 +295,7 @@ leg_list_exports (int readonly, int is_tls, struct nbdkit_exports *exports)
     return nbdkit_use_default_export (exports);
   if (!options_admit (&leg.options))
     return -1;
-  names = directory_names (leg.directory);
+  names = questions_exports (leg.surveyor);
   for (unsigned int i = 0; i < names->len && r == 0; i++)
     r = nbdkit_add_export (exports, names->pdata[i], NULL);
   return r;
@@ -311,6 +337,8 @@ leg_get_size (void *handle)
 {
   const struct client *client = handle;
 
+  if (client->surveyed != NULL)
+    return (g_strv_length (client->surveyed) + 1) * SURVEY_STRIDE;
   if (client->answer != NULL)
     return (g_bytes_get_size (client->answer) / DM_IO_SECTOR_SIZE + 1) * DM_IO_SECTOR_SIZE;
   if (client->is_digests)
@@ -448,6 +476,13 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
 
   if (is_plain (client))
     return run (handle, DM_IO_READ, 0, buf, count, offset);
+  if (client->surveyed != NULL && offset + count > SURVEY_STRIDE) {
+    err = offset % SURVEY_STRIDE + count > SURVEY_STRIDE ? EINVAL :
+      surveyor_read_log (leg.surveyor, client->surveyed[offset / SURVEY_STRIDE - 1], buf, count, offset % SURVEY_STRIDE);
+    if (err != 0)
+      nbdkit_set_error (err);
+    return err != 0 ? -1 : 0;
+  }
   if (client->answer != NULL) {
     gsize size;
     const char *answer = g_bytes_get_data (client->answer, &size);

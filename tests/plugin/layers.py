@@ -41,7 +41,7 @@ FOLDERS = {
     "lib/block-device/file": "timeout",
     "lib/dm-mirror": "members io repair monitor",
     "lib/volume": "members scrub",
-    "plugin/tool": "attach backup create disks service status",
+    "plugin/tool": "attach backup create disks machines service status",
 }
 MOST_FILES = 30  # in a directory, beside those of tests/lint/exempt
 # These count as one module: sparse-zero.c makes requests of the layer that it serves.

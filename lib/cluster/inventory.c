@@ -1,0 +1,429 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "base/io-thread.h"
+#include "cluster/inventory.h"
+#include "config/record.h"
+#include "inspect/identity.h"
+
+#define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
+#define PLACE(array, i) g_array_index (array, struct inventory_place, i)
+
+/*----------------------------------------------------------------------
+ * Machines
+ */
+
+static void
+free_machine (void *data)
+{
+  struct inventory_machine *m = data;
+
+  survey_free (m->survey);
+  machine_error_clear (&m->error);
+  g_free (m->address);
+  g_free (m);
+}
+
+const struct inventory_machine *
+inventory_machine (const struct inventory *all, const char *address_or_id)
+{
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (strcmp (m->address, address_or_id) == 0 ||
+        (m->survey != NULL && g_strcmp0 (m->survey->id, address_or_id) == 0))
+      return m->same != NULL ? m->same : m;
+  }
+  return NULL;
+}
+
+static void
+add_machine (struct inventory *all, const char *address, bool is_given)
+{
+  if (address == NULL || inventory_machine (all, address) != NULL)
+    return;
+
+  struct inventory_machine *m = g_new (struct inventory_machine, 1);
+  *m = (struct inventory_machine){ .address = g_strdup (address), .is_given = is_given };
+  g_ptr_array_add (all->machines, m);
+}
+
+struct asking {
+  struct inventory_machine *machine;
+  unsigned int timeout;
+  pthread_t thread;
+  bool has_thread;
+};
+
+static void *
+ask (void *context)
+{
+  const struct asking *a = context;
+
+  a->machine->survey = survey_take (a->machine->address, a->timeout, &a->machine->error);
+  return NULL;
+}
+
+/* Survey the machines from FIRST on. */
+static void
+ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
+{
+  const unsigned int n = all->machines->len - first;
+  g_autofree struct asking *asked = g_new (struct asking, n + 1);
+
+  for (unsigned int i = 0; i < n; i++) {
+    asked[i] = (struct asking){ .machine = all->machines->pdata[first + i], .timeout = timeout };
+    asked[i].has_thread = create_thread (&asked[i].thread, ask, &asked[i]) == 0;
+    if (!asked[i].has_thread)
+      ask (&asked[i]);
+  }
+  for (unsigned int i = 0; i < n; i++)
+    if (asked[i].has_thread)
+      pthread_join (asked[i].thread, NULL);
+  for (unsigned int i = 0; i < n; i++) {
+    struct inventory_machine *m = asked[i].machine;
+    const struct inventory_machine *same =
+      m->survey != NULL && m->survey->id != NULL ? inventory_machine (all, m->survey->id) : m;
+
+    if (same != m) {
+      m->same = same;
+      g_ptr_array_set_size (m->survey->replicas, 0);
+    }
+  }
+}
+
+/*----------------------------------------------------------------------
+ * Volumes
+ */
+
+static void
+clear_member (void *data)
+{
+  g_free (((struct inventory_member *)data)->address);
+}
+
+static void
+free_volume (void *data)
+{
+  struct inventory_volume *v = data;
+
+  g_array_unref (v->voters);
+  g_array_unref (v->legs);
+  g_free (v->name);
+  g_free (v);
+}
+
+static bool
+has_label (const struct survey_export *e, bool is_log, const char *uuid)
+{
+  char use[REPLICA_USE];
+
+  replica_set_use (use, is_log, uuid);
+  return e->size > 0 && e->report.replica.id != 0 && strcmp (e->report.replica.use, use) == 0;
+}
+
+/* A directory that was copied or renamed has the log of a volume with another name. */
+static bool
+has_own_log (const struct survey_replica *r)
+{
+  const struct log_description *d = r->description;
+
+  for (unsigned int i = 0; d != NULL && d->voters != 0 && i < DM_IO_MAX_REGIONS; i++) {
+    g_autofree char *name =
+      d->places[i] != NULL ? machine_volume_of (d->places[i], REPLICA_LOG) : NULL;
+
+    if (g_strcmp0 (name, r->name) == 0)
+      return true;
+  }
+  return false;
+}
+
+const struct inventory_volume *
+inventory_volume (const struct inventory *all, const char *uuid)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++)
+    if (strcmp (((const struct inventory_volume *)all->volumes->pdata[i])->uuid, uuid) == 0)
+      return all->volumes->pdata[i];
+  return NULL;
+}
+
+static void
+note_log (struct inventory *all, const struct survey_replica *r)
+{
+  struct inventory_volume *v =
+    (struct inventory_volume *)inventory_volume (all, r->description->uuid);
+
+  if (v == NULL) {
+    v = g_new (struct inventory_volume, 1);
+    *v = (struct inventory_volume){
+      .uuid = r->description->uuid,
+      .name = g_strdup (r->name),
+      .log = r->description,
+      .voters = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
+      .legs = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
+    };
+    g_array_set_clear_func (v->voters, clear_member);
+    g_array_set_clear_func (v->legs, clear_member);
+    g_ptr_array_add (all->volumes, v);
+  }
+  else if (log_description_rules (r->description, v->log))
+    v->log = r->description;
+}
+
+/* COPY is the number of a voter. */
+static bool
+is_voter (const struct inventory_volume *v, int copy, const struct survey_replica *r)
+{
+  return has_label (&r->log, true, v->uuid) && r->description != NULL &&
+         strcmp (r->description->uuid, v->uuid) == 0 && r->description->copy == copy &&
+         !log_descriptions_conflict (r->description, v->log);
+}
+
+/* A leg that was recorded without its replica label is known by its address. */
+static bool
+is_leg (const struct inventory_volume *v, const struct inventory_member *leg,
+        struct inventory_place at)
+{
+  const struct identity known = identity_parse (v->log->legs[leg->slot].names.identity);
+
+  if (leg->address == NULL || !has_label (&at.replica->leg, false, v->uuid))
+    return false;
+  if (!identity_is_replica (&known))
+    return strcmp (leg->address, at.machine->address) == 0;
+
+  const struct identity there =
+    identity_of_export (leg->spec, 0, at.replica->leg.report.replica.id);
+  return identity_is_same (&known, &there);
+}
+
+/* NAMED has the replicas with the name of the volume.  If a machine was cloned, the one at the
+ * recorded address counts.
+ */
+static void
+locate (const struct inventory *all, struct inventory_volume *v, const GArray *named,
+        struct inventory_member *m, int copy)
+{
+  const struct inventory_machine *recorded =
+    m->address != NULL ? inventory_machine (all, m->address) : NULL;
+
+  m->place.machine = recorded;
+  if (recorded != NULL && recorded->survey != NULL)
+    m->place.replica = survey_find (recorded->survey, v->name);
+  for (unsigned int i = 0; i < named->len; i++) {
+    const struct inventory_place at = PLACE (named, i);
+
+    if ((m->slot < 0 ? is_voter (v, copy, at.replica) : is_leg (v, m, at)) &&
+        (!m->is_found || at.machine == recorded)) {
+      m->place = at;
+      m->is_found = true;
+    }
+  }
+  if (!m->is_found)
+    return;
+
+  const struct term_report *report =
+    m->slot < 0 ? &m->place.replica->log.report : &m->place.replica->leg.report;
+  if (report->in_use && (v->server == NULL || report->term.number > v->server->number))
+    v->server = &report->term;
+  m->works = m->slot < 0 || (v->log->legs[m->slot].state == DM_LOG_IN_SYNC &&
+                             report->mark >= v->log->legs[m->slot].label);
+}
+
+static struct inventory_member *
+add_member (GArray *members, const char *spec, int slot)
+{
+  const struct inventory_member m = {
+    .spec = spec,
+    .address =
+      spec != NULL ? machine_address_of (spec, slot < 0 ? REPLICA_LOG : REPLICA_LEG) : NULL,
+    .slot = slot,
+  };
+
+  g_array_append_val (members, m);
+  return MEMBER (members, members->len - 1);
+}
+
+/* As in log-quorum.c. */
+static unsigned int
+find_quorum (const struct log_description *log)
+{
+  g_autofree char *recorded = record_get (log->record, "quorum");
+  unsigned int n = 0;
+  guint64 quorum;
+
+  if (recorded != NULL &&
+      g_ascii_string_to_unsigned (recorded, 10, 1, DM_IO_MAX_REGIONS, &quorum, NULL))
+    return quorum;
+  for (const struct log_super_leg *leg = log->super.legs; leg < log->super.legs + log->num_legs;
+       leg++)
+    n += leg->state != DM_LOG_VACANT && !leg->is_new && leg->replaces < 0;
+  return n >= 3 ? n / 2 + 1 : 1;
+}
+
+static void
+find_members (const struct inventory *all, struct inventory_volume *v, const GArray *named)
+{
+  const struct log_description *log = v->log;
+  const uint64_t seats = log->super.seats != 0 ? log->super.seats : log->copies;
+
+  for (int i = 0; i < (int)DM_IO_MAX_REGIONS; i++)
+    if (seats >> i & 1)
+      locate (all, v, named, add_member (v->voters, log->places[i], -1), i);
+  for (int i = 0; i < (int)log->num_legs; i++)
+    if (log->legs[i].state != DM_LOG_VACANT)
+      locate (all, v, named, add_member (v->legs, log->legs[i].names.id, i), -1);
+  v->quorum = find_quorum (log);
+}
+
+static int
+by_name (const void *a, const void *b)
+{
+  const struct inventory_volume *v = *(struct inventory_volume *const *)a,
+                                *w = *(struct inventory_volume *const *)b;
+
+  return strcmp (v->name, w->name) ?: strcmp (v->uuid, w->uuid);
+}
+
+/* A replica that hangs, or is still blank, belongs to the member at its address. */
+static void
+claim_replicas (const struct inventory_volume *v, const GArray *members, GHashTable *claimed)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = MEMBER (members, i);
+    const char *uuid = m->place.replica != NULL ? survey_uuid (m->place.replica) : NULL;
+
+    if (m->place.replica != NULL && (uuid == NULL || strcmp (uuid, v->uuid) == 0))
+      g_hash_table_add (claimed, (void *)m->place.replica);
+  }
+}
+
+static GArray *
+list_replicas (const struct inventory *all)
+{
+  GArray *places = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    for (unsigned int k = 0; m->survey != NULL && k < m->survey->replicas->len; k++)
+      g_array_append_vals (places, &(struct inventory_place){ m, m->survey->replicas->pdata[k] },
+                           1);
+  }
+  return places;
+}
+
+static void
+find_volumes (struct inventory *all)
+{
+  g_autoptr (GArray) places = list_replicas (all);
+  g_autoptr (GHashTable) claimed = g_hash_table_new (NULL, NULL);
+
+  g_ptr_array_set_size (all->volumes, 0);
+  g_array_set_size (all->strays, 0);
+  for (unsigned int i = 0; i < places->len; i++)
+    if (has_own_log (PLACE (places, i).replica))
+      note_log (all, PLACE (places, i).replica);
+  g_ptr_array_sort (all->volumes, by_name);
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    struct inventory_volume *v = all->volumes->pdata[i];
+    g_autoptr (GArray) named = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
+
+    for (unsigned int k = 0; k < places->len; k++)
+      if (strcmp (PLACE (places, k).replica->name, v->name) == 0)
+        g_array_append_val (named, PLACE (places, k));
+    find_members (all, v, named);
+    claim_replicas (v, v->voters, claimed);
+    claim_replicas (v, v->legs, claimed);
+  }
+  for (unsigned int i = 0; i < places->len; i++)
+    if (!g_hash_table_contains (claimed, PLACE (places, i).replica))
+      g_array_append_val (all->strays, PLACE (places, i));
+}
+
+static void
+add_machines_of (struct inventory *all, const GArray *members)
+{
+  for (unsigned int i = 0; i < members->len; i++)
+    if (!MEMBER (members, i)->is_found)
+      add_machine (all, MEMBER (members, i)->address, false);
+}
+
+struct inventory *
+inventory_take (const char *const *addresses, unsigned int timeout)
+{
+  struct inventory *all = g_new (struct inventory, 1);
+
+  *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
+                             g_ptr_array_new_with_free_func (free_volume),
+                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
+  for (const char *const *address = addresses; *address != NULL; address++)
+    add_machine (all, *address, true);
+  for (unsigned int asked = 0; asked < all->machines->len;) {
+    ask_machines (all, asked, timeout);
+    asked = all->machines->len;
+    find_volumes (all);
+    for (unsigned int i = 0; i < all->volumes->len; i++) {
+      const struct inventory_volume *v = all->volumes->pdata[i];
+
+      add_machines_of (all, v->voters);
+      add_machines_of (all, v->legs);
+    }
+  }
+  return all;
+}
+
+void
+inventory_free (struct inventory *all)
+{
+  g_array_unref (all->strays);
+  g_ptr_array_unref (all->volumes);
+  g_ptr_array_unref (all->machines);
+  g_free (all);
+}
+
+/*----------------------------------------------------------------------
+ * What a volume can do
+ */
+
+unsigned int
+inventory_count (const struct inventory_volume *v, const GArray *members,
+                 const struct inventory_machine *without)
+{
+  uint64_t slots = 0;
+  unsigned int voters = 0;
+
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = MEMBER (members, i);
+
+    if (!m->works || m->place.machine == without)
+      continue;
+    if (m->slot < 0) {
+      voters++;
+      continue;
+    }
+
+    const int replaces = v->log->super.legs[m->slot].replaces;
+    slots |= UINT64_C (1) << (replaces >= 0 ? replaces : m->slot);
+  }
+  return voters + __builtin_popcountll (slots);
+}
+
+bool
+inventory_can_serve (const struct inventory_volume *v, const struct inventory_machine *without)
+{
+  return inventory_count (v, v->voters, without) > v->log->voters / 2 &&
+         inventory_count (v, v->legs, without) >= v->quorum;
+}
+
+bool
+inventory_is_whole (const struct inventory_volume *v)
+{
+  return inventory_count (v, v->voters, NULL) == v->log->voters &&
+         inventory_count (v, v->legs, NULL) == v->legs->len;
+}

@@ -1,0 +1,82 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The volumes of a set of machines, put together from their surveys.  It needs no server of a
+ * volume, and is as old as the surveys.  Members are recognised by their replica labels and their
+ * logs, whatever address their machine has now (Q1, Q4).
+ */
+
+#ifndef DMIO_CLUSTER_INVENTORY_H
+#define DMIO_CLUSTER_INVENTORY_H
+
+#include "cluster/survey.h"
+
+struct inventory_machine {
+  char *address;
+  struct survey *survey; /* NULL: see the error */
+  struct machine_error error;
+  bool is_given;                        /* else only the log of a volume names it */
+  const struct inventory_machine *same; /* an earlier one has this id; then this has no replicas */
+};
+
+/* A replica, and where it was found.  Both may be NULL. */
+struct inventory_place {
+  const struct inventory_machine *machine;
+  const struct survey_replica *replica;
+};
+
+/* A voter or a leg of a volume. */
+struct inventory_member {
+  const char *spec; /* as the log has it; or NULL */
+  char *address;    /* of that; NULL if it is not on a machine */
+  int slot;         /* of a leg in the log; -1 for a voter */
+  bool is_found;    /* a machine has it, with its label */
+  bool works;       /* a voter that is found; or a leg that is found, in sync and not set back */
+  /* If it is not found: the machine at its address, and any replica of that name there. */
+  struct inventory_place place;
+};
+
+struct inventory_volume {
+  const char *uuid;
+  char *name;
+  const struct log_description *log; /* the newest copy that was seen */
+  GArray *voters, *legs;             /* struct inventory_member */
+  unsigned int quorum;               /* as recorded, or the default */
+  const struct term *server;         /* the highest term that is in use on a member; or NULL */
+};
+
+struct inventory {
+  GPtrArray *machines; /* struct inventory_machine; those that were given come first */
+  GPtrArray *volumes;  /* struct inventory_volume, by name; several can have one name */
+  GArray *strays;      /* struct inventory_place: replicas that no volume counts as its own */
+};
+
+/* Survey the machines at ADDRESSES, all at once; and then those where the logs name members that
+ * were not found.  Each step waits for up to TIMEOUT seconds.
+ */
+extern struct inventory *inventory_take (const char *const *addresses, unsigned int timeout);
+extern void inventory_free (struct inventory *all);
+
+typedef struct inventory Inventory;
+G_DEFINE_AUTOPTR_CLEANUP_FUNC (Inventory, inventory_free)
+
+/* Each returns NULL if there is none.  For a second address of a machine, that of its first. */
+extern const struct inventory_machine *inventory_machine (const struct inventory *all,
+                                                          const char *address_or_id);
+extern const struct inventory_volume *inventory_volume (const struct inventory *all,
+                                                        const char *uuid);
+
+/* How many MEMBERS work, apart from those on the machine WITHOUT, which may be NULL.  A replacement
+ * counts only for a leg that does not work.
+ */
+extern unsigned int inventory_count (const struct inventory_volume *v, const GArray *members,
+                                     const struct inventory_machine *without);
+/* True if a majority of the voters and a quorum of the legs work, apart from those on WITHOUT. */
+extern bool inventory_can_serve (const struct inventory_volume *v,
+                                 const struct inventory_machine *without);
+/* True if all members work, and no leg is being replaced. */
+extern bool inventory_is_whole (const struct inventory_volume *v);
+
+#endif /* DMIO_CLUSTER_INVENTORY_H */

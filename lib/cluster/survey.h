@@ -1,0 +1,49 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What one machine has, as it says itself.  Taking a survey claims and changes no replica.  Any
+ * thread can call these functions.
+ */
+
+#ifndef DMIO_CLUSTER_SURVEY_H
+#define DMIO_CLUSTER_SURVEY_H
+
+#include "cluster/machine.h"
+#include "cluster/survey-format.h"
+#include "dm-log/log-describe.h"
+
+struct survey_replica {
+  char *name;
+  bool hangs; /* then nothing else is known */
+  struct survey_export leg, log;
+  struct log_description *description; /* without bitmaps; NULL if there is no valid log */
+  GHashTable *notes;                   /* the texts by their keys: see machine_note */
+};
+
+struct survey {
+  /* A leg server of 0.4.0 or earlier has no VERSION, and tells only of its replicas. */
+  char *id, *version; /* or NULL */
+  bool is_read_only;
+  uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
+  uint64_t max_replicas, max_size;
+  GPtrArray *replicas; /* struct survey_replica, by name */
+};
+
+/* Waits for up to TIMEOUT seconds at each step.  NULL with *ERROR. */
+extern struct survey *survey_take (const char *address, unsigned int timeout,
+                                   struct machine_error *error);
+/* S may be NULL. */
+extern void survey_free (struct survey *s);
+
+typedef struct survey Survey;
+G_DEFINE_AUTOPTR_CLEANUP_FUNC (Survey, survey_free)
+
+/* The replica NAME, or NULL. */
+extern const struct survey_replica *survey_find (const struct survey *s, const char *name);
+
+/* The UUID of the mirror that the labels of R name, or else its log; or NULL.  A part of R. */
+extern const char *survey_uuid (const struct survey_replica *r);
+
+#endif /* DMIO_CLUSTER_SURVEY_H */

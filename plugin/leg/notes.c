@@ -1,0 +1,107 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/small-file.h"
+#include "cluster/survey-format.h"
+#include "config/refuse.h"
+#include "leg/notes.h"
+#include "text/log.h"
+
+#define NOTES_FILE "notes"
+#define ID_FILE ".machine"
+#define GROUP "notes"
+#define MAX_BYTES 65536
+
+/* Returns 0 or -errno.  A file that a power cut has torn counts as empty. */
+static int
+load (const char *file, GKeyFile *notes)
+{
+  g_autofree char *text = NULL;
+  size_t length;
+  const int r = small_file_read (file, MAX_BYTES, &text, &length);
+
+  if (r == 0 && !g_key_file_load_from_data (notes, text, length, G_KEY_FILE_NONE, NULL))
+    report_error ("%s: holds no notes, and is ignored; remove it", file);
+  return r == -ENOENT ? 0 : r;
+}
+
+void
+notes_list (const char *path, GKeyFile *keys, const char *group)
+{
+  g_autofree char *file = g_build_filename (path, NOTES_FILE, NULL);
+  g_autoptr (GKeyFile) notes = g_key_file_new ();
+  const int r = load (file, notes);
+  g_auto (GStrv) names = g_key_file_get_keys (notes, GROUP, NULL, NULL);
+
+  if (r < 0)
+    report_error ("%s: %s; make it readable, or remove it", file, g_strerror (-r));
+  for (char **name = names; name != NULL && *name != NULL; name++) {
+    g_autofree char *key = g_strconcat (SURVEY_NOTE, *name, NULL);
+    g_autofree char *value = g_key_file_get_value (notes, GROUP, *name, NULL);
+
+    g_key_file_set_value (keys, group, key, value);
+  }
+}
+
+bool
+notes_set (const char *path, const char *key, const char *value, char **error)
+{
+  g_autofree char *file = g_build_filename (path, NOTES_FILE, NULL);
+  g_autoptr (GKeyFile) notes = g_key_file_new ();
+  g_autoptr (GError) why = NULL;
+  const int r = load (file, notes);
+  gsize length;
+
+  if (r < 0)
+    return refuse (error, "%s cannot be read: %s", file, g_strerror (-r));
+  if (*value != '\0')
+    g_key_file_set_string (notes, GROUP, key, value);
+  else
+    g_key_file_remove_key (notes, GROUP, key, NULL);
+
+  g_autofree char *text = g_key_file_to_data (notes, &length, NULL);
+  if (length > MAX_BYTES)
+    return refuse (error, "%s would have more than %d bytes; remove other notes", file, MAX_BYTES);
+  return small_file_write (file, text, 0600, &why) ||
+         refuse (error, "%s cannot be written: %s", file, why->message);
+}
+
+bool
+notes_remove_all (const char *path, char **error)
+{
+  g_autofree char *file = g_build_filename (path, NOTES_FILE, NULL);
+
+  return unlink (file) == 0 || errno == ENOENT ||
+         refuse (error, "%s cannot be removed: %s", file, g_strerror (errno));
+}
+
+char *
+notes_machine_id (const char *directory)
+{
+  g_autofree char *file = g_build_filename (directory, ID_FILE, NULL), *text = NULL;
+  g_autoptr (GError) why = NULL;
+  size_t length;
+  const int r = small_file_read (file, MAX_BYTES, &text, &length);
+
+  if (r == 0 && g_uuid_string_is_valid (g_strchomp (text)))
+    return g_steal_pointer (&text);
+  if (r != -ENOENT) {
+    report_error ("%s: %s; remove it, and this machine gets a new id", file,
+                  r == 0 ? "holds no id" : g_strerror (-r));
+    return NULL;
+  }
+
+  g_autofree char *id = g_uuid_string_random (), *line = g_strconcat (id, "\n", NULL);
+  if (small_file_write (file, line, 0600, &why))
+    return g_steal_pointer (&id);
+  report_error ("the id of this machine cannot be kept in %s: %s", file, why->message);
+  return NULL;
+}

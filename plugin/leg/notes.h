@@ -1,0 +1,29 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What a leg server with dir= stores for its hosts without reading it: notes on each replica.  And
+ * its own id (Q8).  A PATH is that of a replica's directory, whose lock the caller holds.
+ */
+
+#ifndef DMIO_LEG_NOTES_H
+#define DMIO_LEG_NOTES_H
+
+#include <stdbool.h>
+
+#include <glib.h>
+
+/* Add the notes to GROUP of KEYS, each with SURVEY_NOTE before its key. */
+extern void notes_list (const char *path, GKeyFile *keys, const char *group);
+
+/* Store the note durably.  An empty VALUE removes it.  False with *ERROR. */
+extern bool notes_set (const char *path, const char *key, const char *value, char **error);
+extern bool notes_remove_all (const char *path, char **error);
+
+/* The id in the DIRECTORY of all replicas, to be freed with g_free.  It is made if there is none;
+ * NULL after report_error if that fails.  For one thread at a time.
+ */
+extern char *notes_machine_id (const char *directory);
+
+#endif /* DMIO_LEG_NOTES_H */

@@ -1,0 +1,305 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "block-device/file/open-file.h"
+#include "cluster/machine.h"
+#include "cluster/survey-format.h"
+#include "leg/notes.h"
+#include "leg/questions.h"
+#include "text/log.h"
+
+/* A copy of the log has room for a volume to grow, whatever its size. */
+#define LOG_ALLOWANCE (UINT64_C (256) << 20)
+
+/* The size of the backup header of a volume of 128 TiB. */
+#define MAX_TAIL (UINT64_C (1) << 30)
+
+static const char *const roles[] = { SURVEY_LEG, SURVEY_LOG };
+
+GPtrArray *
+questions_exports (struct surveyor *s)
+{
+  g_autoptr (GKeyFile) keys = surveyor_look (s, NULL);
+  g_auto (GStrv) replicas = g_key_file_get_groups (keys, NULL);
+  GPtrArray *names = g_ptr_array_new_with_free_func (g_free);
+
+  for (char **replica = replicas; *replica != NULL; replica++)
+    for (size_t i = 0; i < G_N_ELEMENTS (roles); i++)
+      if (g_key_file_has_key (keys, *replica, roles[i], NULL))
+        g_ptr_array_add (names, g_strconcat (*replica, "/", roles[i], NULL));
+  return names;
+}
+
+static char *
+list (const struct question *q)
+{
+  g_autoptr (GKeyFile) keys = surveyor_look (q->surveyor, NULL);
+  g_auto (GStrv) replicas = g_key_file_get_groups (keys, NULL);
+  GString *text = g_string_new (REPLICA_ANSWER);
+
+  for (char **replica = replicas; *replica != NULL; replica++)
+    for (size_t i = 0; i < G_N_ELEMENTS (roles); i++) {
+      const struct survey_export e = survey_parse_export (keys, *replica, roles[i]);
+
+      if (e.size > 0)
+        g_string_append_printf (text, REPLICA_DONE "%s/%s %" PRIu64 " %s\n", *replica, roles[i],
+                                e.size, e.report.in_use ? term_host (&e.report.term) : "");
+    }
+  return g_string_free (text, FALSE);
+}
+
+/*----------------------------------------------------------------------
+ * Making and removing exports
+ */
+
+/* True if the replicas besides that of the question are as many as are allowed. */
+static bool
+is_full (const struct question *q)
+{
+  const unsigned int most = directory_options (q->directory)->max_replicas;
+  g_autoptr (GPtrArray) names = directory_names (q->directory);
+  gsize others;
+
+  if (names->len < most)
+    return false;
+
+  g_autoptr (GKeyFile) keys = surveyor_look (q->surveyor, q->export);
+  g_strfreev (g_key_file_get_groups (keys, &others));
+  return others >= most;
+}
+
+static char *
+too_large (const struct directory_options *o)
+{
+  return ANSWER (REPLICA_REFUSED,
+                 "its leg server allows %" PRIu64 " bytes; start that with a larger max-size=\n",
+                 o->max_size);
+}
+
+static char *
+create (const struct question *q)
+{
+  const char *name = q->export, *path = q->path, *number = q->argument;
+  const struct directory_options *o = directory_options (q->directory);
+  const uint64_t has = directory_size (q->directory, name);
+  const uint64_t most =
+    g_str_has_suffix (name, REPLICA_LOG) ? o->max_size + LOG_ALLOWANCE : o->max_size;
+  const struct stat like = { .st_mode = S_IRUSR | S_IWUSR, .st_uid = -1, .st_gid = -1 };
+  g_autofree char *replica = g_path_get_dirname (path);
+  const uint64_t size = strtoull (number, NULL, 10);
+  struct stat st;
+
+  if (has > 0)
+    return ANSWER (REPLICA_EXISTS, "%" PRIu64 "\n", has);
+  if (number[strspn (number, G_CSET_DIGITS)] != '\0' || size == 0 || size % DM_IO_SECTOR_SIZE != 0)
+    return ANSWER (REPLICA_REFUSED, "a size is a positive multiple of %d\n", DM_IO_SECTOR_SIZE);
+  if (size > most)
+    return too_large (o);
+  if (is_full (q))
+    return ANSWER (REPLICA_REFUSED,
+                   "its leg server has the %u replicas that it allows; remove one, or start that "
+                   "with a larger max-replicas=\n",
+                   o->max_replicas);
+
+  int r =
+    mkdir (replica, S_IRWXU) == 0 || errno == EEXIST ? open_file_sync_directory (replica) : -errno;
+  if (r == 0 && stat (path, &st) == 0 && S_ISREG (st.st_mode) && st.st_size == 0)
+    unlink (path);
+  if (r == 0)
+    r = open_file_create (path, size, &like);
+  if (r < 0) {
+    rmdir (replica);
+    return ANSWER (REPLICA_REFUSED, "%s cannot be made there: %s\n", path, g_strerror (-r));
+  }
+  g_message ("%s: is made, with %" PRIu64 " bytes", path, size);
+
+  const uint32_t token = g_random_int () | 1;
+  directory_set_token (q->held, name, token);
+  return ANSWER (REPLICA_DONE, "%" PRIu64 " %" PRIu32 "\n", size, token);
+}
+
+/* The notes and the directory go with the last export.  A directory that has other files, or is a
+ * mount point, stays.
+ */
+static char *
+remove_export (const struct question *q)
+{
+  const int n = (int)replica_name_length (q->export);
+  g_autofree char *other = g_strdup_printf (
+    "%.*s%s", n, q->export, g_str_has_suffix (q->export, REPLICA_LOG) ? REPLICA_LEG : REPLICA_LOG);
+  g_autofree char *replica = g_path_get_dirname (q->path), *why = NULL;
+
+  if (!directory_remove (q->held, q->export, &why) ||
+      (directory_size (q->directory, other) == 0 && !notes_remove_all (replica, &why)))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  rmdir (replica);
+  return ANSWER (REPLICA_DONE, "%s\n", q->export);
+}
+
+static char *
+discard (const struct question *q)
+{
+  g_autofree char *replica = g_path_get_dirname (q->path);
+  const uint32_t token = directory_token (q->held, q->export);
+  g_autofree char *text = g_strdup_printf ("%" PRIu32, token);
+
+  if (directory_find (q->held, q->export) == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
+  if (token == 0 || strcmp (text, q->argument) != 0)
+    return ANSWER (REPLICA_REFUSED, "somebody else has made it; remove %s there by hand\n",
+                   replica);
+  return remove_export (q);
+}
+
+/* Grow a file from OLD to SIZE bytes by copying its last TAIL bytes to the new end.  The write
+ * itself enlarges the file, so it always ends with its tail.  Returns 0 or an errno.
+ */
+static int
+move_tail (int fd, off_t old, off_t size, ssize_t tail)
+{
+  g_autofree void *data = g_try_malloc (tail + 1);
+
+  if (data == NULL)
+    return ENOMEM;
+
+  const ssize_t got = pread (fd, data, tail, old - tail);
+  const ssize_t put = got == tail ? pwrite (fd, data, tail, size - tail) : 0;
+  int err = 0;
+  if (got != tail)
+    err = EIO;
+  else if (put != tail)
+    err = put == -1 ? errno : ENOSPC;
+  else if (ftruncate (fd, size) == -1 || fsync (fd) == -1)
+    err = errno;
+  return err != 0 && ftruncate (fd, old) == -1 ? errno : err;
+}
+
+static char *
+grow (const struct question *q)
+{
+  const char *name = q->export, *path = q->path;
+  const struct directory_options *o = directory_options (q->directory);
+  struct export *export =
+    g_str_has_suffix (name, MACHINE_BACKUP REPLICA_LEG) ? directory_find (q->held, name) : NULL;
+  g_auto (GStrv) words = g_strsplit (q->argument, ".", -1);
+  const uint64_t old = directory_size (q->directory, name);
+  struct term_report report;
+  uint64_t size, tail;
+
+  if (export == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such backup");
+  if (g_strv_length (words) != 2 ||
+      !g_ascii_string_to_unsigned (words[1], 10, 0, MIN (old, MAX_TAIL), &tail, NULL) ||
+      !g_ascii_string_to_unsigned (words[0], 10, old + tail, UINT64_MAX, &size, NULL) ||
+      size % DM_IO_SECTOR_SIZE != 0)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "it grows by whole sectors, and by at least its tail");
+  if (size > o->max_size)
+    return too_large (o);
+  export_report (export, &report);
+  if (report.in_use)
+    return ANSWER (REPLICA_REFUSED, "host %s is using it; end that first\n",
+                   term_host (&report.term));
+
+  const int fd = open (path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+  const int err = fd == -1 ? errno : move_tail (fd, (off_t)old, (off_t)size, (ssize_t)tail);
+  if (fd != -1)
+    close (fd);
+  if (err != 0)
+    return ANSWER (REPLICA_REFUSED, "%s cannot be made larger: %s\n", path, g_strerror (err));
+  bdev_grown (export_bdev (export));
+  g_message ("%s: has grown to %" PRIu64 " bytes", path, size);
+  return ANSWER (REPLICA_DONE, "%" PRIu64 "\n", size);
+}
+
+/*----------------------------------------------------------------------
+ * Notes
+ */
+
+/* NULL unless TEXT is the hexadecimal form of a string in UTF-8. */
+static char *
+decode (const char *text)
+{
+  const size_t n = strlen (text) / 2;
+  g_autofree char *value = g_malloc0 (n + 1);
+
+  if (text[strspn (text, G_CSET_DIGITS "abcdef")] != '\0' || text[2 * n] != '\0')
+    return NULL;
+  for (size_t i = 0; i < n; i++)
+    value[i] =
+      (char)(g_ascii_xdigit_value (text[2 * i]) << 4 | g_ascii_xdigit_value (text[2 * i + 1]));
+  return g_utf8_validate_len (value, n, NULL) ? g_steal_pointer (&value) : NULL;
+}
+
+static char *
+note (const struct question *q)
+{
+  const size_t n = strspn (q->argument, G_CSET_a_2_z G_CSET_DIGITS "-");
+  g_autofree char *key = g_strndup (q->argument, n), *why = NULL;
+  g_autofree char *value = n > 0 && q->argument[n] == '.' ? decode (q->argument + n + 1) : NULL;
+  g_autofree char *replica = g_path_get_dirname (q->path);
+
+  if (value == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "a note is a key, a dot, and a text in hexadecimal");
+  if (directory_size (q->directory, q->export) == 0)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
+  if (!notes_set (replica, key, value, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  return ANSWER (REPLICA_DONE, "%s\n", key);
+}
+
+/*----------------------------------------------------------------------
+ * The questions
+ */
+
+static const struct kind {
+  const char *word; /* it takes an argument if it ends in '=' */
+  char *(*answer) (const struct question *q);
+  bool is_about_export, changes;
+} kinds[] = {
+  { REPLICA_LIST, list, false, false },     { REPLICA_CREATE, create, true, true },
+  { REPLICA_DISCARD, discard, true, true }, { REPLICA_GROW, grow, true, true },
+  { REPLICA_NOTE, note, true, true },
+};
+
+static const struct kind *
+find_kind (const char *export, const char *question)
+{
+  for (const struct kind *k = kinds; k < kinds + G_N_ELEMENTS (kinds); k++)
+    if ((k->is_about_export || *export == '\0') &&
+        (g_str_has_suffix (k->word, "=") ? g_str_has_prefix (question, k->word) :
+                                           strcmp (question, k->word) == 0))
+      return k;
+  return NULL;
+}
+
+char *
+questions_answer (struct directory *d, struct surveyor *s, const char *name, bool may_change)
+{
+  const char *question = name + strcspn (name, "@");
+  g_autofree char *export = g_strndup (name, question - name);
+  const struct kind *k = find_kind (export, question);
+
+  if (k == NULL)
+    return NULL;
+
+  g_autofree char *path = directory_path (d, export);
+  if (k->is_about_export && path == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n",
+                   "an export is called NAME/leg or NAME/log, and is no symbolic link");
+  if (k->changes && !may_change)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "its leg server is read-only; start that without -r");
+
+  g_autoptr (Held) held = k->is_about_export ? directory_hold (d, export) : NULL;
+  return k->answer (&(struct question){ d, s, question + strlen (k->word), export, path, held });
+}

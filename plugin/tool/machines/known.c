@@ -1,0 +1,131 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "config/config-file.h"
+#include "tool/die.h"
+#include "tool/machines/known.h"
+#include "tool/names.h"
+
+#define HEADER "# The machines that this host knows: an address, and the id that it last had.\n"
+
+static char *
+list_path (void)
+{
+  g_autofree char *directory = mirrors_directory ();
+
+  return g_build_filename (directory, "machines", NULL);
+}
+
+static void
+free_known (void *data)
+{
+  g_free (((struct known_machine *)data)->address);
+  g_free (((struct known_machine *)data)->id);
+  g_free (data);
+}
+
+void
+known_append (GPtrArray *list, const char *address, const char *id)
+{
+  struct known_machine *m = g_new (struct known_machine, 1);
+
+  *m = (struct known_machine){ g_strdup (address), g_strdup (id) };
+  g_ptr_array_add (list, m);
+}
+
+GPtrArray *
+known_read (void)
+{
+  GPtrArray *list = g_ptr_array_new_with_free_func (free_known);
+  g_autofree char *path = list_path (), *text = NULL;
+  g_autoptr (GError) error = NULL;
+
+  if (!g_file_get_contents (path, &text, NULL, &error)) {
+    if (!g_error_matches (error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
+      die ("%s", error->message);
+    return list;
+  }
+
+  g_auto (GStrv) lines = g_strsplit (text, "\n", -1);
+  for (char **line = lines; *line != NULL; line++) {
+    g_auto (GStrv) words = g_strsplit_set (g_strstrip (*line), " \t", 2);
+    AUTO_MACHINE m = { .address = NULL };
+
+    if (words[0] == NULL || *words[0] == '#')
+      continue;
+    if (!machine_parse (&m, words[0]))
+      die ("%s:%d: '%s' is no address of a leg server, such as nbds://HOST; correct or remove that "
+           "line",
+           path, (int)(line - lines + 1), words[0]);
+    known_append (list, m.address, words[1] != NULL ? g_strstrip (words[1]) : NULL);
+  }
+  return list;
+}
+
+void
+known_write (const GPtrArray *list)
+{
+  g_autoptr (GString) text = g_string_new (HEADER);
+  g_autofree char *path = list_path ();
+  g_autoptr (GError) error = NULL;
+
+  for (unsigned int i = 0; i < list->len; i++) {
+    const struct known_machine *m = list->pdata[i];
+
+    g_string_append_printf (text, "%s%s%s\n", m->address, m->id != NULL ? " " : "",
+                            m->id != NULL ? m->id : "");
+  }
+  mirror_make_directory_of (path);
+  if (!mirror_write_file (path, text->str, &error))
+    die ("%s", error->message);
+}
+
+static void
+add_once (GPtrArray *addresses, const char *address)
+{
+  if (address != NULL && !g_ptr_array_find_with_equal_func (addresses, address, g_str_equal, NULL))
+    g_ptr_array_add (addresses, g_strdup (address));
+}
+
+static GPtrArray *
+collect_addresses (void)
+{
+  g_autoptr (GPtrArray) list = known_read (), mirrors = mirrors_list ();
+  GPtrArray *addresses = g_ptr_array_new_null_terminated (1, g_free, TRUE);
+
+  for (unsigned int i = 0; i < list->len; i++)
+    add_once (addresses, ((const struct known_machine *)list->pdata[i])->address);
+  for (unsigned int i = 0; i < mirrors->len; i++) {
+    g_auto (GStrv) logs =
+      config_file_values (((const struct mirror *)mirrors->pdata[i])->config, "log");
+
+    for (char **log = logs; *log != NULL; log++) {
+      g_autofree char *address = machine_address_of (*log, REPLICA_LOG);
+
+      add_once (addresses, address);
+    }
+  }
+  return addresses;
+}
+
+char **
+known_addresses (void)
+{
+  return (char **)g_ptr_array_free (collect_addresses (), FALSE);
+}
+
+struct inventory *
+known_inventory (const char *const *more, unsigned int timeout)
+{
+  g_autoptr (GPtrArray) addresses = collect_addresses ();
+
+  for (const char *const *address = more; address != NULL && *address != NULL; address++)
+    add_once (addresses, *address);
+  return inventory_take ((const char *const *)addresses->pdata, timeout);
+}

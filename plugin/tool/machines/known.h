@@ -1,0 +1,33 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The machines that this host knows (Q8): those in its list, and those that the configurations of
+ * its mirrors name.  These functions exit with a message if they fail.
+ */
+
+#ifndef DMIO_TOOL_MACHINES_KNOWN_H
+#define DMIO_TOOL_MACHINES_KNOWN_H
+
+#include "cluster/inventory.h"
+
+struct known_machine {
+  char *address;
+  char *id; /* NULL: its leg server has told none */
+};
+
+/* The list, as an array of struct known_machine that frees them.  Changes take effect with
+ * known_write.
+ */
+extern GPtrArray *known_read (void);
+extern void known_append (GPtrArray *list, const char *address, const char *id);
+extern void known_write (const GPtrArray *list);
+
+/* The addresses of all known machines, each once, to be freed with g_strfreev. */
+extern char **known_addresses (void);
+
+/* Of all known machines, and of those at the addresses MORE, which may be NULL. */
+extern struct inventory *known_inventory (const char *const *more, unsigned int timeout);
+
+#endif /* DMIO_TOOL_MACHINES_KNOWN_H */
