@@ -189,10 +189,12 @@ plugin_tests = \
 	names/test-create.sh \
 	names/test-clones.sh \
 	names/test-twin-disks.sh \
+	names/test-create-from-disk.sh \
 	names/test-create-from-leg.sh \
 	names/test-create-killed.sh \
 	names/test-plans.sh \
 	names/test-create-disks.sh \
+	names/test-create-from-disk.sh \
 	names/test-many.sh \
 	names/test-named.sh \
 	names/test-user.sh \
