@@ -407,6 +407,8 @@ libdmio_volume_la_SOURCES = \
 	volume/events.h \
 	volume/health-events.c \
 	volume/no-log.c \
+	volume/quorum.c \
+	volume/reach.c \
 	volume/reader.c \
 	volume/reconfigure-log.c \
 	volume/reconfigure.c \

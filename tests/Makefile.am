@@ -176,6 +176,7 @@ plugin_tests = \
 	names/test-cluster-moves.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
+	names/test-cluster-quorum.sh \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \
 	names/test-hung-kill.sh \
@@ -366,6 +367,7 @@ long_tests += \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
 	names/test-cluster-many.sh \
+	names/test-cluster-quorum.sh \
 	nbd/test-far-compare.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \

@@ -148,6 +148,13 @@ groups:
           summary: A spare of the mirror {{ or $labels.mirror $labels.instance }} cannot be used.
           description: "'dmioctl status' says why."
 
+      - alert: DmioNoTakeover
+        expr: dmio_problem{cause="no-takeover"}
+        for: 1m
+        annotations:
+          summary: No other host could take over the mirror {{ or $labels.mirror $labels.instance }}.
+          description: "'dmioctl status' says why."
+
       - alert: DmioStateUnwritable
         expr: dmio_problem{cause="state-unwritable"}
         annotations:

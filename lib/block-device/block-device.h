@@ -161,6 +161,8 @@ struct bdev_ops {
   int (*set_mark) (struct block_device *bdev, struct replica_mark mark);
   /* Optional.  See bdev_welcome. */
   void (*welcome) (struct block_device *bdev, bool overwrite);
+  /* Needed if leg_server is set.  See bdev_try_connection. */
+  void (*try_connection) (struct block_device *bdev);
 
   /* Optional.  See bdev_open_beside. */
   struct block_device *(*open_beside) (struct block_device *bdev, const char *suffix);
@@ -253,6 +255,7 @@ struct block_device {
   bool has_met_other;           /* atomic: see bdev_has_met_other */
   bool has_met_member;          /* atomic, with that: it has the label of another member of this mirror */
   bool outbid;                  /* atomic: see bdev_is_outbid */
+  bool cannot_connect;          /* atomic: the last try to make a further connection to its leg server has failed */
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
                                  * see sparse-zero.c */
@@ -371,6 +374,32 @@ bdev_is_on_server (const struct block_device *bdev)
 {
   bdev = bdev_whole (bdev);
   return bdev->late != 0 || bdev->leg_server != NULL;
+}
+
+/* Could a host that takes over use the device? */
+enum bdev_reach {
+  BDEV_LOCAL,
+  BDEV_UNFENCED,                /* its server knows no terms, which rules a takeover out */
+  BDEV_CLOSED,                  /* its leg server has not taken the last new connection */
+  BDEV_SHARED,
+};
+
+static inline enum bdev_reach
+bdev_reach (const struct block_device *bdev)
+{
+  bdev = bdev_whole (bdev);
+  if (bdev->leg_server == NULL)
+    return bdev->late != 0 ? BDEV_UNFENCED : BDEV_LOCAL;
+  return __atomic_load_n (&bdev->cannot_connect, __ATOMIC_RELAXED) ? BDEV_CLOSED : BDEV_SHARED;
+}
+
+/* Bring that up to date, by a connection that claims nothing.  Waits for the server. */
+static inline void
+bdev_try_connection (struct block_device *bdev)
+{
+  bdev = bdev_whole (bdev);
+  if (bdev->ops != NULL && bdev->ops->try_connection != NULL && bdev->leg_server != NULL)
+    bdev->ops->try_connection (bdev);
 }
 
 static inline bool

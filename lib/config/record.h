@@ -24,6 +24,9 @@
 #define RECORD_DUPLICATE_ID "twin"
 /* In bytes: the largest that any labelled disk of the volume has had (L10). */
 #define RECORD_SECTOR_SIZE "sector-size"
+/* Only legs on leg servers count for the quorum (Q10). */
+#define RECORD_COUNTED "counted"
+#define RECORD_COUNTED_SERVERS "leg-servers"
 /* From 'dmioctl create' until the first start: so the volume has never been served. */
 #define RECORD_CREATE "create"
 #define RECORD_CREATE_BEGUN "begun"

@@ -283,6 +283,7 @@ struct dm_log_copy_status {
   uint64_t oldest_request;      /* nsec for which one has been under way on its device, at least */
   bool cannot_flush;            /* see bdev_cannot_flush */
   bool old_server;              /* see bdev_is_on_old_server */
+  enum bdev_reach reach;
   bool held_open;               /* dm_log_release has left it open: see bdev_is_locked_out */
 };
 /* The status of copy I of all copies, from 0.  False if there are no more. */
@@ -399,6 +400,14 @@ extern bool dm_log_is_cut_off (struct dm_log *log);
  */
 extern void dm_log_set_quorum (struct dm_log *log, unsigned int quorum);
 extern unsigned int dm_log_quorum (struct dm_log *log);
+
+/* From now on a leg counts for the quorum only if COUNTS, a pure function, is true of its identity (Q10).
+ * dm_log_counted returns those of LEGS that count.
+ */
+extern void dm_log_count_only (struct dm_log *log, bool (*counts) (const char *identity));
+extern unsigned long dm_log_counted (struct dm_log *log, unsigned long legs);
+/* How many of LEGS count when all replacements have ended. */
+extern unsigned int dm_log_count_lasting (struct dm_log *log, unsigned long legs);
 
 /* True if there is a majority log, and fewer legs are in sync than that.  Then nothing may be acknowledged, and no
  * chunk becomes clean.  dm_log_kept: the legs that were dropped, but are still recorded as in sync for that reason.

@@ -143,6 +143,7 @@ struct dm_log {
   uint64_t last_sign;           /* see dm_log_last_sign */
   uint64_t old_lease_ends;      /* clock_now: see dm_log_old_lease_ends */
   unsigned int quorum;          /* see dm_log_set_quorum */
+  bool (*counts) (const char *identity); /* atomic: see dm_log_count_only; or NULL */
   struct term term;             /* for new superblocks; an old one that is given to another copy keeps its own */
   bool vouched;                 /* see dm_log_is_vouched */
 

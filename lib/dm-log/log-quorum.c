@@ -25,6 +25,15 @@ with_state (const struct dm_log *log, enum dm_log_state state)
   return legs;
 }
 
+static unsigned long
+counted (const struct dm_log *log, unsigned long legs)
+{
+  for (unsigned int i = 0; log->counts != NULL && i < log->num_legs; i++)
+    if (legs & 1UL << i && !log->counts (log->legs[i].names.identity))
+      legs &= ~(1UL << i);
+  return legs;
+}
+
 /* A leg and the one that replaces it count as one. */
 static unsigned int
 count (const struct dm_log *log, unsigned long legs)
@@ -39,6 +48,7 @@ count (const struct dm_log *log, unsigned long legs)
   return n;
 }
 
+/* A spare that replaces one of three machines does not lower the quorum to one. */
 static unsigned int
 quorum_of (const struct dm_log *log)
 {
@@ -49,14 +59,15 @@ quorum_of (const struct dm_log *log)
   for (unsigned int i = 0; i < log->num_legs; i++)
     proved |= log->legs[i].info.is_new ? 0 : 1UL << i;
 
-  const unsigned int n = count (log, proved & ~log->vacant);
-  return n >= 3 ? n / 2 + 1 : 1;
+  proved &= ~log->vacant;
+  return count (log, proved) >= 3 ? count (log, counted (log, proved)) / 2 + 1 : 1;
 }
 
 bool
 log_is_short (const struct dm_log *log)
 {
-  return log->voters != 0 && count (log, with_state (log, DM_LOG_IN_SYNC)) < quorum_of (log);
+  return log->voters != 0 &&
+         count (log, counted (log, with_state (log, DM_LOG_IN_SYNC))) < quorum_of (log);
 }
 
 unsigned long
@@ -82,11 +93,45 @@ dm_log_quorum (struct dm_log *log)
   return quorum;
 }
 
+void
+dm_log_count_only (struct dm_log *log, bool (*counts) (const char *identity))
+{
+  pthread_mutex_lock (&log->lock);
+  __atomic_store_n (&log->counts, counts, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&log->lock);
+}
+
+unsigned long
+dm_log_counted (struct dm_log *log, unsigned long legs)
+{
+  if (__atomic_load_n (&log->counts, __ATOMIC_RELAXED) == NULL)
+    return legs;
+  pthread_mutex_lock (&log->lock);
+  legs = counted (log, legs);
+  pthread_mutex_unlock (&log->lock);
+  return legs;
+}
+
+unsigned int
+dm_log_count_lasting (struct dm_log *log, unsigned long legs)
+{
+  unsigned long replaced = 0;
+
+  pthread_mutex_lock (&log->lock);
+  legs &= log_all_legs (log) & ~log->vacant;
+  for (unsigned int i = 0; i < log->num_legs; i++)
+    if (legs & 1UL << i && log->legs[i].info.replaces >= 0)
+      replaced |= 1UL << log->legs[i].info.replaces;
+  legs = counted (log, legs & ~replaced);
+  pthread_mutex_unlock (&log->lock);
+  return __builtin_popcountl (legs);
+}
+
 bool
 dm_log_can_spare (struct dm_log *log, unsigned int leg)
 {
   pthread_mutex_lock (&log->lock);
-  const unsigned long in_sync = with_state (log, DM_LOG_IN_SYNC), gone = 1UL << leg;
+  const unsigned long in_sync = counted (log, with_state (log, DM_LOG_IN_SYNC)), gone = 1UL << leg;
   const bool can =
     log->voters == 0 || !(in_sync & gone) || count (log, in_sync & ~gone) >= quorum_of (log);
   pthread_mutex_unlock (&log->lock);

@@ -191,7 +191,8 @@ can_be_spared (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg
                    "region '%s' must be recovered when it has moved, and recovery is paused; use "
                    "'dmioctl resume' first",
                    name);
-  return !(usable & bit) || COUNT (usable) != mirror_quorum (m) || to->verdict.is_same ||
+  return mirror_count (m, usable & bit) == 0 || mirror_count (m, usable) != mirror_quorum (m) ||
+         to->verdict.is_same ||
          REFUSE (error,
                  "region '%s' is needed for quorum=, so writes would fail until all of '%s' has "
                  "been compared; use 'dmioctl replace', which keeps it in use, or 'dmioctl fail' "

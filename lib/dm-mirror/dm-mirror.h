@@ -311,6 +311,7 @@ struct dm_mirror_leg_status {
   bool cannot_flush;            /* it is used, and its server has neither flush nor FUA */
   bool on_server;               /* then its requests time out by themselves, and may queue for long (P1) */
   bool old_server;              /* see bdev_is_on_old_server */
+  enum bdev_reach reach;        /* BDEV_LOCAL if it was never opened */
   struct bdev_space space;      /* as it was seen last */
   bool is_low, was_full;        /* that is little; a write has found no room there lately */
   char *why_not_replaced;       /* NULL, or why it stays although its successor is in sync */
@@ -370,6 +371,7 @@ extern void dm_mirror_set_unopened_copies (struct dm_mirror *mirror, unsigned in
 struct dm_mirror_slots {
   unsigned long in_sync;
   unsigned long used;           /* in sync, or recovering */
+  unsigned long answering;      /* used, and not away */
   unsigned long missing;
   unsigned long by_user;        /* see struct dm_mirror_leg_status */
   unsigned long current_at_start; /* in sync by their metadata, whatever samples showed */

@@ -94,6 +94,13 @@ mirror_quorum (const struct dm_mirror *m)
   return m->has_majority ? dm_log_quorum (m->log) : m->quorum;
 }
 
+/* How many of LEGS count for it (Q10). */
+static inline unsigned int
+mirror_count (const struct dm_mirror *m, unsigned long legs)
+{
+  return COUNT (m->has_majority ? dm_log_counted (m->log, legs) : legs);
+}
+
 static inline uint64_t
 mirror_chunks (const struct dm_mirror *m)
 {

@@ -45,6 +45,7 @@ static const struct {
   [HEALTH_DAMAGE_UNDECIDED] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
   [HEALTH_DAMAGE_UNREADABLE] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
   [HEALTH_DAMAGE_LOST] = { NOTICE_DAMAGE_LISTED, NO_EVENT, HERE },
+  [HEALTH_NO_TAKEOVER] = { NOTICE_NO_TAKEOVER, NOTICE_TAKEOVER_POSSIBLE, HERE },
   [HEALTH_LABEL_DAMAGED] = { NOTICE_LABEL_DAMAGED, NO_EVENT, HERE },
   [HEALTH_SPARE_UNUSABLE] = { NOTICE_SPARE_UNUSABLE, NOTICE_SPARE_USABLE, HERE },
   [HEALTH_STATE_UNWRITABLE] = { NOTICE_STATE_UNWRITABLE, NOTICE_STATE_WRITTEN, HERE_UNLOGGED },
@@ -133,6 +134,8 @@ describe_end (const struct dm_mirror_status *status, const struct health_problem
   if (problem->cause == HEALTH_SPACE_LOW)
     return g_strdup_printf ("region %d (%s) is not short of space any more", problem->leg,
                             problem->name);
+  if (problem->cause == HEALTH_NO_TAKEOVER)
+    return status->refusing == NULL ? g_strdup ("another host could take over again") : NULL;
   if (problem->cause == HEALTH_SPARE_UNUSABLE)
     return g_strdup ("no spare is unusable any more");
   if (problem->cause == HEALTH_STATE_UNWRITABLE)
@@ -203,6 +206,7 @@ check_health (void *context)
   if (status.damage_version != h->damage_version)
     scrub_damage_changed (h->v->scrub);
   h->damage_version = status.damage_version;
+  reach_review (h->v->reach, &status);
   health_clear (&h->last);
   h->last = now;
   dm_mirror_status_clear (&status);

@@ -9,7 +9,6 @@
 
 #include <config.h>
 
-#include <inttypes.h>
 #include <errno.h>
 #include <string.h>
 
@@ -105,7 +104,8 @@ volume_leg_fail (struct volume *v, struct volume_change *c, char **error)
 {
   const int slot = begin (v, c, error);
 
-  return volume_end_change (v, slot >= 0 && legs_fail (v->legs, slot, error));
+  return volume_end_change (v, slot >= 0 && quorum_may_fail (v, slot, error) &&
+                                 legs_fail (v->legs, slot, error));
 }
 
 /* False if the leg or region that TEXT means hangs: inspecting it might never end (P2). */
@@ -142,6 +142,7 @@ follow_leg (struct volume *v, int slot, struct command_context *cmd)
   log_files_pair (v->log);
   registry_update (v->registry);
   returns_review (v->returns);
+  quorum_remark_on_leg (v, slot, cmd);
   return true;
 }
 
@@ -291,7 +292,9 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
 
   cluster_parse (v->cluster, text, &machine);
   if (machine.log == NULL || legs_find_slot (v->legs, text) >= 0)
-    return answers (v, text, error) && add (v, text, replaces, c, error);
+    return answers (v, text, error) &&
+           (legs_find_slot (v->legs, text) >= 0 || quorum_expect_stranger (v, error)) &&
+           add (v, text, replaces, c, error);
   if (machine.leg == NULL && replaces != NULL)
     return refuse (error, "a witness has no data, so it cannot replace a leg; add it, and remove "
                           "the leg");
@@ -336,50 +339,6 @@ pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, cha
   struct command_context nobody = { .remarks = NULL };
 
   return cluster_pass_vote (v->cluster, from, to, cmd != NULL ? cmd : &nobody, error);
-}
-
-/* The number of legs after all replaces have ended, not counting SLOT, which may be -1. */
-static unsigned int
-count_lasting_legs (struct volume *v, int slot)
-{
-  struct dm_log_leg leg;
-  unsigned int n = 0;
-
-  for (unsigned int i = 0; dm_log_next_leg (v->log, &i, &leg); i++) {
-    const int next = dm_mirror_find_replacement (v->mirror, i);
-
-    n += (int)i != slot && (next < 0 || next == slot);
-  }
-  return n;
-}
-
-static uint64_t
-quorum_in (const char *record)
-{
-  g_autofree char *quorum = record_get (record, "quorum");
-
-  return quorum != NULL ? g_ascii_strtoull (quorum, NULL, 10) : 0;
-}
-
-/* False if writes would wait without the leg in SLOT, now or after the next start. */
-static bool
-leaves_quorum (struct volume *v, unsigned int slot, char **error)
-{
-  g_autofree char *record = dm_log_record (v->log);
-  const unsigned int left = count_lasting_legs (v, (int)slot);
-
-  if (!dm_log_can_spare (v->log, slot))
-    return refuse (
-      error,
-      "region '%s' is needed for quorum=%u; use 'dmioctl replace', or bring another leg "
-      "into sync first",
-      dm_mirror_leg_id (v->mirror, slot), dm_log_quorum (v->log));
-  return left == 0 || quorum_in (record) <= left ||
-         refuse (error,
-                 "region '%s' is needed for quorum=%" PRIu64
-                 ", which the log has recorded; use 'dmioctl "
-                 "replace', or first 'dmioctl set quorum=%u'",
-                 dm_mirror_leg_id (v->mirror, slot), quorum_in (record), left);
 }
 
 /* Report if a command has lowered the quorum to one leg (Q2). */
@@ -450,7 +409,7 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
-  if (slot < 0 || !leaves_quorum (v, slot, error) || !remove_slot (v, slot, &c->cmd, error))
+  if (slot < 0 || !quorum_may_remove (v, slot, error) || !remove_slot (v, slot, &c->cmd, error))
     return volume_end_change (v, false);
   remark_on_quorum (v, quorum, &c->cmd);
   damage = g_new (struct damage_list, 1);
@@ -532,8 +491,9 @@ volume_leg_move (struct volume *v, struct volume_change *c, char **error)
 
   if (slot >= 0)
     free_slots (v);
-  return volume_end_change (
-    v, slot >= 0 && follow_leg (v, legs_move (v->legs, slot, location, error), &c->cmd));
+  return volume_end_change (v,
+                            slot >= 0 && quorum_expect_stranger (v, error) &&
+                              follow_leg (v, legs_move (v->legs, slot, location, error), &c->cmd));
 }
 
 bool
@@ -620,11 +580,8 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
   if (!params_change_record (&record, c->what, error))
     g_clear_pointer (&record, g_free);
   if (record != NULL && g_ascii_strncasecmp (c->what, "quorum=", strlen ("quorum=")) == 0 &&
-      quorum_in (record) > count_lasting_legs (v, -1)) {
-    refuse (error, "%s: there are only %u legs, so no write could succeed", c->what,
-            count_lasting_legs (v, -1));
+      !quorum_may_record (v, record, error))
     g_clear_pointer (&record, g_free);
-  }
   if (!registry_end (v->registry, record, error) || *error != NULL)
     return false;
   g_autofree char *key = g_ascii_strdown (c->what, (gssize)strcspn (c->what, "="));

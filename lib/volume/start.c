@@ -520,6 +520,7 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
   if (v->log != NULL) {
     v->sums = options.sums = log_files_attach (
       v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
+    quorum_follow_record (v);
     options.labelled = find_labelled (v);
     options.block_size = registry_note_members (v->registry);
     options.integrity = (p->integrity == INTEGRITY_ON && !p->readonly) ||
@@ -662,6 +663,9 @@ finish (struct volume *v, const struct findings *found)
   if (v->log != NULL && dm_log_voters (v->log) != 0 && dm_log_quorum (v->log) == 1 &&
       !v->params.readonly)
     owner_message (&v->owner, VOLUME_QUORUM_OF_ONE);
+  for (unsigned int i = 0;
+       v->log != NULL && !v->params.readonly && i < dm_mirror_num_legs (v->mirror); i++)
+    quorum_remark_on_leg (v, i, NULL);
 }
 
 static bool

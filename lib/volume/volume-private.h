@@ -51,6 +51,7 @@ struct volume {
   bool ends_replace;    /* atomic: a thread is completing or cancelling a replace */
   struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
+  struct reach *reach;     /* likewise, with a majority log */
   struct backups *backups; /* likewise, if there is a log */
 };
 
@@ -104,6 +105,30 @@ extern void apply_close_unclaimed (const struct application *a, struct volume *v
 
 /* Unless the volume HAS_STARTED, remove new files, and close the disks to undo disk labels. */
 extern void apply_end (struct application *a, struct volume *v, bool has_started);
+
+/* quorum.c: Which legs count for the quorum (Q10).  All need a log. */
+
+/* Before the mirror is made. */
+extern void quorum_follow_record (struct volume *v);
+/* Before a leg that may not be on a leg server is added or moved to. */
+extern bool quorum_expect_stranger (struct volume *v, char **error);
+/* Tell the user if other hosts cannot use the leg in SLOT.  CMD may be NULL. */
+extern void quorum_remark_on_leg (struct volume *v, unsigned int slot, struct command_context *cmd);
+/* False if writes would wait, now or on the next server.  The mirror itself checks whether it can
+ * fail a leg now.  RECORD has a new quorum=.
+ */
+extern bool quorum_may_fail (struct volume *v, unsigned int slot, char **error);
+extern bool quorum_may_remove (struct volume *v, unsigned int slot, char **error);
+extern bool quorum_may_record (struct volume *v, const char *record, char **error);
+
+/* reach.c: Finds out whether leg servers take new connections: see bdev_reach. */
+
+/* NULL unless the volume is writable and has a majority log.  R may be NULL but in reach_free. */
+extern struct reach *reach_new (struct volume *v);
+/* For the watcher of the mirror. */
+extern void reach_review (struct reach *r, const struct dm_mirror_status *status);
+extern void reach_stop (struct reach *r);
+extern void reach_free (struct reach *r);
 
 /* health-events.c: Turns changes of the mirror's health into events (H1), and has the scrub save a
  * list of damage that has changed.

@@ -91,6 +91,7 @@ volume_start_jobs (struct volume *v, char **error)
   int r;
 
   v->scrub = scrub_new (v->mirror, v->log, v->labels, v->scheduler, &v->owner);
+  v->reach = reach_new (v);
   v->health = health_events_new (v, timeout);
   if (v->log != NULL)
     v->backups = backups_new (v);
@@ -153,6 +154,7 @@ volume_free (struct volume *v)
   spares_stop (v->spares);
   returns_stop (v->returns);
   cluster_stop (v->cluster);
+  reach_stop (v->reach);
   closing_stop (v->closing);
   g_clear_pointer (&v->run, run_free);
   claim_stop (v->claim);
@@ -161,6 +163,7 @@ volume_free (struct volume *v)
   dm_sum_free (v->sums);
   registry_stop (v->registry);
   dm_log_free (v->log);
+  g_clear_pointer (&v->reach, reach_free);
   g_clear_pointer (&v->closing, closing_free);
   g_clear_pointer (&v->spares, spares_free);
   g_clear_pointer (&v->returns, returns_free);

@@ -432,9 +432,9 @@ restart
 shows spare-unusable
 stop_server
 
-# The table has every cause, and each was seen; disks/test-labels.sh has the one that needs a disk, and
-# names/test-device.sh those that need a mirror with a name.
-for cause in label-damaged device-failed device-misused state-unwritable; do
+# The table has every cause, and each was seen; disks/test-labels.sh has the one that needs a disk,
+# names/test-device.sh those that need a mirror with a name, and names/test-cluster-quorum.sh that of machines.
+for cause in no-takeover label-damaged device-failed device-misused state-unwritable; do
   seen[$cause]=yes
   grep -F "cause=\"$cause\"" "$rules"
 done

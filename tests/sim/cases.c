@@ -869,6 +869,25 @@ torn_label_refuses_no_start (void)
   history_finish ();
 }
 
+/* The write needs the log first, and then the leg beside it (Q8). */
+static void
+hung_machine_costs_one_timeout (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .faults = FAULTS_HANGS, .legs = 3 });
+  wait_until_whole ();
+  sim_sleep (pick (60000, 63000) * MSEC);
+
+  const uint64_t begun = sim_now, timeout = world.timeout * SECOND;
+
+  MEMBER (1)->drive->fault.hangs_until = begun + 3 * timeout;
+  MEMBER (1)->may_be_rewritten = true;
+  status_doubt (MEMBER (1), begun + 3 * timeout);
+  write_and_flush (FAR);
+  if (sim_now - begun > timeout * 3 / 2)
+    sim_fail ("a write waits %f s with timeout=%u", (sim_now - begun) / 1e9, world.timeout);
+  history_finish ();
+}
+
 /* It is found under the kernel's name while the request that hangs keeps its link in use. */
 /* The mirror may find it under its other name, while the link still leads to it. */
 static void
@@ -1912,6 +1931,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (checksum_of_a_sample_decides_after_an_outage),
   CASE (blank_witness_of_idle_mirror_is_renewed),
   CASE (torn_label_refuses_no_start),
+  CASE (hung_machine_costs_one_timeout),
   CASE (hung_disk_keeps_its_log),
   CASE (hung_disk_gets_its_log),
   CASE (log_without_a_leg_is_found),

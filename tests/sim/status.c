@@ -334,6 +334,22 @@ status_describe (struct server *s)
   return health_describe (&health, true);
 }
 
+bool
+status_rules_out_takeover (struct server *s)
+{
+  struct dm_mirror_status status;
+  struct health health;
+  bool does = false;
+
+  dm_mirror_get_status (volume_mirror (s->volume), &status);
+  health_assess (&status, &health);
+  for (unsigned int i = 0; i < health.problems->len; i++)
+    does |= health_problem (&health, i)->cause == HEALTH_NO_TAKEOVER;
+  health_clear (&health);
+  dm_mirror_status_clear (&status);
+  return does;
+}
+
 int
 status_find_stray_leg (struct server *s)
 {

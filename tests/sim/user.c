@@ -605,6 +605,17 @@ give_up_forked_logs (struct server *s)
     }
 }
 
+/* An idle server finds out within minutes that new connections can be made again. */
+static void
+expect_takeover (struct server *s)
+{
+  for (unsigned int minutes = 0; status_rules_out_takeover (s); minutes++) {
+    if (minutes == 6)
+      sim_fail ("all is whole, and health says that no other host could take over (H4)");
+    sim_sleep (60 * SECOND);
+  }
+}
+
 void
 user_mend (struct server *s, void *is_done)
 {
@@ -646,6 +657,7 @@ user_mend (struct server *s, void *is_done)
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   oracle_scrubbed (damage, dm_log_volume (volume_log (s->volume)) / BLOCK_SECTORS);
   oracle_sums_mended ();
+  expect_takeover (s);
   status_look (s);
 }
 

@@ -329,6 +329,7 @@ extern bool status_look (struct server *s);
 
 /* Likewise: why it would not; and whether a leg waits for the user. */
 extern char *status_describe (struct server *s);
+extern bool status_rules_out_takeover (struct server *s);
 extern bool status_has_leg_to_add (struct server *s);
 extern bool status_waits_for_user (struct server *s, const struct member *m);
 

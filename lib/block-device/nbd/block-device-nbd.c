@@ -172,6 +172,29 @@ has_to_run (const struct nbdev *nbd)
   return !nbd->stop || nbd->probing != 0;
 }
 
+/* True if LEG and LOG, which come from nbdev_export_of_uri, are the exports of one replica. */
+static bool
+are_of_one_replica (const char *leg, const char *log)
+{
+  const size_t n = strlen (leg) - strlen (REPLICA_LEG);
+
+  return g_str_has_suffix (leg, REPLICA_LEG) && strncmp (leg, log, n) == 0 && strcmp (log + n, REPLICA_LOG) == 0;
+}
+
+/* A machine hangs as a whole (Q8), so the other export of the replica does not get a whole timeout of its own. */
+static void
+hurry_neighbour (const struct nbdev *nbd)
+{
+  pthread_mutex_lock (&open_lock);
+  for (struct nbdev *other = open_nbds; other != NULL; other = other->next_open)
+    if (are_of_one_replica (nbd->export_name, other->export_name) ||
+        are_of_one_replica (other->export_name, nbd->export_name)) {
+      __atomic_store_n (&other->hurried_until, clock_now () + nbd->timeout * NSEC_PER_SEC, __ATOMIC_RELAXED);
+      wake (other);
+    }
+  pthread_mutex_unlock (&open_lock);
+}
+
 /* Do what is due.  True if it is time to poll, which is then prepared.
  *
  * This can end the last probe, when the wake-up for stop has been read already.  So has_to_run is
@@ -188,6 +211,9 @@ do_round (struct nbdev *nbd)
   if (nbd->waiting != NULL)
     nbdev_run_waiting (nbd);
   nbdev_keep_time (nbd);
+  if (nbd->was_late)
+    hurry_neighbour (nbd);
+  nbd->was_late = false;
   return nbd->ended.first == NULL && !nbd->broken && !nbd->leaving && has_to_run (nbd) && prepare_poll (nbd);
 }
 
@@ -650,6 +676,7 @@ static const struct bdev_ops ops = {
   .locked_out = nbdev_locked_out,
   .reopen = nbdev_reopen,
   .welcome = nbdev_welcome,
+  .try_connection = nbdev_try_connection,
   .revive = nbdev_revive,
   .flush_again = nbdev_flush_again,
   .extents = nbdev_extents,

@@ -63,6 +63,7 @@ nbdev_take_abilities (struct nbdev *nbd)
   __atomic_store_n (&bdev->term_count, nbd->connections.export.report.term.count, __ATOMIC_RELAXED);
   nbd->term_number = nbd->connections.export.report.term.number;
   __atomic_store_n (&bdev->outbid, false, __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->cannot_connect, false, __ATOMIC_RELAXED);
   nbdev_take_replica (nbd);
 
   cannot_flush = writable && !can->flush && !can->fua;

@@ -128,6 +128,7 @@ struct nbdev {
                                  * export.can is of the last connections, and lock owns it */
   const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
   uint32_t cache;               /* atomic: see bdev_cache_id */
+  uint64_t hurried_until;       /* atomic: clock_now; until then its commands get less time (Q8) */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
 
   pthread_mutex_t inbox_lock;   /* owns the next three */
@@ -150,6 +151,7 @@ struct nbdev {
   bool gathers;                 /* nbdev_start is sending over TLS: see nbdev_uncork */
   unsigned int corked;          /* bit set of the connections that it has corked */
   bool readable;                /* the last poll found something to read */
+  bool was_late;                /* a command has had its whole timeout, and the neighbour is not hurried yet */
   uint64_t overdue_since;       /* clock_now when a command was first found late; or 0 */
 
   struct nbdev_connections connections; /* n is 0: not connected */
@@ -183,7 +185,6 @@ struct nbdev {
   struct nbdev_attempt *attempt; /* to connect again; or NULL */
   uint64_t delay, attempt_at;   /* nsec between attempts; clock_now of the next one */
   char *last_error;             /* why attempts fail, as last logged; or NULL */
-  bool cannot_mark;             /* atomic: the last nbdev_set_mark could not connect */
   struct ratelimit *lines;      /* about lost and new connections, in the log */
 
   bool failed;                  /* all I/O fails until the device is revived, */
@@ -364,6 +365,9 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
 /* See bdev_space. */
 extern struct bdev_space nbdev_space (struct block_device *bdev);
+
+/* See bdev_try_connection. */
+extern void nbdev_try_connection (struct block_device *bdev);
 
 /* See bdev_set_mark.  Takes the lock. */
 extern int nbdev_set_mark (struct block_device *bdev, struct replica_mark mark);

@@ -54,6 +54,9 @@
 /* The short probation of new connections, see above. */
 #define SETTLE_NSEC NSEC_PER_SEC
 
+/* A command that is hurried gets this part of the timeout. */
+#define HURRY 5
+
 /* How long to go on reading answers after the deadline of a command, see is_overdue. */
 #define LATE_NSEC (NSEC_PER_SEC / 4)
 
@@ -364,10 +367,18 @@ nbdev_is_settled (const struct nbdev *nbd)
  * The clock
  */
 
+static bool
+is_hurried (const struct nbdev *nbd)
+{
+  return nbdev_silent_since (nbd) < __atomic_load_n (&nbd->hurried_until, __ATOMIC_RELAXED);
+}
+
 static uint64_t
 deadline_of (const struct nbdev *nbd)
 {
-  return nbd->flying.first != NULL ? nbdev_silent_since (nbd) + nbd->timeout * NSEC_PER_SEC : UINT64_MAX;
+  if (nbd->flying.first == NULL)
+    return UINT64_MAX;
+  return nbdev_silent_since (nbd) + nbd->timeout * NSEC_PER_SEC / (is_hurried (nbd) ? HURRY : 1);
 }
 
 /* True if a command was not answered in time.  If this process was stopped for a
@@ -397,8 +408,9 @@ nbdev_keep_time (struct nbdev *nbd)
 
   ratelimit_tick (nbd->lines, now);
   if (is_overdue (nbd, now)) {
-    why = g_strdup_printf ("the server does not answer a command within %u "
-                           "seconds", nbd->timeout);
+    nbd->was_late = !is_hurried (nbd);
+    why = g_strdup_printf ("the server does not answer a command within %u seconds%s", nbd->timeout,
+                           is_hurried (nbd) ? ", here or in the other export of the replica" : "");
     give_up (nbd, true, why);
   }
   nbdev_disconnect_look (&nbd->disconnect);

@@ -99,6 +99,29 @@ await_beside (const struct nbdev *nbd, struct nbdev_attempt *attempt, struct nbd
   return nbdev_attempt_end (attempt, connections, error);
 }
 
+/* ERROR is NULL if one was made. */
+static void
+note_connection (struct block_device *bdev, const char *error)
+{
+  if (!__atomic_exchange_n (&bdev->cannot_connect, error != NULL, __ATOMIC_RELAXED) && error != NULL)
+    g_warning ("%s: no new connection can be made (%s), so chunks stay dirty until one can", bdev->name, error);
+}
+
+void
+nbdev_try_connection (struct block_device *bdev)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+  struct nbdev_connections connections;
+  g_autofree char *error = NULL;
+
+  if (bdev_is_away (bdev))
+    return;
+  if (await_beside (nbd, nbdev_begin_attempt (nbd, NULL), &connections, &error) == 0)
+    nbdev_connections_close (&connections);
+  if (!bdev_is_away (bdev))
+    note_connection (bdev, error);
+}
+
 /* By a connection of its own. */
 int
 nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)
@@ -121,8 +144,7 @@ nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)
   err = await_beside (nbd, attempt, &connections, &error);
   if (err != 0 && bdev_is_away (bdev))
     return -ENOTCONN;
-  if (!__atomic_exchange_n (&nbd->cannot_mark, err != 0, __ATOMIC_RELAXED) && err != 0)
-    g_warning ("%s: no new connection can be made (%s), so chunks stay dirty until one can", bdev->name, error);
+  note_connection (bdev, error);
   if (err != 0)
     return -err;
   nbdev_connections_close (&connections);

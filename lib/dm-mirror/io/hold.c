@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "dm-mirror/io/io-private.h"
+#include "dm-mirror/repair/scan.h"
 
 static bool
 can_write (struct dm_mirror *m)
@@ -19,7 +20,7 @@ can_write (struct dm_mirror *m)
   if (dm_sum_is_on (m->sums))
     dm_sum_get_status (m->sums, &sums);
   return !sums.refusing && dm_log_may_read (m->log, 0, 0) && !dm_log_is_short (m->log) &&
-         COUNT (legs) >= mirror_quorum (m);
+         mirror_count (m, legs) >= mirror_quorum (m);
 }
 
 /* With readonly=yes no leg is ever resynced, so reads do not wait for a leg that is kept (Q2). */
@@ -81,10 +82,13 @@ has_failed_for_good (struct hold *h)
 static bool
 pause_once (struct hold *h)
 {
-  const struct dm_mirror *m = h->mirror;
+  struct dm_mirror *m = h->mirror;
+  const bool has_begun = scan_begin_wait (m);
+  const bool goes_on = !mirror_is_superseded (m) && m->options.pause (m->options.context);
 
+  scan_end_wait (m, has_begun);
   h->is_excused = true;
-  return !mirror_is_superseded (m) && m->options.pause (m->options.context);
+  return goes_on;
 }
 
 static void

@@ -135,7 +135,7 @@ regain_quorum (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   if (members_have_quorum (m, ~0UL, sector, count))
     return;
-  if (COUNT (members_in_sync (m)) >= mirror_quorum (m))
+  if (mirror_count (m, members_in_sync (m)) >= mirror_quorum (m))
     reconcile_rewrite (m);
   resync_await_quorum (m, sector, count);
 }

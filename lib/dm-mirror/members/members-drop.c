@@ -285,7 +285,8 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
   int r = l->state == DM_MIRROR_MISSING ? -ENODEV : l->state == DM_MIRROR_REMOVED ? -ENOENT : 0;
 
   if (m->has_majority && lasting && l->state == DM_MIRROR_IN_SYNC &&
-      COUNT (members_in_sync (m)) <= mirror_quorum (m))
+      mirror_count (m, 1UL << leg) != 0 &&
+      mirror_count (m, members_reachable (m) & ~(1UL << leg)) < mirror_quorum (m))
     r = -EDOM;
   if (members_is_last (m, leg))
     r = -EBUSY;

@@ -58,7 +58,7 @@ why_refusing (const struct dm_mirror *m)
     return "no copy of the checksums can be written";
   if (members_is_outage (m))
     return "no region in sync can be reached";
-  if (COUNT (legs & ~members_offline (m)) < mirror_quorum (m) || dm_log_is_short (m->log))
+  if (mirror_count (m, legs & ~members_offline (m)) < mirror_quorum (m) || dm_log_is_short (m->log))
     return "fewer regions can be relied on than quorum= wants";
   if (COUNT (legs & ~members_offline (m) & ~find_lapsed_disks (m, legs)) < mirror_quorum (m))
     return "the label of a disk that is needed cannot be written";
@@ -125,7 +125,7 @@ void
 members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, const char *fmt, ...)
 {
   const unsigned int in_sync = COUNT (members_in_sync (m)), all = COUNT (members_all (m));
-  const unsigned int usable = in_sync + COUNT (LOAD (m->members->partial));
+  const unsigned int usable = mirror_count (m, members_in_sync (m) | LOAD (m->members->partial));
   const char *meaning = "volume is degraded; writes since now are recorded";
   va_list args;
 
@@ -274,6 +274,7 @@ get_leg_status (const struct dm_mirror *m, unsigned int leg, struct dm_mirror_le
     .cannot_flush = written && bdev != NULL && bdev_cannot_flush (bdev),
     .on_server = bdev != NULL && bdev_is_on_server (bdev),
     .old_server = m->log != NULL && bdev != NULL && bdev_is_on_old_server (bdev),
+    .reach = bdev != NULL ? bdev_reach (bdev) : BDEV_LOCAL,
     .by_user = l->by_user,
     .stuck = l->stuck ||
              (l->state == DM_MIRROR_MISSING && !l->given && !(m->options.labelled & 1UL << leg)),
@@ -338,6 +339,7 @@ dm_mirror_get_slots (struct dm_mirror *m)
     s.missing |= state == DM_MIRROR_MISSING ? 1UL << i : 0;
     s.by_user |= ms->legs[i].by_user ? 1UL << i : 0;
   }
+  s.answering = s.used & ~members_offline (m);
   members_unlock (m);
   return s;
 }

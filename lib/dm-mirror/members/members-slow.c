@@ -48,7 +48,7 @@ members_drop_slow (struct dm_mirror *m, unsigned int leg, unsigned long quick, u
   const struct members *ms = members_lock (m);
   const unsigned long sound = quick & ~ms->in_doubt & ~members_suspect (m);
   const bool can = ms->in_sync & 1UL << leg && !ms->may_differ &&
-                   COUNT (find_stand_ins (m, leg, sound)) >= needed &&
+                   mirror_count (m, find_stand_ins (m, leg, sound)) >= needed &&
                    dm_log_can_spare (m->log, leg);
 
   if (can)
@@ -74,8 +74,8 @@ members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned long others
 
   const struct members *ms = members_lock (m);
   const bool is_used = members_written (m) & 1UL << leg;
-  const bool can =
-    !(ms->in_sync & 1UL << leg) || COUNT (find_stand_ins (m, leg, others)) >= mirror_quorum (m);
+  const bool can = !(ms->in_sync & 1UL << leg) ||
+                   mirror_count (m, find_stand_ins (m, leg, others)) >= mirror_quorum (m);
 
   if (can && is_used)
     members_set_failed (m, 1UL << leg, reason);

@@ -52,7 +52,7 @@ is_needed (const struct dm_mirror *m, unsigned int leg)
   const struct members *ms = m->members;
   const unsigned long others = ms->in_sync & ~(1UL << leg | ms->unflushed | members_offline (m));
 
-  return COUNT (others) < mirror_quorum (m) ||
+  return mirror_count (m, others) < mirror_quorum (m) ||
          (others & ~find_with_wrong_ranges (ms, DOUBTFUL_RANGES)) == 0 || ms->may_differ ||
          ms->recovering != 0 || (ms->in_doubt & others) != 0;
 }

@@ -219,7 +219,7 @@ members_have_quorum (const struct dm_mirror *m, unsigned long legs, sector_t sec
   legs &= members_readable (m, sector, count);
   legs &= ~members_unflushed (m);
   if (m->has_majority)
-    return COUNT (legs) >= mirror_quorum (m) && !dm_log_is_short (m->log);
+    return mirror_count (m, legs) >= mirror_quorum (m) && !dm_log_is_short (m->log);
   return m->quorum == 1 ? legs != 0 : COUNT (legs) >= m->quorum;
 }
 
@@ -412,7 +412,8 @@ members_expect_quorum (struct dm_mirror *m, unsigned long stuck, sector_t sector
 unsigned long
 members_needed_for_quorum (const struct dm_mirror *m)
 {
-  if (m->has_majority && dm_log_is_short (m->log))
+  if (m->has_majority &&
+      (dm_log_is_short (m->log) || mirror_count (m, members_reachable (m)) < mirror_quorum (m)))
     return members_recovering (m);
   return COUNT (members_in_sync (m)) < mirror_quorum (m) ? LOAD (m->members->partial) : 0;
 }

@@ -38,6 +38,7 @@ static const struct {
   [HEALTH_DAMAGE_UNDECIDED] = { "damage-undecided", HEALTH_CRITICAL, false },
   [HEALTH_DAMAGE_UNREADABLE] = { "damage-unreadable", HEALTH_CRITICAL, false },
   [HEALTH_DAMAGE_LOST] = { "damage-lost", HEALTH_CRITICAL, false },
+  [HEALTH_NO_TAKEOVER] = { "no-takeover", HEALTH_WARNING, false },
   [HEALTH_LABEL_DAMAGED] = { "label-damaged", HEALTH_WARNING, false },
   [HEALTH_SPARE_UNUSABLE] = { "spare-unusable", HEALTH_WARNING, false },
   [HEALTH_STATE_UNWRITABLE] = { "state-unwritable", HEALTH_WARNING, false },
@@ -317,6 +318,66 @@ assess_damage (struct health *health, const struct dm_mirror_status *status)
              "");
 }
 
+/*----------------------------------------------------------------------
+ * Other hosts (H4)
+ */
+
+/* The legs or voters that work, as another host would find them. */
+struct tally {
+  unsigned int shared;
+  const char *names[BDEV_SHARED + 1]; /* of one member of each kind */
+};
+
+static void
+tally (struct tally *t, enum bdev_reach reach, bool works, const char *name)
+{
+  t->shared += works && reach == BDEV_SHARED;
+  if (works || reach == BDEV_UNFENCED)
+    t->names[reach] = name != NULL ? name : "a member";
+}
+
+static bool
+rules_out_takeover (struct health *health, const struct tally *t, unsigned int needed)
+{
+  const enum bdev_reach cause = t->names[BDEV_UNFENCED] != NULL ? BDEV_UNFENCED :
+                                t->names[BDEV_CLOSED] != NULL   ? BDEV_CLOSED :
+                                                                  BDEV_LOCAL;
+  static const char *const texts[] = {
+    [BDEV_LOCAL] = "is on this host, and too few members are on leg servers",
+    [BDEV_UNFENCED] = "is on a server that knows no terms",
+    [BDEV_CLOSED] = "takes no new connection, as when the key has changed",
+  };
+
+  if (t->names[cause] == NULL || (cause != BDEV_UNFENCED && t->shared >= needed))
+    return false;
+  add (health, HEALTH_NO_TAKEOVER, the_volume, "no other host could take over: %s %s",
+       t->names[cause], texts[cause]);
+  return true;
+}
+
+/* Only a volume with a voter on a leg server is meant for that.  Members that are away are reported
+ * by themselves, and so is the lack of a majority.
+ */
+static void
+assess_takeover (struct health *health, const struct dm_mirror_status *status)
+{
+  struct tally voters = { 0 }, legs = { 0 };
+
+  for (const struct dm_log_copy_status *c = status->copies;
+       c < status->copies + status->log_copies_all; c++)
+    tally (&voters, c->reach, c->in_use && c->reachable, c->place);
+  for (const struct dm_mirror_leg_status *l = status->legs; l < status->legs + status->num_legs;
+       l++)
+    tally (&legs, l->reach, l->state == DM_MIRROR_IN_SYNC && !l->unreachable, l->name);
+  if ((voters.shared > 0 || voters.names[BDEV_CLOSED] != NULL) &&
+      !rules_out_takeover (health, &voters, status->log_voters / 2 + 1))
+    rules_out_takeover (health, &legs, status->quorum);
+}
+
+/*----------------------------------------------------------------------
+ * The whole
+ */
+
 static void
 assess_concerns (struct health *health, const struct dm_mirror_status *status)
 {
@@ -362,6 +423,8 @@ health_assess (const struct dm_mirror_status *status, struct health *health)
   if (status->integrity)
     assess_checksums (health, status);
   assess_damage (health, status);
+  if (status->log_voters != 0)
+    assess_takeover (health, status);
   assess_concerns (health, status);
 }
 

@@ -350,7 +350,7 @@ slow_legs_demand_probation (struct dm_mirror *m, unsigned int leg)
 bool
 slow_legs_get_probation (struct dm_mirror *m, unsigned int leg, struct probation_terms *probation)
 {
-  const unsigned int left = COUNT (members_reachable (m) & ~members_unflushed (m));
+  const unsigned int left = mirror_count (m, members_reachable (m) & ~members_unflushed (m));
   const bool has_quorum = left >= mirror_quorum (m) && !dm_log_is_short (m->log);
   const bool has_enough = left >= count_needed (m);
   struct timed_leg *l = &m->slow_legs->legs[leg];

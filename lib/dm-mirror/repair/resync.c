@@ -495,9 +495,11 @@ void
 resync_await_quorum (struct dm_mirror *m, sector_t sector, sector_t count)
 {
   while (members_expect_quorum (m, LOAD (m->resync->stuck_legs), sector, count)) {
+    const bool has_begun = scan_begin_wait (m);
     struct resync *r = lock (m);
 
     clock_wait (&r->changed, &r->lock, clock_now () + PAUSE_NSEC);
     unlock (m);
+    scan_end_wait (m, has_begun);
   }
 }

@@ -19,6 +19,7 @@ struct throttle {
   uint64_t limit;          /* bytes per second; 0: none */
   uint64_t next_at;        /* when the limit allows the next step */
   unsigned int interrupts; /* calls of scan_interrupt */
+  unsigned int waiters;    /* requests that wait for the resync (Q11) */
 };
 
 struct throttle *
@@ -58,10 +59,11 @@ scan_gives_way (struct dm_mirror *m)
 }
 
 /* Wait after a step that has run since BEGUN, and of which BYTES count for the limit.  INTERRUPTS
- * is the count from before the step.
+ * is the count from before the step.  Requests may be waiting for a step that IS_RESYNC.
  */
 static void
-wait_after_step (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts)
+wait_after_step (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned int interrupts,
+                 bool is_resync)
 {
   struct throttle *t = m->throttle;
   const uint64_t now = clock_now ();
@@ -71,20 +73,44 @@ wait_after_step (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned i
   uint64_t limit = t->limit, until = now;
   if (limit != 0 && bytes > 0)
     until = t->next_at = MAX (t->next_at, now) + (double)bytes * NSEC_PER_SEC / limit;
-  while (t->interrupts == interrupts && !jobs_are_stopping (m) &&
+  while (t->interrupts == interrupts && !jobs_are_stopping (m) && !(is_resync && t->waiters > 0) &&
          clock_now () < MAX (until, polite)) {
     clock_wait (&t->changed, &t->lock, MAX (until, polite));
     if (t->limit != limit)
       until = convert_rate (until, limit, t->limit);
     limit = t->limit;
   }
+  if (is_resync && t->waiters > 0)
+    t->next_at = now;
   pthread_mutex_unlock (&t->lock);
 }
 
 void
 scan_throttle (struct dm_mirror *m, uint64_t begun, uint64_t bytes)
 {
-  wait_after_step (m, begun, bytes, LOAD (m->throttle->interrupts));
+  wait_after_step (m, begun, bytes, LOAD (m->throttle->interrupts), false);
+}
+
+bool
+scan_begin_wait (struct dm_mirror *m)
+{
+  if (members_needed_for_quorum (m) == 0)
+    return false;
+  pthread_mutex_lock (&m->throttle->lock);
+  if (m->throttle->waiters++ == 0)
+    pthread_cond_broadcast (&m->throttle->changed);
+  pthread_mutex_unlock (&m->throttle->lock);
+  return true;
+}
+
+void
+scan_end_wait (struct dm_mirror *m, bool has_begun)
+{
+  if (!has_begun)
+    return;
+  pthread_mutex_lock (&m->throttle->lock);
+  m->throttle->waiters--;
+  pthread_mutex_unlock (&m->throttle->lock);
 }
 
 void
@@ -146,6 +172,7 @@ scan_step (struct repair *r, sector_t sector, sector_t *count)
   if (r->kind == REPAIR_SCRUB)
     leg_io_uncache (m, members_in_sync (m), sector, *count);
   const int result = repair_range (r, sector, *count);
-  wait_after_step (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts);
+  wait_after_step (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts,
+                   r->kind == REPAIR_RESYNC || r->kind == REPAIR_RECONCILE);
   return result;
 }

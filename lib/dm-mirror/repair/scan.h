@@ -29,6 +29,12 @@ extern uint64_t scan_rate_limit (struct dm_mirror *m);
 /* Wait as scan_step does, after other work on BYTES that has BEGUN at that clock_now. */
 extern void scan_throttle (struct dm_mirror *m, uint64_t begun, uint64_t bytes);
 
+/* Around the pause of a client's request.  If the quorum needs a recovering leg, the resync has no
+ * rate limit meanwhile (Q11).  HAS_BEGUN is the result of the first function.
+ */
+extern bool scan_begin_wait (struct dm_mirror *m);
+extern void scan_end_wait (struct dm_mirror *m, bool has_begun);
+
 /* True while clients are active, unless their writes wait for a resync. */
 extern bool scan_gives_way (struct dm_mirror *m);
 

@@ -15,6 +15,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
@@ -247,6 +248,29 @@ announce (struct legs *legs, struct leg_row *row, uint64_t replica)
   pthread_mutex_unlock (&legs->lock);
 }
 
+/* False if ROW would take the place of the leg in SLOT, which may be -1, without counting for the
+ * quorum as that does, and too few such legs would be left (Q10).
+ */
+static bool
+keeps_quorum (struct legs *legs, const struct leg_row *row, int slot, char **error)
+{
+  g_autofree char *record = dm_log_record (legs->log), *next = record_get (record, "quorum");
+  const unsigned int quorum =
+    MAX (dm_log_quorum (legs->log), next != NULL ? g_ascii_strtoull (next, NULL, 10) : 0);
+
+  if (slot < 0 || row->dev.region.bdev->leg_server != NULL || dm_log_voters (legs->log) == 0 ||
+      !record_has (record, RECORD_COUNTED, NULL) || dm_log_counted (legs->log, 1UL << slot) == 0)
+    return true;
+
+  const unsigned long answering = dm_mirror_get_slots (legs->mirror).answering;
+
+  return dm_log_count_lasting (legs->log, answering & ~(1UL << slot)) >= quorum ||
+         spec_refuse (error, row->dev.spec,
+                      "is not on a leg server, so it would not count for quorum=%u, and too few "
+                      "other legs answer; name a machine instead",
+                      quorum);
+}
+
 /*----------------------------------------------------------------------
  * Moving
  */
@@ -277,7 +301,8 @@ may_move (struct legs *legs, struct inspections *all, struct leg_row *row, unsig
   const int err = device_end (legs->devices, &row->dev, 0, old, error);
   if (err == EBUSY && old != NULL && !bdev_is_released (old))
     return refuse (error, "%s (if it is the leg itself, use 'dmioctl fail' first)", *error);
-  if (err != 0 || !overwrite_is_unused (&row->dev, dm_log_uuid (legs->log), error))
+  if (err != 0 || !overwrite_is_unused (&row->dev, dm_log_uuid (legs->log), error) ||
+      !keeps_quorum (legs, row, (int)slot, error))
     return false;
   const struct candidate c = { row->dev.spec, (int)slot, .is_accepted = true, .is_moving = true };
   AUTO_JUDGEMENT j = legs_judge (legs, all, c, row->dev.region.bdev, "add");
@@ -512,8 +537,11 @@ add_here (const struct adding *s, char **error)
 
   const uint64_t replica = bdev_replica (row->dev.region.bdev);
 
-  if ((s->slot < 0 && !is_new (s, error)) || !may_be_leg (s, &j, error) ||
-      !may_overwrite (s, &lost, error))
+  const int replaced =
+    s->a->replaces != NULL ? dm_mirror_find_leg (legs->mirror, s->a->replaces) : -1;
+
+  if ((s->slot < 0 && !is_new (s, error)) || !keeps_quorum (legs, row, replaced, error) ||
+      !may_be_leg (s, &j, error) || !may_overwrite (s, &lost, error))
     return -1;
   legs_identify (legs, row, s->all);
 
