@@ -126,6 +126,8 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-replica.c \
 	block-device/nbd/nbd-spread.c \
 	block-device/nbd/nbd-terms.c \
+	block-device/nbd/key-file.c \
+	block-device/nbd/key-file.h \
 	block-device/nbd/nbd-uri.c \
 	block-device/nbd/nbd-uri.h \
 	block-device/nbd/nbd-waited.c \
@@ -346,6 +348,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/inventory.h \
 	cluster/machine.c \
 	cluster/machine.h \
+	cluster/machine-keys.c \
+	cluster/machine-keys.h \
 	cluster/survey.c \
 	cluster/survey.h \
 	config/account.c \

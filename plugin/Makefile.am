@@ -75,6 +75,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/label-file.c \
 	leg/leg-private.h \
 	leg/leg.c \
+	leg/keys.c \
+	leg/keys.h \
 	leg/notes.c \
 	leg/notes.h \
 	leg/options.c \
@@ -161,6 +163,8 @@ dmioctl_SOURCES = \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/machines/keys.c \
+	tool/machines/keys.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
 	tool/disks/examine.c \

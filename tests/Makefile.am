@@ -176,6 +176,7 @@ plugin_tests = \
 	names/test-cluster-moves.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
+	names/test-cluster-keys.sh \
 	names/test-cluster-quorum.sh \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \

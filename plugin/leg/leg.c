@@ -19,9 +19,12 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "base/failure-log.h"
 #include "base/worker.h"
+#include "cluster/machine-keys.h"
 #include "cluster/survey-format.h"
+#include "leg/keys.h"
 #include "leg/questions.h"
 #include "request/listener.h"
 #include "request/reply.h"
@@ -43,6 +46,7 @@ struct client {
   char *name;                   /* of that, with dir= */
   GBytes *answer;
   char **surveyed;              /* the replicas whose logs follow the answer: see cluster/survey-format.h */
+  bool is_keys;                 /* the answer is that of KEYS_EXPORT */
   bool has_term;                /* else it can only read, and needs no pass */
   bool knows_labels;
   bool is_log;                  /* so nobody will ask what it has written */
@@ -163,6 +167,19 @@ leg_after_fork (void)
  * Connections
  */
 
+/* The file may have been edited since the start.  If it cannot be mended, nbdkit may still find a key in it. */
+static int
+leg_preconnect (int readonly)
+{
+  g_autofree char *why = NULL;
+
+  if (!keys_tidy (leg.options.key_file, &why) &&
+      ratelimit_pass (leg.failures, &(struct ratelimit_message) { "keys", .text = why, .level = G_LOG_LEVEL_WARNING },
+                      clock_now ()))
+    g_warning ("%s", why);
+  return 0;
+}
+
 /* The export name ends in "@TERM", or in "@LABEL@TERM".  False if there is no term. */
 static bool
 parse_export_name (const char *text, struct replica_wish *wish, struct term *term)
@@ -253,6 +270,10 @@ answer_question (struct client *client, const char *name, bool readonly)
 
   if (leg.directory == NULL)
     return NULL;
+  if (strcmp (name, KEYS_EXPORT) == 0) {
+    client->is_keys = true;
+    return keys_answer (leg.options.key_file, NULL, nbdkit_is_tls () == 1, !readonly);
+  }
   if (strcmp (name, SURVEY_EXPORT) != 0)
     return questions_answer (leg.directory, leg.surveyor, name, !readonly);
   keys = surveyor_survey (leg.surveyor);
@@ -337,6 +358,8 @@ leg_get_size (void *handle)
 {
   const struct client *client = handle;
 
+  if (client->is_keys)
+    return KEYS_BYTES;
   if (client->surveyed != NULL)
     return (g_strv_length (client->surveyed) + 1) * SURVEY_STRIDE;
   if (client->answer != NULL)
@@ -357,9 +380,17 @@ leg_block_size (void *handle, uint32_t *minimum, uint32_t *preferred, uint32_t *
 
 /* Others cannot flush either: a loss is reported only once, and the mirror has to be the one who hears of it. */
 static int
-leg_has_term (void *handle)
+leg_can_write (void *handle)
 {
-  return ((const struct client *) handle)->has_term;
+  const struct client *client = handle;
+
+  return client->has_term || client->is_keys;
+}
+
+static int
+leg_can_zero (void *handle)
+{
+  return !((const struct client *) handle)->is_keys;
 }
 
 static int
@@ -502,15 +533,31 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
   return err != 0 ? -1 : 0;
 }
 
+/* nbdkit passes on no write of a read-only server. */
+static int
+take_order (struct client *client, const void *buf, uint32_t count)
+{
+  g_autofree char *order = g_strndup (buf, MIN (count, DM_IO_SECTOR_SIZE));
+  char *answer = keys_answer (leg.options.key_file, order, nbdkit_is_tls () == 1, true);
+
+  g_bytes_unref (client->answer);
+  client->answer = g_bytes_new_take (answer, strlen (answer));
+  return 0;
+}
+
 static int
 leg_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset, uint32_t flags)
 {
+  if (((const struct client *) handle)->is_keys)
+    return take_order (handle, buf, count);
   return run (handle, DM_IO_WRITE, 0, buf, count, offset);
 }
 
 static int
 leg_flush (void *handle, uint32_t flags)
 {
+  if (((const struct client *) handle)->is_keys)
+    return 0;
   return is_gone (handle) ? -1 : run (handle, DM_IO_FLUSH, 0, NULL, 0, 0);
 }
 
@@ -562,15 +609,17 @@ static struct nbdkit_plugin plugin = {
   .magic_config_key   = "file",
   .get_ready          = leg_get_ready,
   .after_fork         = leg_after_fork,
+  .preconnect         = leg_preconnect,
   .list_exports       = leg_list_exports,
   .open               = leg_open,
   .close              = leg_close,
   .export_description = leg_export_description,
   .get_size           = leg_get_size,
   .block_size         = leg_block_size,
-  .can_write          = leg_has_term,
-  .can_flush          = leg_has_term,
+  .can_write          = leg_can_write,
+  .can_flush          = leg_can_write,
   .can_trim           = leg_can_punch,
+  .can_zero           = leg_can_zero,
   .can_fast_zero      = leg_can_punch,
   .can_fua            = leg_can_fua,
   .can_multi_conn     = leg_can_multi_conn,

@@ -6,9 +6,11 @@
 #include <config.h>
 
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 #include "base/path.h"
 #include "base/value.h"
+#include "leg/keys.h"
 #include "leg/leg-private.h"
 #include "request/listener.h"
 #include "request/request.h"
@@ -73,6 +75,20 @@ set_max_size (struct options *o, const char *value)
   return why == NULL && o->dir.max_size == 0 ? "give a size such as 500G" : why;
 }
 
+static const char *
+set_key_file (struct options *o, const char *value)
+{
+  g_autofree char *used = listener_key_file ();
+  struct stat named, st;
+
+  g_free (o->key_file);
+  o->key_file = path_absolute (value, NULL);
+  if (used == NULL || !listener_authenticates () || stat (used, &st) == -1 ||
+      stat (o->key_file, &named) == -1 || st.st_dev != named.st_dev || st.st_ino != named.st_ino)
+    return "give nbdkit --tls=require, and the same existing file with --tls-psk";
+  return NULL;
+}
+
 bool
 options_set (struct options *o, const char *key, const char *value)
 {
@@ -89,14 +105,17 @@ options_set (struct options *o, const char *key, const char *value)
     why = set_direct (o, value);
   else if (value_is (key, "trusted-network"))
     why = value_parse_bool (value, &o->is_trusted);
+  else if (value_is (key, "key-file"))
+    why = set_key_file (o, value);
   else if (value_is (key, "max-replicas"))
     why = set_max_replicas (o, value);
   else if (value_is (key, "max-size"))
     why = set_max_size (o, value);
   else {
-    report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
-                  "dir=DIRECTORY, trusted-network=yes, max-replicas=N and max-size=SIZE",
-                  key);
+    report_error (
+      "unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
+      "dir=DIRECTORY, key-file=FILE, trusted-network=yes, max-replicas=N and max-size=SIZE",
+      key);
     return false;
   }
   if (o->only_for_dir == NULL && !value_is (key, "direct"))
@@ -110,6 +129,7 @@ bool
 options_complete (struct options *o)
 {
   const bool has_dir = o->dir.path != NULL;
+  g_autofree char *why = NULL;
 
   if (o->dir.max_replicas == 0)
     o->dir.max_replicas = DIRECTORY_MAX_REPLICAS;
@@ -126,6 +146,8 @@ options_complete (struct options *o)
     report_error ("%s= has no meaning without dir=; leave it out", o->only_for_dir);
   else if (has_dir && !o->is_trusted && listener_is_tcp () && !listener_authenticates ())
     report_error (CLOSED);
+  else if (!keys_tidy (o->key_file, &why))
+    report_error ("%s", why);
   else
     return true;
   return false;
@@ -136,6 +158,7 @@ options_clear (struct options *o)
 {
   g_free (o->file);
   g_free (o->terms);
+  g_free (o->key_file);
   g_free (o->dir.path);
   g_free (o->only_for_dir);
 }

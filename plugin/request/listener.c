@@ -153,6 +153,14 @@ listener_authenticates (void)
          (a.psk != NULL || a.verifies);
 }
 
+char *
+listener_key_file (void)
+{
+  g_autofree char *words = NULL;
+
+  return g_strdup (read_address (&words).psk);
+}
+
 static bool
 is_listening (int fd)
 {

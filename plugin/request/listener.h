@@ -17,6 +17,8 @@ extern bool listener_probe (void);
 /* Whether nbdkit is going to listen on TCP; whether it admits only clients that have a key. */
 extern bool listener_is_tcp (void);
 extern bool listener_authenticates (void);
+/* The file of --tls-psk, to be freed with g_free; or NULL. */
+extern char *listener_key_file (void);
 
 /* For .after_fork: the kernel ends TCP connections whose other machine has been gone for a minute.
  */

@@ -24,6 +24,7 @@
 #include "tool/dmioctl-commands.h"
 #include "tool/create/create.h"
 #include "tool/create/machines.h"
+#include "tool/machines/keys.h"
 #include "tool/names.h"
 #include "tool/dmioctl-server.h"
 #include "tool/terminal.h"
@@ -284,6 +285,17 @@ static const struct command {
   { "keygen", "[FILE]", command_keygen, NULL,
     "make the key for nbds:// and leg servers",
     "Make a key for TLS.  Without FILE it is put where nbds:// and dmio-leg.service look for it." },
+  { "key rotate", "[FILE]", command_key_rotate, NULL,
+    "give all machines a new key beside the old",
+    "Give all machines that this host knows a new key beside the old one, and use it on this host.\n"
+    "Then run 'key fetch' on each other host, and at last 'key retire'.  FILE is as for 'keygen'." },
+  { "key fetch", "[FILE]", command_key_fetch, NULL,
+    "use the machines' newest key on this host",
+    "Get the newest key from the machines, and use it on this host from now on." },
+  { "key retire", "[FILE]", command_key_retire, stop_options,
+    "make the machines forget older keys",
+    "Remove all keys but the newest from the machines and from this host.  A host that has not fetched\n"
+    "it is locked out.  This asks, or wants --yes." },
   { "list", "[ADDRESS]", command_list, list_options,
     "the mirrors that have a name",
     "Print a line for each mirror that has a name, whether it runs or not; or for each volume that\n"

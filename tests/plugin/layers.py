@@ -79,6 +79,7 @@ MAY_CALL = {
     "lib/volume/scrub/scrub-file.c": "open",
     "plugin/tool/probe.c": "open",
     # Sockets, locks, keys, configuration, temporary files and the attached device.
+    "lib/cluster/machine-keys.c": "dm_bdev_open",
     "plugin/control/attachment.c": "open",
     "plugin/control/control-socket.c": "unlink",
     "plugin/request/listener.c": "unlink",

@@ -28,6 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -36,6 +37,7 @@
 #include "base/clock.h"
 #include "base/io-thread.h"
 #include "block-device/block-device.h"
+#include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io.h"
@@ -73,6 +75,9 @@ struct nbdev_attempt {
 
   /* Only the thread uses these until it has ended. */
   uint64_t until;               /* deadline of the connection that is being made */
+  char *key_file, *key_user;    /* with a pre-shared key, from load_key on; else NULL */
+  char *keyless_uri;            /* then for libnbd, which gets the key */
+  int key_fd;                   /* in this file in memory; or -1 */
   struct nbdev_connections connections;
   int err;                      /* 0, or an errno, */
   char *error;                  /* with this message */
@@ -100,7 +105,10 @@ failed_in_libnbd (struct nbdev_attempt *a)
 {
   const char *said = nbd_get_error ();
   const bool is_tls = said != NULL && strstr (said, "gnutls_handshake") != NULL;
-  g_autofree char *why = g_strconcat (said, is_tls ? "; see that both sides have the same key or authority" : NULL, NULL);
+  g_autofree char *why = is_tls && a->key_file != NULL ?
+    g_strdup_printf ("the server does not accept the key '%s' of %s, or has gone away during the handshake; see that "
+                     "both sides have the same key, with nothing else on its line (%s)", a->key_user, a->key_file, said) :
+    g_strconcat (said, is_tls ? "; see that both sides have the same key or authority" : NULL, NULL);
 
   failed (a, nbd_get_errno (), why);
 }
@@ -118,12 +126,44 @@ set_fd (struct nbdev_attempt *a, int fd)
   pthread_mutex_unlock (&a->lock);
 }
 
+/* libnbd takes a key only from a file, which it reads later, and is strict about its form.  So it gets one that has
+ * only the chosen key.  False with a->err set.
+ */
 static bool
-set_default_key (struct nbd_handle *nbd, const char *uri)
+load_key (struct nbdev_attempt *a)
 {
-  g_autofree char *key = nbdev_uses_default_key (uri) ? nbdev_default_key () : NULL;
+  g_autoptr (GPtrArray) lines = NULL;
+  g_autofree char *user = NULL;
+  const char *key;
 
-  return key == NULL || (nbd_set_tls_psk_file (nbd, key) == 0 && nbd_set_tls_username (nbd, NBDEV_KEY_USER) == 0);
+  a->key_file = nbdev_key_file (a->uri);
+  if (a->key_file == NULL)
+    return true;
+  a->keyless_uri = nbdev_uri_without_key (a->uri, &user);
+  if (user == NULL && strstr (a->uri, "tls-psk-file=") == NULL)
+    user = g_strdup (KEY_USER);
+  lines = key_file_read (a->key_file, &a->error);
+  key = lines != NULL ? key_file_choose (lines, user) : NULL;
+  if (key == NULL) {
+    a->err = lines == NULL ? errno : EINVAL;
+    if (lines != NULL)
+      a->error = g_strdup_printf ("the key file %s has no line %s:HEXADECIMAL-KEY; copy it again, or name another user",
+                                  a->key_file, user != NULL ? user : "USER");
+    return false;
+  }
+  a->key_user = key_user (key);
+  a->key_fd = memfd_create ("key", MFD_CLOEXEC);
+  if (a->key_fd == -1 || write (a->key_fd, key, strlen (key)) == -1 || write (a->key_fd, "\n", 1) == -1)
+    failed (a, errno, strerror (errno));
+  return a->err == 0;
+}
+
+static bool
+set_key (const struct nbdev_attempt *a, struct nbd_handle *nbd)
+{
+  g_autofree char *path = g_strdup_printf ("/proc/self/fd/%d", a->key_fd);
+
+  return a->key_file == NULL || (nbd_set_tls_psk_file (nbd, path) == 0 && nbd_set_tls_username (nbd, a->key_user) == 0);
 }
 
 static struct nbd_handle *
@@ -133,9 +173,9 @@ begin_one (struct nbdev_attempt *a)
 
   if (nbd == NULL ||
       nbd_set_uri_allow_local_file (nbd, true) == -1 ||
-      nbd_set_full_info (nbd, true) == -1 || !set_default_key (nbd, a->uri) ||
+      nbd_set_full_info (nbd, true) == -1 || !set_key (a, nbd) ||
       nbd_add_meta_context (nbd, LIBNBD_CONTEXT_BASE_ALLOCATION) == -1 ||
-      nbd_aio_connect_uri (nbd, a->uri) == -1) {
+      nbd_aio_connect_uri (nbd, a->keyless_uri != NULL ? a->keyless_uri : a->uri) == -1) {
     failed_in_libnbd (a);
     nbd_close (nbd);
     return NULL;
@@ -321,7 +361,7 @@ connect_all (struct nbdev_attempt *a)
   const char *wrong;
 
   a->until = a->deadline;
-  if (!connect_one (a))
+  if (!load_key (a) || !connect_one (a))
     return;
   wrong = describe (c->nbd[0], &c->export);
   if (wrong == NULL) {
@@ -340,6 +380,11 @@ static void
 free_attempt (struct nbdev_attempt *a)
 {
   g_free (a->error);
+  g_free (a->key_file);
+  g_free (a->key_user);
+  g_free (a->keyless_uri);
+  if (a->key_fd >= 0)
+    close (a->key_fd);
   close (a->cancel_fd);
   pthread_cond_destroy (&a->has_ended);
   pthread_mutex_destroy (&a->lock);
@@ -384,7 +429,7 @@ nbdev_attempt_begin (const char *uri, unsigned int timeout, int wake_fd)
   a->timeout = timeout;
   a->deadline = clock_now () + timeout * NSEC_PER_SEC;
   a->wake_fd = wake_fd;
-  a->fd = -1;
+  a->fd = a->key_fd = -1;
   pthread_mutex_init (&a->lock, NULL);
   pthread_condattr_init (&monotonic);
   pthread_condattr_setclock (&monotonic, CLOCK_MONOTONIC);

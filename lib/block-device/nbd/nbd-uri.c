@@ -102,13 +102,35 @@ nbdev_default_key (void)
   return g_build_filename (geteuid () == 0 ? "/etc" : g_get_user_config_dir (), "dmio", NBDEV_KEY_FILE, NULL);
 }
 
-bool
-nbdev_uses_default_key (const char *uri)
+char *
+nbdev_key_file (const char *uri)
 {
   g_autoptr (GHashTable) params = queries (uri);
 
-  return g_str_has_prefix (uri, "nbds") && !g_hash_table_contains (params, "tls-psk-file") &&
-    !g_hash_table_contains (params, "tls-certificates");
+  if (!g_str_has_prefix (uri, "nbds") || params == NULL)
+    return NULL;
+  if (g_hash_table_contains (params, "tls-psk-file"))
+    return g_strdup (g_hash_table_lookup (params, "tls-psk-file"));
+  return g_hash_table_contains (params, "tls-certificates") ? NULL : nbdev_default_key ();
+}
+
+char *
+nbdev_uri_without_key (const char *uri, char **user)
+{
+  const char *authority = strstr (uri, "://") + 3, *query = uri + strcspn (uri, "?");
+  const char *at = memchr (authority, '@', strcspn (authority, "/?")), *host = at != NULL ? at + 1 : authority;
+  g_auto (GStrv) params = g_strsplit (query + (*query == '?'), "&", -1);
+  GString *rest = g_string_new_len (uri, authority - uri);
+  char separator = '?';
+
+  *user = at != NULL && at > authority ? g_uri_unescape_segment (authority, at, NULL) : NULL;
+  g_string_append_len (rest, host, query - host);
+  for (char **param = params; *param != NULL; param++)
+    if (!g_str_has_prefix (*param, "tls-psk-file=")) {
+      g_string_append_printf (rest, "%c%s", separator, *param);
+      separator = '&';
+    }
+  return g_string_free (rest, FALSE);
 }
 
 /* Returns what is wrong with the TLS parameters, or NULL.  Without certificates, or without a host

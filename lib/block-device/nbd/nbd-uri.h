@@ -44,9 +44,13 @@ extern char *nbdev_uri_with_suffix (const char *uri, const char *suffix);
 /* A URI with TLS that names neither a key nor certificates uses the key of this user, in the file nbdev_default_key,
  * which is to be freed with g_free.
  */
-#define NBDEV_KEY_USER "dmio"
 #define NBDEV_KEY_FILE "key.psk"
 extern char *nbdev_default_key (void);
-extern bool nbdev_uses_default_key (const char *uri);
+
+/* The file with the pre-shared key for URI, or NULL; and URI without the user and the file, and *USER, which may be
+ * NULL.  All are to be freed with g_free.
+ */
+extern char *nbdev_key_file (const char *uri);
+extern char *nbdev_uri_without_key (const char *uri, char **user);
 
 #endif /* DMIO_NBD_URI_H */

@@ -9,11 +9,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/escape.h"
+#include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "config/config-file.h"
@@ -24,8 +24,6 @@
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
 #include "tool/task.h"
-
-#define KEY_BYTES 32
 
 /* A volume that a machine has. */
 struct replica_row {
@@ -432,13 +430,12 @@ void
 command_keygen (char **arguments)
 {
   g_autofree char *path = arguments[0] != NULL ? g_strdup (arguments[0]) : nbdev_default_key ();
-  g_autoptr (GString) line = g_string_new (NBDEV_KEY_USER ":");
-  unsigned char key[KEY_BYTES];
+  g_autofree char *key = key_new (1);
 
-  if (getrandom (key, sizeof key, 0) != sizeof key)
+  if (key == NULL)
     die ("there are no random numbers: %m");
-  for (size_t i = 0; i < sizeof key; i++)
-    g_string_append_printf (line, "%02x", key[i]);
+
+  g_autoptr (GString) line = g_string_new (key);
   g_string_append_c (line, '\n');
 
   if (arguments[0] == NULL)

@@ -98,6 +98,12 @@ listener_authenticates (void)
   return true;
 }
 
+char *
+listener_key_file (void)
+{
+  return NULL;
+}
+
 void
 listener_keep_alive (void)
 {

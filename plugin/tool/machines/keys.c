@@ -1,0 +1,219 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A host uses a key, and a machine drops one, only when all machines have the newest.  The keys of
+ * the machines are the only state, so each command can be killed and repeated, on any host.
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/path.h"
+#include "block-device/nbd/key-file.h"
+#include "block-device/nbd/nbd-uri.h"
+#include "cluster/machine-keys.h"
+#include "tool/confirm.h"
+#include "tool/die.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/keys.h"
+#include "tool/machines/known.h"
+#include "tool/options.h"
+
+#define TIMEOUT 10 /* seconds */
+
+#define NEEDS_ALL "; this needs all machines, so that none is locked out"
+
+/* A key file of this host, and the machines that it is for. */
+struct ring {
+  char *path;
+  GPtrArray *addresses;
+  GPtrArray *keys; /* of each of these, an array */
+  char *newest;
+};
+
+static void
+ring_clear (struct ring *r)
+{
+  g_free (r->path);
+  g_ptr_array_unref (r->addresses);
+  g_ptr_array_unref (r->keys);
+  g_free (r->newest);
+}
+
+#define AUTO_RING __attribute__ ((cleanup (ring_clear))) struct ring
+
+static GPtrArray *
+ask (const char *address, const char *order, const char *key)
+{
+  g_autofree char *why = NULL;
+  GPtrArray *keys = machine_keys (address, order, key, TIMEOUT, &why);
+
+  if (keys == NULL)
+    die ("%s" NEEDS_ALL, why);
+  return keys;
+}
+
+/* Two hosts may have begun a rotation at the same time, so the text decides a tie. */
+static bool
+is_newer (const char *key, const char *than)
+{
+  if (than == NULL || key_generation (key) == key_generation (than))
+    return g_strcmp0 (key, than) > 0;
+  return key_generation (key) > key_generation (than);
+}
+
+static void
+add_machine (struct ring *r, const struct inventory_machine *m)
+{
+  g_autofree char *file = nbdev_key_file (m->address);
+
+  if (g_strcmp0 (file, r->path) != 0) {
+    note ("%s is left out, as its address does not use %s", m->address, r->path);
+    return;
+  }
+  if (m->survey == NULL && m->same == NULL)
+    die ("%s" NEEDS_ALL ": bring it back, or replace and remove it", m->error.text);
+
+  GPtrArray *keys = ask (m->address, NULL, NULL);
+
+  g_ptr_array_add (r->addresses, g_strdup (m->address));
+  g_ptr_array_add (r->keys, keys);
+  for (unsigned int i = 0; i < keys->len; i++)
+    if (is_newer (keys->pdata[i], r->newest)) {
+      g_free (r->newest);
+      r->newest = g_strdup (keys->pdata[i]);
+    }
+}
+
+static struct ring
+ring_read (const char *file)
+{
+  struct ring r = { file != NULL ? path_absolute (file, NULL) : nbdev_default_key (),
+                    g_ptr_array_new_with_free_func (g_free),
+                    .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
+  g_autoptr (Inventory) all = known_inventory (NULL, TIMEOUT);
+
+  for (unsigned int i = 0; i < all->machines->len; i++)
+    add_machine (&r, all->machines->pdata[i]);
+  if (r.addresses->len == 0)
+    die ("this host knows no machine that uses %s; use 'dmioctl import ADDRESS' first", r.path);
+  if (r.newest == NULL)
+    die ("the machines have no key of 'dmioctl keygen'; change theirs by hand");
+  return r;
+}
+
+static bool
+has_newest (const struct ring *r, unsigned int machine)
+{
+  return g_ptr_array_find_with_equal_func (r->keys->pdata[machine], r->newest, g_str_equal, NULL);
+}
+
+static bool
+has_older (const struct ring *r)
+{
+  for (unsigned int i = 0; i < r->keys->len; i++) {
+    const GPtrArray *keys = r->keys->pdata[i];
+
+    for (unsigned int k = 0; k < keys->len; k++)
+      if (!key_has_same_secret (keys->pdata[k], r->newest))
+        return true;
+  }
+  return false;
+}
+
+static void
+check_all_have_newest (const struct ring *r)
+{
+  for (unsigned int i = 0; i < r->keys->len; i++)
+    if (!has_newest (r, i))
+      die ("%s lacks the newest key; run 'dmioctl key rotate' first",
+           (const char *)r->addresses->pdata[i]);
+}
+
+static void
+order_all (struct ring *r, const char *order)
+{
+  for (unsigned int i = 0; i < r->addresses->len; i++) {
+    g_ptr_array_unref (r->keys->pdata[i]);
+    r->keys->pdata[i] = ask (r->addresses->pdata[i], order, r->newest);
+  }
+}
+
+static void
+change_here (const struct ring *r, key_file_edit *edit)
+{
+  g_autofree char *why = NULL;
+
+  if (!key_file_change (r->path, edit, r->newest, &why))
+    die ("%s", why);
+}
+
+/* NEXT is what the user has to do while the machines have an older key. */
+static void
+report (const struct ring *r, const char *next)
+{
+  g_autofree char *user = key_user (r->newest);
+  g_autoptr (JsonObject) object = json_object_new ();
+  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
+  JsonArray *machines = json_array_new ();
+
+  for (unsigned int i = 0; i < r->addresses->len; i++)
+    json_array_add_string_element (machines, r->addresses->pdata[i]);
+  json_object_set_string_member (object, "file", r->path);
+  json_object_set_string_member (object, "key", user);
+  json_object_set_array_member (object, "machines", machines);
+  json_object_set_boolean_member (object, "older_keys", has_older (r));
+  if (options.as_json)
+    value_print_node (node);
+  else
+    printf ("this host and %u machines have the key '%s'; %s\n", r->addresses->len, user,
+            has_older (r) ? next : "the machines accept no older one");
+}
+
+/* The file of this host gets the key first, which shows that it can be written. */
+void
+command_key_rotate (char **arguments)
+{
+  AUTO_RING r = ring_read (arguments[0]);
+
+  if (!has_older (&r)) {
+    g_autofree char *old = r.newest;
+
+    r.newest = key_new (key_generation (old) + 1);
+    if (r.newest == NULL)
+      die ("there are no random numbers: %m");
+  }
+  change_here (&r, key_file_append);
+  order_all (&r, KEYS_ADD);
+  change_here (&r, key_file_prefer);
+  report (&r, "now run 'dmioctl key fetch' on each other host, and then 'dmioctl key retire'");
+}
+
+void
+command_key_fetch (char **arguments)
+{
+  AUTO_RING r = ring_read (arguments[0]);
+
+  check_all_have_newest (&r);
+  change_here (&r, key_file_prefer);
+  report (&r, "when all hosts have it, run 'dmioctl key retire'");
+}
+
+void
+command_key_retire (char **arguments)
+{
+  static const char warning[] = "a host that has not run 'dmioctl key fetch' will be locked out";
+  AUTO_RING r = ring_read (arguments[0]);
+
+  check_all_have_newest (&r);
+  if (has_older (&r) && !options.yes && !confirm (warning, "Retire the older keys?"))
+    die ("%s; say --yes if all have", warning);
+  change_here (&r, key_file_prefer);
+  order_all (&r, KEYS_KEEP);
+  change_here (&r, key_file_keep_only);
+  report (&r, "a machine has got another key meanwhile; run 'dmioctl key rotate'");
+}

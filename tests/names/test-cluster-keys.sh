@@ -1,0 +1,126 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# The key is changed while a volume is served, and nobody is locked out on the way.  Key files are
+# taken as editors save them.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+# start_machine NAME [PARAMETER...]: it is a host too, with one key file for both.
+start_machine ()
+{
+  mkdir -p "$1/legs"
+  launch_named "$1" -v -U "$tmp/$1.sock" --tls=require "--tls-psk=$tmp/$1/etc/dmio/key.psk" \
+               "$leg_plugin" "dir=$1/legs" "${@:2}"
+  await_named "$1"
+}
+
+machine ()
+{
+  start_machine "$1" "key-file=$1/etc/dmio/key.psk"
+}
+
+# use HOST: as 'on', but it keeps its key.
+use ()
+{
+  DMIO_ROOT=$tmp/$1
+}
+
+all_connect ()
+{
+  local host m
+  for host in n s one two; do
+    for m in n s w; do
+      DMIO_ROOT=$tmp/$host dmioctl list "$(at $m)" > /dev/null
+    done
+  done
+}
+
+for host in n s w two one; do
+  on $host
+done
+old=$(< key.psk)
+printf '\xef\xbb\xbf%s \r\n' "$old" | tee n/etc/dmio/key.psk > one/etc/dmio/key.psk
+printf '# ours\nalice:00ff\n%s' "$old" > w/etc/dmio/key.psk
+chmod 640 w/etc/dmio/key.psk
+if start_machine n key-file=key.psk; then
+  die "a file that nbdkit does not use was accepted"
+fi
+machine n
+machine s
+start_machine w
+printf '%s\r\n' "$old" > s/etc/dmio/key.psk
+dmioctl create vol --size 8M "$(at n)" "$(at s)" "$(at w)"
+use two
+dmioctl import "$(at n)"
+
+# A named file needs no user, and a wrong key is named.
+dmioctl list "$(at n)&tls-psk-file=$tmp/key.psk"
+dmioctl keygen wrong.psk
+exits 1 "not accept the key 'dmio' of .*wrong.psk" list "$(at n)&tls-psk-file=$tmp/wrong.psk"
+echo nonsense > wrong.psk
+exits 1 'wrong.psk has no line' list "$(at n)&tls-psk-file=$tmp/wrong.psk"
+
+# Nothing begins unless all machines can follow.
+use one
+exits 1 'key-file=' key rotate
+kill_named w
+exits 1 'needs all machines' key rotate
+cmp key.psk n/etc/dmio/key.psk
+machine w
+
+# The last machine cannot store the key, which leaves what a killed command does.
+mkdir w/etc/dmio/key.psk.dmnew
+exits 1 'cannot be written' key rotate
+exits 1 'lacks the newest key' key retire --yes
+DMIO_ROOT=$tmp/two exits 1 'lacks the newest key' key fetch
+all_connect
+rmdir w/etc/dmio/key.psk.dmnew
+user=$(dmioctl key rotate --json | jq -r .key)
+[ "$(dmioctl key rotate --json | jq -r .key)" = "$user" ]
+[ "$(DMIO_ROOT=$tmp/two dmioctl key fetch --json | jq -r .key)" = "$user" ]
+new=$(head -n 1 two/etc/dmio/key.psk)
+
+exits 1 'say --yes' key retire
+mkdir w/etc/dmio/key.psk.dmnew
+exits 1 'cannot be written' key retire --yes
+all_connect
+rmdir w/etc/dmio/key.psk.dmnew
+dmioctl key retire --yes
+[ "$(dmioctl key retire --json | jq .older_keys)" = false ]
+ask vol "write 0 4096 1" flush
+
+# The old key is gone, earlier releases find the new one, and other lines stay.
+exits 1 'not accept the key' list "$(at w)&tls-psk-file=$tmp/key.psk"
+printf '%s\ndmio:%s\n# ours\nalice:00ff\n' "$new" "${new#*:}" | cmp - w/etc/dmio/key.psk
+[ "$(stat -c %a w/etc/dmio/key.psk)" = 640 ]
+use two
+dmioctl start vol --takeover
+ask vol "read 0 4096 1"
+
+# No order locks everybody out.
+"$python" -m nbd -c "h.set_uri_allow_local_file(True)
+h.connect_uri('nbds+unix://dmio@/@keys?socket=$tmp/n.sock&tls-psk-file=$tmp/n/etc/dmio/key.psk')
+for order in ['keep dmio-9-00000000:00', 'keep $old', 'keep ', 'add $old', 'add eve:00', 'add dmio:0\\n', '']:
+    h.pwrite(order.encode().ljust(512, b'\\0'), 0)
+    assert b'\\nrefused ' in h.pread(512, 0), order
+h.shutdown()"
+cmp n/etc/dmio/key.psk s/etc/dmio/key.psk
+
+# The next rotation, from another host.
+[[ $(dmioctl key rotate --json | jq -r .key) == dmio-3-* ]]
+if grep -e "${old#*:}" -e "${new#*:}" {n,s,w}.log {one,two}/var/lib/dmio/vol.messages; then
+  die "a key was logged"
+fi
+dmioctl stop vol
+stop_named n s w
