@@ -14,6 +14,7 @@ unit_tests = \
 	unit/test-buffer-cache \
 	unit/test-buffers \
 	unit/test-cache \
+	unit/test-closer \
 	unit/test-damage \
 	unit/test-hangs \
 	unit/test-control \
@@ -181,6 +182,8 @@ plugin_tests = \
 	names/test-cluster-waits.sh \
 	names/test-cluster-attach.sh \
 	names/test-hung-kill.sh \
+	names/test-hung-kill-state.sh \
+	names/test-hung-log-disk.sh \
 	names/test-owner.sh \
 	names/test-terminal.sh \
 	names/test-device-takeover.sh \
@@ -197,6 +200,8 @@ plugin_tests = \
 	names/test-plans.sh \
 	names/test-create-disks.sh \
 	names/test-create-from-disk.sh \
+	names/test-hung-kill-state.sh \
+	names/test-hung-log-disk.sh \
 	names/test-many.sh \
 	names/test-named.sh \
 	names/test-user.sh \
@@ -220,6 +225,7 @@ plugin_tests = \
 	plugin/test-hung-checkpoint.sh \
 	plugin/test-hung-commands.sh \
 	plugin/test-hung-direct.sh \
+	plugin/test-overwrite-hung.sh \
 	plugin/test-caught.sh \
 	plugin/test-slow-leg.sh \
 	crash/test-hangs.sh \
@@ -259,6 +265,7 @@ plugin_tests = \
 	nbd/test-nbd-slow.sh \
 	nbd/test-nbd-stopped.sh \
 	nbd/test-nbd-timeout.sh \
+	nbd/test-state-export.sh \
 	nbd/test-other-servers.sh \
 	clients/test-nbdcopy.sh \
 	nbd/test-netns-cable.sh \

@@ -31,6 +31,7 @@ struct errand {
   uint64_t begun, until;
   int error;
   bool has_ended;
+  bool is_probe; /* it has no caller, so it may outlast the use of its device */
 };
 
 struct file {
@@ -429,6 +430,29 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
   f->ops.give_up = timeout_abandon;
 }
 
+void
+timeout_probe (struct block_device *bdev)
+{
+  if (!bdev_is_guarded (bdev) || bdev->given_up)
+    return;
+
+  struct file *f = file_of (bdev);
+  const uint64_t until = MAX (f->medium->fault.hangs_until, f->medium->drive->fault.hangs_until);
+
+  if (until <= sim_now || timeout_stall_time (bdev, 0).medium_age > 0)
+    return;
+
+  struct errand *e = g_new (struct errand, 1);
+
+  *e = (struct errand){ f->errands,
+                        { .bdev = bdev, .op = DM_IO_READ },
+                        sim_monotonic (),
+                        .until = take_hang (f->medium),
+                        .is_probe = true };
+  f->errands = e;
+  sim_detach (sim_spawn (f->process, run_errand, e, "probe"));
+}
+
 bool
 timeout_path_hangs (const char *path, char **real)
 {
@@ -725,8 +749,9 @@ file_close (struct block_device *bdev)
 {
   struct file *f = file_of (bdev), **link = &files;
 
-  if (f->errands != NULL && !bdev->given_up)
-    sim_fail ("%s is closed while a request is in flight", bdev->name);
+  for (const struct errand *e = f->errands; e != NULL; e = e->next)
+    if (!e->is_probe && !bdev->given_up)
+      sim_fail ("%s is closed while a request is in flight", bdev->name);
   while (f->errands != NULL && f->lock != NULL) /* they keep the file locked */
     sim_block (f, SIM_NEVER, "an errand");
   while (*link != f)
