@@ -12,12 +12,6 @@
 #include "leg/keys.h"
 #include "leg/questions.h"
 
-bool
-keys_tidy (const char *path, char **error)
-{
-  return path == NULL || key_file_change (path, NULL, NULL, error);
-}
-
 static bool
 obey (const char *path, const char *order, char **error)
 {

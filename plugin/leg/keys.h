@@ -13,9 +13,6 @@
 
 #include <stdbool.h>
 
-/* Remove from the file what an editor has added, and GnuTLS would refuse.  False with *ERROR. */
-extern bool keys_tidy (const char *path, char **error);
-
 /* Carry out ORDER, unless it is NULL, and return the answer, to be freed with g_free. */
 extern char *keys_answer (const char *path, const char *order, bool is_tls, bool may_change);
 

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/failure-log.h"
 #include "base/worker.h"
+#include "block-device/nbd/key-file.h"
 #include "cluster/machine-keys.h"
 #include "cluster/survey-format.h"
 #include "leg/keys.h"
@@ -167,13 +168,13 @@ leg_after_fork (void)
  * Connections
  */
 
-/* The file may have been edited since the start.  If it cannot be mended, nbdkit may still find a key in it. */
+/* GnuTLS is about to read the key file, and refuses what editors add.  It may find a key even if this fails. */
 static int
 leg_preconnect (int readonly)
 {
   g_autofree char *why = NULL;
 
-  if (!keys_tidy (leg.options.key_file, &why) &&
+  if (leg.options.key_file != NULL && !key_file_tidy (leg.options.key_file, &why) &&
       ratelimit_pass (leg.failures, &(struct ratelimit_message) { "keys", .text = why, .level = G_LOG_LEVEL_WARNING },
                       clock_now ()))
     g_warning ("%s", why);

@@ -10,7 +10,6 @@
 
 #include "base/path.h"
 #include "base/value.h"
-#include "leg/keys.h"
 #include "leg/leg-private.h"
 #include "request/listener.h"
 #include "request/request.h"
@@ -129,7 +128,6 @@ bool
 options_complete (struct options *o)
 {
   const bool has_dir = o->dir.path != NULL;
-  g_autofree char *why = NULL;
 
   if (o->dir.max_replicas == 0)
     o->dir.max_replicas = DIRECTORY_MAX_REPLICAS;
@@ -146,8 +144,6 @@ options_complete (struct options *o)
     report_error ("%s= has no meaning without dir=; leave it out", o->only_for_dir);
   else if (has_dir && !o->is_trusted && listener_is_tcp () && !listener_authenticates ())
     report_error (CLOSED);
-  else if (!keys_tidy (o->key_file, &why))
-    report_error ("%s", why);
   else
     return true;
   return false;

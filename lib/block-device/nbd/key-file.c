@@ -265,14 +265,26 @@ change (const char *path, key_file_edit *edit, const char *key, char **error)
 
   if (lines == NULL)
     return false;
-  if (key_file_choose (lines, NULL) == NULL)
-    return REFUSE (error, "the key file %s has no line USER:HEXADECIMAL-KEY; copy it again", path);
   if (edit != NULL && !edit (lines, key, &why))
     return REFUSE (error, "the key file %s stays as it is: %s", path, why);
 
   g_autofree char *after = join (lines);
 
   return strcmp (before, after) == 0 || replace (path, after, error);
+}
+
+bool
+key_file_tidy (const char *path, char **error)
+{
+  g_autofree char *text = read_text (path, error);
+
+  if (text == NULL)
+    return false;
+
+  g_autoptr (GPtrArray) lines = split (text);
+  g_autofree char *tidy = join (lines);
+
+  return lines->len == 0 || strcmp (text, tidy) == 0 || key_file_change (path, NULL, NULL, error);
 }
 
 /* The file itself is replaced, so its directory has the lock. */

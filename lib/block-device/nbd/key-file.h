@@ -45,5 +45,7 @@ extern key_file_edit key_file_append, key_file_prefer, key_file_keep_only;
  * That is atomic and durable, keeps the owner and the mode, and excludes other such changes.
  */
 extern bool key_file_change (const char *path, key_file_edit *edit, const char *key, char **error);
+/* The same without an edit.  It takes no lock unless the file has to change. */
+extern bool key_file_tidy (const char *path, char **error);
 
 #endif /* DMIO_KEY_FILE_H */
