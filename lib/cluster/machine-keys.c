@@ -63,7 +63,7 @@ machine_keys (const char *address, const char *order, const char *key, unsigned 
               char **error)
 {
   g_autofree char *export = nbdev_uri_with_suffix (address, KEYS_EXPORT);
-  g_autofree char *text = g_malloc0 (KEYS_BYTES + 1);
+  char text[KEYS_BYTES + 1] = "";
   char *why = NULL;
   struct block_device *bdev =
     dm_bdev_open (export, &(struct dm_bdev_options){ .timeout = timeout }, &why);
