@@ -343,10 +343,13 @@ libdmio_volume_la_SOURCES = \
 	backup/tracker.h \
 	cluster/claim.c \
 	cluster/claim.h \
+	cluster/heard-format.h \
 	cluster/inventory.c \
 	cluster/inventory.h \
 	cluster/machine.c \
 	cluster/machine.h \
+	cluster/predecessor.c \
+	cluster/predecessor.h \
 	cluster/survey.c \
 	cluster/survey.h \
 	config/account.c \

@@ -74,6 +74,10 @@
   "log-quorum=any with any one of them (default).\n"                    \
   "takeover=yes   Start although another server may be running, and\n"  \
   "               stop that.  Needs log-quorum=majority.\n"             \
+  "takeover=if-dead\n"                                                  \
+  "               The same, but only if that server is dead:\n"         \
+  "dead-after=TIME\n"                                                   \
+  "               not heard for so long (default 30s), or stopped.\n"   \
   "retry=yes      Exit with 75, not 1, if a later start may succeed.\n" \
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
@@ -167,6 +171,8 @@ static void
 end_volume (void)
 {
   control_stop (dmio.control);
+  if (dmio.volume != NULL)
+    device_note_stop (dmio.volume);
   control_socket_free (dmio.socket);
   g_clear_pointer (&dmio.volume, volume_free);
   dmio.control = NULL;

@@ -16,9 +16,11 @@
 
 #include "base/clock.h"
 #include "cluster/claim.h"
+#include "cluster/predecessor.h"
 #include "dm-log/log-rivals.h"
 
 #define ROUND_NSEC (NSEC_PER_SEC / 4)
+#define FIRST_ASK_NSEC (NSEC_PER_SEC / 50)
 
 struct claim {
   struct dm_log_outlook outlook;
@@ -37,7 +39,11 @@ struct claim {
   struct job *job;
   uint64_t timeout; /* nsec */
   struct log_rivals rivals;
-  bool is_draw; /* the job's */
+  struct job *inheriting;
+  uint64_t ask_after;       /* that job's: nsec until it asks again */
+  pthread_mutex_t yielding; /* owns the next field; held over I/O, and no other lock before it */
+  bool has_yielded;
+  bool is_draw; /* of defend_job */
 };
 
 void
@@ -93,6 +99,17 @@ leg_superseded (void *context, const char *name, const struct term_report *other
   meet_rival (context, name, &other->term, false);
 }
 
+/* The owner may end the process, so every thread waits until the voter has been told. */
+static void
+yield_lease (struct claim *c)
+{
+  pthread_mutex_lock (&c->yielding);
+  if (!c->has_yielded)
+    predecessor_yield (c->log, claim_term (c));
+  c->has_yielded = true;
+  pthread_mutex_unlock (&c->yielding);
+}
+
 static void
 give_way (struct claim *c)
 {
@@ -101,6 +118,8 @@ give_way (struct claim *c)
   const struct term rival = c->rival;
   pthread_mutex_unlock (&c->lock);
   __atomic_store_n (&c->is_undecided, !log_rivals_have_won (&c->rivals, c->log), __ATOMIC_RELAXED);
+  if (!claim_is_undecided (c))
+    yield_lease (c);
   lose_to (c, voter, &rival);
 }
 
@@ -153,6 +172,18 @@ defend_job (void *context)
   return clock_now () + ROUND_NSEC;
 }
 
+static uint64_t
+inherit_job (void *context)
+{
+  struct claim *c = context;
+
+  predecessor_inherit (c->log);
+  c->ask_after = CLAMP (2 * c->ask_after, FIRST_ASK_NSEC, ROUND_NSEC);
+
+  const uint64_t next = clock_now () + c->ask_after;
+  return next < dm_log_old_lease_ends (c->log) ? next : JOB_NEVER;
+}
+
 void
 claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
               struct scheduler *scheduler)
@@ -161,8 +192,10 @@ claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
     return;
   c->timeout = timeout * NSEC_PER_SEC;
   c->job = job_new (scheduler, defend_job, c);
+  c->inheriting = job_new (scheduler, inherit_job, c);
   __atomic_store_n (&c->log, log, __ATOMIC_RELEASE);
   job_schedule (c->job, JOB_NOW);
+  job_schedule (c->inheriting, JOB_NOW);
 }
 
 void
@@ -176,6 +209,7 @@ void
 claim_stop (struct claim *c)
 {
   job_stop (c->job);
+  job_stop (c->inheriting);
 }
 
 bool
@@ -209,6 +243,7 @@ claim_new (const struct volume_owner *owner)
                        .of_legs = { .superseded = leg_superseded, .context = c },
                        .owner = owner };
   pthread_mutex_init (&c->lock, NULL);
+  pthread_mutex_init (&c->yielding, NULL);
   return c;
 }
 
@@ -216,6 +251,8 @@ void
 claim_free (struct claim *c)
 {
   job_free (c->job);
+  job_free (c->inheriting);
+  pthread_mutex_destroy (&c->yielding);
   g_free (c->voter);
   pthread_mutex_destroy (&c->lock);
   g_free (c);

@@ -153,6 +153,14 @@ set_degraded (struct params *p, const char *value, char **error)
 }
 
 static bool
+set_takeover (struct params *p, const char *value, char **error)
+{
+  p->takeover = p->only_if_dead = value_is (value, "if-dead");
+  return p->only_if_dead || parse_bool (value, &p->takeover, error) ||
+         refuse (error, "%s; or say if-dead", *error);
+}
+
+static bool
 set_integrity (struct params *p, const char *value, char **error)
 {
   bool on, ok = parse_bool (value, &on, error);
@@ -277,6 +285,19 @@ set_reconnect_window (struct params *p, const char *value, char **error)
   return parse_time (value, &p->reconnect_window, error);
 }
 
+/* A server that holds a read lease is never dead. */
+static bool
+set_dead_after (struct params *p, const char *value, char **error)
+{
+  uint64_t usec = 0;
+  const char *why = value_parse_duration (value, &usec);
+
+  if (why == NULL && (usec < DM_LOG_READ_LEASE / 1000 || usec > G_MAXINT64 / 1000))
+    why = "it is out of range";
+  p->dead_after = usec * 1000;
+  return why == NULL || refuse (error, "%s; give a time of at least 3s, such as 30s or 2m", why);
+}
+
 static bool
 set_owner (struct params *p, const char *value, char **error)
 {
@@ -301,7 +322,7 @@ static const struct parameter {
   { "chunk", set_chunk, .of_log = true },
   { "degraded", set_degraded, .of_log = true },
   { "log-quorum", set_log_quorum, .of_log = true },
-  { "takeover", FLAG (takeover), .of_log = true },
+  { "takeover", set_takeover, .of_log = true },
   { "retry", FLAG (retry), .of_log = true },
   { "grow", FLAG (grow), .of_log = true },
   { "quorum", set_quorum, .of_log = true, .is_setting = true },
@@ -317,6 +338,7 @@ static const struct parameter {
   { "state", set_state, .of_log = true },
   { "label-disks", FLAG (label_disks), .of_log = true, .is_setting = true },
   { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
+  { "dead-after", set_dead_after, .of_log = true, .is_setting = true },
   { "reconnect-window", set_reconnect_window, .of_log = true, .is_setting = true },
   { "readonly", FLAG (readonly), .of_log = false },
   { "size", set_size, .of_log = true },
@@ -346,7 +368,8 @@ params_set (struct params *p, const char *key, const char *value, char **error)
     return refuse (
       error,
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
-      "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, takeover=yes, retry=yes, "
+      "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, "
+      "takeover=yes|if-dead, dead-after=TIME, retry=yes, "
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "

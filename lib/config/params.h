@@ -37,6 +37,7 @@ struct params {
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
   bool degraded, takeover, retry, grow;
+  bool only_if_dead; /* takeover=if-dead; takeover is set, too */
   bool readonly, label_disks, has_reconnect_window;
   bool degraded_auto;   /* degraded is set when the members have been looked for */
   char *control;        /* absolute path; NULL: no socket */
@@ -47,6 +48,7 @@ struct params {
   char *journal;             /* absolute path, or NULL */
   char *state;               /* absolute path, or NULL */
   uint64_t spare_after;      /* nsec; 0: not said */
+  uint64_t dead_after;       /* nsec; 0: not said */
   uint64_t reconnect_window; /* nsec */
   char *settings;            /* a record (record.h) of those that were given */
 };

@@ -141,7 +141,9 @@ struct dm_log {
   /* Nor these, after dm_log_set_term. */
   unsigned int voters;          /* see struct dm_log_rules; as many as there were then */
   uint64_t last_sign;           /* see dm_log_last_sign */
-  uint64_t old_lease_ends;      /* clock_now: see dm_log_old_lease_ends */
+  uint64_t old_lease_ends;      /* atomic; clock_now: see dm_log_old_lease_ends */
+  struct term predecessor;      /* whose lease that is */
+  bool has_yielded;             /* see log_rivals_yield */
   unsigned int quorum;          /* see dm_log_set_quorum */
   struct term term;             /* for new superblocks; an old one that is given to another copy keeps its own */
   bool vouched;                 /* see dm_log_is_vouched */

@@ -5,6 +5,8 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include "base/clock.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-rivals.h"
@@ -52,6 +54,42 @@ bool
 log_rivals_have_won (const struct log_rivals *r, struct dm_log *log)
 {
   return have_a_voter (r, log) && dm_log_is_fenced (log);
+}
+
+char **
+log_rivals_places (struct dm_log *log, bool are_outbid)
+{
+  GPtrArray *places = g_ptr_array_new ();
+
+  pthread_mutex_lock (&log->lock);
+  for (unsigned int i = 0; i < log->num_copies; i++) {
+    const struct block_device *bdev = log->copies[i].region.bdev;
+
+    if (log_is_there (&log->copies[i]) && log->copies[i].place != NULL &&
+        bdev->leg_server != NULL && (are_outbid ? bdev_is_outbid (bdev) : !bdev_is_away (bdev)))
+      g_ptr_array_add (places, g_strdup (log->copies[i].place));
+  }
+  pthread_mutex_unlock (&log->lock);
+  g_ptr_array_add (places, NULL);
+  return (char **)g_ptr_array_free (places, FALSE);
+}
+
+bool
+log_rivals_yield (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  log->has_yielded = true;
+  pthread_mutex_unlock (&log->lock);
+  return clock_now () >= dm_log_old_lease_ends (log);
+}
+
+void
+log_rivals_inherit (struct dm_log *log, const char *owner)
+{
+  pthread_mutex_lock (&log->lock);
+  if (*owner != '\0' && strcmp (owner, log->predecessor.owner) == 0)
+    __atomic_store_n (&log->old_lease_ends, 0, __ATOMIC_RELEASE);
+  pthread_mutex_unlock (&log->lock);
 }
 
 /* Reserve this many term numbers after the server's own. */

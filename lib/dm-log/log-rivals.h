@@ -51,6 +51,23 @@ enum log_contest {
 extern enum log_contest log_rivals_settle (struct log_rivals *r, struct dm_log *log,
                                            uint64_t timeout);
 
+/* Those of the N COPIES that have a vote, as a set, and in *VOTERS how many voters there are.  Only
+ * reads, as dm_log_look_ahead does.
+ */
+extern unsigned long log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies,
+                                             unsigned int *voters);
+
+/* The places of the copies on leg servers that ARE_OUTBID, or else of those that this server
+ * reaches; to be freed with g_strfreev.
+ */
+extern char **log_rivals_places (struct dm_log *log, bool are_outbid);
+
+/* Give up the read lease for good (Q6).  False if the lease of an earlier server has not run out.
+ */
+extern bool log_rivals_yield (struct dm_log *log);
+/* That has returned true for OWNER.  If it is the last server, writes need not wait for it. */
+extern void log_rivals_inherit (struct dm_log *log, const char *owner);
+
 /* The number of this server's term, or the last that it has reserved. */
 extern uint64_t dm_log_last_term (const struct dm_log *log);
 

@@ -8,7 +8,8 @@
  *
  * A leg server answers a request only while it obeys the request's term.  So if a majority of the
  * voters has answered requests that were sent after some time, nobody had taken over by then; and a
- * server that does so later writes nothing for the length of the lease.
+ * server that does so later writes nothing for the length of the lease, or until this one has
+ * given it up.
  */
 
 #include <config.h>
@@ -29,7 +30,7 @@ has_lease (const struct dm_log *log, uint64_t now)
                                    !bdev_is_away (bdev))
       heard |= left & -left;
   }
-  return !log->dead && log_are_enough (log, heard);
+  return !log->dead && !log->has_yielded && log_are_enough (log, heard);
 }
 
 bool
@@ -51,7 +52,7 @@ dm_log_may_read (struct dm_log *log, sector_t sector, sector_t count)
 uint64_t
 dm_log_old_lease_ends (const struct dm_log *log)
 {
-  return log->old_lease_ends;
+  return __atomic_load_n (&log->old_lease_ends, __ATOMIC_ACQUIRE);
 }
 
 void

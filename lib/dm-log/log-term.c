@@ -22,6 +22,7 @@
 #include "dm-log/log-forks.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
+#include "dm-log/log-rivals.h"
 
 /* What is seen before any leg server is claimed.  The old server may still be writing. */
 struct glance {
@@ -30,6 +31,7 @@ struct glance {
   uint64_t highest;             /* term of a copy, and then also of a leg server */
   bool appointed;               /* see struct log_super */
   unsigned int voters, votes;   /* by the newest copy; no votes: there is no log */
+  unsigned long seated;         /* the copies that have these votes */
   const char *last;             /* the name of one that has TERM_MAX, or NULL */
   struct term ended;            /* the highest in a local copy: its server has ended, or it would have that locked */
 };
@@ -110,6 +112,9 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
   g->voters = newest->super.voters;
   g->appointed = newest->super.appointed;
   g->votes = log_count_votes (finds, n, &newest->super);
+  for (i = 0; i < n; i++)
+    if (log_count_votes (finds, i + 1, &newest->super) > log_count_votes (finds, i, &newest->super))
+      g->seated |= 1UL << i;
   return log_check_side (finds, copies, n, newest, error);
 }
 
@@ -249,6 +254,18 @@ dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_l
     (rules->takeover ? check_takeover (&g, rules, error) : check_unused (&g, rules, error));
 }
 
+unsigned long
+log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies, unsigned int *voters)
+{
+  struct dm_log_outlook outlook = { .copy = NULL };
+  struct glance g = { 0 };
+  g_autofree char *error = NULL;
+  const bool ok = glance_at_copies (&g, &outlook, n, copies, &error);
+
+  *voters = g.voters;
+  return ok && g.voters != 0 ? g.seated : 0;
+}
+
 /* Of two servers that start at the same time with the same names, the one that loses the first leg server leaves the
  * others to the winner.  A leg server whose disk has failed cannot record a term, and must not keep a mirror from
  * starting that could do without it; nor must one that has something else (L4).
@@ -276,6 +293,7 @@ succeed (struct dm_log *log)
   struct log_super *super = &log->super;
   const uint64_t lease = super->read_lease * (NSEC_PER_SEC / 1000);
 
+  log->predecessor = super->term;
   log->old_lease_ends = lease != 0 && log->voters != 0 ? clock_now () + lease + lease / 32 : 0;
   super->read_lease = log->voters != 0 ? MAX (lease, DM_LOG_READ_LEASE) / (NSEC_PER_SEC / 1000) : 0;
 

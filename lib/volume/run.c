@@ -18,6 +18,8 @@
 #include "volume/run.h"
 #include "volume/volume-private.h"
 
+#define RECORD_STOPPED "stopped"
+
 enum { ID, LOCATION, FIRST, HOST, WORDS };
 
 struct run {
@@ -109,6 +111,28 @@ run_use (struct run *run)
   }
   __atomic_store_n (&run->is_pending, false, __ATOMIC_RELEASE);
   return true;
+}
+
+void
+run_note_stop (struct run *run)
+{
+  g_autofree char *why = NULL;
+
+  if (run == NULL || dm_log_voters (run->v->log) == 0 || !dm_log_may_read (run->v->log, 0, 0))
+    return;
+
+  char *record = registry_begin (run->v->registry);
+
+  record_remove (&record, RECORD_STOPPED, NULL);
+  record_add (&record, RECORD_STOPPED, claim_term (run->v->claim)->owner);
+  if (!registry_end (run->v->registry, record, &why))
+    owner_message (&run->v->owner, "this server counts as dead only after dead-after=, as %s", why);
+}
+
+char *
+run_stopped_owner (const char *record)
+{
+  return record_get (record, RECORD_STOPPED);
 }
 
 void

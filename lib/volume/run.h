@@ -36,4 +36,12 @@ extern uint64_t run_first_term (const struct run *run);
  */
 extern bool run_use (struct run *run);
 
+/* The server is about to end, and has no device.  With a majority, record that (Q12). */
+extern void run_note_stop (struct run *run);
+
+/* The owner of the term of the last server that did so, by the log's RECORD, to be freed with
+ * g_free; or NULL.
+ */
+extern char *run_stopped_owner (const char *record);
+
 #endif /* DMIO_VOLUME_RUN_H */

@@ -19,6 +19,7 @@
 
 #include "backup/tracker.h"
 #include "base/clock.h"
+#include "cluster/predecessor.h"
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
@@ -75,12 +76,24 @@ choose_term (struct volume *v, struct findings *found, char **error)
 }
 
 static bool
+fence_if_dead (const struct volume *v, const struct findings *found, const struct claim_devices *d,
+               char **error)
+{
+  const struct membership *last = found->members.plan->log;
+  g_autofree char *stopped = last != NULL ? run_stopped_owner (last->log.record) : NULL;
+  const struct predecessor_rule rule = { v->params.dead_after, stopped, v->params.timeout };
+
+  return predecessor_fence_if_dead (&rule, claim_term (v->claim), d->num_copies, d->copies, error);
+}
+
+static bool
 take_term (struct volume *v, const struct findings *found, char **error)
 {
   struct claim_devices devices;
 
   get_devices (v, &devices);
-  if (!claim_take (v->claim, &devices, error))
+  if ((v->params.only_if_dead && !fence_if_dead (v, found, &devices, error)) ||
+      !claim_take (v->claim, &devices, error))
     return false;
   v->claimed_at = clock_read (CLOCK_BOOTTIME);
   apply_close_unclaimed (&found->members, v);
@@ -677,14 +690,16 @@ open_members (struct volume *v, struct findings *found, char **error)
          choose_term (v, found, error) && take_term (v, found, error);
 }
 
-/* After a power cut, the connections of this host's last server seem open for a while. */
+/* After a power cut, the connections of this host's last server seem open for a while.  The
+ * next try of systemd would lack takeover=if-dead, and so take from a server that only restarts.
+ */
 static bool
 may_start_later (struct volume *v)
 {
   struct claim_devices d;
   bool is_held_up = false;
 
-  if (v->files == NULL || !v->params.retry)
+  if (v->files == NULL || !v->params.retry || v->params.only_if_dead)
     return false;
   get_devices (v, &d);
   for (unsigned int i = 0; i < d.num_copies; i++) {

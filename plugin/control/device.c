@@ -95,6 +95,16 @@ device_review (struct volume *volume)
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_MISUSED, misuse);
 }
 
+void
+device_note_stop (struct volume *volume)
+{
+  AUTO_ATTACHMENT a;
+
+  read_attachment (volume, &a);
+  if (a.device == NULL || a.failure != NULL)
+    run_note_stop (volume_run (volume));
+}
+
 GVariant *
 device_as_variant (const struct volume *volume, pid_t *relay)
 {

@@ -21,6 +21,9 @@ extern char *device_location (const struct volume *volume);
 /* Check the device, and bring the health of VOLUME up to date. */
 extern void device_review (struct volume *volume);
 
+/* The server ends in order.  Unless a device waits for the next one, it counts as dead (Q12). */
+extern void device_note_stop (struct volume *volume);
+
 /* For the status: an object or null, floating.  *RELAY is set to the process that is its client. */
 extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
 

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "config/refuse.h"
 #include "leg/directory.h"
 #include "text/log.h"
@@ -39,6 +40,8 @@ struct directory {
   int fd;               /* has the lock that keeps a second server away */
   pthread_mutex_t lock; /* owns the table; a leaf */
   GHashTable *replicas; /* struct held by name */
+  uint64_t
+    quiet_since; /* atomic: clock_now since which no export that is closed has had a client */
 };
 
 static void
@@ -68,7 +71,8 @@ directory_open (const struct directory_options *options)
     struct directory *d = g_new (struct directory, 1);
 
     *d = (struct directory){ options, fd, PTHREAD_MUTEX_INITIALIZER,
-                             g_hash_table_new_full (g_str_hash, g_str_equal, NULL, free_held) };
+                             g_hash_table_new_full (g_str_hash, g_str_equal, NULL, free_held),
+                             clock_now () };
     return d;
   }
   if (fd != -1)
@@ -216,6 +220,14 @@ slot_of (struct held *h, const char *name)
   return g_str_has_suffix (name, REPLICA_LOG) ? &h->log : &h->leg;
 }
 
+static void
+close_export (struct held *h, struct slot *slot)
+{
+  if (slot->export != NULL)
+    __atomic_store_n (&h->directory->quiet_since, clock_now (), __ATOMIC_RELAXED);
+  g_clear_pointer (&slot->export, export_close);
+}
+
 struct export *
 directory_peek (struct held *h, const char *name)
 {
@@ -235,11 +247,14 @@ directory_find (struct held *h, const char *name)
     return slot->export;
   if (slot->users > 0)
     return NULL;
-  g_clear_pointer (&slot->export, export_close);
+  close_export (h, slot);
 
   g_autofree char *path = directory_path (d, name);
   if (path != NULL && directory_size (d, name) > 0)
     slot->export = export_open (path, NULL, d->options->direct);
+  if (slot->export != NULL)
+    fence_listen_since (export_fence (slot->export),
+                        __atomic_load_n (&d->quiet_since, __ATOMIC_RELAXED));
   return slot->export;
 }
 
@@ -264,7 +279,7 @@ directory_remove (struct held *h, const char *name, char **error)
 
   slot->token = 0;
   if (slot->users == 0)
-    g_clear_pointer (&slot->export, export_close);
+    close_export (h, slot);
   for (size_t i = 0; path != NULL && i < G_N_ELEMENTS (suffixes); i++) {
     g_autofree char *file = g_strconcat (path, suffixes[i], NULL);
 
@@ -293,5 +308,5 @@ directory_put (struct directory *d, const char *name)
   struct slot *slot = slot_of (h, name);
 
   if (--slot->users == 0 && !is_in_place (slot))
-    g_clear_pointer (&slot->export, export_close);
+    close_export (h, slot);
 }

@@ -3,13 +3,15 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The lock owns the replica label, and is taken before that of the fence.  A new term is durable
- * before the label that comes with it: else a mirror could find its label with another's term.
+/* The lock owns the replica label and who has yielded, and is taken before that of the fence.  A
+ * new term is durable before the label that comes with it: else a mirror could find its label with
+ * another's term.
  */
 
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +19,15 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "base/small-file.h"
+#include "cluster/heard-format.h"
 #include "leg/leg-private.h"
 #include "text/log.h"
 #include "inspect/mounted.h"
+
+#define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
+#define REFUSAL(text) g_strdup (REPLICA_ANSWER REPLICA_REFUSED text "\n")
 
 struct export
 {
@@ -31,6 +38,7 @@ struct export
   uint32_t cache; /* atomic */
   pthread_mutex_t lock;
   struct label_file file;
+  char yielded[TERM_OWNER]; /* see HEARD_YIELD */
 };
 
 static bool
@@ -204,6 +212,66 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
   }
   pthread_mutex_unlock (&e->lock);
   return ok;
+}
+
+static char *
+answer_heard (struct export *e)
+{
+  struct term_report report;
+
+  fence_report (e->fence, &report);
+  return g_strdup_printf (REPLICA_ANSWER REPLICA_DONE "%" PRIu64 HEARD_SEPARATOR
+                                                      "%s" HEARD_SEPARATOR "%s\n",
+                          fence_silence (e->fence) / NSEC_PER_MSEC, report.term.owner, e->yielded);
+}
+
+static char *
+answer_claim (struct export *e, const char *argument)
+{
+  enum { MSEC, STOPPED, TERM, LABEL, FIELDS };
+  g_auto (GStrv) fields = g_strsplit (argument, HEARD_SEPARATOR, -1);
+  struct replica_wish wish = { .replica.id = 0 };
+  struct term term;
+  uint64_t msec;
+  bool is_taken;
+
+  if (g_strv_length (fields) != FIELDS ||
+      !g_ascii_string_to_unsigned (fields[MSEC], 10, 0, UINT64_MAX / NSEC_PER_MSEC, &msec, NULL) ||
+      !term_parse (fields[TERM], &term) ||
+      (*fields[LABEL] != '\0' && !replica_parse (fields[LABEL], &wish)))
+    return REFUSAL ("a claim is MSEC:STOPPED:TERM:LABEL");
+  if (!replica_equal (&wish.replica, &e->file.label))
+    return REFUSAL ("it has another label");
+  if (!fence_take_if_dead (e->fence, &term, msec * NSEC_PER_MSEC, fields[STOPPED], &is_taken))
+    return REFUSAL ("its leg server cannot record the term");
+  return g_strconcat (REPLICA_ANSWER, is_taken ? REPLICA_DONE : REPLICA_EXISTS, "\n", NULL);
+}
+
+static char *
+answer_yield (struct export *e, const char *owner)
+{
+  if (strlen (owner) >= sizeof e->yielded || owner[strcspn (owner, HEARD_SEPARATOR "\n")] != '\0')
+    return REFUSAL ("that is no owner of a term");
+  g_strlcpy (e->yielded, owner, sizeof e->yielded);
+  return g_strdup (REPLICA_ANSWER REPLICA_DONE "\n");
+}
+
+char *
+export_answer (struct export *e, const char *question, bool may_change)
+{
+  const bool claims = g_str_has_prefix (question, HEARD_CLAIM),
+             yields = g_str_has_prefix (question, HEARD_YIELD);
+
+  if (!claims && !yields && strcmp (question, HEARD_QUESTION) != 0)
+    return NULL;
+  if ((claims || yields) && !may_change)
+    return REFUSAL ("its leg server is read-only; start that without -r");
+  pthread_mutex_lock (&e->lock);
+  char *answer = claims ? answer_claim (e, question + strlen (HEARD_CLAIM)) :
+                 yields ? answer_yield (e, question + strlen (HEARD_YIELD)) :
+                          answer_heard (e);
+  pthread_mutex_unlock (&e->lock);
+  return answer;
 }
 
 void

@@ -19,6 +19,7 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "base/small-file.h"
 #include "leg/fence.h"
 #include "text/log.h"
@@ -29,7 +30,14 @@ struct fence {
   struct term highest;
   fence_pass pass;              /* of that term */
   unsigned int connections;     /* atomic: that have this pass; counted with the lock held either way */
+  uint64_t heard_at;            /* atomic, likewise: clock_now when one of them began, or ended a request */
 };
+
+static void
+note_heard (struct fence *fence)
+{
+  fence_listen_since (fence, clock_now ());
+}
 
 static bool
 record (struct fence *fence, const struct term *term)
@@ -72,6 +80,7 @@ fence_open (const char *path)
 
   *fence = (struct fence) {
     .path = g_strdup (path), .lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP, .pass = FENCE_NO_PASS + 1,
+    .heard_at = clock_now (),
   };
   if (!open_file (fence, path))
     g_clear_pointer (&fence, fence_close);
@@ -102,6 +111,7 @@ obey (struct fence *fence, const struct term *term)
   fence->highest = *term;
   fence->pass++;
   fence->connections = 0;
+  note_heard (fence);
   return true;
 }
 
@@ -121,6 +131,8 @@ fence_connect (struct fence *fence, const struct term *term, fence_pass *pass)
   ok = verdict != TERM_RAISE || obey (fence, term);
   *pass = ok && verdict != TERM_REFUSE ? fence->pass : FENCE_NO_PASS;
   __atomic_add_fetch (&fence->connections, *pass == fence->pass, __ATOMIC_RELAXED);
+  if (*pass == fence->pass)
+    note_heard (fence);
   pthread_rwlock_unlock (&fence->lock);
   return ok;
 }
@@ -157,7 +169,48 @@ fence_enter (struct fence *fence, fence_pass pass)
 void
 fence_leave (struct fence *fence)
 {
+  note_heard (fence);
   pthread_rwlock_unlock (&fence->lock);
+}
+
+uint64_t
+fence_silence (struct fence *fence)
+{
+  const uint64_t heard_at = __atomic_load_n (&fence->heard_at, __ATOMIC_RELAXED), now = clock_now ();
+
+  return now - MIN (heard_at, now);
+}
+
+void
+fence_listen_since (struct fence *fence, uint64_t time)
+{
+  __atomic_store_n (&fence->heard_at, time, __ATOMIC_RELAXED);
+}
+
+/* Called with the lock. */
+static bool
+may_take (struct fence *fence, const struct term *term, uint64_t nsec, const char *stopped)
+{
+  return term->number > fence->highest.number &&
+    (fence_silence (fence) >= nsec || (*stopped != '\0' && strcmp (stopped, fence->highest.owner) == 0));
+}
+
+/* The first test spares a living owner the wait for the lock. */
+bool
+fence_take_if_dead (struct fence *fence, const struct term *term, uint64_t nsec, const char *stopped, bool *is_taken)
+{
+  bool may;
+
+  pthread_rwlock_rdlock (&fence->lock);
+  may = may_take (fence, term, nsec, stopped);
+  if (may) {
+    pthread_rwlock_unlock (&fence->lock);
+    pthread_rwlock_wrlock (&fence->lock);
+    may = may_take (fence, term, nsec, stopped);
+  }
+  *is_taken = may && obey (fence, term);
+  pthread_rwlock_unlock (&fence->lock);
+  return *is_taken || !may;
 }
 
 void

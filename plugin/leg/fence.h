@@ -44,6 +44,18 @@ extern void fence_disconnect (struct fence *fence, fence_pass pass);
 extern bool fence_enter (struct fence *fence, fence_pass pass);
 extern void fence_leave (struct fence *fence);
 
+/* For how long (nsec) the owner of the highest term has not been heard, at least: since fence_open, unless
+ * fence_listen_since has said at once that no request came since an earlier TIME (clock_now).
+ */
+extern uint64_t fence_silence (struct fence *fence);
+extern void fence_listen_since (struct fence *fence, uint64_t time);
+
+/* In one step (Q12): obey TERM if it is higher, and the present owner has been silent for NSEC or is STOPPED, which may
+ * be empty.  *IS_TAKEN says if it does.  False as above.
+ */
+extern bool fence_take_if_dead (struct fence *fence, const struct term *term, uint64_t nsec, const char *stopped,
+                                bool *is_taken);
+
 extern void fence_report (struct fence *fence, struct term_report *report);
 
 #endif /* DMIO_FENCE_H */

@@ -74,6 +74,11 @@ extern GBytes *export_list_recent (struct export *e);
 extern bool export_connect (struct export *e, const struct replica_wish *wish,
                             const struct term *term, fence_pass *pass);
 
+/* The answer if QUESTION is one of cluster/heard-format.h, to be freed with g_free; else NULL.
+ * MAY_CHANGE: the client may write.
+ */
+extern char *export_answer (struct export *e, const char *question, bool may_change);
+
 /* For a connection with this PASS: see REPLICA_MARK.  Its client sees the result in the report. */
 extern void export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark);
 

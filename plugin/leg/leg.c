@@ -196,6 +196,7 @@ connect_client (struct client *client, const char *name, bool readonly)
   const char *mark = strstr (name, REPLICA_MARK);
   struct replica_wish wish = { .replica.id = 0 };
   struct term term;
+  char *answer;
 
   client->export = leg.export;
   if (leg.directory != NULL) {
@@ -208,6 +209,11 @@ connect_client (struct client *client, const char *name, bool readonly)
   }
 
   client->bdev = export_bdev (client->export);
+  answer = export_answer (client->export, strrchr (name, '@') ?: "", !readonly);
+  if (answer != NULL) {
+    client->answer = g_bytes_new_take (answer, strlen (answer));
+    return true;
+  }
   client->is_digests = g_str_has_suffix (name, REPLICA_DIGESTS) ||
     g_str_has_suffix (name, REPLICA_DIGESTS REPLICA_QUESTION);
   client->is_recent = strstr (name, REPLICA_RECENT) != NULL;

@@ -11,10 +11,12 @@
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
+#include "cluster/predecessor.h"
 
 #define MEMBER(i) (&world.members[i])
 
@@ -1745,6 +1747,147 @@ suspended_host_serves_nothing_stale (void)
   history_finish ();
 }
 
+static struct server *
+start_if_dead (struct sim_machine *host)
+{
+  return server_start ((struct start){ host, .takeover = true, .if_dead = true });
+}
+
+static void
+expect_alive (void)
+{
+  const struct server *s = start_if_dead (world.host);
+
+  if (server_await_start (s) || strstr (s->refusal, PREDECESSOR_LIVES) == NULL)
+    sim_fail ("takeover=if-dead does not see that the server may live: %s", s->refusal ?: "");
+}
+
+static void
+expect_dead (void)
+{
+  server = start_if_dead (MEMBER (1)->machine);
+  if (!server_await_start (server))
+    sim_fail ("it does not start: %s", server->refusal);
+  read_all ();
+}
+
+static void
+restart_leg_server (struct member *m)
+{
+  machine_cut_power (m->machine);
+  machine_boot (m->machine);
+}
+
+/* It is idle; then one machine has not heard it; then a second has just been restarted. */
+static void
+living_server_is_left_alone (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+
+  const uint64_t term = volume_term (server->volume);
+
+  wait_until_whole ();
+  sim_sleep (3 * DEAD_AFTER * SECOND);
+  expect_alive ();
+  for (unsigned int i = 1; i <= 2; i++) {
+    const uint64_t until = sim_now + 3 * DEAD_AFTER * SECOND;
+
+    network_cut (MEMBER (0)->machine, MEMBER (3 - i)->machine, until + 3 * DEAD_AFTER * SECOND);
+    status_doubt (MEMBER (3 - i), until + 3 * DEAD_AFTER * SECOND);
+    sim_sleep ((DEAD_AFTER + 1) * SECOND);
+    if (i == 2) {
+      restart_leg_server (MEMBER (1));
+      sim_sleep (SECOND);
+    }
+    expect_alive ();
+  }
+  sim_sleep (60 * SECOND);
+  if (!server->process->is_alive || volume_term (server->volume) != term)
+    sim_fail ("a refused takeover has raised a term");
+  write_and_flush (OLD);
+  history_finish ();
+}
+
+/* Leg servers count from their own start, though nobody has opened the replica since. */
+static void
+dead_server_is_taken_over (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (OLD);
+  server_kill (server);
+  expect_alive ();
+  sim_sleep ((DEAD_AFTER + 1) * SECOND);
+  expect_dead ();
+  server_kill (server);
+  FOR_EACH_MEMBER (m)
+    restart_leg_server (m);
+  sim_sleep ((DEAD_AFTER + 1) * SECOND);
+  expect_dead ();
+  history_finish ();
+}
+
+static void
+stopped_server_is_dead_without_a_device (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  FOR_EACH_MEMBER (m)
+    restart_leg_server (m);
+  sim_sleep (SECOND);
+  expect_dead ();
+  server->start.has_device = true;
+  stop ();
+  expect_alive ();
+  sim_sleep ((DEAD_AFTER + 1) * SECOND);
+  expect_dead ();
+  history_finish ();
+}
+
+static void
+one_of_two_hosts_takes_over (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (OLD);
+  server_kill (server);
+  sim_sleep ((DEAD_AFTER + 1) * SECOND);
+
+  struct server *one = start_if_dead (MEMBER (1)->machine);
+
+  sim_sleep (pick (0, 500) * USEC);
+
+  struct server *other = start_if_dead (MEMBER (2)->machine);
+
+  server_await_start (one);
+  server_await_start (other);
+  sim_sleep (5 * SECOND);
+  if (one->process->is_alive == other->process->is_alive || (one->serving && other->serving))
+    sim_fail ("not just one of two hosts takes over: %s", one->refusal ?: "");
+  history_finish ();
+}
+
+/* The new server cannot fence the leg on the third machine, which the old one still reads. */
+static void
+answering_server_gives_its_lease (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  write_and_flush (OLD);
+  sim_sleep (8 * SECOND);
+  network_cut (MEMBER (1)->machine, MEMBER (2)->machine, sim_now + 60 * SECOND);
+  status_doubt (MEMBER (2), sim_now + 60 * SECOND);
+  start_on (MEMBER (1)->machine);
+
+  const uint64_t begun = sim_now;
+
+  write_and_flush (OLD);
+  if (sim_now > begun + 2 * SECOND)
+    sim_fail ("a write waits for a lease that was given up");
+  history_finish ();
+}
+
 /* The files of a machine's replica, or a disk, are overwritten with those of IMAGE while in use. */
 static void
 roll_back (struct member *m, struct sim_drive *image)
@@ -2018,6 +2161,11 @@ const struct scripted_case scripted_cases[] = {
   CASE (write_undone_by_old_checksum_is_reported),
   CASE (write_in_flight_is_no_fault_of_a_kept_leg),
   CASE (suspended_host_serves_nothing_stale),
+  CASE (living_server_is_left_alone),
+  CASE (dead_server_is_taken_over),
+  CASE (stopped_server_is_dead_without_a_device),
+  CASE (one_of_two_hosts_takes_over),
+  CASE (answering_server_gives_its_lease),
   CASE (disk_is_rolled_back_in_use),
   CASE (machine_is_rolled_back_in_use),
   CASE (machine_is_rolled_back_before_a_stop),

@@ -60,13 +60,15 @@ vary (struct start *how)
 }
 
 static struct server *
-start (void)
+start_so (bool if_dead)
 {
   struct start how = { .host = pick_host () };
 
   machine_boot (world.host);
   how.takeover =
     world.setup == SETUP_MACHINES && !world.omits_takeover && (world.is_ending || chance (85));
+  how.if_dead = how.takeover && if_dead;
+  how.has_device = world.setup == SETUP_MACHINES && chance (30);
   how.degraded = !world.is_named && is_any_absent () && (world.is_ending || chance (70));
   if (!world.is_named &&
       (is_any_absent () || !server_line_has_log ())) /* degraded=yes uses only what is named (M2) */
@@ -78,15 +80,66 @@ start (void)
   return server_start (how);
 }
 
-static void
-start_rival (void)
+static struct server *
+start (void)
+{
+  return start_so (world.setup == SETUP_MACHINES && !world.is_ending && chance (10));
+}
+
+static struct server *
+try_rival (bool if_dead)
 {
   unsigned int alive = 0;
 
   FOR_EACH_SERVER (s)
     alive += s->process->is_alive;
-  if (alive < 3)
-    start ();
+  return alive < 3 ? start_so (if_dead) : NULL;
+}
+
+static void
+start_rival (void)
+{
+  try_rival (false);
+}
+
+static void
+kill_a_claimant (void)
+{
+  struct server *s = try_rival (chance (30));
+
+  if (s == NULL)
+    return;
+  sim_await_steps (pick (1, 2000), sim_now + 100 * MSEC);
+  if (s->process->is_alive && s->serving == 0)
+    sim_count ("a claimant is killed");
+  server_kill (s);
+}
+
+/* The old server lives, is cut off until about then, or is killed; and one or two hosts try. */
+static void
+take_over_if_dead (void)
+{
+  struct server *old = server_current ();
+  const uint64_t wait = pick (0, 3000 * DEAD_AFTER) * MSEC;
+  const unsigned int fate = old != NULL ? pick (0, 3) : 0;
+
+  if (fate == 1)
+    fault_cut_off (old->start.host,
+                   sim_now + wait + pick (0, chance (50) ? 2000 : 20000000) * USEC);
+  else if (fate == 2)
+    server_kill (old);
+  sim_sleep (wait);
+  if (world.is_over)
+    return;
+
+  const struct server *s = try_rival (true);
+
+  if (s != NULL && s->is_harmless)
+    sim_count ("a start with takeover=if-dead meets a living server");
+  if (chance (30))
+    try_rival (true);
+  if (s != NULL && chance (70))
+    server_await_start (s);
 }
 
 static void
@@ -241,6 +294,8 @@ static const struct act basic_acts[] = {
   { cut_power, 0, { 8, 8, 4 } },
   { cut_all_power, 0, { 1, 1, 2 } },
   { start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
+  { kill_a_claimant, FAULTS_NETWORK, { 0, 0, 5 } },
+  { take_over_if_dead, FAULTS_NETWORK, { 0, 0, 10 } },
   { take_over_behind_a_cut, FAULTS_NETWORK, { 0, 0, 4 } },
   { displace_during_a_start, FAULTS_STRANGERS, { 2, 10, 0 } },
   { displace_during_a_command, FAULTS_STRANGERS | FAULTS_CHANGES, { 4, 25, 0 } },

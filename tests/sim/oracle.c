@@ -27,6 +27,7 @@
 #include "base/memory.h"
 #include "logs.h"
 #include "oracle.h"
+#include "cluster/predecessor.h"
 
 /* A report may come so much later than what it is about. */
 #define REPORT_DELAY (15 * SECOND)
@@ -763,6 +764,21 @@ has_undecided_block (void)
   return false;
 }
 
+/* Every machine has been listening for dead-after=, and no server has run in that time (Q12). */
+static bool
+are_others_dead (const struct server *s)
+{
+  const uint64_t enough = (DEAD_AFTER + 1) * SECOND;
+
+  FOR_EACH_SERVER (other)
+    if (other != s && other->ended_at + enough > s->begun_at)
+      return false;
+  FOR_EACH_MEMBER (m)
+    if (m->troubled_until + enough > s->begun_at)
+      return false;
+  return true;
+}
+
 static void
 judge_refusal (const struct server *s, const char *error)
 {
@@ -785,6 +801,8 @@ judge_refusal (const struct server *s, const char *error)
   if (world.setup != SETUP_MACHINES && !has_errors && sim_names_changed != oracle.names_changed)
     sim_fail ("a start makes or removes a file, and is refused: %s", error);
   if (limits_rollback () != LIMIT_NONE || s->start.copy != NULL || s->is_contested || is_misnamed)
+    return;
+  if (strstr (error, PREDECESSOR_LIVES) != NULL && !are_others_dead (s))
     return;
   if (strangers_excuse_refusal (error))
     return;
@@ -895,6 +913,10 @@ oracle_started (struct server *s, const char *error)
   limits_started (s, error == NULL);
   if (error != NULL)
     return;
+  if (s->is_harmless)
+    sim_fail ("takeover=if-dead displaces a server that all machines have kept hearing");
+  if (s->start.if_dead)
+    sim_count ("a start takes over from a dead server");
   check_complete (s);
   s->serving = tick ();
   FOR_EACH_SERVER (other)

@@ -13,6 +13,7 @@
 #include "logs.h"
 #include "oracle.h"
 #include "cluster/machine.h"
+#include "volume/run.h"
 
 struct user {
   struct server *server;
@@ -220,7 +221,9 @@ say_settings (GPtrArray *line, const struct start *start)
   if (start->degraded)
     SAY (line, "degraded=yes");
   if (start->takeover)
-    SAY (line, "takeover=yes");
+    SAY (line, "takeover=%s", start->if_dead ? "if-dead" : "yes");
+  if (start->if_dead)
+    SAY (line, "dead-after=%u", DEAD_AFTER);
   if (start->grows)
     SAY (line, "grow=yes");
   if (start->readonly)
@@ -278,11 +281,14 @@ end (struct server *s, bool in_order)
   sim_trace ("**** server %u %s", s->number, in_order ? "has ended" : "is killed");
   sim_kill (s->process);
   s->ended = tick ();
+  s->ended_at = sim_now;
   if (s->has_command)
     strangers_end_command (false);
   FOR_EACH_MEMBER (m)
     m->is_changing &= !s->has_command && !world.is_ending;
-  world.has_dead_claimant |= s->serving == 0 && world.setup == SETUP_MACHINES;
+  world.has_dead_claimant |= s->serving == 0 && world.setup == SETUP_MACHINES && !s->is_harmless;
+  if (s->serving != 0)
+    server_doubt_hearing ();
   if ((s->serving != 0 || !in_order) && !world.is_over)
     oracle_end (s, in_order);
   operator_note_end (s, in_order);
@@ -342,6 +348,23 @@ run_start (void *server)
   return NULL;
 }
 
+void
+server_doubt_hearing (void)
+{
+  FOR_EACH_SERVER (s)
+    if (s->is_harmless && s->process->is_alive) {
+      s->is_harmless = false;
+      FOR_EACH_SERVER (other)
+        other->is_contested |= other != s && other->process->is_alive;
+    }
+}
+
+static bool
+is_heard_by_all (const struct server *s)
+{
+  return s != NULL && !s->is_contested && !s->start.readonly && status_is_whole ();
+}
+
 static struct server *
 new_server (struct start start)
 {
@@ -350,9 +373,12 @@ new_server (struct start start)
   *s =
     (struct server){ world.num_servers, .start = start, .ended = UINT32_MAX, .begun_at = sim_now };
   s->process = sim_process_new (g_strdup_printf ("server %u", s->number), start.host);
+  s->is_harmless = start.if_dead && is_heard_by_all (server_current ());
+  if (!s->is_harmless)
+    server_doubt_hearing ();
   FOR_EACH_SERVER (other)
     if (other->process->is_alive) {
-      other->is_contested = true;
+      other->is_contested |= !s->is_harmless;
       s->has_met_command |= other->has_command;
       s->is_contested |= other->serving == 0;
     }
@@ -393,6 +419,8 @@ run_stop (void *server)
 
   s->stopped = tick ();
   inside_watch (NULL);
+  if (!s->start.has_device)
+    run_note_stop (volume_run (volume));
   volume_free (volume);
   check_closed (s);
   end (s, true);
@@ -406,6 +434,7 @@ server_stop (struct server *s)
     return;
   sim_trace ("**** server %u is to stop", s->number);
   s->is_stopping = true;
+  server_doubt_hearing ();
   sim_detach (sim_spawn (s->process, run_stop, s, "main"));
 }
 

@@ -30,6 +30,7 @@ status_doubt (struct member *m, uint64_t until)
   const uint64_t margin = (member_is_remote (m) ? world.timeout + 2 : 1) * SECOND;
 
   doubts++;
+  server_doubt_hearing ();
   if (status_is_whole ())
     oracle_note_whole ();
   FOR_EACH_SERVER (s)

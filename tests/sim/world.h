@@ -20,6 +20,9 @@
 #define MAX_SERVERS 64
 #define MAX_BLOCKS 4096
 
+/* Seconds: dead-after= of a start with takeover=if-dead. */
+#define DEAD_AFTER 4
+
 /* A labelled disk has room for at least so many. */
 #define LEAST_DISK_BLOCKS 256
 
@@ -107,7 +110,9 @@ struct member {
 struct start {
   struct sim_machine *host;
   bool takeover, degraded, readonly, grows;
-  bool is_source; /* of 'create --from': it has no state file, whatever the configuration */
+  bool if_dead;    /* with takeover */
+  bool has_device; /* it is still attached when the server stops */
+  bool is_source;  /* of 'create --from': it has no state file, whatever the configuration */
   const struct member *seed; /* NULL, or the only one that it names */
   const char *copy;          /* NULL, or the only leg that it names, in a copy of the mirror */
 };
@@ -119,10 +124,11 @@ struct server {
   struct start start;
   struct volume *volume;                   /* NULL until it serves */
   uint32_t begun, serving, stopped, ended; /* ticks; the last is UINT32_MAX while it lives */
-  uint64_t begun_at;
+  uint64_t begun_at, ended_at;
   const char *refusal; /* of its start, or NULL */
   bool is_stopping;
   bool is_contested;      /* another may have claimed the volume */
+  bool is_harmless;       /* it starts with takeover=if-dead, and all machines hear the others */
   bool has_written;       /* for a client */
   unsigned int users;     /* fibers of clients and commands */
   bool has_met_command;   /* of an older server, during its start */
@@ -273,6 +279,9 @@ extern void server_await_idle (const struct server *s);
 /* The last that has begun to serve, if it still does; the last that is alive.  Or NULL. */
 extern struct server *server_current (void);
 extern struct server *server_alive (void);
+
+/* Machines may cease to hear a server: a start with takeover=if-dead is a rival from now on. */
+extern void server_doubt_hearing (void);
 
 /* Has a later one begun to serve? */
 extern bool server_is_superseded (const struct server *s);

@@ -10,6 +10,8 @@
 
 #include "dm-mirror/io/io-private.h"
 
+#define LEASE_POLL_USEC 20000
+
 static bool
 can_write (struct dm_mirror *m)
 {
@@ -87,13 +89,13 @@ pause_once (struct hold *h)
   return !mirror_is_superseded (m) && m->options.pause (m->options.context);
 }
 
+/* The last server may give it up meanwhile. */
 static void
 await_old_read_lease (const struct dm_mirror *m)
 {
-  const uint64_t end = dm_log_old_lease_ends (m->log);
-
-  for (uint64_t now; end != 0 && (now = clock_now ()) < end;)
-    g_usleep ((end - now) / 1000 + 1);
+  for (uint64_t end, now;
+       (end = dm_log_old_lease_ends (m->log)) != 0 && (now = clock_now ()) < end;)
+    g_usleep (MIN ((end - now) / 1000 + 1, LEASE_POLL_USEC));
 }
 
 bool

@@ -1,0 +1,37 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What leg servers know of the server that had the volume before: whether it is dead (Q12), and
+ * whether it has given up its read lease (Q6).  These functions wait for leg servers.
+ */
+
+#ifndef DMIO_CLUSTER_PREDECESSOR_H
+#define DMIO_CLUSTER_PREDECESSOR_H
+
+#include "dm-log/dm-log.h"
+
+/* A refusal has these words if the server may be alive, and nothing else is wrong. */
+#define PREDECESSOR_LIVES "is not known to be dead"
+
+struct predecessor_rule {
+  uint64_t dead_after;  /* nsec; 0: the default */
+  const char *stopped;  /* the owner that has stopped with no device attached, or NULL */
+  unsigned int timeout; /* seconds; 0: the default */
+};
+
+/* Have a majority of the voters among the N COPIES obey TERM, if the server that they obey is dead.
+ * Else false, with *ERROR.  No term is raised unless a majority has just said that it is dead.
+ */
+extern bool predecessor_fence_if_dead (const struct predecessor_rule *rule, const struct term *term,
+                                       unsigned int n, const struct dm_log_copy *copies,
+                                       char **error);
+
+/* The server with the term OWN has lost its LOG: it gives up its lease, and tells a voter so. */
+extern void predecessor_yield (struct dm_log *log, const struct term *own);
+
+/* Ask the voters whether the last server has done that; then writes wait no longer. */
+extern void predecessor_inherit (struct dm_log *log);
+
+#endif /* DMIO_CLUSTER_PREDECESSOR_H */
