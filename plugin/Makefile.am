@@ -177,6 +177,8 @@ dmioctl_SOURCES = \
 	tool/service/register.h \
 	tool/service/service.c \
 	tool/service/service.h \
+	tool/service/start-all.c \
+	tool/service/start-all.h \
 	tool/status/advice.c \
 	tool/status/clients.c \
 	tool/status/clients.h \

@@ -175,6 +175,7 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
+	names/test-cluster-dead.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \

@@ -128,6 +128,10 @@ static const GOptionEntry create_options[] = {
 static const GOptionEntry start_options[] = {
   { "takeover", 0, 0, G_OPTION_ARG_NONE, &options.takeover,
     "Also if another host may be serving it; that server ends", NULL },
+  { "takeover-if-dead", 0, 0, G_OPTION_ARG_NONE, &options.takeover_if_dead,
+    "Only if its last server is dead; else the exit status is 2", NULL },
+  { "all", 0, 0, G_OPTION_ARG_NONE, &options.start_all,
+    "Start every mirror that is known here, and report each", NULL },
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what would be done with each leg", NULL },
   G_OPTION_ENTRY_NULL

@@ -43,6 +43,17 @@ crash_with ()
   dmioctl start vol --takeover
 }
 
+# Q12: the device waits for the next server here, so the one that has stopped is not dead yet.
+on one
+dmioctl set dead-after=1h
+server=$(< "$DMIO_ROOT/run/dmio/vol/pid")
+kill "$server"
+wait_for has_ended "$server"
+on two
+exits 2 dead-after start vol --takeover-if-dead
+on one
+dmioctl start vol
+
 crash_with 0 1
 ask vol "read 0 4096 1"
 on one

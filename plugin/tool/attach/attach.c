@@ -245,7 +245,7 @@ start_supervisor (const struct mirror *mirror)
          mirror->name);
   supervisor_clean_up (mirror);
   supervisor_refuse_if_failed_in_use (mirror);
-  service_start (mirror, false);
+  service_start (mirror, TAKEOVER_NO);
   if (mirrors_use_systemd ()) {
     systemctl_succeeds ("reset-failed", mirror); /* fails unless it is loaded */
     systemctl ("start", mirror);
@@ -270,7 +270,7 @@ review_device (const struct mirror *mirror)
   g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
 
   if (status == NULL) {
-    service_start (mirror, false);
+    service_start (mirror, TAKEOVER_NO);
     status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
   }
   if (status != NULL && has_failed (status))

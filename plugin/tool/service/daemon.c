@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -301,12 +302,19 @@ daemon_adjust_oom_score (const char *score)
   close (fd);
 }
 
+/* What the new process gets. */
+struct orphan {
+  pid_t *server;    /* shared memory */
+  char *listen_pid; /* that variable in its environment, with room for the number; or NULL */
+};
+
 /* In the new process, which leaves the terminal and its parent before it becomes the server: nbdkit
- * 1.32 in the foreground ends with the parent that it had at its start.  SERVER is shared memory.
+ * 1.32 in the foreground ends with the parent that it had at its start.
  */
 static void
-become_orphan (void *server)
+become_orphan (void *data)
 {
+  const struct orphan *o = data;
   const pid_t parent = getpid ();
   pid_t child;
 
@@ -314,47 +322,79 @@ become_orphan (void *server)
   daemon_adjust_oom_score ("-900"); /* as in dmio@.service */
   child = fork ();
   if (child != 0) {
-    *(pid_t *)server = child;
+    *o->server = child;
     _exit (0);
   }
+  if (o->listen_pid != NULL)
+    g_snprintf (o->listen_pid, strlen (o->listen_pid) + 1, "LISTEN_PID=%d", (int)getpid ());
   while (getppid () == parent)
     g_usleep (1000);
 }
 
-static pid_t
-spawn (const struct mirror *mirror, bool takeover, int messages)
+/* The clients of the old server come at once, and qemu would wait for a second if nothing listened.
+ * So the socket is there before a takeover begins, as with dmio@.socket.
+ */
+static int
+listen_early (const struct mirror *mirror)
+{
+  struct sockaddr_un address = { .sun_family = AF_UNIX };
+  const int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+  g_strlcpy (address.sun_path, mirror->socket, sizeof address.sun_path);
+  if (fd == -1 || bind (fd, (const struct sockaddr *)&address, sizeof address) == -1 ||
+      chmod (mirror->socket, S_IRUSR | S_IWUSR) == -1 || listen (fd, SOMAXCONN) == -1)
+    die ("%s: %m; the old server is left alone", mirror->socket);
+  return fd;
+}
+
+static char **
+make_arguments (const struct mirror *mirror, enum takeover takeover)
 {
   g_autofree char *nbdkit = find_nbdkit (), *plugin = find_plugin ();
   g_autofree char *config = g_strconcat ("config=", mirror->config, NULL);
   g_autofree char *control = g_strconcat ("control=", mirror->control, NULL);
   g_autofree char *journal = g_strconcat ("journal=", mirror->journal, NULL);
-  const char *const argv[] = {
-    nbdkit,
-    "-f",
-    "-U",
-    mirror->socket,
-    "-P",
-    mirror->pid,
-    plugin,
-    config,
-    journal,
-    control,
-    takeover ? "takeover=yes" : NULL,
-    NULL,
-  };
+  g_autoptr (GStrvBuilder) argv = g_strv_builder_new ();
+
+  g_strv_builder_add_many (argv, nbdkit, "-f", NULL);
+  if (takeover == TAKEOVER_NO)
+    g_strv_builder_add_many (argv, "-U", mirror->socket, NULL);
+  g_strv_builder_add_many (argv, "-P", mirror->pid, plugin, config, journal, control, NULL);
+  if (takeover != TAKEOVER_NO)
+    g_strv_builder_add (argv, takeover == TAKEOVER_IF_DEAD ? "takeover=if-dead" : "takeover=yes");
+  return g_strv_builder_end (argv);
+}
+
+static pid_t
+spawn (const struct mirror *mirror, enum takeover takeover, int messages)
+{
+  g_auto (GStrv) argv = make_arguments (mirror, takeover), envp = g_get_environ ();
+  const int listener = takeover != TAKEOVER_NO ? listen_early (mirror) : -1;
+  const int activated = STDERR_FILENO + 1;
   g_autoptr (GError) error = NULL;
-  pid_t *server =
-    mmap (NULL, sizeof *server, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  struct orphan o = {
+    .server =
+      mmap (NULL, sizeof (pid_t), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0),
+  };
   GPid pid;
 
-  if (server == MAP_FAILED)
+  if (o.server == MAP_FAILED)
     die ("mmap: %m");
-  if (!g_spawn_async_with_fds ("/", (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, become_orphan,
-                               server, &pid, -1, messages, messages, &error))
+  if (listener != -1) {
+    envp = g_environ_setenv (g_environ_unsetenv (envp, "LISTEN_PID"), "LISTEN_FDS", "1", TRUE);
+    envp = g_environ_setenv (envp, "LISTEN_PID", "2147483647", TRUE);
+    o.listen_pid = envp[g_strv_length (envp) - 1];
+  }
+  if (!g_spawn_async_with_pipes_and_fds ("/", (const char *const *)argv, (const char *const *)envp,
+                                         G_SPAWN_DO_NOT_REAP_CHILD, become_orphan, &o, -1, messages,
+                                         messages, &listener, &activated, listener != -1, &pid,
+                                         NULL, NULL, NULL, &error))
     die ("%s", error->message);
   waitpid (pid, NULL, 0);
-  pid = *server;
-  munmap (server, sizeof *server);
+  if (listener != -1)
+    close (listener);
+  pid = *o.server;
+  munmap (o.server, sizeof (pid_t));
   if (pid <= 0)
     die ("cannot start another process");
   return pid;
@@ -378,7 +418,7 @@ await_pid_file (const struct mirror *mirror, pid_t pid)
 }
 
 bool
-daemon_start (const struct mirror *mirror, bool takeover, char **said)
+daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
 {
   int messages;
   off_t from;

@@ -14,6 +14,9 @@
 
 #include "tool/names.h"
 
+/* The value of takeover= for one start. */
+enum takeover { TAKEOVER_NO, TAKEOVER_YES, TAKEOVER_IF_DEAD };
+
 /* Exit if it is plain that the server could not be started. */
 extern void daemon_check (const struct mirror *mirror);
 
@@ -28,7 +31,7 @@ extern pid_t daemon_find_killed (const struct mirror *mirror);
 /* No server may be running.  Returns when the new one has assembled the mirror, or false when it
  * has ended.  *SAID is set to its messages so far, to be freed with g_free.
  */
-extern bool daemon_start (const struct mirror *mirror, bool takeover, char **said);
+extern bool daemon_start (const struct mirror *mirror, enum takeover takeover, char **said);
 
 /* Returns when the server has ended, and its sockets are removed.  False if none was running. */
 extern bool daemon_stop (const struct mirror *mirror);

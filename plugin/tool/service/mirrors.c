@@ -28,6 +28,7 @@
 #include "tool/service/boot-mounts.h"
 #include "tool/service/register.h"
 #include "tool/service/service.h"
+#include "tool/service/start-all.h"
 #include "tool/status/clients.h"
 #include "tool/tool-private.h"
 
@@ -55,7 +56,7 @@ plan_start (const struct mirror *mirror)
 {
   g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
 
-  if (options.takeover)
+  if (options.takeover || options.takeover_if_dead)
     die ("--dry-run cannot foresee a takeover, as the other server still changes the log; leave "
          "out one of them");
   if (!rpc_client_is_stopped (mirror))
@@ -64,12 +65,22 @@ plan_start (const struct mirror *mirror)
   plan_print (mirror->name, parameters);
 }
 
-static void
-start (const struct mirror *mirror)
+static enum takeover
+wanted_takeover (void)
+{
+  return options.takeover_if_dead ? TAKEOVER_IF_DEAD :
+         options.takeover         ? TAKEOVER_YES :
+                                    TAKEOVER_NO;
+}
+
+/* False if it was running already. */
+static bool
+serve (const struct mirror *mirror, enum takeover takeover)
 {
   supervisor_remove_dead_links (NULL);
-  if (!service_start (mirror, options.takeover))
-    note ("mirror '%s' is running already", mirror->name);
+
+  const bool has_started = service_start (mirror, takeover);
+
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
     service_enable (mirror);
 
@@ -79,12 +90,38 @@ start (const struct mirror *mirror)
     attach_follow_size (mirror->control, status);
     boot_mounts_record (mirror, status);
   }
+  return has_started;
+}
+
+static void
+start (const struct mirror *mirror)
+{
+  if (!serve (mirror, wanted_takeover ()))
+    note ("mirror '%s' is running already", mirror->name);
   register_print_uri (mirror);
+}
+
+/* No other host can have a mirror that is not on machines. */
+static bool
+start_one_of_all (const char *name)
+{
+  g_autoptr (Mirror) mirror = choose_and_lock (name);
+
+  return serve (mirror, mirror_is_shared (mirror) ? wanted_takeover () : TAKEOVER_NO);
 }
 
 void
 command_start (char **arguments)
 {
+  if (options.takeover && options.takeover_if_dead)
+    die ("say either --takeover or --takeover-if-dead");
+  if (options.start_all && (arguments[0] != NULL || mirror_option != NULL || options.dry_run))
+    die ("--all takes no mirror and no --dry-run; leave out one of them");
+  if (options.start_all) {
+    start_all (start_one_of_all);
+    return;
+  }
+
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
 
   (options.dry_run ? plan_start : start) (mirror);

@@ -189,7 +189,7 @@ register_start (const struct mirror *mirror, const struct registration *what)
     register_remove_state (mirror);
   die_add_undo (undo_start, (void *)mirror);
   register_write (mirror, what);
-  service_start (mirror, false);
+  service_start (mirror, TAKEOVER_NO);
 }
 
 void

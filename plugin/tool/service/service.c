@@ -10,10 +10,12 @@
 #include <grp.h>
 #include <inttypes.h>
 #include <pwd.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/predecessor.h"
 #include "config/account.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
@@ -115,19 +117,26 @@ settle_retries (const struct mirror *mirror)
           mirror->name);
 }
 
-/* The unit takes over once if the file RUNTIME@takeover exists. */
+/* The unit takes over once if the file RUNTIME@takeover or RUNTIME@takeover-if-dead exists.  A
+ * dmioctl that was killed may have left either.
+ */
 static bool
-start_units (const struct mirror *mirror, bool takeover, char **said)
+start_units (const struct mirror *mirror, enum takeover takeover, char **said)
 {
-  g_autofree char *flag = g_strconcat (mirror->runtime, "@takeover", NULL);
+  g_autofree char *always = g_strconcat (mirror->runtime, "@takeover", NULL);
+  g_autofree char *if_dead = g_strconcat (mirror->runtime, "@takeover-if-dead", NULL);
+  const char *flag = takeover == TAKEOVER_IF_DEAD ? if_dead : always;
   const int64_t begun = g_get_real_time ();
   g_autofree char *error = NULL;
   bool started;
 
-  if (takeover && mirror_is_shared (mirror)) /* a try that is under way has missed the file */
+  unlink (always);
+  unlink (if_dead);
+  /* A try that is under way has missed the file. */
+  if (takeover != TAKEOVER_NO && mirror_is_shared (mirror))
     systemctl ("stop", mirror, SOCKET | SERVICE, NULL);
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL); /* fails if they are not loaded */
-  if (takeover && !g_file_set_contents (flag, "", 0, NULL))
+  if (takeover != TAKEOVER_NO && !g_file_set_contents (flag, "", 0, NULL))
     die ("%s: cannot be made", flag);
   started = systemctl ("start", mirror, SOCKET | SERVICE, &error);
   unlink (flag);
@@ -268,7 +277,7 @@ serves (const struct mirror *mirror)
 }
 
 bool
-service_start (const struct mirror *mirror, bool takeover)
+service_start (const struct mirror *mirror, enum takeover takeover)
 {
   const bool systemd = mirrors_use_systemd ();
   g_autofree char *said = NULL, *owner = systemd ? NULL : owner_of_socket (mirror);
@@ -280,6 +289,8 @@ service_start (const struct mirror *mirror, bool takeover)
     check_no_server (mirror);
   started = (systemd ? start_units : daemon_start) (mirror, takeover, &said);
   pass_on (said);
+  if (!started && takeover == TAKEOVER_IF_DEAD && strstr (said, PREDECESSOR_LIVES) != NULL)
+    exit (SERVICE_EXIT_NOT_DEAD);
   if (!started)
     die ("mirror '%s' has not started", mirror->name);
   if (!answers (mirror, START_TIMEOUT))

@@ -10,12 +10,15 @@
 #ifndef DMIO_TOOL_SERVICE_H
 #define DMIO_TOOL_SERVICE_H
 
-#include "tool/names.h"
+#include "tool/service/daemon.h"
+
+/* The exit status if TAKEOVER_IF_DEAD has left the mirror to its server. */
+#define SERVICE_EXIT_NOT_DEAD 2
 
 /* Returns when the mirror is served; false if it was already.  What the server says while it starts
  * goes to stderr, and so does its reason for a refusal.
  */
-extern bool service_start (const struct mirror *mirror, bool takeover);
+extern bool service_start (const struct mirror *mirror, enum takeover takeover);
 
 /* Returns when the server has ended; false if none was running. */
 extern bool service_stop (const struct mirror *mirror);

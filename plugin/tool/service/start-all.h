@@ -1,0 +1,18 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl start --all'. */
+
+#ifndef DMIO_TOOL_SERVICE_START_ALL_H
+#define DMIO_TOOL_SERVICE_START_ALL_H
+
+#include <stdbool.h>
+
+/* Call START for each mirror, several at once and each in a process of its own; report them, and
+ * set the exit status.  START returns and exits as service_start does.
+ */
+extern void start_all (bool (*start) (const char *name));
+
+#endif /* DMIO_TOOL_SERVICE_START_ALL_H */
