@@ -345,12 +345,15 @@ libdmio_volume_la_SOURCES = \
 	backup/tracker.h \
 	cluster/claim.c \
 	cluster/claim.h \
+	cluster/heard-format.h \
 	cluster/inventory.c \
 	cluster/inventory.h \
 	cluster/machine.c \
 	cluster/machine.h \
 	cluster/machine-keys.c \
 	cluster/machine-keys.h \
+	cluster/predecessor.c \
+	cluster/predecessor.h \
 	cluster/survey.c \
 	cluster/survey.h \
 	config/account.c \
