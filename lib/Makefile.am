@@ -340,6 +340,8 @@ libdmio_volume_la_SOURCES = \
 	backup/snapshot.c \
 	backup/tracker.c \
 	backup/tracker.h \
+	cluster/calls.c \
+	cluster/calls.h \
 	cluster/claim.c \
 	cluster/claim.h \
 	cluster/inventory.c \

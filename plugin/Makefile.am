@@ -53,6 +53,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/message.c \
 	control/message.h \
 	control/metrics.c \
+	control/other-hosts.c \
 	control/rpc.c \
 	control/rpc.h \
 	control/socket-owner.c \
@@ -75,6 +76,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/label-file.c \
 	leg/leg-private.h \
 	leg/leg.c \
+	leg/mailbox.c \
+	leg/mailbox.h \
 	leg/notes.c \
 	leg/notes.h \
 	leg/options.c \
@@ -161,6 +164,10 @@ dmioctl_SOURCES = \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/machines/call.c \
+	tool/machines/call.h \
+	tool/machines/own-server.c \
+	tool/machines/own-server.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
 	tool/disks/examine.c \

@@ -75,6 +75,8 @@
   "takeover=yes   Start although another server may be running, and\n"  \
   "               stop that.  Needs log-quorum=majority.\n"             \
   "retry=yes      Exit with 75, not 1, if a later start may succeed.\n" \
+  "maintenance=yes\n"                                                   \
+  "               Other hosts are told that this server ends soon.\n"   \
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \
@@ -279,6 +281,8 @@ dmio_after_fork (void)
   check (socket_owner_apply (dmio.volume, false, &error), &error); /* its own user can still connect */
   if (dmio.socket != NULL)
     r = control_start (dmio.socket, dmio.volume, &dmio.control);
+  if (dmio.control != NULL)
+    control_answer_other_hosts (dmio.volume);
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
     r = -shutdown_prepare (end_volume);
   if (r < 0)

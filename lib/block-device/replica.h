@@ -79,6 +79,11 @@ struct replica_recent_entry {
 #define REPLICA_LIST "@list"        /* lines of REPLICA_DONE: an export, its size, its host */
 #define REPLICA_GROW "@grow="       /* for a backup: "SIZE.TAIL", and TAIL bytes stay at its end */
 #define REPLICA_NOTE "@note="       /* "KEY.TEXT", in hexadecimal: see machine_note */
+#define REPLICA_CALL "@call="       /* this and the next four: see cluster/calls.h */
+#define REPLICA_AWAIT "@await="
+#define REPLICA_CANCEL "@cancel="
+#define REPLICA_TAKE "@take="
+#define REPLICA_REPLY "@reply="
 #define REPLICA_ANSWER "dmio-leg answers\n"
 #define REPLICA_DONE "done "
 #define REPLICA_EXISTS "exists "

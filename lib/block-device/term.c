@@ -63,6 +63,12 @@ term_is_of_host (const struct term *term, const char *host)
   return strcmp (term_host (term), term_host (&own)) == 0;
 }
 
+bool
+term_is_maintenance (const struct term *term)
+{
+  return g_str_has_suffix (term->owner, TERM_MAINTENANCE);
+}
+
 char *
 term_format (const struct term *term)
 {

@@ -40,6 +40,10 @@ extern const char *term_host (const struct term *term);
 /* True if term_init has made it for HOST. */
 extern bool term_is_of_host (const struct term *term, const char *host);
 
+/* After the host name in the term of a server with maintenance=yes. */
+#define TERM_MAINTENANCE "--maintenance"
+extern bool term_is_maintenance (const struct term *term);
+
 /* "NUMBER.OWNER.COUNT", to be freed with g_free; and back, false if TEXT is something else. */
 extern char *term_format (const struct term *term);
 extern bool term_parse (const char *text, struct term *term);
@@ -81,11 +85,14 @@ extern bool term_parse_description (const char *text, struct term_report *report
  * use: what the device is for, see struct replica; empty if the mirror has no log, and so no UUID.
  * superseded: a leg server that had obeyed TERM, on the device with this NAME, obeys another now, says OTHER.  Called by
  *   any thread, with locks held, and before the requests end that the leg server has refused.  It need not return.
+ * called: NULL; or the leg server of the export at URI has a call for this server (cluster/calls.h).  Called by any
+ *   thread, with locks held, about once a second until the call is taken.
  */
 struct term_claim {
   struct term term;
   char use[REPLICA_USE];
   void (*superseded) (void *context, const char *name, const struct term_report *other);
+  void (*called) (void *context, const char *uri);
   void *context;
   uint64_t raised;              /* atomic: 0, or a higher number that takes the place of that in TERM (Q5) */
 };

@@ -5,7 +5,7 @@
 
 /* An owner may end the process when it hears of a takeover, so that clients lose their connections
  * and send their requests to the new server.  No client may get an error before that.  So the lock
- * is held while the owner is notified, and only then, and every thread that learns of the takeover
+ * is held while the owner is notified, and otherwise only briefly, and every thread that learns of the takeover
  * waits for it.
  */
 
@@ -30,6 +30,9 @@ struct claim {
   struct term rival; /* under the lock: who has last claimed a voter, */
   char *voter;       /* and which */
   bool is_undecided; /* atomic: see claim_is_undecided */
+  bool is_maintenance;
+  void (*called) (void *context, const char *uri); /* under the lock, as is the next */
+  void *called_context;
 
   /* From claim_defend on, with a majority. */
   struct dm_log *log; /* atomic */
@@ -179,6 +182,32 @@ claim_is_lost (struct claim *c)
   return true;
 }
 
+static void
+copy_called (void *context, const char *uri)
+{
+  struct claim *c = context;
+
+  pthread_mutex_lock (&c->lock);
+  if (c->called != NULL)
+    c->called (c->called_context, uri);
+  pthread_mutex_unlock (&c->lock);
+}
+
+void
+claim_hear_calls (struct claim *c, void (*called) (void *context, const char *uri), void *context)
+{
+  pthread_mutex_lock (&c->lock);
+  c->called = called;
+  c->called_context = context;
+  pthread_mutex_unlock (&c->lock);
+}
+
+void
+claim_for_maintenance (struct claim *c)
+{
+  c->is_maintenance = true;
+}
+
 struct claim *
 claim_new (const struct volume_owner *owner)
 {
@@ -187,6 +216,7 @@ claim_new (const struct volume_owner *owner)
   *c = (struct claim){ .of_copies = { .superseded = copy_superseded, .context = c },
                        .of_legs = { .superseded = leg_superseded, .context = c },
                        .owner = owner };
+  c->of_copies.called = copy_called;
   pthread_mutex_init (&c->lock, NULL);
   return c;
 }
@@ -204,7 +234,11 @@ const struct dm_log_outlook *
 claim_look (struct claim *c, const struct dm_log_rules *rules, const struct claim_devices *d,
             char **error)
 {
-  if (!dm_log_look_ahead (&c->outlook, g_get_host_name (), rules, d->num_copies, d->copies,
+  g_autofree char *host = c->is_maintenance ?
+                            g_strdup_printf ("%.64s" TERM_MAINTENANCE, g_get_host_name ()) :
+                            g_strdup (g_get_host_name ());
+
+  if (!dm_log_look_ahead (&c->outlook, host, rules, d->num_copies, d->copies,
                           d->num_legs, d->legs, error))
     return NULL;
   c->has_majority = rules->voters != 0;

@@ -19,6 +19,13 @@ struct claim;
 extern struct claim *claim_new (const struct volume_owner *owner);
 extern void claim_free (struct claim *claim);
 
+/* Before claim_look: see TERM_MAINTENANCE. */
+extern void claim_for_maintenance (struct claim *claim);
+
+/* CALLED works as in struct term_claim.  NULL ends that, and waits until it has returned. */
+extern void claim_hear_calls (struct claim *claim, void (*called) (void *context, const char *uri),
+                              void *context);
+
 /* The devices that a start has open. */
 struct claim_devices {
   unsigned int num_copies, num_legs;

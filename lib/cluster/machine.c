@@ -183,6 +183,13 @@ ask (const char *uri, const char *question, unsigned int timeout, struct machine
   return g_steal_pointer (&answer);
 }
 
+char *
+machine_ask_uri (const char *uri, const char *question, unsigned int timeout,
+                 struct machine_error *error)
+{
+  return ask (uri, question, timeout, error);
+}
+
 char **
 machine_list (const struct machine *m, unsigned int timeout, struct machine_error *error)
 {

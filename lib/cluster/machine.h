@@ -65,6 +65,10 @@ machine_error_clear (struct machine_error *e)
 
 #define AUTO_MACHINE_ERROR __attribute__ ((cleanup (machine_error_clear))) struct machine_error
 
+/* Ask QUESTION about the export at URI.  Returns the lines of the answer, unless it is a refusal. */
+extern char *machine_ask_uri (const char *uri, const char *question, unsigned int timeout,
+                              struct machine_error *error);
+
 /* Its exports: lines of the name, the size and, if a server is using it, the host of that, with
  * blanks between them; to be freed with g_strfreev.  NULL if it is no machine or cannot be
  * reached. */

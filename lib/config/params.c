@@ -303,6 +303,7 @@ static const struct parameter {
   { "log-quorum", set_log_quorum, .of_log = true },
   { "takeover", FLAG (takeover), .of_log = true },
   { "retry", FLAG (retry), .of_log = true },
+  { "maintenance", FLAG (maintenance), .of_log = true },
   { "grow", FLAG (grow), .of_log = true },
   { "quorum", set_quorum, .of_log = true, .is_setting = true },
   { "resync-rate", set_resync_rate, .of_log = true, .is_setting = true },
@@ -350,7 +351,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "
-      "control=SOCKET, config=FILE, readonly=yes, read=balance|first and "
+      "control=SOCKET, config=FILE, readonly=yes, maintenance=yes, read=balance|first and "
       "timeout=SECONDS (a file with '=' in its "
       "name needs region= before it)",
       key);

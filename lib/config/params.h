@@ -37,7 +37,7 @@ struct params {
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
   bool degraded, takeover, retry, grow;
-  bool readonly, label_disks, has_reconnect_window;
+  bool readonly, maintenance, label_disks, has_reconnect_window;
   bool degraded_auto;   /* degraded is set when the members have been looked for */
   char *control;        /* absolute path; NULL: no socket */
   uint64_t resync_rate; /* bytes per second; 0: no limit */

@@ -209,7 +209,14 @@ check_unused (const struct glance *g, const struct dm_log_rules *rules, char **e
 
   for (i = 0; *error == NULL && i < g->n; i++) {
     report = g->bdevs[i]->leg_server;
-    if (report != NULL && report->in_use && strcmp (report->term.owner, g->ended.owner) != 0)
+    if (report == NULL || !report->in_use || strcmp (report->term.owner, g->ended.owner) == 0)
+      continue;
+    if (rules->voters != 0 && term_is_maintenance (&report->term))
+      log_refuse (error, "%s: dmioctl on host %.*s is using it for maintenance; try again when that has ended, or "
+                  "say takeover=yes", g->bdevs[i]->name,
+                  (int) MAX (strlen (term_host (&report->term)), strlen (TERM_MAINTENANCE)) - (int) strlen (TERM_MAINTENANCE),
+                  term_host (&report->term));
+    else
       log_refuse (error, "%s: a server on host %s is using it, with term %" PRIu64 "; stop that, or %s",
                   g->bdevs[i]->name, term_host (&report->term), report->term.number, rules->voters != 0 ?
                   "say takeover=yes" : "if its host has died, kill this leg server and start it again");

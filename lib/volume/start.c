@@ -70,6 +70,8 @@ choose_term (struct volume *v, struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
+  if (v->params.maintenance)
+    claim_for_maintenance (v->claim);
   found->outlook = claim_look (v->claim, &rules, &devices, error);
   return found->outlook != NULL;
 }
@@ -677,7 +679,9 @@ open_members (struct volume *v, struct findings *found, char **error)
          choose_term (v, found, error) && take_term (v, found, error);
 }
 
-/* After a power cut, the connections of this host's last server seem open for a while. */
+/* After a power cut, the connections of this host's last server seem open for a while.  And
+ * maintenance ends by itself.
+ */
 static bool
 may_start_later (struct volume *v)
 {
@@ -692,7 +696,8 @@ may_start_later (struct volume *v)
 
     if (server == NULL || !server->in_use || !bdev_is_unclaimed (d.copies[i].region.bdev))
       continue;
-    if (!term_is_of_host (&server->term, g_get_host_name ()))
+    if (!term_is_of_host (&server->term, g_get_host_name ()) &&
+        !term_is_maintenance (&server->term))
       return false;
     is_held_up = true;
   }

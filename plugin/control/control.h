@@ -25,4 +25,7 @@ extern int control_start (struct control_socket *socket,
  */
 extern void control_stop (struct control *control);
 
+/* After control_start: pass calls from other hosts on to the socket, as far as they are allowed. */
+extern void control_answer_other_hosts (struct volume *volume);
+
 #endif /* DMIO_CONTROL_H */

@@ -26,6 +26,7 @@ struct export
 {
   struct block_device *bdev;
   struct fence *fence;
+  struct mailbox *mailbox;
   struct recent_writes *recent;
   struct written_sums *written;
   uint32_t cache; /* atomic */
@@ -96,6 +97,7 @@ export_open (const char *path, const char *terms, unsigned int direct)
 {
   struct export *e = g_new0 (struct export, 1);
 
+  e->mailbox = mailbox_new ();
   pthread_mutex_init (&e->lock, NULL);
   e->recent = recent_writes_new ();
   e->written = written_sums_new ();
@@ -121,6 +123,7 @@ export_close (struct export *e)
   fence_close (e->fence);
   recent_writes_free (e->recent);
   written_sums_free (e->written);
+  mailbox_free (e->mailbox);
   pthread_mutex_destroy (&e->lock);
   g_free (e);
 }
@@ -135,6 +138,12 @@ struct fence *
 export_fence (const struct export *e)
 {
   return e->fence;
+}
+
+struct mailbox *
+export_mailbox (const struct export *e)
+{
+  return e->mailbox;
 }
 
 struct recent_writes *

@@ -14,6 +14,7 @@
 #include "block-device/block-device.h"
 #include "inspect/identity.h"
 #include "leg/fence.h"
+#include "leg/mailbox.h"
 #include "leg/recent-writes.h"
 #include "leg/written-sums.h"
 
@@ -64,6 +65,7 @@ extern void export_close (struct export *e);
 
 extern struct block_device *export_bdev (const struct export *e);
 extern struct fence *export_fence (const struct export *e);
+extern struct mailbox *export_mailbox (const struct export *e);
 extern struct recent_writes *export_recent (const struct export *e);
 extern struct written_sums *export_written (const struct export *e);
 

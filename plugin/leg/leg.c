@@ -541,6 +541,9 @@ leg_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags, stru
     return -1;
   n = bdev_extents (client->bdev, offset, count, extent, flags & NBDKIT_FLAG_REQ_ONE ? 1 : REQUEST_MAX_EXTENTS);
   end (handle);
+  if (n > 0 && client->is_log && offset == 0 && count == client->bdev->block_size &&
+      mailbox_has_call (export_mailbox (client->export)))
+    return nbdkit_add_extent (extents, 0, count, NBDKIT_EXTENT_HOLE); /* see cluster/calls.h */
   if (n > 0)
     return request_add_extents (extents, offset, extent, bdev_round_extents (extent, n, client->bdev->block_size));
   report_error ("%s: block status at offset %" PRIu64 ": %s", client->bdev->name, offset, g_strerror (-n));

@@ -223,6 +223,55 @@ grow (const struct question *q)
 }
 
 /*----------------------------------------------------------------------
+ * Calls
+ */
+
+static char *
+ask_mailbox (const struct question *q, mailbox_question *ask)
+{
+  struct export *export =
+    g_str_has_suffix (q->export, REPLICA_LOG) ? directory_find (q->held, q->export) : NULL;
+  struct term_report report;
+
+  if (export == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such copy of a log");
+  export_report (export, &report);
+
+  g_autofree char *line = ask (export_mailbox (export), q->argument, &report);
+  return g_strconcat (REPLICA_ANSWER, line, NULL);
+}
+
+static char *
+post_call (const struct question *q)
+{
+  return ask_mailbox (q, mailbox_call);
+}
+
+static char *
+await_call (const struct question *q)
+{
+  return ask_mailbox (q, mailbox_await);
+}
+
+static char *
+cancel_call (const struct question *q)
+{
+  return ask_mailbox (q, mailbox_cancel);
+}
+
+static char *
+take_call (const struct question *q)
+{
+  return ask_mailbox (q, mailbox_take);
+}
+
+static char *
+reply_to_call (const struct question *q)
+{
+  return ask_mailbox (q, mailbox_reply);
+}
+
+/*----------------------------------------------------------------------
  * Notes
  */
 
@@ -269,6 +318,11 @@ static const struct kind {
 } kinds[] = {
   { REPLICA_LIST, list, false, false },     { REPLICA_CREATE, create, true, true },
   { REPLICA_DISCARD, discard, true, true }, { REPLICA_GROW, grow, true, true },
+  { REPLICA_CALL, post_call, true, true },
+  { REPLICA_AWAIT, await_call, true, true },
+  { REPLICA_CANCEL, cancel_call, true, true },
+  { REPLICA_TAKE, take_call, true, true },
+  { REPLICA_REPLY, reply_to_call, true, true },
   { REPLICA_NOTE, note, true, true },
 };
 

@@ -165,9 +165,10 @@ struct nbdev {
   struct bdev_io *waiting, **waiting_end; /* operations that wait for a command or memory */
   uint64_t retry_at;            /* clock_now when to look for memory again; or 0 */
   uint64_t sent_at[NBD_CONNECTIONS]; /* clock_now when the last command was sent over each */
+  uint64_t probed_at;           /* clock_now of the last probe */
   unsigned int probing;         /* bit set: these of the next field are under way */
   struct nbdev_waited probes[NBD_CONNECTIONS]; /* see nbdev_probe */
-  struct bdev_extent probe_extent; /* the answers to probes; never read */
+  struct bdev_extent probe_extent; /* the answer to the last probe */
   unsigned char probe_block[DM_IO_PAGE_SIZE];
   bool broken;                  /* a connection has failed: all are given up soon */
   int error;                    /* the errno with which it failed; or 0 */

@@ -626,6 +626,12 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
  * Probes
  */
 
+static bool
+hears_calls (const struct nbdev *nbd)
+{
+  return nbd->claim != NULL && nbd->claim->called != NULL;
+}
+
 /* When the connection is to be probed (clock_now); UINT64_MAX: not now. */
 static uint64_t
 probe_at (const struct nbdev *nbd, unsigned int i)
@@ -633,6 +639,8 @@ probe_at (const struct nbdev *nbd, unsigned int i)
   if (nbd->stop || nbd->probing & 1U << i || nbd->in_flight[i] > 0 ||
       nbd->export.size < nbd->export.block_size)
     return UINT64_MAX;
+  if (hears_calls (nbd))        /* also while it is busy */
+    return MIN (nbd->sent_at[i], nbd->probed_at + NBD_PROBE_NSEC) + NBD_PROBE_NSEC;
   return nbd->sent_at[i] + NBD_PROBE_NSEC;
 }
 
@@ -653,12 +661,16 @@ probe_done (struct bdev_io *io, int error)
   struct nbdev *nbd = (struct nbdev *) io->bdev;
 
   nbd->probing &= ~(1U << probed_by (nbd, io));
+  if (nbd->probe_extent.hole && !nbd->probe_extent.zero && hears_calls (nbd))
+    nbd->claim->called (nbd->claim->context, nbd->uri);
+  nbd->probe_extent.hole = false;
 }
 
 static void
 probe (struct nbdev *nbd, unsigned int i)
 {
   nbd->probing |= 1U << i;
+  nbd->probed_at = clock_now ();
   nbd->probes[i] = (struct nbdev_waited) {
     .io = {
       .bdev = &nbd->common, .op = nbd->export.can.block_status ? NBD_OP_EXTENTS : DM_IO_READ,

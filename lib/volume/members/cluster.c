@@ -13,8 +13,9 @@
 
 #define ROUND_NSEC (2 * NSEC_PER_SEC)
 
-/* Seconds.  The end of the server waits for the job. */
+/* Seconds.  The end of the server waits for the jobs. */
 #define JOB_TIMEOUT 1
+#define CALL_TIMEOUT 5
 
 struct cluster {
   struct volume *v;
@@ -23,6 +24,12 @@ struct cluster {
   pthread_mutex_t asking; /* held during a request to a machine; no lock is taken under it */
   bool stopping;          /* atomic */
   char *last_refusal;     /* the job's: the last reason why a replica could not be made */
+
+  /* From cluster_answer_calls on. */
+  call_handler *handler;
+  void *context;
+  struct job *calls;
+  char *caller; /* atomic: the URI of a copy of the log that has a call; or NULL */
 };
 
 static uint64_t
@@ -109,6 +116,49 @@ renew_job (void *context)
   return clock_now () + ROUND_NSEC;
 }
 
+/*----------------------------------------------------------------------
+ * Calls from other hosts
+ */
+
+/* Another copy that has a call says so again with its next probe. */
+static void
+called (void *context, const char *uri)
+{
+  struct cluster *c = context;
+
+  g_free (__atomic_exchange_n (&c->caller, g_strdup (uri), __ATOMIC_ACQ_REL));
+  job_schedule (c->calls, JOB_NOW);
+}
+
+static uint64_t
+calls_job (void *context)
+{
+  struct cluster *c = context;
+  g_autofree char *uri = __atomic_exchange_n (&c->caller, NULL, __ATOMIC_ACQ_REL), *why = NULL;
+
+  if (uri != NULL &&
+      !calls_answer (uri, claim_term (c->v->claim), CALL_TIMEOUT, c->handler, c->context, &why))
+    owner_message (&c->v->owner, "a call from another host is not answered: %s", why);
+  return JOB_NEVER;
+}
+
+void
+cluster_answer_calls (struct volume *v, call_handler *handler, void *context)
+{
+  struct cluster *c = v->cluster;
+
+  if (c == NULL)
+    return;
+  c->handler = handler;
+  c->context = context;
+  c->calls = job_new (v->scheduler, calls_job, c);
+  claim_hear_calls (v->claim, called, c);
+}
+
+/*----------------------------------------------------------------------
+ * The start and the end
+ */
+
 struct cluster *
 cluster_new (struct volume *v)
 {
@@ -134,12 +184,16 @@ cluster_stop (struct cluster *c)
     return;
   __atomic_store_n (&c->stopping, true, __ATOMIC_RELAXED);
   job_stop (c->job);
+  claim_hear_calls (c->v->claim, NULL, NULL);
+  job_stop (c->calls);
 }
 
 void
 cluster_free (struct cluster *c)
 {
   job_free (c->job);
+  job_free (c->calls);
+  g_free (c->caller);
   pthread_mutex_destroy (&c->asking);
   g_free (c->last_refusal);
   g_free (c->name);

@@ -5,13 +5,13 @@
 
 /* A volume on machines (machine.h).  The leg and the voter of a machine are added, removed and
  * replaced together, and a machine that has lost its replica gets a blank one.  Any thread can call
- * these functions, except for the first three.  They do nothing for other volumes.
+ * these functions, except for the first four.  They do nothing for other volumes.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_CLUSTER_H
 #define DMIO_VOLUME_MEMBERS_CLUSTER_H
 
-#include "cluster/machine.h"
+#include "cluster/calls.h"
 
 struct cluster;
 struct volume;
@@ -22,6 +22,9 @@ struct volume;
 extern struct cluster *cluster_new (struct volume *v);
 extern void cluster_stop (struct cluster *c);
 extern void cluster_free (struct cluster *c);
+
+/* From now on, until V ends, a job passes the calls from other hosts to HANDLER, one at a time. */
+extern void cluster_answer_calls (struct volume *v, call_handler *handler, void *context);
 
 /* The SPECs of the exports of a machine that the user has named.  LEG is NULL for a witness; both
  * are NULL if TEXT is no machine.

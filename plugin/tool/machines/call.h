@@ -29,8 +29,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC (Callee, callee_close)
 extern bool callee_is_own (const struct callee *c);
 
 /* Returns the result of METHOD, an object; or NULL with a message in *ERROR.  PARAMS, an object,
- * may be floating.  A server on another host takes only the status and the changes between
- * machines, and its result may lack members that the jobs on machines do not need.
+ * may be floating.  A server on another host takes only what control/other-hosts.c allows.
  */
 extern GVariant *callee_call (struct callee *c, const char *method, GVariant *params, char **error);
 

@@ -41,8 +41,8 @@
  * The programs
  */
 
-static char *
-find_nbdkit (void)
+char *
+daemon_find_nbdkit (void)
 {
   char *path = g_find_program_in_path ("nbdkit");
 
@@ -54,8 +54,8 @@ find_nbdkit (void)
 }
 
 /* The plugin of the same build tree; or of the same installation; or the one that nbdkit knows. */
-static char *
-find_plugin (void)
+char *
+daemon_find_plugin (void)
 {
   g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
   g_autofree char *here = g_path_get_dirname (self != NULL ? self : "/");
@@ -76,7 +76,7 @@ daemon_check (const struct mirror *mirror)
 {
   const size_t most = sizeof ((struct sockaddr_un *)NULL)->sun_path - 1;
 
-  g_free (find_nbdkit ());
+  g_free (daemon_find_nbdkit ());
   if (strlen (mirror->control) > most)
     die ("%s: the path of a socket can have only %zu bytes; choose a shorter name, or a shorter "
          "XDG_RUNTIME_DIR or DMIO_ROOT",
@@ -313,7 +313,7 @@ become_orphan (void *server)
 static pid_t
 spawn (const struct mirror *mirror, bool takeover, int messages)
 {
-  g_autofree char *nbdkit = find_nbdkit (), *plugin = find_plugin ();
+  g_autofree char *nbdkit = daemon_find_nbdkit (), *plugin = daemon_find_plugin ();
   g_autofree char *config = g_strconcat ("config=", mirror->config, NULL);
   g_autofree char *control = g_strconcat ("control=", mirror->control, NULL);
   g_autofree char *journal = g_strconcat ("journal=", mirror->journal, NULL);

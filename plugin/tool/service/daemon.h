@@ -14,6 +14,10 @@
 
 #include "tool/names.h"
 
+/* The paths of the programs, to be freed with g_free. */
+extern char *daemon_find_nbdkit (void);
+extern char *daemon_find_plugin (void);
+
 /* Exit if it is plain that the server could not be started. */
 extern void daemon_check (const struct mirror *mirror);
 

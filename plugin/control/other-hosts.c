@@ -1,0 +1,176 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Calls from other hosts (cluster/calls.h).  Whoever has the key of the machines can send them, and
+ * must gain no access to this host by that.  So only some methods and parameters are allowed, and
+ * the request for the control socket is written anew from those.  A job of the volume does all this.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <json-glib/json-glib.h>
+
+#include "control/control-private.h"
+#include "control/control.h"
+#include "control/frame.h"
+#include "control/message.h"
+#include "volume/members/cluster.h"
+
+#define MAX_REPLY (256 << 10)
+
+static const char *const methods[] = {
+  "status", "replace", "remove", "spare_remove", "grow", NULL,
+};
+static const char *const address_keys[] = { "leg", "to", "spec", NULL };
+static const char *const number_keys[] = { "size", NULL };
+
+/* An address without its host, port or socket: what is left says which keys are read. */
+static char *
+kind_of (const char *address)
+{
+  g_autoptr (GRegex) place =
+    g_regex_new ("(?<=://)[^/?]*/?|(?<=[?&]socket=)[^&;#]*", G_REGEX_RAW, 0, NULL);
+
+  return g_regex_replace_literal (place, address, -1, 0, "", 0, NULL);
+}
+
+/* True if TEXT is a machine that is reached in the same way as one of the voters. */
+static bool
+is_like_voter (struct volume *volume, const char *text)
+{
+  g_auto (GStrv) voters = dm_log_voter_places (volume_log (volume));
+  AUTO_MACHINE m = { .address = NULL };
+
+  /* The server would undo escapes. */
+  if (strchr (text, '\\') != NULL || !machine_parse (&m, text))
+    return false;
+
+  g_autofree char *kind = kind_of (m.address);
+  for (char **voter = voters; *voter != NULL; voter++) {
+    g_autofree char *address = machine_address_of (*voter, REPLICA_LOG);
+    g_autofree char *other = address != NULL ? kind_of (address) : NULL;
+
+    if (g_strcmp0 (kind, other) == 0)
+      return true;
+  }
+  return false;
+}
+
+static bool
+is_allowed (struct volume *volume, const char *key, GVariant *value)
+{
+  if (g_variant_is_of_type (value, G_VARIANT_TYPE_STRING))
+    return g_strv_contains (address_keys, key) &&
+           is_like_voter (volume, g_variant_get_string (value, NULL));
+  return g_variant_is_of_type (value, G_VARIANT_TYPE_INT64) && g_strv_contains (number_keys, key);
+}
+
+/* Returns the request for the control socket; or NULL. */
+static char *
+admit (struct volume *volume, const char *text, char **error)
+{
+  struct span span;
+  GVariant *parsed = span_parse (text, strlen (text), &span, error) && span_type (span) == SPAN_OBJECT ?
+                       span_to_variant (span) : NULL;
+  g_autoptr (GVariant) call = g_variant_ref_sink (parsed ?: g_variant_new ("a{sv}", NULL));
+  g_autoptr (GVariant) params = g_variant_lookup_value (call, "params", G_VARIANT_TYPE_VARDICT);
+  const char *method, *uuid, *key;
+  GVariantIter iter;
+  GVariant *each;
+
+  if (params == NULL || !g_variant_lookup (call, "method", "&s", &method) ||
+      !g_variant_lookup (call, "volume", "&s", &uuid) ||
+      strcmp (uuid, dm_log_uuid (volume_log (volume))) != 0) {
+    refuse (error, "that is no call for this volume");
+    return NULL;
+  }
+  if (!g_strv_contains (methods, method)) {
+    refuse (error, "other hosts may not call '%s'; do that on host %s", method, g_get_host_name ());
+    return NULL;
+  }
+  for (g_variant_iter_init (&iter, params); g_variant_iter_next (&iter, "{&sv}", &key, &each);) {
+    g_autoptr (GVariant) value = each;
+
+    if (!is_allowed (volume, key, value)) {
+      refuse (error,
+              "parameter '%s': other hosts may only name machines, with the scheme and the key "
+              "that the volume uses already; do that on host %s",
+              key, g_get_host_name ());
+      return NULL;
+    }
+  }
+
+  g_autofree char *json = json_gvariant_serialize_data (params, NULL);
+  return g_strdup_printf ("{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":%s}", method,
+                          json);
+}
+
+static char *
+converse (int fd, const char *request)
+{
+  g_autoptr (GString) stream = g_string_new (NULL);
+  size_t begin, length;
+  char buffer[4096];
+  enum frame frame;
+
+  frame_append (stream, request, strlen (request));
+  if (send (fd, stream->str, stream->len, MSG_NOSIGNAL) != (ssize_t)stream->len)
+    return NULL;
+  g_string_truncate (stream, 0);
+  while ((frame = frame_find (stream->str, stream->len, MAX_REPLY, &begin, &length)) == FRAME_CUT) {
+    const ssize_t n = TEMP_FAILURE_RETRY (recv (fd, buffer, sizeof buffer, 0));
+
+    if (n <= 0)
+      return NULL;
+    g_string_append_len (stream, buffer, n);
+  }
+  return frame == FRAME_COMPLETE ? g_strndup (stream->str + begin, length) : NULL;
+}
+
+/* Returns the reply of the control socket at PATH; or NULL. */
+static char *
+pass_on (const char *path, const char *request, char **error)
+{
+  struct sockaddr_un address = { .sun_family = AF_UNIX };
+  const int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  char *reply = NULL;
+
+  g_strlcpy (address.sun_path, path, sizeof address.sun_path);
+  if (fd == -1 || connect (fd, (struct sockaddr *)&address, sizeof address) == -1)
+    refuse (error, "%s on host %s: %s; restart the mirror there", path, g_get_host_name (),
+            g_strerror (errno));
+  else if ((reply = converse (fd, request)) == NULL)
+    refuse (error, "the server on host %s is ending; try again", g_get_host_name ());
+  if (fd != -1)
+    close (fd);
+  return reply;
+}
+
+static char *
+handle (void *volume, const char *text)
+{
+  g_autofree char *why = NULL, *request = admit (volume, text, &why);
+  char *reply = request != NULL ? pass_on (volume_control_path (volume), request, &why) : NULL;
+
+  if (reply != NULL)
+    return reply;
+
+  g_autoptr (GVariant) refusal = g_variant_ref_sink (
+    g_variant_new_parsed ("{'jsonrpc': <'2.0'>, 'id': <1>, 'error': <{'code': <%i>, 'message': %v}>}",
+                          RPC_FAILED, message_string (why)));
+  return json_gvariant_serialize_data (refusal, NULL);
+}
+
+void
+control_answer_other_hosts (struct volume *volume)
+{
+  cluster_answer_calls (volume, handle, volume);
+}

@@ -1,0 +1,161 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "config/refuse.h"
+#include "offline/offline.h"
+#include "tool/die.h"
+#include "tool/machines/own-server.h"
+#include "tool/service/daemon.h"
+
+/* Then it is killed, which loses nothing. */
+#define END_USEC (INT64_C (30) * G_USEC_PER_SEC)
+#define POLL_USEC 10000
+
+struct own_server {
+  GPid pid;       /* 0: it has ended */
+  int connection; /* the other end of its standard input and output */
+  int messages;   /* its standard error: a file in memory */
+  char *control;
+};
+
+static void
+add_parameter (GPtrArray *argv, const char *key, const char *value, const char *more)
+{
+  if (value != NULL)
+    g_ptr_array_add (argv, g_strconcat (key, "=", value, more, NULL));
+}
+
+static GPtrArray *
+command_line (const struct inventory_volume *v, const char *control)
+{
+  static const char *const always[] = {
+    "maintenance=yes",
+    "log-quorum=majority",
+    "timeout=" G_STRINGIFY (SHARED_TIMEOUT),
+  };
+  GPtrArray *argv = g_ptr_array_new_null_terminated (16, g_free, TRUE);
+
+  g_ptr_array_add (argv, daemon_find_nbdkit ());
+  g_ptr_array_add (argv, g_strdup ("--single"));
+  g_ptr_array_add (argv, g_strdup ("--log=stderr"));
+  g_ptr_array_add (argv, daemon_find_plugin ());
+  for (size_t i = 0; i < G_N_ELEMENTS (always); i++)
+    g_ptr_array_add (argv, g_strdup (always[i]));
+  add_parameter (argv, "volume", v->uuid, NULL);
+  add_parameter (argv, "control", control, NULL);
+  for (unsigned int i = 0; i < v->legs->len; i++) {
+    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+
+    add_parameter (argv, "region", leg->spec, v->log->legs[leg->slot].names.options);
+  }
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    add_parameter (argv, "log", g_array_index (v->voters, struct inventory_member, i).spec, NULL);
+  return argv;
+}
+
+static bool
+has_ended (struct own_server *s)
+{
+  if (s->pid != 0 && waitpid (s->pid, NULL, WNOHANG) != 0)
+    s->pid = 0;
+  return s->pid == 0;
+}
+
+static char *
+last_error (const struct own_server *s)
+{
+  char text[4096];
+  const off_t size = lseek (s->messages, 0, SEEK_END);
+  const ssize_t n =
+    pread (s->messages, text, sizeof text - 1, MAX (size - (off_t)sizeof text + 1, 0));
+
+  text[MAX (n, 0)] = '\0';
+
+  const char *error = g_strrstr (text, "error: ");
+  if (error == NULL)
+    return g_strdup ("the server that was started for it has ended without a word; try again");
+  error += strlen ("error: ");
+  return g_strndup (error, strcspn (error, "\n"));
+}
+
+char *
+own_server_failure (struct own_server *s)
+{
+  return has_ended (s) ? last_error (s) : NULL;
+}
+
+static void
+spawn (struct own_server *s, const struct inventory_volume *v)
+{
+  g_autoptr (GPtrArray) argv = command_line (v, s->control);
+  g_autoptr (GError) error = NULL;
+  int pair[2];
+
+  s->messages = memfd_create ("messages", MFD_CLOEXEC);
+  if (s->messages == -1 || socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1)
+    die ("cannot start a server: %m");
+  if (!g_spawn_async_with_fds ("/", (char **)argv->pdata, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL,
+                               NULL, &s->pid, pair[1], pair[1], s->messages, &error))
+    die ("%s", error->message);
+  close (pair[1]);
+  s->connection = pair[0];
+}
+
+/* The greeting of NBD shows that the server is ready.  A start takes as long as timeout= allows. */
+struct own_server *
+own_server_start (const struct inventory_volume *v, char **error)
+{
+  g_autoptr (Mirror) any = mirror_new ("any");
+  g_autofree char *runtime = g_path_get_dirname (any->runtime);
+  struct own_server *s = g_new0 (struct own_server, 1);
+  char byte;
+
+  s->control = g_strdup_printf ("%s/.%08x", runtime, g_random_int ());
+  mirror_make_directory_of (s->control);
+  spawn (s, v);
+  if (TEMP_FAILURE_RETRY (recv (s->connection, &byte, 1, 0)) == 1)
+    return s;
+
+  g_autofree char *why = last_error (s);
+  refuse (error, "%s", why);
+  own_server_stop (s);
+  return NULL;
+}
+
+void
+own_server_stop (struct own_server *s)
+{
+  const int64_t end = g_get_monotonic_time () + END_USEC;
+
+  if (s == NULL)
+    return;
+  close (s->connection);
+  while (!has_ended (s) && g_get_monotonic_time () < end)
+    g_usleep (POLL_USEC);
+  if (!has_ended (s)) {
+    kill (s->pid, SIGKILL);
+    waitpid (s->pid, NULL, 0);
+  }
+  unlink (s->control);
+  close (s->messages);
+  g_free (s->control);
+  g_free (s);
+}
+
+const char *
+own_server_control (const struct own_server *s)
+{
+  return s->control;
+}
