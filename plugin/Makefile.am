@@ -161,6 +161,8 @@ dmioctl_SOURCES = \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/machines/import.c \
+	tool/machines/import.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
 	tool/disks/examine.c \

@@ -17,12 +17,6 @@
 extern bool machines_create (const char *name, char **arguments, uint64_t size,
                              struct registration *r);
 
-/* For 'import'.  If TEXT is a machine, register its volume NAME; all if NAME is NULL. */
-extern bool machines_import (const char *text, const char *name);
-
-/* For 'list'. */
-extern void machines_list (const char *text);
-
 extern void command_keygen (char **arguments);
 
 #endif /* DMIO_TOOL_CREATE_MACHINES_H */

@@ -17,7 +17,7 @@
 #include "tool/attach/attach.h"
 #include "tool/attach/supervisor.h"
 #include "tool/backup/backup.h"
-#include "tool/create/machines.h"
+#include "tool/machines/import.h"
 #include "tool/die.h"
 #include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"

@@ -14,7 +14,7 @@
 #include "tool/die.h"
 #include "tool/status/status-private.h"
 #include "tool/tool-private.h"
-#include "tool/create/machines.h"
+#include "tool/machines/import.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 

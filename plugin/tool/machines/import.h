@@ -1,0 +1,19 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The volumes of one machine.  These functions exit with a message if they fail. */
+
+#ifndef DMIO_TOOL_MACHINES_IMPORT_H
+#define DMIO_TOOL_MACHINES_IMPORT_H
+
+#include "tool/service/register.h"
+
+/* For 'import'.  If TEXT is a machine, register its volume NAME; all if NAME is NULL. */
+extern bool machines_import (const char *text, const char *name);
+
+/* For 'list'. */
+extern void machines_list (const char *text);
+
+#endif /* DMIO_TOOL_MACHINES_IMPORT_H */
