@@ -344,8 +344,12 @@ libdmio_volume_la_SOURCES = \
 	cluster/claim.h \
 	cluster/inventory.c \
 	cluster/inventory.h \
+	cluster/leftovers.c \
+	cluster/leftovers.h \
 	cluster/machine.c \
 	cluster/machine.h \
+	cluster/placement.c \
+	cluster/placement.h \
 	cluster/survey.c \
 	cluster/survey.h \
 	config/account.c \

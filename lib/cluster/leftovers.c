@@ -1,0 +1,132 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "cluster/leftovers.h"
+#include "config/record.h"
+#include "inspect/identity.h"
+
+/* True if E does not exist, or has a label of the volume and no server. */
+static bool
+is_idle (const struct survey_export *e, bool is_log, const char *uuid)
+{
+  char use[REPLICA_USE];
+
+  replica_set_use (use, is_log, uuid);
+  return e->size == 0 || (e->report.replica.id != 0 && strcmp (e->report.replica.use, use) == 0 &&
+                          !e->report.in_use);
+}
+
+/* A clone of a leg counts as that leg.  One that is recorded without its label, and was not found,
+ * can be anywhere.
+ */
+static bool
+may_be_leg (const struct inventory_volume *v, const struct survey_replica *r)
+{
+  for (unsigned int i = 0; i < v->legs->len && r->leg.size > 0; i++) {
+    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+
+    if (leg->address == NULL)
+      continue;
+
+    const struct identity known = identity_parse (v->log->legs[leg->slot].names.identity);
+    const struct identity there = identity_of_export (leg->spec, 0, r->leg.report.replica.id);
+    if (identity_is_replica (&known) ? identity_is_same (&known, &there) : !leg->is_found)
+      return true;
+  }
+  return false;
+}
+
+static bool
+is_spare (const struct inventory *all, const struct inventory_volume *v, struct inventory_place at)
+{
+  g_auto (GStrv) spares = record_spares (v->log->record);
+
+  for (char **spare = spares; *spare != NULL; spare++) {
+    g_autofree char *address = machine_address_of (*spare, REPLICA_LEG);
+
+    if (inventory_machine (all, address != NULL ? address : *spare) == at.machine)
+      return true;
+  }
+  return false;
+}
+
+/* True if a majority of the voters has the members that the newest copy of the log has. */
+static bool
+is_committed (const struct inventory_volume *v)
+{
+  unsigned int n = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
+    const struct log_description *d = m->is_found ? m->place.replica->description : NULL;
+
+    n += d != NULL && d->super.seats == v->log->super.seats &&
+         log_description_knows_no_more (v->log, d);
+  }
+  return n > v->log->voters / 2;
+}
+
+static bool
+is_retired (const struct inventory *all, const struct inventory_volume *v,
+            struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+  const struct log_description *own = r->description;
+
+  if (strcmp (r->name, v->name) != 0 || r->log.size == 0 || v->log->lacks_names ||
+      v->log->super.seats == 0 ||
+      MAX (r->leg.report.term.number, r->log.report.term.number) > v->log->term.number)
+    return false;
+  if (own != NULL && (own->copy < 0 || v->log->super.seats >> own->copy & 1 ||
+                      !log_description_knows_no_more (own, v->log)))
+    return false;
+  return !may_be_leg (v, r) && !is_spare (all, v, at) && is_committed (v);
+}
+
+static bool
+is_stray (const struct inventory *all, const struct survey_replica *r)
+{
+  for (unsigned int i = 0; i < all->strays->len; i++)
+    if (g_array_index (all->strays, struct inventory_place, i).replica == r)
+      return true;
+  return false;
+}
+
+enum leftover_kind
+leftover_kind (const struct inventory *all, struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+  const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
+
+  if (uuid == NULL || !is_idle (&r->leg, false, uuid) || !is_idle (&r->log, true, uuid))
+    return LEFTOVER_NONE;
+
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+  return v != NULL && is_retired (all, v, at) ? LEFTOVER_RETIRED : LEFTOVER_NONE;
+}
+
+const char *
+leftover_kind_name (enum leftover_kind kind)
+{
+  return kind == LEFTOVER_RETIRED ? "retired" : kind == LEFTOVER_DESTROYED ? "destroyed" : NULL;
+}
+
+GArray *
+leftovers_find (const struct inventory *all, const struct inventory_machine *m)
+{
+  GArray *found = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
+
+  for (unsigned int i = 0; i < all->strays->len; i++) {
+    const struct inventory_place at = g_array_index (all->strays, struct inventory_place, i);
+
+    if ((m == NULL || at.machine == m) && leftover_kind (all, at) != LEFTOVER_NONE)
+      g_array_append_val (found, at);
+  }
+  return found;
+}

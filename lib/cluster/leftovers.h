@@ -1,0 +1,27 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Replicas that no volume needs any more (Q13).  These functions do no I/O. */
+
+#ifndef DMIO_CLUSTER_LEFTOVERS_H
+#define DMIO_CLUSTER_LEFTOVERS_H
+
+#include "cluster/inventory.h"
+
+enum leftover_kind {
+  LEFTOVER_NONE,      /* a member, a backup, a half of a split brain, in use, or not known */
+  LEFTOVER_RETIRED,   /* it has left its volume, as a majority of the voters records */
+  LEFTOVER_DESTROYED, /* a majority of the voters records that its volume is destroyed */
+};
+
+extern enum leftover_kind leftover_kind (const struct inventory *all, struct inventory_place at);
+
+/* "retired" or "destroyed"; NULL for LEFTOVER_NONE. */
+extern const char *leftover_kind_name (enum leftover_kind kind);
+
+/* The leftovers on the machine M, or on all if that is NULL: struct inventory_place. */
+extern GArray *leftovers_find (const struct inventory *all, const struct inventory_machine *m);
+
+#endif /* DMIO_CLUSTER_LEFTOVERS_H */

@@ -1,0 +1,38 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Choosing machines for new replicas.  These functions do no I/O. */
+
+#ifndef DMIO_CLUSTER_PLACEMENT_H
+#define DMIO_CLUSTER_PLACEMENT_H
+
+#include "cluster/inventory.h"
+
+struct placement_wish {
+  const char *name; /* of the volume; a machine that has a replica of that name is left out */
+  uint64_t size;    /* of the leg, in bytes; 0 for a witness */
+  uint64_t needed;  /* bytes that must be free now; beyond that, a machine may promise too much */
+  const GPtrArray *without; /* struct inventory_machine that are left out; or NULL */
+};
+
+/* The bytes that writes to the legs of a machine can still take. */
+extern uint64_t placement_promised (const struct survey *s);
+
+/* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */
+extern const char *placement_obstacle (const struct inventory_machine *m,
+                                       const struct placement_wish *wish);
+
+/* Up to N of the given machines (struct inventory_machine) that can each take such a replica.  The
+ * one with the most free space that is not promised comes first; those that do not tell, last.
+ */
+extern GPtrArray *placement_choose (const struct inventory *all, const struct placement_wish *wish,
+                                    unsigned int n);
+
+/* A line "ADDRESS: OBSTACLE" for each given machine that has one, apart from those in WITHOUT.  Each
+ * begins with a newline and two blanks.  To be freed with g_free.
+ */
+extern char *placement_explain (const struct inventory *all, const struct placement_wish *wish);
+
+#endif /* DMIO_CLUSTER_PLACEMENT_H */
