@@ -161,10 +161,15 @@ dmioctl_SOURCES = \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/machines/follow.c \
+	tool/machines/follow.h \
 	tool/machines/import.c \
 	tool/machines/import.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
+	tool/machines/room.c \
+	tool/machines/room.h \
+	tool/machines/roster.c \
 	tool/disks/examine.c \
 	tool/disks/member.c \
 	tool/disks/member.h \

@@ -347,11 +347,34 @@ find_volumes (struct inventory *all)
 }
 
 static void
-add_machines_of (struct inventory *all, const GArray *members)
+add_machines_of (struct inventory *all, const GArray *members, bool also_found)
 {
   for (unsigned int i = 0; i < members->len; i++)
-    if (!MEMBER (members, i)->is_found)
+    if (also_found || !MEMBER (members, i)->is_found)
       add_machine (all, MEMBER (members, i)->address, false);
+}
+
+static void
+add_recorded_machines (struct inventory *all, bool also_found)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    add_machines_of (all, v->voters, also_found);
+    add_machines_of (all, v->legs, also_found);
+  }
+}
+
+/* So many machines have been ASKED. */
+static void
+ask_the_rest (struct inventory *all, unsigned int asked, unsigned int timeout)
+{
+  while (asked < all->machines->len) {
+    ask_machines (all, asked, timeout);
+    asked = all->machines->len;
+    find_volumes (all);
+    add_recorded_machines (all, false);
+  }
 }
 
 struct inventory *
@@ -364,18 +387,17 @@ inventory_take (const char *const *addresses, unsigned int timeout)
                              g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
   for (const char *const *address = addresses; *address != NULL; address++)
     add_machine (all, *address, true);
-  for (unsigned int asked = 0; asked < all->machines->len;) {
-    ask_machines (all, asked, timeout);
-    asked = all->machines->len;
-    find_volumes (all);
-    for (unsigned int i = 0; i < all->volumes->len; i++) {
-      const struct inventory_volume *v = all->volumes->pdata[i];
-
-      add_machines_of (all, v->voters);
-      add_machines_of (all, v->legs);
-    }
-  }
+  ask_the_rest (all, 0, timeout);
   return all;
+}
+
+void
+inventory_ask_recorded (struct inventory *all, unsigned int timeout)
+{
+  const unsigned int asked = all->machines->len;
+
+  add_recorded_machines (all, true);
+  ask_the_rest (all, asked, timeout);
 }
 
 void

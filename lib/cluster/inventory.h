@@ -57,6 +57,10 @@ struct inventory {
  * were not found.  Each step waits for up to TIMEOUT seconds.
  */
 extern struct inventory *inventory_take (const char *const *addresses, unsigned int timeout);
+/* Also survey the recorded addresses of members that were found elsewhere.  All volumes are made
+ * anew.
+ */
+extern void inventory_ask_recorded (struct inventory *all, unsigned int timeout);
 extern void inventory_free (struct inventory *all);
 
 typedef struct inventory Inventory;

@@ -64,8 +64,8 @@ decode_utf16 (GString *bytes, bool big_endian)
   g_free (units);
 }
 
-static char **
-read_lines (const char *path, char **error)
+char **
+config_file_lines (const char *path, char **error)
 {
   g_autoptr (GString) text = g_string_new (NULL);
 
@@ -302,7 +302,7 @@ free_entry (void *data)
 GPtrArray *
 config_file_read (const char *path, char **error)
 {
-  g_auto (GStrv) lines = read_lines (path, error);
+  g_auto (GStrv) lines = config_file_lines (path, error);
   g_autoptr (GPtrArray) entries = g_ptr_array_new_with_free_func (free_entry);
 
   if (lines == NULL)
@@ -327,7 +327,7 @@ config_file_read (const char *path, char **error)
 char **
 config_file_values (const char *path, const char *key)
 {
-  g_auto (GStrv) lines = read_lines (path, NULL);
+  g_auto (GStrv) lines = config_file_lines (path, NULL);
   g_autoptr (GStrvBuilder) values = g_strv_builder_new ();
 
   for (char **line = lines; line != NULL && *line != NULL; line++) {

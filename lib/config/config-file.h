@@ -30,6 +30,9 @@ extern GPtrArray *config_file_read (const char *path, char **error);
  */
 extern char **config_file_values (const char *path, const char *key);
 
+/* The lines of PATH in UTF-8, to be freed with g_strfreev; or NULL with a message in *ERROR. */
+extern char **config_file_lines (const char *path, char **error);
+
 /* The text that is read as VALUE after "key=", to be freed with g_free. */
 extern char *config_file_quote (const char *value);
 

@@ -248,6 +248,12 @@ static const GOptionEntry list_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry machine_remove_options[] = {
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
+    "Also if volumes have members on it", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry spare_options[] = {
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take the place although it holds data, even of another mirror", NULL },
@@ -319,6 +325,17 @@ static const struct command {
     "Without NAME it keeps its name.  For legs without a label, name a copy of the log.\n"
     "A backup is verified, and becomes the only leg of a new mirror.\n"
     "With the address of a machine for FILE, make its volume NAME known, or all of them, and start none." },
+  { "machine add", "ADDRESS...", command_machine_add, NULL,
+    "make machines known to this host",
+    "Put each machine on this host's list, by the address of its 'nbdkit dmio-leg dir=', such as\n"
+    "nbds://HOST.  If one has a new address, the configurations of this host get that." },
+  { "machine list", "", command_machine_list, list_options,
+    "their versions, room and replicas",
+    "Print a line for each machine that this host or one of its volumes knows.  PROMISED is what\n"
+    "writes to its replicas can still take." },
+  { "machine remove", "MACHINE", command_machine_remove, machine_remove_options,
+    "forget a machine",
+    "Take a machine off this host's list, by its address or id.  Nothing on it is changed." },
   { "examine", "FILE", command_examine, NULL,
     "whose leg a file or disk is (needs no server)",
     "Show to which mirror a file or disk belongs, whether it is in sync, how old it is, where its data\n"
@@ -516,7 +533,8 @@ describe_commands (void)
   static const struct {
     const char *first, *title;
   } groups[] = {
-    { "create", "Mirrors" }, { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
+    { "create", "Mirrors" }, { "machine add", "Machines" },
+    { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
     { "rate", "Recovery" }, { "log", "Copies of the log" }, { "integrity on", "Checksums and scrubs" },
     { "backup", "Backups" }, { "help", "Help" },
   };
@@ -636,7 +654,7 @@ is_about_name (const struct command *command)
     "create", "list", "start", "stop", "restart", "uri", "attach", "detach", "destroy", "import", NULL,
   };
 
-  return g_strv_contains (names, command->name);
+  return g_strv_contains (names, command->name) || g_str_has_prefix (command->name, "machine ");
 }
 
 /* The name of a mirror after a command for its server stands for -m. */

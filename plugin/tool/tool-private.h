@@ -22,6 +22,11 @@ extern void command_examine (char **arguments);
 extern void command_label_repair (char **arguments);
 extern void command_label_clear (char **arguments);
 
+/* machines/roster.c: the list of the machines that this host knows. */
+extern void command_machine_add (char **arguments);
+extern void command_machine_list (char **unused);
+extern void command_machine_remove (char **arguments);
+
 /* service/mirrors.c: The commands of dmioctl that start, stop, forget and import a named mirror.
  * ARGUMENTS ends with NULL.  They end the process if they fail.
  */

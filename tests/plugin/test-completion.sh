@@ -35,7 +35,7 @@ offers ()
 }
 
 offers 'dmioctl ' add attach backup create destroy detach events examine fail grow help import integrity keygen label list log \
-       metrics move pause rate remove rename replace restart resume scrub set spare start status stop upgrade uri wait
+       machine metrics move pause rate remove rename replace restart resume scrub set spare start status stop upgrade uri wait
 offers 'dmioctl re' remove rename replace restart resume
 offers 'dmioctl help r' rate remove rename replace restart resume
 offers 'dmioctl log ' add list move remove

@@ -8,13 +8,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/monitor/free-space.h"
-
-/* Space is low below a tenth of the file system, until an eighth is free again.  It is not low if
- * the leg needs no more space, or if MARGIN would be left after all that the leg can need.
- */
-#define LOW_PART 10
-#define ENOUGH_PART 8
-#define MARGIN (UINT64_C (1) << 30)
+#include "dm-mirror/monitor/low-space.h"
 
 #define ROUND_NSEC (2 * NSEC_PER_SEC)
 /* Asking a leg server takes a new connection, so that is rare unless the volume is being written.
@@ -57,13 +51,6 @@ space_free (struct space *space)
   g_free (space);
 }
 
-static bool
-is_low (const struct bdev_space *s, bool was_low)
-{
-  return s->free < s->size / (was_low ? ENOUGH_PART : LOW_PART) && (s->wanted > 0 || was_low) &&
-         s->free < s->wanted + (was_low ? 2 * MARGIN : MARGIN);
-}
-
 static void
 measure (struct dm_mirror *m, unsigned int leg)
 {
@@ -91,7 +78,7 @@ measure (struct dm_mirror *m, unsigned int leg)
     return;
   pthread_mutex_lock (&m->space->lock);
   l->known = found;
-  l->is_low = is_low (&found, l->is_low);
+  l->is_low = space_is_low (&found, l->is_low);
   if (l->is_low)
     l->full_at = 0;
   pthread_mutex_unlock (&m->space->lock);

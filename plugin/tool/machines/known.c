@@ -5,12 +5,20 @@
 
 #include <config.h>
 
+#include <fcntl.h>
 #include <string.h>
+#include <sys/file.h>
 
 #include "config/config-file.h"
+#include "config/refuse.h"
 #include "tool/die.h"
 #include "tool/machines/known.h"
 #include "tool/names.h"
+#include "tool/options.h"
+
+/* A leg server takes a second to find that a replica hangs, and Nagios waits for ten in all. */
+#define LEAST_SECONDS 2
+#define LOOK_SECONDS 4
 
 #define HEADER "# The machines that this host knows: an address, and the id that it last had.\n"
 
@@ -40,32 +48,57 @@ known_append (GPtrArray *list, const char *address, const char *id)
 }
 
 GPtrArray *
-known_read (void)
+known_try_to_read (char **error)
 {
-  GPtrArray *list = g_ptr_array_new_with_free_func (free_known);
-  g_autofree char *path = list_path (), *text = NULL;
-  g_autoptr (GError) error = NULL;
+  g_autoptr (GPtrArray) list = g_ptr_array_new_with_free_func (free_known);
+  g_autofree char *path = list_path ();
 
-  if (!g_file_get_contents (path, &text, NULL, &error)) {
-    if (!g_error_matches (error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
-      die ("%s", error->message);
-    return list;
-  }
+  if (!g_file_test (path, G_FILE_TEST_EXISTS))
+    return g_steal_pointer (&list);
 
-  g_auto (GStrv) lines = g_strsplit (text, "\n", -1);
+  g_auto (GStrv) lines = config_file_lines (path, error);
+  if (lines == NULL)
+    return NULL;
   for (char **line = lines; *line != NULL; line++) {
     g_auto (GStrv) words = g_strsplit_set (g_strstrip (*line), " \t", 2);
     AUTO_MACHINE m = { .address = NULL };
 
     if (words[0] == NULL || *words[0] == '#')
       continue;
-    if (!machine_parse (&m, words[0]))
-      die ("%s:%d: '%s' is no address of a leg server, such as nbds://HOST; correct or remove that "
-           "line",
-           path, (int)(line - lines + 1), words[0]);
+    if (!machine_parse (&m, words[0])) {
+      refuse (error,
+              "%s:%d: '%s' is no address of a leg server, such as nbds://HOST; correct or remove "
+              "that line",
+              path, (int)(line - lines + 1), words[0]);
+      return NULL;
+    }
     known_append (list, m.address, words[1] != NULL ? g_strstrip (words[1]) : NULL);
   }
+  return g_steal_pointer (&list);
+}
+
+GPtrArray *
+known_read (void)
+{
+  g_autofree char *error = NULL;
+  GPtrArray *list = known_try_to_read (&error);
+
+  if (list == NULL)
+    die ("%s", error);
   return list;
+}
+
+/* The list is replaced as a whole, so the lock is on its directory. */
+void
+known_lock (void)
+{
+  g_autofree char *path = list_path (), *directory = mirrors_directory ();
+
+  mirror_make_directory_of (path);
+
+  const int fd = open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd == -1 || flock (fd, LOCK_EX) == -1)
+    die ("%s: cannot be locked: %m", directory);
 }
 
 void
@@ -94,12 +127,11 @@ add_once (GPtrArray *addresses, const char *address)
 }
 
 static GPtrArray *
-collect_addresses (void)
+collect_addresses (const GPtrArray *list, const GPtrArray *mirrors)
 {
-  g_autoptr (GPtrArray) list = known_read (), mirrors = mirrors_list ();
   GPtrArray *addresses = g_ptr_array_new_null_terminated (1, g_free, TRUE);
 
-  for (unsigned int i = 0; i < list->len; i++)
+  for (unsigned int i = 0; list != NULL && i < list->len; i++)
     add_once (addresses, ((const struct known_machine *)list->pdata[i])->address);
   for (unsigned int i = 0; i < mirrors->len; i++) {
     g_auto (GStrv) logs =
@@ -115,17 +147,51 @@ collect_addresses (void)
 }
 
 char **
+known_addresses_of (const GPtrArray *list, const GPtrArray *mirrors)
+{
+  return (char **)g_ptr_array_free (collect_addresses (list, mirrors), FALSE);
+}
+
+char **
 known_addresses (void)
 {
-  return (char **)g_ptr_array_free (collect_addresses (), FALSE);
+  g_autoptr (GPtrArray) list = known_read (), mirrors = mirrors_list ();
+
+  return known_addresses_of (list, mirrors);
+}
+
+unsigned int
+known_timeout (void)
+{
+  return options.timeout == FOREVER ? LOOK_SECONDS :
+                                      MAX ((unsigned int)options.timeout, LEAST_SECONDS);
 }
 
 struct inventory *
 known_inventory (const char *const *more, unsigned int timeout)
 {
-  g_autoptr (GPtrArray) addresses = collect_addresses ();
+  g_autoptr (GPtrArray) list = known_read (), mirrors = mirrors_list ();
+  g_autoptr (GPtrArray) addresses = collect_addresses (list, mirrors);
 
   for (const char *const *address = more; address != NULL && *address != NULL; address++)
     add_once (addresses, *address);
   return inventory_take ((const char *const *)addresses->pdata, timeout);
+}
+
+/* A machine that does not answer tells no id, but the list has the one that it last had. */
+const struct inventory_machine *
+known_find (const struct inventory *all, const char *text)
+{
+  AUTO_MACHINE named;
+  const struct inventory_machine *m =
+    inventory_machine (all, machine_parse (&named, text) ? named.address : text);
+  g_autoptr (GPtrArray) list = known_read ();
+
+  for (unsigned int i = 0; m == NULL && i < list->len; i++) {
+    const struct known_machine *k = list->pdata[i];
+
+    if (g_strcmp0 (k->id, text) == 0)
+      m = inventory_machine (all, k->address);
+  }
+  return m;
 }

@@ -24,8 +24,24 @@ extern GPtrArray *known_read (void);
 extern void known_append (GPtrArray *list, const char *address, const char *id);
 extern void known_write (const GPtrArray *list);
 
+/* Call this before known_read to change the list.  It keeps others from that until the process
+ * ends.
+ */
+extern void known_lock (void);
+
 /* The addresses of all known machines, each once, to be freed with g_strfreev. */
 extern char **known_addresses (void);
+
+/* As known_read, but this does not exit: NULL with a message in *ERROR. */
+extern GPtrArray *known_try_to_read (char **error);
+/* The addresses in LIST, which may be NULL, and those that the configurations of MIRRORS name. */
+extern char **known_addresses_of (const GPtrArray *list, const GPtrArray *mirrors);
+
+/* The machine that the user means by TEXT, an address or an id; NULL if ALL has none. */
+extern const struct inventory_machine *known_find (const struct inventory *all, const char *text);
+
+/* The seconds that a command which only looks waits for a machine: --timeout, or else the default. */
+extern unsigned int known_timeout (void);
 
 /* Of all known machines, and of those at the addresses MORE, which may be NULL. */
 extern struct inventory *known_inventory (const char *const *more, unsigned int timeout);

@@ -1,0 +1,225 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "config/config-file.h"
+#include "tool/die.h"
+#include "tool/machines/follow.h"
+#include "tool/machines/known.h"
+#include "tool/rpc-client.h"
+
+#define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
+
+const char *
+follow_obstacle (const struct inventory_volume *v)
+{
+  bool has_all = v->voters->len == v->log->voters;
+
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    has_all &= MEMBER (v->voters, i)->spec != NULL;
+  return has_all ? NULL : "has voters whose addresses none of its machines knows";
+}
+
+/* The recorded address stays while it leads to the member, as other hosts may know no other. */
+static char *
+present_spec (const struct inventory *all, const struct inventory_volume *v,
+              const struct inventory_member *m)
+{
+  const char *options = m->slot >= 0 ? v->log->legs[m->slot].names.options : NULL;
+
+  if (!m->is_found || m->address == NULL || inventory_machine (all, m->address) == m->place.machine)
+    return g_strconcat (m->spec, options, NULL);
+  return machine_spec (&(struct machine){ .address = m->place.machine->address,
+                                          .options = (char *)(options != NULL ? options : "") },
+                       v->name, m->slot >= 0 ? REPLICA_LEG : REPLICA_LOG);
+}
+
+void
+follow_members (const struct inventory *all, const struct inventory_volume *v,
+                struct registration *r)
+{
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    if (MEMBER (v->legs, i)->spec != NULL)
+      g_ptr_array_add (r->legs, present_spec (all, v, MEMBER (v->legs, i)));
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    g_ptr_array_add (r->logs, present_spec (all, v, MEMBER (v->voters, i)));
+}
+
+/*----------------------------------------------------------------------
+ * One configuration
+ */
+
+struct edit {
+  const struct inventory *all;
+  const struct inventory_volume *v;
+  GPtrArray *entries; /* struct config_entry */
+  GPtrArray *lines;   /* of the file; NULL for one that is taken out */
+  bool has_changed;
+};
+
+static const struct inventory_machine *
+machine_of (const struct edit *e, const struct config_entry *entry, const char *role)
+{
+  g_autofree char *address = machine_address_of (entry->value, role);
+
+  return address != NULL ? inventory_machine (e->all, address) : NULL;
+}
+
+static bool
+names_member (const struct edit *e, const struct config_entry *entry, const char *role,
+              const struct inventory_member *m)
+{
+  g_autofree char *name = machine_volume_of (entry->value, role);
+
+  if (m->address != NULL)
+    return g_strcmp0 (name, e->v->name) == 0 && machine_of (e, entry, role) == m->place.machine;
+  return g_str_has_prefix (entry->value, m->spec) &&
+         strchr (",", entry->value[strlen (m->spec)]) != NULL;
+}
+
+/* The log has the address at which a member was last used.  A line may have a later one. */
+static bool
+may_name_member (const struct edit *e, const struct config_entry *entry, const char *role,
+                 const struct inventory_member *m)
+{
+  const struct inventory_machine *there = machine_of (e, entry, role);
+
+  return !m->is_found && there != NULL && there->survey == NULL;
+}
+
+/* Take each member out of MEMBERS that FITS one of ENTRIES, and that entry, too. */
+static void
+pair_off (const struct edit *e, GPtrArray *members, GPtrArray *entries, const char *role,
+          typeof (names_member) *fits)
+{
+  for (unsigned int i = members->len; i-- > 0;)
+    for (unsigned int k = 0; k < entries->len; k++)
+      if (fits (e, entries->pdata[k], role, members->pdata[i])) {
+        g_ptr_array_remove_index (members, i);
+        g_ptr_array_remove_index (entries, k);
+        break;
+      }
+}
+
+/* Takes TEXT, which may be NULL.  Without ENTRY the line is added. */
+static void
+set_line (struct edit *e, const struct config_entry *entry, char *text)
+{
+  e->has_changed = true;
+  if (entry == NULL) {
+    g_ptr_array_add (e->lines, text);
+    return;
+  }
+  g_free (e->lines->pdata[entry->line - 1]);
+  e->lines->pdata[entry->line - 1] = text;
+}
+
+static void
+edit_lines (struct edit *e, const char *key, const char *role, const GArray *all_members)
+{
+  g_autoptr (GPtrArray) members = g_ptr_array_new (), entries = g_ptr_array_new ();
+
+  for (unsigned int i = 0; i < all_members->len; i++)
+    if (MEMBER (all_members, i)->spec != NULL)
+      g_ptr_array_add (members, MEMBER (all_members, i));
+  for (unsigned int i = 0; i < e->entries->len; i++)
+    if (strcmp (((const struct config_entry *)e->entries->pdata[i])->key, key) == 0)
+      g_ptr_array_add (entries, e->entries->pdata[i]);
+  pair_off (e, members, entries, role, names_member);
+  if (members->len == entries->len)
+    pair_off (e, members, entries, role, may_name_member);
+  for (unsigned int i = 0; i < members->len; i++) {
+    g_autofree char *spec = present_spec (e->all, e->v, members->pdata[i]);
+    g_autofree char *quoted = config_file_quote (spec);
+
+    set_line (e, i < entries->len ? entries->pdata[i] : NULL, g_strconcat (key, "=", quoted, NULL));
+  }
+  for (unsigned int i = members->len; i < entries->len; i++)
+    set_line (e, entries->pdata[i], NULL);
+}
+
+static void
+write_lines (const struct mirror *mirror, const GPtrArray *lines)
+{
+  g_autoptr (GString) text = g_string_new (NULL);
+  g_autoptr (GError) error = NULL;
+
+  for (unsigned int i = 0; i < lines->len; i++)
+    if (lines->pdata[i] != NULL)
+      g_string_append_printf (text, "%s\n", (const char *)lines->pdata[i]);
+  if (!mirror_write_file (mirror->config, text->str, &error))
+    die ("%s", error->message);
+}
+
+static void
+follow_volume (const struct inventory *all, const struct inventory_volume *v,
+               const struct mirror *mirror)
+{
+  g_autofree char *why = NULL;
+  g_autoptr (GPtrArray) entries = config_file_read (mirror->config, &why);
+  g_auto (GStrv) old = entries != NULL ? config_file_lines (mirror->config, &why) : NULL;
+  g_autoptr (GPtrArray) lines = g_ptr_array_new_with_free_func (g_free);
+  struct edit e = { all, v, entries, lines };
+
+  if (old == NULL) {
+    note ("%s; so it stays as it is: correct it, and run this again", why);
+    return;
+  }
+  for (char **line = old; *line != NULL; line++)
+    if (**line != '\0' || line[1] != NULL)
+      g_ptr_array_add (lines, g_strdup (*line));
+  edit_lines (&e, "region", REPLICA_LEG, v->legs);
+  edit_lines (&e, "log", REPLICA_LOG, v->voters);
+  if (!e.has_changed)
+    return;
+  write_lines (mirror, lines);
+  note ("%s names the present machines now%s", mirror->config,
+        rpc_client_is_stopped (mirror) ? "" : "; if its server misses one, use 'dmioctl restart'");
+}
+
+/*----------------------------------------------------------------------
+ * All files
+ */
+
+/* An id that has not turned up elsewhere has gone with a disk, if another answers in its place. */
+static void
+follow_list (const struct inventory *all)
+{
+  g_autoptr (GPtrArray) old = known_read (), list = known_read ();
+  g_autoptr (GHashTable) seen = g_hash_table_new (NULL, NULL);
+  bool has_changed = false;
+
+  g_ptr_array_set_size (list, 0);
+  for (unsigned int i = 0; i < old->len; i++) {
+    const struct known_machine *k = old->pdata[i];
+    const struct inventory_machine *there = inventory_machine (all, k->address);
+    const struct inventory_machine *same = k->id != NULL ? inventory_machine (all, k->id) : NULL;
+    const struct inventory_machine *m = same != NULL ? same : there;
+    const char *address = m != there ? m->address : k->address;
+    const char *id = m != NULL && m->survey != NULL ? m->survey->id : k->id;
+
+    if (m == NULL || g_hash_table_add (seen, (void *)m))
+      known_append (list, address, id);
+    has_changed |= m != there || g_strcmp0 (id, k->id) != 0;
+  }
+  if (has_changed || list->len != old->len)
+    known_write (list);
+}
+
+void
+follow_all (const struct inventory *all)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+    g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
+
+    if (mirror != NULL && register_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL)
+      follow_volume (all, v, mirror);
+  }
+  follow_list (all);
+}

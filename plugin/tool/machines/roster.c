@@ -1,0 +1,271 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl machine add', 'list' and 'remove' (Q8). */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "control/message.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/follow.h"
+#include "tool/machines/known.h"
+#include "tool/machines/room.h"
+#include "tool/options.h"
+#include "tool/task.h"
+#include "tool/tool-private.h"
+
+/* Returns the index of the entry for M, or -1. */
+static int
+find_entry (const struct inventory *all, const GPtrArray *list, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < list->len; i++)
+    if (inventory_machine (all, ((const struct known_machine *)list->pdata[i])->address) == m)
+      return (int)i;
+  return -1;
+}
+
+/*----------------------------------------------------------------------
+ * list
+ */
+
+static GVariant *
+describe (const struct inventory *all, const GPtrArray *list, const struct inventory_machine *m)
+{
+  const int entry = find_entry (all, list, m);
+  const struct known_machine *k = entry >= 0 ? list->pdata[entry] : NULL;
+  GVariantBuilder object = MESSAGE_OBJECT;
+
+  message_put (&object, "address", message_name (m->address));
+  message_put (&object, "id",
+               message_string (m->survey != NULL ? m->survey->id :
+                               k != NULL         ? k->id :
+                                                   NULL));
+  message_put (&object, "added", g_variant_new_boolean (k != NULL));
+  message_put (&object, "reachable", g_variant_new_boolean (m->survey != NULL));
+  if (m->survey == NULL) {
+    message_put (&object, "error", message_string (m->error.text));
+    return g_variant_builder_end (&object);
+  }
+
+  const struct room room = room_of (all, m);
+  message_put (&object, "version", message_string (m->survey->version));
+  if (room.has_sizes) {
+    message_put (&object, "capacity", g_variant_new_uint64 (room.capacity));
+    message_put (&object, "used", g_variant_new_uint64 (room.used));
+    message_put (&object, "promised", g_variant_new_uint64 (room.promised));
+    message_put (&object, "free", g_variant_new_uint64 (room.free));
+  }
+  message_put (&object, "replicas", g_variant_new_uint64 (room.replicas));
+  message_put (&object, "hanging", g_variant_new_uint64 (room.hanging));
+  message_put (&object, "leftovers", g_variant_new_uint64 (room.leftovers));
+  return g_variant_builder_end (&object);
+}
+
+static void
+print_size (const struct room *room, uint64_t bytes)
+{
+  g_autofree char *text = room->has_sizes ? text_size (bytes) : NULL;
+
+  printf ("  %9s", text != NULL ? text : "-");
+}
+
+static void
+print_row (const struct inventory *all, const struct inventory_machine *m, int width)
+{
+  const struct room room = m->survey != NULL ? room_of (all, m) : (struct room){ false };
+
+  printf ("%-*s  %-9s  %-7s", width, m->address, m->survey != NULL ? "yes" : "no",
+          m->survey != NULL && m->survey->version != NULL ? m->survey->version : "-");
+  print_size (&room, room.used);
+  print_size (&room, room.promised);
+  print_size (&room, room.free);
+  if (m->survey != NULL)
+    printf ("  %8" PRIu64 "  %9" PRIu64 "\n", room.replicas, room.leftovers);
+  else
+    printf ("  %8s  %9s\n", "-", "-");
+}
+
+static void
+note_faults (const struct inventory_machine *m)
+{
+  if (m->survey == NULL) {
+    note ("%s", m->error.text);
+    return;
+  }
+  if (m->survey->version == NULL)
+    note ("%s has an earlier leg server, which does not tell its room; upgrade it", m->address);
+  for (unsigned int i = 0; i < m->survey->replicas->len; i++) {
+    const struct survey_replica *r = m->survey->replicas->pdata[i];
+
+    if (r->hangs)
+      note ("%s: the replica '%s' hangs; look at its disk", m->address, r->name);
+  }
+}
+
+static void
+print_table (const struct inventory *all, const GPtrArray *machines)
+{
+  size_t width = strlen ("ADDRESS");
+
+  for (unsigned int i = 0; i < machines->len; i++)
+    width = MAX (width, strlen (((const struct inventory_machine *)machines->pdata[i])->address));
+  printf ("%-*s  REACHABLE  VERSION       USED   PROMISED       FREE  REPLICAS  LEFTOVERS\n",
+          (int)width, "ADDRESS");
+  for (unsigned int i = 0; i < machines->len; i++)
+    print_row (all, machines->pdata[i], (int)width);
+  fflush (stdout);
+  for (unsigned int i = 0; i < machines->len; i++)
+    note_faults (machines->pdata[i]);
+}
+
+static void
+print_array (const struct inventory *all, const GPtrArray *machines)
+{
+  g_autoptr (GPtrArray) list = known_read ();
+  GVariantBuilder array = MESSAGE_LIST;
+
+  for (unsigned int i = 0; i < machines->len; i++)
+    g_variant_builder_add_value (&array, describe (all, list, machines->pdata[i]));
+  value_print (g_variant_builder_end (&array));
+}
+
+void
+command_machine_list (char **unused)
+{
+  g_autoptr (Inventory) all = known_inventory (NULL, known_timeout ());
+  g_autoptr (GPtrArray) machines = g_ptr_array_new ();
+
+  for (unsigned int i = 0; i < all->machines->len; i++)
+    if (((const struct inventory_machine *)all->machines->pdata[i])->same == NULL)
+      g_ptr_array_add (machines, all->machines->pdata[i]);
+  if (options.as_json)
+    print_array (all, machines);
+  else if (machines->len > 0)
+    print_table (all, machines);
+  else
+    note ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
+}
+
+/*----------------------------------------------------------------------
+ * add and remove
+ */
+
+static char **
+parse_addresses (char **arguments)
+{
+  char **addresses = g_new0 (char *, g_strv_length (arguments) + 1);
+
+  for (unsigned int i = 0; arguments[i] != NULL; i++) {
+    AUTO_MACHINE m;
+
+    if (!machine_parse (&m, arguments[i]) || m.is_witness || *m.options != '\0' ||
+        strpbrk (m.address, " \t\r\n") != NULL)
+      die ("'%s' is no address of a leg server; give one such as nbds://HOST, without an export, "
+           "options or blanks",
+           arguments[i]);
+    addresses[i] = g_steal_pointer (&m.address);
+  }
+  return addresses;
+}
+
+/* False after a note. */
+static bool
+add_one (const struct inventory *all, const char *address, GPtrArray *list)
+{
+  const struct inventory_machine *m = inventory_machine (all, address);
+  const int entry = find_entry (all, list, m);
+
+  if (m->survey == NULL) {
+    note ("%s; so it is not added", m->error.text);
+    return false;
+  }
+  if (strcmp (m->address, address) != 0)
+    note ("%s leads to the same machine as %s, which stays in use while it answers; if one is a "
+          "clone of the other, remove the file .machine from its directory",
+          address, m->address);
+  if (entry < 0)
+    known_append (list, m->address, m->survey->id);
+  return true;
+}
+
+void
+command_machine_add (char **arguments)
+{
+  g_auto (GStrv) addresses = parse_addresses (arguments);
+  g_autoptr (Inventory) all = known_inventory ((const char *const *)addresses, SHARED_TIMEOUT);
+  g_autoptr (GPtrArray) added = g_ptr_array_new ();
+
+  inventory_ask_recorded (all, SHARED_TIMEOUT);
+  known_lock ();
+  follow_all (all);
+
+  g_autoptr (GPtrArray) list = known_read ();
+  for (char **address = addresses; *address != NULL; address++)
+    if (add_one (all, *address, list))
+      g_ptr_array_add (added, (void *)inventory_machine (all, *address));
+    else
+      options.exit_status = EXIT_FAILURE;
+  if (added->len > 0)
+    known_write (list);
+  if (options.as_json)
+    print_array (all, added);
+  for (unsigned int i = 0; !options.as_json && i < added->len; i++)
+    printf ("machine %s is known here\n",
+            ((const struct inventory_machine *)added->pdata[i])->address);
+}
+
+static bool
+has_member (const GArray *members, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < members->len; i++)
+    if (g_array_index (members, struct inventory_member, i).place.machine == m)
+      return true;
+  return false;
+}
+
+static void
+refuse_if_needed (const struct inventory *all, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (has_member (v->voters, m) || has_member (v->legs, m))
+      die ("volume '%s' has a member on %s; first use 'dmioctl machine drain', or say --force to "
+           "only take the machine off this host's list",
+           v->name, m->address);
+  }
+}
+
+void
+command_machine_remove (char **arguments)
+{
+  g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
+  const struct inventory_machine *m = known_find (all, arguments[0]);
+  GVariantBuilder object = MESSAGE_OBJECT;
+
+  if (m != NULL && !options.force)
+    refuse_if_needed (all, m);
+  inventory_ask_recorded (all, SHARED_TIMEOUT);
+  known_lock ();
+  follow_all (all);
+
+  g_autoptr (GPtrArray) list = known_read ();
+  const int entry = m != NULL ? find_entry (all, list, m) : -1;
+  if (entry >= 0) {
+    g_ptr_array_remove_index (list, entry);
+    known_write (list);
+  }
+  if (!options.as_json) {
+    printf ("machine %s %s this host's list\n", arguments[0], entry >= 0 ? "is off" : "was not on");
+    return;
+  }
+  message_put (&object, "removed", g_variant_new_boolean (entry >= 0));
+  value_print (g_variant_builder_end (&object));
+}
