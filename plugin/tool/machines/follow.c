@@ -164,7 +164,7 @@ follow_volume (const struct inventory *all, const struct inventory_volume *v,
   g_autoptr (GPtrArray) entries = config_file_read (mirror->config, &why);
   g_auto (GStrv) old = entries != NULL ? config_file_lines (mirror->config, &why) : NULL;
   g_autoptr (GPtrArray) lines = g_ptr_array_new_with_free_func (g_free);
-  struct edit e = { all, v, entries, lines };
+  struct edit e = { .all = all, .v = v, .entries = entries, .lines = lines };
 
   if (old == NULL) {
     note ("%s; so it stays as it is: correct it, and run this again", why);
