@@ -251,6 +251,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/monitor/free-space.h \
 	dm-mirror/monitor/health.c \
 	dm-mirror/monitor/health.h \
+	dm-mirror/monitor/low-space.h \
 	dm-mirror/monitor/monitor-private.h \
 	dm-mirror/monitor/monitor.c \
 	dm-mirror/monitor/outside-check.c \
@@ -346,8 +347,12 @@ libdmio_volume_la_SOURCES = \
 	cluster/claim.h \
 	cluster/inventory.c \
 	cluster/inventory.h \
+	cluster/leftovers.c \
+	cluster/leftovers.h \
 	cluster/machine.c \
 	cluster/machine.h \
+	cluster/placement.c \
+	cluster/placement.h \
 	cluster/survey.c \
 	cluster/survey.h \
 	config/account.c \

@@ -168,8 +168,15 @@ dmioctl_SOURCES = \
 	tool/machines/call.h \
 	tool/machines/own-server.c \
 	tool/machines/own-server.h \
+	tool/machines/follow.c \
+	tool/machines/follow.h \
+	tool/machines/import.c \
+	tool/machines/import.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
+	tool/machines/room.c \
+	tool/machines/room.h \
+	tool/machines/roster.c \
 	tool/disks/examine.c \
 	tool/disks/member.c \
 	tool/disks/member.h \

@@ -1,0 +1,236 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "config/record.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/follow.h"
+#include "tool/machines/import.h"
+#include "tool/machines/known.h"
+#include "tool/options.h"
+#include "tool/task.h"
+
+static bool
+is_backup (const struct survey_replica *r)
+{
+  return !r->hangs && r->log.size == 0 && g_str_has_suffix (r->name, MACHINE_BACKUP);
+}
+
+/*----------------------------------------------------------------------
+ * import
+ */
+
+/* The volume that the replica R of the machine M stands for.  NULL after a note. */
+static const struct inventory_volume *
+volume_of (const struct inventory *all, const struct machine *m, const struct survey_replica *r)
+{
+  const struct inventory_volume *v =
+    r->description != NULL ? inventory_volume (all, r->description->uuid) : NULL;
+
+  if (is_backup (r)) {
+    g_autofree char *spec = machine_spec (m, r->name, REPLICA_LEG);
+
+    note ("%s is a backup, so it is left out; 'dmioctl import %s' makes a mirror of it", r->name,
+          spec);
+  }
+  else if (r->hangs) {
+    note ("'%s' hangs on %s, so it is left out; name another of its machines", r->name, m->address);
+    options.exit_status = EXIT_FAILURE;
+  }
+  else if (r->description == NULL)
+    note ("%s has no valid log of '%s', so that is left out; if the volume still exists, name "
+          "another of its machines",
+          m->address, r->name);
+  else if (v == NULL || strcmp (v->name, r->name) != 0)
+    note ("%s has '%s' as a copy of a replica with another name, so it is left out; 'dmioctl "
+          "create NEW --from' with its file leg.img makes a volume of it",
+          m->address, r->name);
+  else if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    note ("'%s' is incomplete, as 'dmioctl create' has not finished, so it is left out; run that "
+          "command again",
+          r->name);
+  else
+    return v;
+  return NULL;
+}
+
+static const char *
+leave_out (const struct inventory_volume *v, const char *why)
+{
+  note ("'%s' is left out: it %s", v->name, why);
+  options.exit_status = EXIT_FAILURE;
+  return NULL;
+}
+
+/* Returns the outcome, as a constant; NULL after a note. */
+static const char *
+import_volume (const struct inventory *all, const struct inventory_volume *v)
+{
+  if (mirror_check_name (v->name) != NULL)
+    return leave_out (v, "has a name that dmioctl cannot use; start it with nbdkit");
+  if (follow_obstacle (v) != NULL)
+    return leave_out (v, follow_obstacle (v));
+
+  g_autoptr (Mirror) mirror = mirror_new (v->name);
+  g_auto (Registration) r = registration_new ();
+  struct stat st;
+
+  if (register_is_of (mirror, v->uuid))
+    return options.dry_run ? "is known, and would get its present machines" :
+                             "was known, and has its present machines now";
+  if (lstat (mirror->config, &st) == 0)
+    return leave_out (v, "has the name of another mirror of this host; 'dmioctl destroy' forgets "
+                         "that one");
+  register_check_free (mirror);
+  if (options.dry_run)
+    return "would be made known here";
+  r.uuid = g_strdup (v->uuid);
+  r.is_shared = true;
+  follow_members (all, v, &r);
+  register_write (mirror, &r);
+  return "is known here now";
+}
+
+/* Adds the names to LIST. */
+static void
+import_replicas (const struct inventory *all, const struct machine *m, const char *name,
+                 JsonArray *list)
+{
+  const struct inventory_machine *there = inventory_machine (all, m->address);
+  g_autofree char *backup = g_strconcat (name != NULL ? name : "", MACHINE_BACKUP, NULL);
+
+  if (there->survey == NULL)
+    die ("%s", there->error.text);
+  for (unsigned int i = 0; i < there->survey->replicas->len; i++) {
+    const struct survey_replica *r = there->survey->replicas->pdata[i];
+
+    if (name != NULL && strcmp (r->name, name) != 0 &&
+        !(is_backup (r) && strcmp (r->name, backup) == 0))
+      continue;
+
+    const struct inventory_volume *v = volume_of (all, m, r);
+    const char *outcome = v != NULL ? import_volume (all, v) : NULL;
+    if (outcome == NULL)
+      continue;
+    json_array_add_string_element (list, v->name);
+    if (!options.as_json)
+      printf ("mirror %s %s; 'dmioctl start %s%s' serves it\n", v->name, outcome, v->name,
+              v->server != NULL ? " --takeover" : "");
+  }
+}
+
+bool
+machines_import (const char *text, const char *name)
+{
+  AUTO_MACHINE m;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, SHARED_TIMEOUT, &why) : NULL;
+  g_autoptr (JsonArray) list = json_array_new ();
+  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+
+  if (why.code == MACHINE_SILENT)
+    die ("%s", why.text);
+  if (exports == NULL)
+    return false;
+
+  g_autoptr (Inventory) all =
+    known_inventory ((const char *const[]){ m.address, NULL }, SHARED_TIMEOUT);
+  inventory_ask_recorded (all, SHARED_TIMEOUT);
+  if (!options.dry_run) {
+    known_lock ();
+    follow_all (all);
+  }
+  import_replicas (all, &m, name, list);
+  if (json_array_get_length (list) == 0)
+    die ("%s has no volume%s%s to import; 'dmioctl list %s' shows what it has", m.address,
+         name != NULL ? " " : "", name != NULL ? name : "", m.address);
+  if (options.as_json)
+    value_print_node (node);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * list
+ */
+
+/* The host whose server is using R; or NULL. */
+static const char *
+host_of (const struct survey_replica *r)
+{
+  const struct term_report *report = r->leg.report.in_use ? &r->leg.report : &r->log.report;
+
+  return report->in_use ? term_host (&report->term) : NULL;
+}
+
+static void
+print_rows (const GPtrArray *replicas)
+{
+  size_t width = strlen ("NAME");
+
+  for (unsigned int i = 0; i < replicas->len; i++)
+    width = MAX (width, strlen (((const struct survey_replica *)replicas->pdata[i])->name));
+  printf ("%-*s  HOLDS        SIZE  SERVED ON\n", (int)width, "NAME");
+  for (unsigned int i = 0; i < replicas->len; i++) {
+    const struct survey_replica *r = replicas->pdata[i];
+    g_autofree char *size = r->leg.size != 0 ? text_size (r->leg.size) : g_strdup ("-");
+
+    printf ("%-*s  %-7s  %8s  %s\n", (int)width, r->name,
+            r->hangs         ? "hangs" :
+            r->leg.size == 0 ? "witness" :
+            is_backup (r)    ? "backup" :
+                               "leg",
+            size, host_of (r) ?: "-");
+  }
+}
+
+static void
+print_rows_as_json (const GPtrArray *replicas)
+{
+  g_autoptr (JsonArray) list = json_array_new ();
+  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+
+  for (unsigned int i = 0; i < replicas->len; i++) {
+    const struct survey_replica *r = replicas->pdata[i];
+    JsonObject *const object = json_object_new ();
+
+    json_object_set_string_member (object, "name", r->name);
+    json_object_set_boolean_member (object, "witness", !r->hangs && r->leg.size == 0);
+    if (r->hangs)
+      json_object_set_boolean_member (object, "hangs", true);
+    if (r->leg.size != 0)
+      json_object_set_int_member (object, "size", (int64_t)r->leg.size);
+    if (host_of (r) != NULL)
+      json_object_set_string_member (object, "host", host_of (r));
+    json_array_add_object_element (list, object);
+  }
+  value_print_node (node);
+}
+
+void
+machines_list (const char *text)
+{
+  AUTO_MACHINE m;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  if (!machine_parse (&m, text))
+    die ("list: '%s' is no address of a leg server, such as nbds://HOST; -m NAME names a mirror",
+         text);
+
+  g_autoptr (Survey) s = survey_take (m.address, SHARED_TIMEOUT, &why);
+  if (s == NULL)
+    die ("%s", why.text);
+  if (options.as_json)
+    print_rows_as_json (s->replicas);
+  else if (s->replicas->len > 0)
+    print_rows (s->replicas);
+  else
+    note ("%s has no volume; 'dmioctl create' makes one", m.address);
+}
