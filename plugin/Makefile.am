@@ -166,6 +166,10 @@ dmioctl_SOURCES = \
 	tool/create/new-file.h \
 	tool/machines/call.c \
 	tool/machines/call.h \
+	tool/machines/drain.c \
+	tool/machines/heal.c \
+	tool/machines/resync.c \
+	tool/machines/resync.h \
 	tool/machines/own-server.c \
 	tool/machines/own-server.h \
 	tool/machines/follow.c \

@@ -174,6 +174,9 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
+	names/test-calls.sh \
+	names/test-drain.sh \
+	names/test-heal.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
 	names/test-cluster-waits.sh \
@@ -367,6 +370,8 @@ long_tests += \
 	space/test-xfs.sh \
 	names/test-cluster-many.sh \
 	nbd/test-far-compare.sh \
+	names/test-calls.sh \
+	names/test-drain.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \

@@ -33,6 +33,8 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
     return "is a second address of another machine";
   if (s->is_read_only)
     return "is read-only";
+  if (s->is_drained)
+    return "is drained, until 'dmioctl machine add'";
   if (survey_find (s, wish->name) != NULL)
     return "has a replica of that name";
   if (s->max_replicas != 0 && s->replicas->len >= s->max_replicas)

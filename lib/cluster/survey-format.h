@@ -18,6 +18,7 @@
 #include "block-device/term.h"
 
 #define SURVEY_EXPORT "@survey"
+#define SURVEY_SET_DRAINED "@drained=" /* a command like those of replica.h; "yes" or "no" */
 #define SURVEY_MAGIC "dmio-leg surveys\n"
 #define SURVEY_STRIDE (UINT64_C (128) << 20)
 
@@ -26,6 +27,7 @@
 #define SURVEY_ID "id"
 #define SURVEY_VERSION "version"
 #define SURVEY_READ_ONLY "read-only"
+#define SURVEY_DRAINED "drained"
 #define SURVEY_CAPACITY "capacity"
 #define SURVEY_FREE "free"
 #define SURVEY_MAX_REPLICAS "max-replicas"

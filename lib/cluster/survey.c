@@ -142,6 +142,7 @@ parse (GKeyFile *keys, struct block_device *bdev)
   s->id = get_word (keys, SURVEY_ID);
   s->version = get_word (keys, SURVEY_VERSION);
   s->is_read_only = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, NULL);
+  s->is_drained = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, NULL);
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);
   s->free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL);
   s->max_replicas = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, NULL);
@@ -229,6 +230,16 @@ survey_take (const char *address, unsigned int timeout, struct machine_error *er
   struct survey *s = keys != NULL ? parse (keys, bdev) : NULL;
   dm_bdev_close (bdev);
   return s != NULL ? s : ask_each_export (address, timeout, error);
+}
+
+bool
+survey_set_drained (const char *address, bool is_drained, unsigned int timeout,
+                    struct machine_error *error)
+{
+  g_autofree char *answer = machine_ask_uri (
+    address, is_drained ? SURVEY_SET_DRAINED "yes" : SURVEY_SET_DRAINED "no", timeout, error);
+
+  return answer != NULL;
 }
 
 const struct survey_replica *

@@ -26,6 +26,7 @@ struct survey {
   /* A leg server of 0.4.0 or earlier has no VERSION, and tells only of its replicas. */
   char *id, *version; /* or NULL */
   bool is_read_only;
+  bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
   uint64_t max_replicas, max_size;
   GPtrArray *replicas; /* struct survey_replica, by name */
@@ -36,6 +37,10 @@ extern struct survey *survey_take (const char *address, unsigned int timeout,
                                    struct machine_error *error);
 /* S may be NULL. */
 extern void survey_free (struct survey *s);
+
+/* Have the machine at ADDRESS say that from now on. */
+extern bool survey_set_drained (const char *address, bool is_drained, unsigned int timeout,
+                                struct machine_error *error);
 
 typedef struct survey Survey;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Survey, survey_free)

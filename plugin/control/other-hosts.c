@@ -27,10 +27,9 @@
 #define MAX_REPLY (256 << 10)
 
 static const char *const methods[] = {
-  "status", "replace", "remove", "spare_remove", "grow", NULL,
+  "status", "replace", "remove", "spare_remove", "enlarge", NULL,
 };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
-static const char *const number_keys[] = { "size", NULL };
 
 /* An address without its host, port or socket: what is left says which keys are read. */
 static char *
@@ -67,10 +66,10 @@ is_like_voter (struct volume *volume, const char *text)
 static bool
 is_allowed (struct volume *volume, const char *key, GVariant *value)
 {
-  if (g_variant_is_of_type (value, G_VARIANT_TYPE_STRING))
-    return g_strv_contains (address_keys, key) &&
-           is_like_voter (volume, g_variant_get_string (value, NULL));
-  return g_variant_is_of_type (value, G_VARIANT_TYPE_INT64) && g_strv_contains (number_keys, key);
+  return strcmp (key, "size") == 0 ||
+         (g_strv_contains (address_keys, key) &&
+          g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
+          is_like_voter (volume, g_variant_get_string (value, NULL)));
 }
 
 /* Returns the request for the control socket; or NULL. */

@@ -7,9 +7,11 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/small-file.h"
+#include "block-device/file/open-file.h"
 #include "cluster/survey-format.h"
 #include "config/refuse.h"
 #include "leg/notes.h"
@@ -17,6 +19,7 @@
 
 #define NOTES_FILE "notes"
 #define ID_FILE ".machine"
+#define DRAINED_FILE ".drained"
 #define GROUP "notes"
 #define MAX_BYTES 65536
 
@@ -81,6 +84,26 @@ notes_remove_all (const char *path, char **error)
 
   return unlink (file) == 0 || errno == ENOENT ||
          refuse (error, "%s cannot be removed: %s", file, g_strerror (errno));
+}
+
+bool
+notes_is_drained (const char *directory)
+{
+  g_autofree char *file = g_build_filename (directory, DRAINED_FILE, NULL);
+
+  return access (file, F_OK) == 0;
+}
+
+/* The file is empty, since a machine is often drained because it is full. */
+bool
+notes_set_drained (const char *directory, bool is_drained, char **error)
+{
+  g_autofree char *file = g_build_filename (directory, DRAINED_FILE, NULL);
+  const bool is_set = is_drained ? mknod (file, S_IFREG | 0600, 0) == 0 || errno == EEXIST :
+                                   unlink (file) == 0 || errno == ENOENT;
+  const int r = is_set ? open_file_sync_directory (file) : -errno;
+
+  return r == 0 || refuse (error, "%s: %s", file, g_strerror (-r));
 }
 
 char *

@@ -26,4 +26,8 @@ extern bool notes_remove_all (const char *path, char **error);
  */
 extern char *notes_machine_id (const char *directory);
 
+/* The mark of a drained machine in that DIRECTORY.  It is set durably; false with *ERROR. */
+extern bool notes_is_drained (const char *directory);
+extern bool notes_set_drained (const char *directory, bool is_drained, char **error);
+
 #endif /* DMIO_LEG_NOTES_H */

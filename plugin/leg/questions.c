@@ -222,6 +222,19 @@ grow (const struct question *q)
   return ANSWER (REPLICA_DONE, "%" PRIu64 "\n", size);
 }
 
+static char *
+set_drained (const struct question *q)
+{
+  const bool is_drained = strcmp (q->argument, "yes") == 0;
+  g_autofree char *why = NULL;
+
+  if (!is_drained && strcmp (q->argument, "no") != 0)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "say yes or no");
+  if (!notes_set_drained (directory_options (q->directory)->path, is_drained, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  return ANSWER (REPLICA_DONE, "%s\n", q->argument);
+}
+
 /*----------------------------------------------------------------------
  * Calls
  */
@@ -318,6 +331,7 @@ static const struct kind {
 } kinds[] = {
   { REPLICA_LIST, list, false, false },     { REPLICA_CREATE, create, true, true },
   { REPLICA_DISCARD, discard, true, true }, { REPLICA_GROW, grow, true, true },
+  { SURVEY_SET_DRAINED, set_drained, false, true },
   { REPLICA_CALL, post_call, true, true },
   { REPLICA_AWAIT, await_call, true, true },
   { REPLICA_CANCEL, cancel_call, true, true },

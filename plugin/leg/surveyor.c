@@ -288,6 +288,7 @@ surveyor_survey (struct surveyor *s)
   if (id != NULL)
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_ID, id);
   g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_VERSION, PACKAGE_VERSION);
+  g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, notes_is_drained (o->path));
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, o->max_replicas);
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_SIZE, o->max_size);
   if (statfs (o->path, &fs) == 0) {

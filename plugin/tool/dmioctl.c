@@ -237,6 +237,12 @@ static const GOptionEntry upgrade_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry drain_options[] = {
+  { "to", 0, 0, G_OPTION_ARG_STRING_ARRAY, &options.to,
+    "Move them only to this machine; can be repeated", "ADDRESS" },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry attach_options[] = {
   { "foreground", 0, 0, G_OPTION_ARG_NONE, &options.foreground,
     "Stay until SIGTERM, as dmio-attach@.service does", NULL },
@@ -329,6 +335,14 @@ static const struct command {
     "make machines known to this host",
     "Put each machine on this host's list, by the address of its 'nbdkit dmio-leg dir=', such as\n"
     "nbds://HOST.  If one has a new address, the configurations of this host get that." },
+  { "machine drain", "MACHINE", command_machine_drain, drain_options,
+    "move all its replicas to other machines",
+    "Move the legs and votes of all volumes, served or stopped, off a machine, even a dead one.  They go\n"
+    "one at a time to the known machines with the most room.  If it is interrupted, run it again." },
+  { "heal", "[NAME]", command_heal, NULL,
+    "give stopped volumes their copies back",
+    "Resync each stopped volume on the known machines that lacks a copy, or only NAME, and wait until\n"
+    "they and the served ones are whole." },
   { "machine list", "", command_machine_list, list_options,
     "their versions, room and replicas",
     "Print a line for each machine that this host or one of its volumes knows.  PROMISED is what\n"
@@ -390,7 +404,8 @@ static const struct command {
     "checked, and only what the leg has missed is resynced." },
   { "spare add", "SPEC", command_change_spare, spare_options,
     "keep a region ready to replace a leg that fails",
-    "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten." },
+    "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten.\n"
+    "SPEC can be the address of a machine, which then takes the vote, too." },
   { "spare remove", "SPARE", command_change_spare, NULL,
     "forget a spare",
     "Forget a spare, named as 'status' shows it or by another SPEC.  It is not changed." },
@@ -651,7 +666,7 @@ static bool
 is_about_name (const struct command *command)
 {
   static const char *const names[] = {
-    "create", "list", "start", "stop", "restart", "uri", "attach", "detach", "destroy", "import", NULL,
+    "create", "heal", "list", "start", "stop", "restart", "uri", "attach", "detach", "destroy", "import", NULL,
   };
 
   return g_strv_contains (names, command->name) || g_str_has_prefix (command->name, "machine ");

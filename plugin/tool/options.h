@@ -17,6 +17,7 @@ struct dmioctl_options {
   gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
   gboolean verbose, legs, force, create;
   double timeout; /* seconds */
+  char **to;      /* addresses */
   gint64 since;   /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;

@@ -14,6 +14,10 @@
 extern void command_backup (char **arguments);
 extern void command_backup_forget (char **arguments);
 
+/* machines/drain.c and heal.c. */
+extern void command_machine_drain (char **arguments);
+extern void command_heal (char **arguments);
+
 /* disks/examine.c: dmioctl examine FILE-OR-DEVICE: whose leg is this?  It needs no server, and
  * writes nothing. */
 extern void command_examine (char **arguments);

@@ -30,7 +30,7 @@ dmioctl -m vol fail 0
 exits 1 'under another address' -m vol add "$(at x)"
 exits 1 'is needed for quorum=2' -m vol remove "$(at s)"
 exits 1 "dmioctl replace" -m vol move 0 "$(at x)"
-exits 1 "dmioctl replace" -m vol spare add "$(at x)"
+exits 1 "has a replica of that name" -m vol spare add "$(at x)"
 dmioctl -m vol add 0
 wait_for has vol 3 3
 dmioctl stop vol

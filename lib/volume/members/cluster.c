@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "cluster/placement.h"
 #include "volume/members/cluster.h"
 #include "volume/volume-private.h"
 
@@ -237,6 +238,26 @@ cluster_vote_of (const struct cluster *c, const char *id)
   g_autofree char *location = c != NULL ? machine_log_of (id) : NULL;
 
   return location != NULL && cluster_has_vote (c, location) ? g_steal_pointer (&location) : NULL;
+}
+
+bool
+cluster_may_take_leg (struct cluster *c, const char *text, char **error)
+{
+  const struct placement_wish wish = { c->name, .size = size_of_volume (c) };
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  AUTO_MACHINE m;
+
+  if (!machine_parse (&m, text))
+    return refuse (error, "'%s' is no address of a machine", text);
+
+  g_autoptr (Survey) survey = survey_take (m.address, c->v->params.timeout, &why);
+  if (survey == NULL)
+    return refuse (error, "%s", why.text);
+
+  const char *obstacle = placement_obstacle (&(struct inventory_machine){ .survey = survey }, &wish);
+  return obstacle == NULL ||
+         refuse (error, "%s: %s; name another machine, or see 'dmioctl machine list'", m.address,
+                 obstacle);
 }
 
 bool

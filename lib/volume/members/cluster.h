@@ -45,6 +45,9 @@ extern bool cluster_has_vote (const struct cluster *c, const char *location);
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);
 
+/* True if the machine TEXT could get a new leg now.  It is asked, and not changed. */
+extern bool cluster_may_take_leg (struct cluster *c, const char *text, char **error);
+
 /* MEMBER is to join, replacing the voter at the location INSTEAD unless that is NULL.  Check that
  * MEMBER can get a vote, and create its missing exports. cluster_abandon removes those again.
  */

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "config/record.h"
 #include "devices/overwrite.h"
+#include "volume/members/cluster.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
@@ -51,11 +52,14 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
 {
   const struct identity known = recorded_identity (record, spare);
   AUTO_SPEC *spec = spec_parse_region (spare, error);
+
+  if (spec == NULL || known.kind == IDENTITY_NONE)
+    return g_steal_pointer (&spec);
+
   const struct inspection *seen = inspect (all, spec);
 
-  if (spec == NULL || known.kind == IDENTITY_NONE ||
-      (identity_is_same (&seen->identity, &known) && !judge_is_clone (record, seen) &&
-       seen->medium->overlay == NULL))
+  if (identity_is_same (&seen->identity, &known) && !judge_is_clone (record, seen) &&
+      seen->medium->overlay == NULL)
     return g_steal_pointer (&spec);
 
   struct spec *found = known.kind == IDENTITY_LABEL ?
@@ -120,10 +124,22 @@ has_room (const struct spares *s, const struct device *d, char **error)
                       block, dm_mirror_block_size (s->v->mirror));
 }
 
+static bool
+is_machine (const struct spares *s, const struct spec *spec)
+{
+  AUTO_MEMBER machine;
+
+  cluster_parse (s->v->cluster, spec->text, &machine);
+  return machine.leg != NULL;
+}
+
 /* With s->opening. */
 static bool
 is_fit (const struct spares *s, struct spec *spec, struct permit permit, char **error)
 {
+  if (is_machine (s, spec))
+    return cluster_may_take_leg (s->v->cluster, spec->text, error);
+
   struct device *d = devices_try (s->v->devices, spec, permit, error);
   struct command_context cmd = { .ask = true, .needs_empty = true };
   g_autofree char *lost = NULL;
@@ -142,7 +158,11 @@ static bool
 is_leg (const struct spares *s, const struct spec *spec)
 {
   g_autofree char *id = spec_id (spec);
+  AUTO_MEMBER machine;
 
+  cluster_parse (s->v->cluster, spec->text, &machine);
+  if (machine.leg != NULL)
+    return legs_find_slot (s->v->legs, machine.leg) >= 0;
   return dm_mirror_find_leg (s->v->mirror, id) >= 0 && legs_find_displaced (s->v->legs, spec) < 0;
 }
 

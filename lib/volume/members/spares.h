@@ -4,7 +4,8 @@
  */
 
 /* Spares wait to replace a leg that stays failed.  The volume's record lists them with their
- * identities; they are not kept open.  Any thread can call these functions, except for spares_new,
+ * identities; they are not kept open.  A spare that is a machine gets its replica only when it is
+ * used, and then takes the vote, too.  Any thread can call these functions, except for spares_new,
  * spares_stop and spares_free.
  */
 

@@ -37,6 +37,35 @@ add_parameter (GPtrArray *argv, const char *key, const char *value, const char *
     g_ptr_array_add (argv, g_strconcat (key, "=", value, more, NULL));
 }
 
+const char *
+own_server_address (const struct inventory_member *m)
+{
+  if (!m->is_found || m->address == NULL || strcmp (m->address, m->place.machine->address) == 0)
+    return m->address;
+
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_autoptr (Survey) there = survey_take (m->address, SHARED_TIMEOUT, &why);
+  return there != NULL && g_strcmp0 (there->id, m->place.machine->survey->id) == 0 ?
+           m->address :
+           m->place.machine->address;
+}
+
+static void
+add_members (GPtrArray *argv, const struct inventory_volume *v, const GArray *members)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+    const bool is_leg = m->slot >= 0;
+    const struct machine now = { (char *)own_server_address (m), .options = (char *)"" };
+    g_autofree char *moved = now.address != m->address ?
+                               machine_spec (&now, v->name, is_leg ? REPLICA_LEG : REPLICA_LOG) :
+                               NULL;
+
+    add_parameter (argv, is_leg ? "region" : "log", moved != NULL ? moved : m->spec,
+                   is_leg ? v->log->legs[m->slot].names.options : NULL);
+  }
+}
+
 static GPtrArray *
 command_line (const struct inventory_volume *v, const char *control)
 {
@@ -55,13 +84,8 @@ command_line (const struct inventory_volume *v, const char *control)
     g_ptr_array_add (argv, g_strdup (always[i]));
   add_parameter (argv, "volume", v->uuid, NULL);
   add_parameter (argv, "control", control, NULL);
-  for (unsigned int i = 0; i < v->legs->len; i++) {
-    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
-
-    add_parameter (argv, "region", leg->spec, v->log->legs[leg->slot].names.options);
-  }
-  for (unsigned int i = 0; i < v->voters->len; i++)
-    add_parameter (argv, "log", g_array_index (v->voters, struct inventory_member, i).spec, NULL);
+  add_members (argv, v, v->legs);
+  add_members (argv, v, v->voters);
   return argv;
 }
 

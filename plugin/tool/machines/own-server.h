@@ -22,6 +22,11 @@ extern void own_server_stop (struct own_server *s);
 
 extern const char *own_server_control (const struct own_server *s);
 
+/* The address by which such a server knows the machine of M: the recorded one while that leads
+ * there, as other hosts may know no other (Q8).  This may wait for that address.
+ */
+extern const char *own_server_address (const struct inventory_member *m);
+
 /* If it has ended by itself: its last message, to be freed with g_free.  Else NULL. */
 extern char *own_server_failure (struct own_server *s);
 

@@ -56,6 +56,7 @@ describe (const struct inventory *all, const GPtrArray *list, const struct inven
 
   const struct room room = room_of (all, m);
   message_put (&object, "version", message_string (m->survey->version));
+  message_put (&object, "drained", g_variant_new_boolean (m->survey->is_drained));
   if (room.has_sizes) {
     message_put (&object, "capacity", g_variant_new_uint64 (room.capacity));
     message_put (&object, "used", g_variant_new_uint64 (room.used));
@@ -101,6 +102,9 @@ note_faults (const struct inventory_machine *m)
   }
   if (m->survey->version == NULL)
     note ("%s has an earlier leg server, which does not tell its room; upgrade it", m->address);
+  if (m->survey->is_drained)
+    note ("%s is drained, so it is not chosen for new replicas until 'dmioctl machine add'",
+          m->address);
   for (unsigned int i = 0; i < m->survey->replicas->len; i++) {
     const struct survey_replica *r = m->survey->replicas->pdata[i];
 
@@ -184,6 +188,12 @@ add_one (const struct inventory *all, const char *address, GPtrArray *list)
 
   if (m->survey == NULL) {
     note ("%s; so it is not added", m->error.text);
+    return false;
+  }
+
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  if (m->survey->is_drained && !survey_set_drained (m->address, false, SHARED_TIMEOUT, &why)) {
+    note ("%s; so it stays drained", why.text);
     return false;
   }
   if (strcmp (m->address, address) != 0)

@@ -1,0 +1,405 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl machine drain'.  It keeps no state: each step is chosen from a new inventory, and the log
+ * of a volume records a replace that has begun.
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/leftovers.h"
+#include "cluster/placement.h"
+#include "config/record.h"
+#include "config/refuse.h"
+#include "control/message.h"
+#include "offline/offline.h"
+#include "tool/die.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/follow.h"
+#include "tool/machines/known.h"
+#include "tool/machines/own-server.h"
+#include "tool/machines/resync.h"
+#include "tool/options.h"
+#include "tool/tool-private.h"
+
+#define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
+
+/* A volume needs at most these: cancel a replace, move a leg, move a vote, forget a spare. */
+#define MAX_STEPS 4
+
+struct drain {
+  char **named; /* the addresses of --to, and then that of the machine, if it was named by one */
+  unsigned int num_targets;
+  char *address;
+  const struct inventory *all;             /* the first one, or else the next field */
+  struct inventory *later;
+  const struct inventory_machine *machine; /* in ALL */
+};
+
+/* One step for one volume. */
+struct step {
+  const struct drain *drain;
+  const struct inventory_volume *v;
+  struct callee *callee; /* NULL until it is needed */
+  char **to;             /* is set to where the replica goes */
+};
+
+static void
+take_inventory (struct drain *d)
+{
+  g_clear_pointer (&d->later, inventory_free);
+  d->all = d->later = known_inventory ((const char *const *)d->named, SHARED_TIMEOUT);
+  d->machine = inventory_machine (d->all, d->address);
+}
+
+/*----------------------------------------------------------------------
+ * What a volume has there
+ */
+
+static const struct inventory_member *
+member_on (const GArray *members, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; m != NULL && i < members->len; i++)
+    if (MEMBER (members, i)->place.machine == m)
+      return MEMBER (members, i);
+  return NULL;
+}
+
+/* The SPEC of its spare there, to be freed with g_free; or NULL. */
+static char *
+spare_on (const struct drain *d, const struct inventory_volume *v)
+{
+  g_auto (GStrv) spares = record_spares (v->log->record);
+
+  for (char **spare = spares; *spare != NULL; spare++) {
+    AUTO_MACHINE m;
+
+    if (machine_parse (&m, *spare) && d->machine != NULL &&
+        inventory_machine (d->all, m.address) == d->machine)
+      return g_strdup (*spare);
+  }
+  return NULL;
+}
+
+static bool
+uses_machine (const struct drain *d, const struct inventory_volume *v)
+{
+  g_autofree char *spare = spare_on (d, v);
+
+  return spare != NULL || member_on (v->legs, d->machine) != NULL ||
+         member_on (v->voters, d->machine) != NULL;
+}
+
+static bool
+replaces (const struct inventory_volume *v, const struct inventory_member *new,
+          const struct inventory_member *old)
+{
+  return v->log->super.legs[new->slot].replaces == old->slot;
+}
+
+/*----------------------------------------------------------------------
+ * Where it goes
+ */
+
+static bool
+is_allowed (const struct drain *d, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < d->num_targets; i++)
+    if (inventory_machine (d->all, d->named[i]) == m)
+      return true;
+  return d->num_targets == 0 && m != d->machine;
+}
+
+/* True if M has only the empty files that an interrupted replace has made for WISH. */
+static bool
+has_begun (const struct inventory_machine *m, const struct placement_wish *wish)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, wish->name) : NULL;
+
+  return r != NULL && m->survey->version != NULL && !m->survey->is_drained && !r->hangs &&
+         survey_uuid (r) == NULL && r->leg.size == wish->size && r->leg.used == 0;
+}
+
+static const struct inventory_machine *
+choose (const struct step *s, bool is_leg, char **error)
+{
+  const struct inventory *all = s->drain->all;
+  g_autoptr (GPtrArray) without = g_ptr_array_new ();
+  struct placement_wish wish = { s->v->name, .without = without };
+
+  for (unsigned int i = 0; is_leg && i < s->v->legs->len; i++) {
+    const struct inventory_member *leg = MEMBER (s->v->legs, i);
+
+    wish.size = s->v->log->volume * DM_IO_SECTOR_SIZE;
+    if (leg->works && (wish.needed == 0 || leg->place.replica->leg.used < wish.needed))
+      wish.needed = leg->place.replica->leg.used;
+  }
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    struct inventory_machine *m = all->machines->pdata[i];
+
+    if (!is_allowed (s->drain, m) || member_on (s->v->legs, m) != NULL ||
+        member_on (s->v->voters, m) != NULL)
+      g_ptr_array_add (without, m);
+    else if (has_begun (m, &wish))
+      return m;
+  }
+
+  g_autoptr (GPtrArray) chosen = placement_choose (all, &wish, 1);
+  if (chosen->len > 0)
+    return chosen->pdata[0];
+
+  g_autofree char *obstacles = placement_explain (all, &wish);
+  refuse (error,
+          "no machine%s that it does not use yet can take its %s; 'dmioctl machine add ADDRESS' "
+          "adds one, and 'dmioctl machine prune' deletes leftovers%s",
+          s->drain->num_targets > 0 ? " of --to" : "", is_leg ? "leg" : "vote", obstacles);
+  return NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Steps
+ */
+
+static bool
+open_callee (struct step *s, char **error)
+{
+  return s->callee != NULL || (s->callee = callee_open (s->v, error)) != NULL;
+}
+
+/* Call METHOD with KEY=VALUE, and with to=TO unless that is NULL. */
+static bool
+change (struct step *s, const char *method, const char *key, const char *value, const char *to,
+        char **error)
+{
+  GVariantBuilder params = MESSAGE_OBJECT;
+
+  if (!open_callee (s, error))
+    return false;
+  message_put (&params, key, message_name (value));
+  if (to != NULL)
+    message_put (&params, "to", message_name (to));
+
+  g_autoptr (GVariant) result =
+    callee_call (s->callee, method, g_variant_builder_end (&params), error);
+  return result != NULL;
+}
+
+static bool
+change_member (struct step *s, const char *method, const struct inventory_member *m, const char *to,
+               char **error)
+{
+  if (m->address == NULL)
+    return refuse (error, "a replace of %s is under way; end it with 'dmioctl replace --cancel'",
+                   m->spec);
+  if (!open_callee (s, error))
+    return false;
+
+  g_autofree char *address =
+    spec_quote (callee_is_own (s->callee) ? own_server_address (m) : m->address, "");
+  return change (s, method, "leg", address, to, error);
+}
+
+static bool
+replace (struct step *s, const struct inventory_member *m, char **error)
+{
+  const struct inventory_machine *target = choose (s, m->slot >= 0, error);
+
+  if (target == NULL)
+    return false;
+  g_free (*s->to);
+  *s->to = g_strdup (target->address);
+
+  g_autofree char *to = spec_quote (target->address, m->slot >= 0 ? "" : MACHINE_WITNESS);
+  return change_member (s, "replace", m, to, error);
+}
+
+static bool
+has_no_replace (GVariant *status)
+{
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+
+  for (unsigned int i = 0; i < legs->len; i++)
+    if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
+      return false;
+  return true;
+}
+
+static bool
+await_replace (struct step *s, char **error)
+{
+  return open_callee (s, error) && resync_await (s->callee, has_no_replace, error);
+}
+
+/* A replace that has begun goes on, unless its new leg is on this machine or on a silent one. */
+static bool
+move_leg (struct step *s, const struct inventory_member *leg, char **error)
+{
+  for (unsigned int i = 0; i < s->v->legs->len; i++) {
+    const struct inventory_member *other = MEMBER (s->v->legs, i);
+
+    if (replaces (s->v, leg, other))
+      return change_member (s, "replace", other, NULL, error);
+    if (!replaces (s->v, other, leg))
+      continue;
+    if (other->place.machine != NULL && other->place.machine->survey == NULL)
+      return change_member (s, "replace", leg, NULL, error);
+    g_free (*s->to);
+    *s->to = g_strdup (other->address);
+    return await_replace (s, error);
+  }
+  return replace (s, leg, error) && await_replace (s, error);
+}
+
+/* An interrupted move of a vote leaves an even number of voters.  One fewer can lose as many. */
+static bool
+move_vote (struct step *s, const struct inventory_member *voter, char **error)
+{
+  const unsigned int n = s->v->log->voters;
+
+  if (n % 2 == 0 && n > DM_LOG_LEAST_VOTERS &&
+      inventory_count (s->v, s->v->voters, s->drain->machine) == n - 1)
+    return change_member (s, "remove", voter, NULL, error);
+  return replace (s, voter, error);
+}
+
+static bool
+do_step (const struct drain *d, const struct inventory_volume *v, char **to, char **error)
+{
+  const struct inventory_member *leg = member_on (v->legs, d->machine);
+  const struct inventory_member *voter = member_on (v->voters, d->machine);
+  g_autofree char *spare = spare_on (d, v);
+  struct step s = { d, v, .to = to };
+  const bool ok = resync_is_possible (v, error) &&
+                  (leg != NULL   ? move_leg (&s, leg, error) :
+                   voter != NULL ? move_vote (&s, voter, error) :
+                                   change (&s, "spare_remove", "spec", spare, NULL, error));
+
+  callee_close (s.callee);
+  return ok;
+}
+
+/* WAS is of an earlier inventory. */
+static void
+drain_volume (struct drain *d, const struct inventory_volume *was, GVariantBuilder *list)
+{
+  g_autofree char *to = NULL, *why = NULL;
+
+  for (unsigned int steps = 0; why == NULL; steps++) {
+    const struct inventory_volume *v = inventory_volume (d->all, was->uuid);
+
+    if (v == NULL)
+      refuse (&why, "it is not found any more; see 'dmioctl machine list'");
+    else if (!uses_machine (d, v))
+      break;
+    else if (steps == MAX_STEPS)
+      refuse (&why, "it is still there; see its status, and run this command again");
+    else if (do_step (d, v, &to, &why))
+      take_inventory (d);
+  }
+  resync_report (list, was, to != NULL ? "has moved" : "has left", why == NULL ? to : NULL, why);
+}
+
+/*----------------------------------------------------------------------
+ * The command
+ */
+
+static void
+parse_arguments (struct drain *d, const char *text)
+{
+  AUTO_MACHINE m;
+
+  d->num_targets = options.to != NULL ? g_strv_length (options.to) : 0;
+  d->named = g_new0 (char *, d->num_targets + 2);
+  for (unsigned int i = 0; i < d->num_targets; i++) {
+    AUTO_MACHINE to;
+
+    if (!machine_parse (&to, options.to[i]) || to.is_witness || *to.options != '\0')
+      die ("--to %s: give the address of a leg server, such as nbds://HOST", options.to[i]);
+    d->named[i] = g_steal_pointer (&to.address);
+  }
+  if (machine_parse (&m, text))
+    d->named[d->num_targets] = g_steal_pointer (&m.address);
+}
+
+/* A slip in the address must not pass for a machine that is empty. */
+static bool
+is_real (const struct drain *d)
+{
+  g_auto (GStrv) known = known_addresses ();
+
+  for (unsigned int i = 0; i < d->all->volumes->len; i++)
+    if (uses_machine (d, d->all->volumes->pdata[i]))
+      return true;
+  return d->machine->survey != NULL ||
+         g_strv_contains ((const char *const *)known, d->machine->address);
+}
+
+static void
+mark (const struct inventory_machine *m)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  if (m->survey == NULL)
+    note ("%s; if it comes back, it may be chosen for new replicas until it is drained again",
+          m->error.text);
+  else if (m->survey->version == NULL)
+    note ("%s has an earlier leg server, so it may still be chosen for new replicas; upgrade it, or "
+          "use 'dmioctl machine remove'",
+          m->address);
+  else if (!survey_set_drained (m->address, true, SHARED_TIMEOUT, &why))
+    note ("%s; so it may still be chosen for new replicas, until 'dmioctl machine remove'",
+          why.text);
+}
+
+static void
+note_what_stays (const struct drain *d)
+{
+  for (unsigned int i = 0; i < d->all->strays->len; i++) {
+    const struct inventory_place at = g_array_index (d->all->strays, struct inventory_place, i);
+
+    if (at.machine == d->machine && leftover_kind (d->all, at) == LEFTOVER_NONE)
+      note ("'%s' stays there: it is a backup, or no member of a volume that is known",
+            at.replica->name);
+  }
+}
+
+void
+command_machine_drain (char **arguments)
+{
+  g_auto (GVariantBuilder) list = MESSAGE_LIST;
+  struct drain d = { .all = NULL };
+
+  parse_arguments (&d, arguments[0]);
+
+  g_autoptr (Inventory) first = known_inventory ((const char *const *)d.named, SHARED_TIMEOUT);
+  d.all = first;
+  d.machine = known_find (first, arguments[0]);
+  if (d.machine == NULL || !is_real (&d))
+    die ("there is no machine '%s'; 'dmioctl machine list' shows those that there are",
+         arguments[0]);
+  if (d.num_targets > 0 && is_allowed (&d, d.machine))
+    die ("--to names the machine that is to be drained; name another");
+  d.address = d.machine->address;
+  mark (d.machine);
+
+  const struct drain at_first = d;
+  for (unsigned int i = 0; i < first->volumes->len; i++)
+    if (uses_machine (&at_first, first->volumes->pdata[i]))
+      drain_volume (&d, first->volumes->pdata[i], &list);
+  resync_check_silent (d.all);
+  note_what_stays (&d);
+  inventory_ask_recorded (d.later != NULL ? d.later : first, SHARED_TIMEOUT);
+  known_lock ();
+  follow_all (d.all);
+  if (options.as_json)
+    value_print (g_variant_builder_end (&list));
+  else if (options.exit_status == 0)
+    printf ("machine %s is drained; 'dmioctl machine prune' deletes its leftovers\n", d.address);
+  g_clear_pointer (&d.later, inventory_free);
+  g_strfreev (d.named);
+}

@@ -1,0 +1,131 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/record.h"
+#include "config/refuse.h"
+#include "control/message.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/resync.h"
+#include "tool/options.h"
+#include "tool/progress.h"
+
+/* Longer than a machine that is back needs to get a new replica, and to be opened. */
+#define STALL_USEC (INT64_C (60) * G_USEC_PER_SEC)
+#define POLL_USEC 200000
+
+/* The bytes that the legs lack which are being resynced, and that have no checksums yet. */
+static uint64_t
+count_left (GVariant *status, bool *is_copying)
+{
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+  g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
+  uint64_t left = value_get_number (integrity, "to_fill");
+
+  *is_copying = false;
+  for (unsigned int i = 0; i < legs->len; i++)
+    if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "recovering") == 0) {
+      left += value_get_number (legs->pdata[i], "out_of_sync");
+      *is_copying |= value_get_bool (legs->pdata[i], "reachable");
+    }
+  *is_copying &= !value_get_bool (status, "paused");
+  return left;
+}
+
+static bool
+refuse_stall (GVariant *status, char **error)
+{
+  g_autoptr (GVariant) health = value_get_object (status, "health");
+  g_autoptr (GPtrArray) problems = value_get_list (health, "problems");
+  g_autoptr (GString) text = g_string_new ("its resync does not go on");
+
+  if (value_get_bool (status, "paused"))
+    g_string_append (text, "; it is paused until 'dmioctl resume'");
+  for (unsigned int i = 0; i < problems->len; i++) {
+    g_autofree char *problem = value_get_line (problems->pdata[i], "text");
+
+    if (value_get_bool (problems->pdata[i], "holds_wait"))
+      g_string_append_printf (text, "; %s", problem);
+  }
+  return refuse (error, "%s; mend that, and run this command again", text->str);
+}
+
+bool
+resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error)
+{
+  struct progress bar = { stderr, .what = "resync" };
+  int64_t moved_at = g_get_monotonic_time ();
+  uint64_t before = 0, most = 0;
+
+  for (;;) {
+    g_autoptr (GVariant) status = callee_call (c, "status", no_params (), error);
+    bool is_copying;
+    const uint64_t left = count_left (status, &is_copying);
+
+    if (is_copying || left < before)
+      moved_at = g_get_monotonic_time ();
+    if (status == NULL || is_done (status) || g_get_monotonic_time () - moved_at > STALL_USEC) {
+      progress_clear (&bar);
+      return status != NULL && (is_done (status) || refuse_stall (status, error));
+    }
+    before = left;
+    most = MAX (most, left);
+    if (most > 0)
+      progress_show (&bar, most - left, most, 0);
+    g_usleep (POLL_USEC);
+  }
+}
+
+bool
+resync_is_possible (const struct inventory_volume *v, char **error)
+{
+  if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    return refuse (error, "'dmioctl create' has not finished; run that command again");
+  return inventory_count (v, v->voters, NULL) > v->log->voters / 2 ||
+         refuse (error, "no majority of its machines has it; bring more of them back, or rescue it "
+                        "with 'dmioctl create --from'");
+}
+
+void
+resync_report (GVariantBuilder *list, const struct inventory_volume *v, const char *done,
+               const char *to, const char *error)
+{
+  GVariantBuilder object = MESSAGE_OBJECT;
+
+  message_put (&object, "name", message_string (v->name));
+  message_put (&object, "uuid", message_string (v->uuid));
+  if (to != NULL)
+    message_put (&object, "to", message_name (to));
+  message_put (&object, "error", message_string (error));
+  g_variant_builder_add_value (list, g_variant_builder_end (&object));
+  if (error != NULL) {
+    note ("volume '%s': %s", v->name, error);
+    options.exit_status = EXIT_FAILURE;
+  }
+  else if (!options.as_json) {
+    printf ("volume %s %s%s%s\n", v->name, done, to != NULL ? " to " : "", to != NULL ? to : "");
+    fflush (stdout);
+  }
+}
+
+void
+resync_check_silent (const struct inventory *all)
+{
+  unsigned int silent = 0;
+
+  for (unsigned int i = 0; i < all->machines->len; i++)
+    silent += ((const struct inventory_machine *)all->machines->pdata[i])->survey == NULL;
+  if (silent < DM_LOG_LEAST_VOTERS)
+    return;
+  note ("%u machines do not answer, so whole volumes may have been missed; see 'dmioctl machine "
+        "list', and run this command again",
+        silent);
+  options.exit_status = EXIT_FAILURE;
+}

@@ -1,0 +1,30 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What 'machine drain' and 'heal' share: waiting for a volume, and telling what became of it. */
+
+#ifndef DMIO_TOOL_MACHINES_RESYNC_H
+#define DMIO_TOOL_MACHINES_RESYNC_H
+
+#include "tool/machines/call.h"
+
+/* Wait until IS_DONE accepts the status of C.  False with *ERROR if its server does not answer, or
+ * has copied nothing for a while.
+ */
+extern bool resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error);
+
+/* False with *ERROR if no job can be done on V. */
+extern bool resync_is_possible (const struct inventory_volume *v, char **error);
+
+/* Print the outcome for a volume: that it is DONE, or the ERROR, which also sets the exit status.
+ * With --json it is added to LIST instead, with the machine TO, which may be NULL.
+ */
+extern void resync_report (GVariantBuilder *list, const struct inventory_volume *v,
+                           const char *done, const char *to, const char *error);
+
+/* Set the exit status if so many machines are silent that a volume may not be in ALL. */
+extern void resync_check_silent (const struct inventory *all);
+
+#endif /* DMIO_TOOL_MACHINES_RESYNC_H */

@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# 'heal' gives a stopped volume its copy back, from a host that has never imported it.  A machine
+# that is a spare takes the leg and the vote of a dead one.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+for m in n s w e; do
+  boot $m
+done
+on one
+dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)"
+ask vol "write 0 65536 1" flush
+exits 1 'has a replica of that name|is a leg already' spare add "$(at n)"
+exits 1 'leave out ,witness' spare add "$(at e),witness"
+dmioctl spare add "$(at e)"
+[ ! -e e/vol ]
+dmioctl stop vol
+
+on two
+dmioctl machine add "$(at n)"
+exits 0 'all volumes are whole' heal
+exits 1 "has a volume 'other'" heal other
+kill_named s
+exits 1 'bring that machine back' heal
+rm -r s
+boot s
+[ "$(dmioctl heal --json | jq -r '.[] | "\(.name) \(.error)"')" = "vol null" ]
+cmp n/vol/leg.img s/vol/leg.img
+exits 0 'all volumes are whole' heal
+
+on one
+echo spare-after=1s >> "$DMIO_ROOT/etc/dmio/vol.conf"
+kill_named n
+dmioctl start vol
+wait_for has vol 3 3
+dmioctl log list | grep e.sock
+ask vol "read 0 65536 1"
+dmioctl stop vol
+cmp s/vol/leg.img e/vol/leg.img
+stop_named s w e
