@@ -161,6 +161,7 @@ dmioctl_SOURCES = \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/machines/check.c \
 	tool/machines/follow.c \
 	tool/machines/follow.h \
 	tool/machines/import.c \
@@ -190,6 +191,8 @@ dmioctl_SOURCES = \
 	tool/status/health.c \
 	tool/status/list.c \
 	tool/status/metrics.c \
+	tool/status/overview.c \
+	tool/status/overview.h \
 	tool/status/report.c \
 	tool/status/short-names.c \
 	tool/status/status-private.h \

@@ -172,6 +172,9 @@ plugin_tests = \
 	names/test-cluster.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-addresses.sh \
+	names/test-machine-check.sh \
+	names/test-machine-hangs.sh \
+	names/test-machine-list.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
 	names/test-cluster-tasks.sh \
@@ -366,6 +369,8 @@ long_tests += \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
 	names/test-cluster-many.sh \
+	names/test-machine-hangs.sh \
+	names/test-machine-list.sh \
 	nbd/test-far-compare.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \

@@ -129,3 +129,21 @@ tests:
             exp_annotations:
               summary: The device of the mirror slow gives only errors.
               description: "'dmioctl status' says what to do."
+
+  # A standby host: another serves one volume, and a second is stopped and has lost a copy.
+  - interval: 1m
+    input_series:
+      - series: dmio_up{instance="d", mirror="hot"}
+        values: 0x60
+      - series: dmio_volume_served{instance="d", mirror="hot", uuid="1", where="elsewhere"}
+        values: 1x60
+      - series: dmio_volume_whole{instance="d", mirror="cold", uuid="2"}
+        values: 0x60
+    alert_rule_test:
+      - {eval_time: 15m, alertname: DmioMirrorDown}
+      - eval_time: 15m
+        alertname: DmioVolumeLacksCopies
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: d, mirror: cold, uuid: "2"}
+            exp_annotations:
+              summary: The volume cold lacks copies.

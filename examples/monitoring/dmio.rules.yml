@@ -12,12 +12,20 @@ groups:
 
       # An exporter for all mirrors still answers then.
       - alert: DmioMirrorDown
-        expr: dmio_up == 0
+        expr: dmio_up == 0 unless on (job, instance, mirror) dmio_volume_served{where="elsewhere"}
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: The server of the mirror {{ $labels.mirror }} on {{ $labels.instance }} does not run, or hangs.
           description: "'dmioctl start {{ $labels.mirror }}' starts it, or says why not."
+
+      # A volume that no server looks after loses copies unnoticed.
+      - alert: DmioVolumeLacksCopies
+        expr: dmio_volume_whole == 0 unless on (uuid) dmio_volume_served{where="here"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The volume {{ $labels.mirror }} lacks copies.
 
       # One for each cause of ill health, see dmio(7).  The server says how severe it is.
       - alert: DmioWritesRefused

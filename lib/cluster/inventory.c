@@ -202,6 +202,12 @@ is_leg (const struct inventory_volume *v, const struct inventory_member *leg,
   return identity_is_same (&known, &there);
 }
 
+static const struct survey_export *
+export_of (const struct inventory_member *m, const struct survey_replica *r)
+{
+  return m->slot < 0 ? &r->log : &r->leg;
+}
+
 /* NAMED has the replicas with the name of the volume.  If a machine was cloned, the one at the
  * recorded address counts.
  */
@@ -227,12 +233,32 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
   if (!m->is_found)
     return;
 
-  const struct term_report *report =
-    m->slot < 0 ? &m->place.replica->log.report : &m->place.replica->leg.report;
-  if (report->in_use && (v->server == NULL || report->term.number > v->server->number))
+  /* The connection of a server that was superseded can linger. */
+  const struct term_report *report = &export_of (m, m->place.replica)->report;
+  if (report->in_use && report->term.number >= v->log->term.number &&
+      (v->server == NULL || report->term.number > v->server->number))
     v->server = &report->term;
+}
+
+/* A server checks the mark of a leg when it connects.  It then raises that, possibly between the
+ * look at the leg and the look at the log.
+ */
+static void
+judge (const struct inventory_volume *v, struct inventory_member *m)
+{
+  if (!m->is_found || m->place.machine->survey->is_read_only)
+    return;
+
+  const struct survey_export *e = export_of (m, m->place.replica);
+  const bool is_connected =
+    v->server != NULL && e->report.in_use && strcmp (e->report.term.owner, v->server->owner) == 0;
+
   m->works = m->slot < 0 || (v->log->legs[m->slot].state == DM_LOG_IN_SYNC &&
-                             report->mark >= v->log->legs[m->slot].label);
+                             e->size / DM_IO_SECTOR_SIZE >= v->log->volume &&
+                             (is_connected || e->report.mark >= v->log->legs[m->slot].label));
+  m->is_used = m->works && (v->server == NULL || is_connected) &&
+               (v->server == NULL || m->slot >= 0 ||
+                v->log->copies >> m->place.replica->description->copy & 1);
 }
 
 static struct inventory_member *
@@ -249,17 +275,24 @@ add_member (GArray *members, const char *spec, int slot)
   return MEMBER (members, members->len - 1);
 }
 
+/* 0 if there is none. */
+static unsigned int
+recorded_quorum (const struct log_description *log, const char *key)
+{
+  g_autofree char *text = record_get (log->record, key);
+  guint64 quorum = 0;
+
+  if (text != NULL)
+    g_ascii_string_to_unsigned (text, 10, 1, DM_IO_MAX_REGIONS, &quorum, NULL);
+  return quorum;
+}
+
 /* As in log-quorum.c. */
 static unsigned int
-find_quorum (const struct log_description *log)
+default_quorum (const struct log_description *log)
 {
-  g_autofree char *recorded = record_get (log->record, "quorum");
   unsigned int n = 0;
-  guint64 quorum;
 
-  if (recorded != NULL &&
-      g_ascii_string_to_unsigned (recorded, 10, 1, DM_IO_MAX_REGIONS, &quorum, NULL))
-    return quorum;
   for (const struct log_super_leg *leg = log->super.legs; leg < log->super.legs + log->num_legs;
        leg++)
     n += leg->state != DM_LOG_VACANT && !leg->is_new && leg->replaces < 0;
@@ -278,7 +311,12 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
   for (int i = 0; i < (int)log->num_legs; i++)
     if (log->legs[i].state != DM_LOG_VACANT)
       locate (all, v, named, add_member (v->legs, log->legs[i].names.id, i), -1);
-  v->quorum = find_quorum (log);
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    judge (v, MEMBER (v->voters, i));
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    judge (v, MEMBER (v->legs, i));
+  v->quorum = recorded_quorum (log, "quorum") ?: default_quorum (log);
+  v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM));
 }
 
 static int
@@ -413,9 +451,27 @@ inventory_free (struct inventory *all)
  * What a volume can do
  */
 
-unsigned int
-inventory_count (const struct inventory_volume *v, const GArray *members,
-                 const struct inventory_machine *without)
+/* An earlier leg server tells no id, so only the labels show that two addresses lead to it. */
+static bool
+is_on (const struct inventory_volume *v, const struct inventory_member *m,
+       const struct inventory_machine *machine)
+{
+  if (machine == NULL)
+    return false;
+  if (m->place.machine == machine)
+    return true;
+
+  const struct survey_replica *r =
+    m->is_found && machine->survey != NULL && machine->survey->id == NULL ?
+      survey_find (machine->survey, v->name) :
+      NULL;
+  return r != NULL && replica_equal (&export_of (m, r)->report.replica,
+                                     &export_of (m, m->place.replica)->report.replica);
+}
+
+static unsigned int
+count (const struct inventory_volume *v, const GArray *members,
+       const struct inventory_machine *without, bool only_used)
 {
   uint64_t slots = 0;
   unsigned int voters = 0;
@@ -423,7 +479,7 @@ inventory_count (const struct inventory_volume *v, const GArray *members,
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = MEMBER (members, i);
 
-    if (!m->works || m->place.machine == without)
+    if (!(only_used ? m->is_used : m->works) || is_on (v, m, without))
       continue;
     if (m->slot < 0) {
       voters++;
@@ -436,16 +492,53 @@ inventory_count (const struct inventory_volume *v, const GArray *members,
   return voters + __builtin_popcountll (slots);
 }
 
+unsigned int
+inventory_count (const struct inventory_volume *v, const GArray *members,
+                 const struct inventory_machine *without)
+{
+  return count (v, members, without, false);
+}
+
 bool
 inventory_can_serve (const struct inventory_volume *v, const struct inventory_machine *without)
 {
-  return inventory_count (v, v->voters, without) > v->log->voters / 2 &&
-         inventory_count (v, v->legs, without) >= v->quorum;
+  return count (v, v->voters, without, false) > v->log->voters / 2 &&
+         count (v, v->legs, without, false) >= v->quorum;
+}
+
+bool
+inventory_goes_on (const struct inventory_volume *v, const struct inventory_machine *without,
+                   unsigned int quorum)
+{
+  return count (v, v->voters, without, true) > v->log->voters / 2 &&
+         count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
+}
+
+bool
+inventory_is_certain (const struct inventory_volume *v)
+{
+  unsigned int found = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    found += MEMBER (v->voters, i)->is_found;
+  return found > v->log->voters / 2;
+}
+
+bool
+inventory_has_member (const struct inventory_volume *v, const struct inventory_machine *m)
+{
+  bool has = false;
+
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    has |= is_on (v, MEMBER (v->voters, i), m);
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    has |= is_on (v, MEMBER (v->legs, i), m);
+  return has;
 }
 
 bool
 inventory_is_whole (const struct inventory_volume *v)
 {
-  return inventory_count (v, v->voters, NULL) == v->log->voters &&
-         inventory_count (v, v->legs, NULL) == v->legs->len;
+  return count (v, v->voters, NULL, true) == v->log->voters &&
+         count (v, v->legs, NULL, true) == v->legs->len;
 }

@@ -34,6 +34,7 @@ struct inventory_member {
   int slot;         /* of a leg in the log; -1 for a voter */
   bool is_found;    /* a machine has it, with its label */
   bool works;       /* a voter that is found; or a leg that is found, in sync and not set back */
+  bool is_used;     /* it works, and the server of the volume, if there is one, is using it */
   /* If it is not found: the machine at its address, and any replica of that name there. */
   struct inventory_place place;
 };
@@ -44,6 +45,7 @@ struct inventory_volume {
   const struct log_description *log; /* the newest copy that was seen */
   GArray *voters, *legs;             /* struct inventory_member */
   unsigned int quorum;               /* as recorded, or the default */
+  unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */
 };
 
@@ -80,7 +82,15 @@ extern unsigned int inventory_count (const struct inventory_volume *v, const GAr
 /* True if a majority of the voters and a quorum of the legs work, apart from those on WITHOUT. */
 extern bool inventory_can_serve (const struct inventory_volume *v,
                                  const struct inventory_machine *without);
-/* True if all members work, and no leg is being replaced. */
+/* The same of the members that are used, and with at least QUORUM legs. */
+extern bool inventory_goes_on (const struct inventory_volume *v,
+                               const struct inventory_machine *without, unsigned int quorum);
+/* True if a majority of the voters was found, so that no commit can have been missed. */
+extern bool inventory_is_certain (const struct inventory_volume *v);
+/* True if a member is on M, or ought to be. */
+extern bool inventory_has_member (const struct inventory_volume *v,
+                                  const struct inventory_machine *m);
+/* True if all members are used, and no leg is being replaced. */
 extern bool inventory_is_whole (const struct inventory_volume *v);
 
 #endif /* DMIO_CLUSTER_INVENTORY_H */

@@ -25,6 +25,8 @@
 #define SURVEY_MACHINE "@machine"
 #define SURVEY_ID "id"
 #define SURVEY_VERSION "version"
+#define SURVEY_HOST "host"
+#define SURVEY_BOOT "boot" /* the boot id of its kernel */
 #define SURVEY_READ_ONLY "read-only"
 #define SURVEY_CAPACITY "capacity"
 #define SURVEY_FREE "free"

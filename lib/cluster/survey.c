@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/survey.h"
 #include "config/refuse.h"
@@ -48,6 +49,8 @@ survey_free (struct survey *s)
   g_ptr_array_unref (s->replicas);
   g_free (s->id);
   g_free (s->version);
+  g_free (s->host);
+  g_free (s->boot);
   g_free (s);
 }
 
@@ -63,14 +66,17 @@ add_replica (struct survey *s, const char *name)
   return r;
 }
 
-static void
+/* False if the log cannot be read. */
+static bool
 describe_log (struct survey_replica *r, const struct io_region *region)
 {
   g_autofree struct log_description *d = g_new (struct log_description, 1);
   g_autofree char *why = NULL;
 
-  if (log_describe_members (region, d, &why))
-    r->description = g_steal_pointer (&d);
+  if (!log_describe_members (region, d, &why))
+    return !d->is_unreadable;
+  r->description = g_steal_pointer (&d);
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -132,8 +138,24 @@ get_word (GKeyFile *keys, const char *key)
                         NULL;
 }
 
+/* A log that cannot be read counts as a hang.  False if the machine itself has fallen silent. */
+static bool
+read_log (struct survey_replica *r, struct block_device *bdev, sector_t at, unsigned int timeout)
+{
+  const sector_t sectors = MIN (r->log.size / DM_IO_SECTOR_SIZE, STRIDE_SECTORS);
+  const uint64_t began = clock_now ();
+
+  if (sectors == 0 || at + STRIDE_SECTORS > dm_bdev_sectors (bdev) ||
+      describe_log (r, &(struct io_region){ bdev, at, sectors }))
+    return true;
+  r->hangs = true;
+  r->leg = r->log = (struct survey_export){ .size = 0 };
+  return timeout == 0 || clock_now () - began < timeout * NSEC_PER_SEC;
+}
+
+/* NULL if the machine falls silent. */
 static struct survey *
-parse (GKeyFile *keys, struct block_device *bdev)
+parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
 {
   g_auto (GStrv) groups = g_key_file_get_groups (keys, NULL);
   struct survey *s = new_survey ();
@@ -141,6 +163,8 @@ parse (GKeyFile *keys, struct block_device *bdev)
 
   s->id = get_word (keys, SURVEY_ID);
   s->version = get_word (keys, SURVEY_VERSION);
+  s->host = get_word (keys, SURVEY_HOST);
+  s->boot = get_word (keys, SURVEY_BOOT);
   s->is_read_only = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, NULL);
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);
   s->free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL);
@@ -153,9 +177,10 @@ parse (GKeyFile *keys, struct block_device *bdev)
     struct survey_replica *r = add_replica (s, *group);
     at += STRIDE_SECTORS;
     parse_replica (r, keys);
-    if (r->log.size > 0 && at + STRIDE_SECTORS <= dm_bdev_sectors (bdev))
-      describe_log (
-        r, &(struct io_region){ bdev, at, MIN (r->log.size / DM_IO_SECTOR_SIZE, STRIDE_SECTORS) });
+    if (!read_log (r, bdev, at, timeout)) {
+      survey_free (s);
+      return NULL;
+    }
   }
   return s;
 }
@@ -218,17 +243,18 @@ survey_take (const char *address, unsigned int timeout, struct machine_error *er
   g_autofree char *uri = nbdev_uri_with_suffix (address, SURVEY_EXPORT);
   struct block_device *bdev =
     inspect_open_with (uri, (struct dm_bdev_options){ .timeout = timeout }, NULL);
+  const bool is_silent = bdev == NULL && errno == ETIMEDOUT;
+  g_autoptr (GKeyFile) keys = bdev != NULL ? read_keys (bdev) : NULL;
+  struct survey *s = keys != NULL ? parse (keys, bdev, timeout) : NULL;
 
-  if (bdev == NULL && errno == ETIMEDOUT) {
+  dm_bdev_close (bdev);
+  if (keys == NULL && !is_silent)
+    return ask_each_export (address, timeout, error);
+  if (s == NULL) {
     error->code = MACHINE_SILENT;
     refuse (&error->text, "%s: does not answer within %u s", address, timeout);
-    return NULL;
   }
-
-  g_autoptr (GKeyFile) keys = bdev != NULL ? read_keys (bdev) : NULL;
-  struct survey *s = keys != NULL ? parse (keys, bdev) : NULL;
-  dm_bdev_close (bdev);
-  return s != NULL ? s : ask_each_export (address, timeout, error);
+  return s;
 }
 
 const struct survey_replica *

@@ -25,6 +25,7 @@ struct survey_replica {
 struct survey {
   /* A leg server of 0.4.0 or earlier has no VERSION, and tells only of its replicas. */
   char *id, *version; /* or NULL */
+  char *host, *boot;  /* its host name, and the boot id of its kernel; or NULL */
   bool is_read_only;
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
   uint64_t max_replicas, max_size;

@@ -18,6 +18,8 @@
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
 #define RECORD_RUN "run"
+/* The quorum= with which the last server of a majority log was started, from whatever source. */
+#define RECORD_RUN_QUORUM "run-quorum"
 /* A location of log= whose copy the user has removed.  That is heeded only with state= (M2). */
 #define RECORD_REMOVED "removed"
 /* For record_location_with: the file there has had a duplicate id, that of another leg. */

@@ -43,6 +43,20 @@ run_new (struct volume *v, const struct term *last)
   return run;
 }
 
+/* Other hosts cannot see the configuration of this one, but have to judge the volume by it. */
+static void
+note_quorum (struct volume *v, char **record)
+{
+  g_autofree char *text = g_strdup_printf ("%u", v->params.quorum);
+  const bool has_one = v->params.quorum != 0 && dm_log_voters (v->log) != 0;
+
+  if (record_has (*record, RECORD_RUN_QUORUM, text))
+    return;
+  record_remove (record, RECORD_RUN_QUORUM, NULL);
+  if (has_one)
+    record_add (record, RECORD_RUN_QUORUM, text);
+}
+
 static bool
 store (const struct run *run, const char *text, char **why)
 {
@@ -52,6 +66,7 @@ store (const struct run *run, const char *text, char **why)
     record_remove (&record, RECORD_RUN, NULL);
     record_add (&record, RECORD_RUN, text);
   }
+  note_quorum (run->v, &record);
   return registry_end (run->v->registry, record, why);
 }
 

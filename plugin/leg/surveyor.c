@@ -23,6 +23,8 @@
 /* So many looks of one caller run at a time. */
 #define WIDTH 8
 
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+
 struct surveyor {
   struct directory *directory;
   pthread_mutex_t naming; /* held while the machine's id is read or made */
@@ -280,6 +282,7 @@ surveyor_survey (struct surveyor *s)
 {
   const struct directory_options *o = directory_options (s->directory);
   GKeyFile *keys = surveyor_look (s, NULL);
+  g_autofree char *boot = NULL;
   struct statfs fs;
 
   pthread_mutex_lock (&s->naming);
@@ -288,6 +291,9 @@ surveyor_survey (struct surveyor *s)
   if (id != NULL)
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_ID, id);
   g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_VERSION, PACKAGE_VERSION);
+  g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_HOST, g_get_host_name ());
+  if (g_file_get_contents (BOOT_ID, &boot, NULL, NULL))
+    g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_BOOT, g_strchomp (boot));
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, o->max_replicas);
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_SIZE, o->max_size);
   if (statfs (o->path, &fs) == 0) {

@@ -248,6 +248,13 @@ static const GOptionEntry list_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry machine_check_options[] = {
+  { "wait", 0, 0, G_OPTION_ARG_NONE, &options.wait,
+    "Wait until the answer is yes", NULL },
+  TIMEOUT_OPTION,
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry machine_remove_options[] = {
   { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
     "Also if volumes have members on it", NULL },
@@ -292,8 +299,8 @@ static const struct command {
     "Make a key for TLS.  Without FILE it is put where nbds:// and dmio-leg.service look for it." },
   { "list", "[ADDRESS]", command_list, list_options,
     "the mirrors that have a name",
-    "Print a line for each mirror that has a name, whether it runs or not; or for each volume that\n"
-    "the machine at ADDRESS has." },
+    "Print a line for each mirror that has a name, whether it runs or not, and for each volume on\n"
+    "the machines that this host knows; or for each replica that the machine at ADDRESS has." },
   { "start", "[MIRROR]", command_start, start_options,
     "start the server of a mirror",
     "Start the server of a mirror and print its URI, or say why the start is refused." },
@@ -333,6 +340,10 @@ static const struct command {
     "their versions, room and replicas",
     "Print a line for each machine that this host or one of its volumes knows.  PROMISED is what\n"
     "writes to its replicas can still take." },
+  { "machine check", "MACHINE", command_machine_check, machine_check_options,
+    "whether it can be switched off now",
+    "Exit with 0 if every volume, served or stopped, can do without this machine now.  Otherwise say\n"
+    "why not, and exit with 2.  MACHINE is an address or an id." },
   { "machine remove", "MACHINE", command_machine_remove, machine_remove_options,
     "forget a machine",
     "Take a machine off this host's list, by its address or id.  Nothing on it is changed." },
@@ -353,7 +364,8 @@ static const struct command {
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"
     "copies of the log are.  --check exits with 0 if all is well, 1 for a warning, 2 if writes\n"
     "are refused, data is damaged or a leg needs you, 3 without an answer.\n"
-    "Without -m and -s it covers all mirrors that have a name; one that does not run is critical." },
+    "Without -m and -s it covers all mirrors that have a name; one that no host serves is critical.\n"
+    "--check then also covers the machines that this host knows, and all their volumes." },
   { "events", "[MIRROR]", command_events, events_options,
     "what happens, as it happens",
     "Print a line of JSON for everything that happens to the mirror, or run a program.  A terminal\n"

@@ -22,6 +22,9 @@ extern void command_examine (char **arguments);
 extern void command_label_repair (char **arguments);
 extern void command_label_clear (char **arguments);
 
+/* machines/check.c: 'dmioctl machine check'. */
+extern void command_machine_check (char **arguments);
+
 /* machines/roster.c: the list of the machines that this host knows. */
 extern void command_machine_add (char **arguments);
 extern void command_machine_list (char **unused);

@@ -51,6 +51,20 @@ has ()
                     | join(" ")')" = "$2 $2 $3 $3" ]
 }
 
+# listed NAME FILTER VALUE: that filter of jq gives VALUE for the volume in 'dmioctl list'.
+listed ()
+{
+  [ "$(dmioctl list --json --timeout 60 |
+         jq -r --arg name "$1" ".[] | select(.name == \$name) | [$2] | join(\" \")")" = "$3" ]
+}
+
+# machine_has MACHINE FILTER VALUE: likewise in 'dmioctl machine list'.
+machine_has ()
+{
+  [ "$(dmioctl machine list --json --timeout 60 |
+         jq -r --arg at "$(at "$1")" ".[] | select(.address == \$at) | [$2] | join(\" \")")" = "$3" ]
+}
+
 # A test that fails shows what the servers of the volumes have said.
 # shellcheck disable=SC2016
 at_exit 'find "$tmp" -name "*.messages" -exec tail -n 30 {} + > "$tmp/volumes.log"'

@@ -88,6 +88,14 @@ known_read (void)
   return list;
 }
 
+GPtrArray *
+known_mirrors (void)
+{
+  g_autoptr (GPtrArray) list = known_read ();
+
+  return list->len > 0 ? mirrors_list () : mirrors_list_some ();
+}
+
 /* The list is replaced as a whole, so the lock is on its directory. */
 void
 known_lock (void)

@@ -32,6 +32,9 @@ extern void known_lock (void);
 /* The addresses of all known machines, each once, to be freed with g_strfreev. */
 extern char **known_addresses (void);
 
+/* As mirrors_list_some, but a host that has added machines need have no mirror. */
+extern GPtrArray *known_mirrors (void);
+
 /* As known_read, but this does not exit: NULL with a message in *ERROR. */
 extern GPtrArray *known_try_to_read (char **error);
 /* The addresses in LIST, which may be NULL, and those that the configurations of MIRRORS name. */

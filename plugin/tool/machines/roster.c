@@ -79,7 +79,7 @@ print_size (const struct room *room, uint64_t bytes)
 static void
 print_row (const struct inventory *all, const struct inventory_machine *m, int width)
 {
-  const struct room room = m->survey != NULL ? room_of (all, m) : (struct room){ false };
+  const struct room room = m->survey != NULL ? room_of (all, m) : (struct room){ .has_sizes = false };
 
   printf ("%-*s  %-9s  %-7s", width, m->address, m->survey != NULL ? "yes" : "no",
           m->survey != NULL && m->survey->version != NULL ? m->survey->version : "-");
@@ -221,22 +221,13 @@ command_machine_add (char **arguments)
             ((const struct inventory_machine *)added->pdata[i])->address);
 }
 
-static bool
-has_member (const GArray *members, const struct inventory_machine *m)
-{
-  for (unsigned int i = 0; i < members->len; i++)
-    if (g_array_index (members, struct inventory_member, i).place.machine == m)
-      return true;
-  return false;
-}
-
 static void
 refuse_if_needed (const struct inventory *all, const struct inventory_machine *m)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
 
-    if (has_member (v->voters, m) || has_member (v->legs, m))
+    if (inventory_has_member (v, m))
       die ("volume '%s' has a member on %s; first use 'dmioctl machine drain', or say --force to "
            "only take the machine off this host's list",
            v->name, m->address);

@@ -12,18 +12,22 @@
 #include "control/message.h"
 #include "tool/options.h"
 #include "tool/die.h"
+#include "tool/status/overview.h"
 #include "tool/status/status-private.h"
 #include "tool/tool-private.h"
 #include "tool/machines/import.h"
+#include "tool/machines/known.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
-/* The default timeout, so that the list is printed within a second. */
+/* The default timeout, so that the mirrors of this host are listed within a second. */
 #define LIST_SECONDS 0.7
 
 static const char *
 state_of (const struct answer *answer)
 {
+  if (answer == NULL)
+    return "remote";
   if (answer->result != NULL)
     return "running";
   return answer->is_stopped ? "stopped" : "silent";
@@ -37,82 +41,163 @@ count_legs (GVariant *status)
   return legs->len;
 }
 
-static void
-print_row (const struct answer *answer, int width)
+static char *
+uri_of (const struct overview_row *row)
 {
-  GVariant *const status = answer->result;
-  g_autofree char *uri = mirror_uri (answer->mirror), *size = NULL, *legs = NULL;
+  return row->answer != NULL ? mirror_uri (row->answer->mirror) : g_strdup ("-");
+}
+
+static void
+print_machine_columns (const struct overview_row *row)
+{
+  const bool is_known = row->volume != NULL;
+
+  printf ("  %-9s  %-7s  %s", row->is_on_machines ? overview_served_name (row->served) : "-",
+          !is_known     ? "-" :
+          row->is_whole ? "whole" :
+                          "lacking",
+          !is_known          ? "-" :
+          row->can_take_over ? "yes" :
+                               "no");
+}
+
+/* Without machines, URI_WIDTH is 0. */
+static void
+print_row (const struct overview_row *row, int width, int uri_width)
+{
+  GVariant *const status = row->answer != NULL ? row->answer->result : NULL;
+  g_autofree char *uri = uri_of (row), *size = NULL, *legs = NULL;
 
   if (status != NULL) {
     size = text_size (value_get_number (status, "size"));
     legs =
       g_strdup_printf ("%" PRIu64 "/%u", value_get_number (status, "in_sync"), count_legs (status));
   }
-  printf ("%-*s  %-7s  %-8s  %8s  %7s  %s\n", width, answer->mirror->name, state_of (answer),
+  else if (row->volume != NULL) {
+    size = text_size (row->volume->log->volume * DM_IO_SECTOR_SIZE);
+    legs = g_strdup_printf ("%u/%u", inventory_count (row->volume, row->volume->legs, NULL),
+                            row->volume->legs->len);
+  }
+  printf ("%-*s  %-7s  %-8s  %8s  %7s  %-*s", width, row->name, state_of (row->answer),
           status != NULL ? health_level_name (status_health_level (status)) : "-",
-          status != NULL ? size : "-", status != NULL ? legs : "-", uri);
+          size != NULL ? size : "-", legs != NULL ? legs : "-", uri_width, uri);
+  if (uri_width > 0)
+    print_machine_columns (row);
+  printf ("\n");
 }
 
 static void
-print_table (GPtrArray *answers)
+print_table (const struct overview *o)
 {
-  size_t width = strlen ("NAME");
+  size_t width = strlen ("NAME"), uri_width = o->all != NULL ? strlen ("URI") : 0;
 
-  for (unsigned int i = 0; i < answers->len; i++)
-    width = MAX (width, strlen (((struct answer *)answers->pdata[i])->mirror->name));
-  printf ("%-*s  STATE    HEALTH        SIZE  IN SYNC  URI\n", (int)width, "NAME");
-  for (unsigned int i = 0; i < answers->len; i++)
-    print_row (answers->pdata[i], (int)width);
+  for (unsigned int i = 0; i < o->rows->len; i++) {
+    g_autofree char *uri = uri_of (OVERVIEW_ROW (o, i));
+
+    width = MAX (width, strlen (OVERVIEW_ROW (o, i)->name));
+    uri_width = o->all != NULL ? MAX (uri_width, strlen (uri)) : 0;
+  }
+  printf ("%-*s  STATE    HEALTH        SIZE  IN SYNC  %-*s%s\n", (int)width, "NAME",
+          (int)uri_width, "URI", o->all != NULL ? "  SERVED     COPIES   TAKEOVER" : "");
+  for (unsigned int i = 0; i < o->rows->len; i++)
+    print_row (OVERVIEW_ROW (o, i), (int)width, (int)uri_width);
+}
+
+static void
+describe_status (GVariantBuilder *object, GVariant *status)
+{
+  message_put (object, "uuid", message_string (value_get_string (status, "uuid")));
+  message_put (object, "health", message_string (health_level_name (status_health_level (status))));
+  message_put (object, "size", g_variant_new_uint64 (value_get_number (status, "size")));
+  message_put (object, "in_sync", g_variant_new_uint64 (value_get_number (status, "in_sync")));
+  message_put (object, "legs", g_variant_new_uint32 (count_legs (status)));
+}
+
+static void
+describe_volume (GVariantBuilder *object, const struct inventory_volume *v)
+{
+  message_put (object, "uuid", message_string (v->uuid));
+  message_put (object, "size", g_variant_new_uint64 (v->log->volume * DM_IO_SECTOR_SIZE));
+  message_put (object, "in_sync", g_variant_new_uint64 (inventory_count (v, v->legs, NULL)));
+  message_put (object, "legs", g_variant_new_uint32 (v->legs->len));
 }
 
 static GVariant *
-describe (const struct answer *answer)
+describe (const struct overview_row *row)
 {
-  GVariant *const status = answer->result;
   GVariantBuilder object = MESSAGE_OBJECT;
 
-  message_put (&object, "name", message_string (answer->mirror->name));
-  message_put (&object, "state", message_string (state_of (answer)));
-  message_put (&object, "uri", g_variant_new_take_string (mirror_uri (answer->mirror)));
-  if (status != NULL) {
-    message_put (&object, "uuid", message_string (value_get_string (status, "uuid")));
-    message_put (&object, "health",
-                 message_string (health_level_name (status_health_level (status))));
-    message_put (&object, "size", g_variant_new_uint64 (value_get_number (status, "size")));
-    message_put (&object, "in_sync", g_variant_new_uint64 (value_get_number (status, "in_sync")));
-    message_put (&object, "legs", g_variant_new_uint32 (count_legs (status)));
+  message_put (&object, "name", message_string (row->name));
+  message_put (&object, "state", message_string (state_of (row->answer)));
+  if (row->answer != NULL)
+    message_put (&object, "uri", g_variant_new_take_string (uri_of (row)));
+  if (row->answer != NULL && row->answer->result != NULL)
+    describe_status (&object, row->answer->result);
+  else if (row->volume != NULL)
+    describe_volume (&object, row->volume);
+  if (row->is_on_machines)
+    message_put (&object, "served", message_string (overview_served_name (row->served)));
+  if (row->volume != NULL) {
+    if (row->volume->server != NULL)
+      message_put (&object, "host", message_string (term_host (row->volume->server)));
+    message_put (&object, "whole", g_variant_new_boolean (row->is_whole));
+    message_put (&object, "takeover", g_variant_new_boolean (row->can_take_over));
   }
   return g_variant_builder_end (&object);
 }
 
 static void
-print_array (GPtrArray *answers)
+print_array (const struct overview *o)
 {
   GVariantBuilder list = MESSAGE_LIST;
 
-  for (unsigned int i = 0; i < answers->len; i++)
-    g_variant_builder_add_value (&list, describe (answers->pdata[i]));
+  for (unsigned int i = 0; i < o->rows->len; i++)
+    g_variant_builder_add_value (&list, describe (OVERVIEW_ROW (o, i)));
   value_print (g_variant_builder_end (&list));
+}
+
+/* The volumes of a machine that does not answer may be missing from the list. */
+static void
+note_silent_machines (const struct overview *o)
+{
+  g_autoptr (GPtrArray) machines = overview_machines (o);
+
+  fflush (stdout);
+  for (unsigned int i = 0; i < machines->len; i++) {
+    const struct inventory_machine *m = machines->pdata[i];
+
+    if (m->survey == NULL)
+      note ("%s", m->error.text);
+  }
 }
 
 static void
 list_mirrors (void)
 {
-  g_autoptr (GPtrArray) mirrors = mirrors_list (), answers = NULL;
-  g_autofree char *directory = mirrors_directory ();
+  const struct overview_wish wish = {
+    .method = "status",
+    .seconds = options.timeout != FOREVER ? options.timeout : LIST_SECONDS,
+    .machine_seconds = options.timeout > 0 ? known_timeout () : 0,
+    .only_mirrors = mirror_option != NULL,
+  };
+  g_autoptr (GPtrArray) mirrors = mirrors_list ();
+  g_autofree char *directory = mirrors_directory (), *error = NULL;
 
   if (mirror_option != NULL) {
     g_ptr_array_set_size (mirrors, 0);
     g_ptr_array_add (mirrors, mirror_find (mirror_option));
   }
-  answers = rpc_client_ask_all (mirrors, "status",
-                                options.timeout != FOREVER ? options.timeout : LIST_SECONDS);
+
+  g_autoptr (Overview) o = overview_take (mirrors, &wish, &error);
+  if (o == NULL)
+    die ("%s", error);
   if (options.as_json)
-    print_array (answers);
-  else if (answers->len > 0)
-    print_table (answers);
+    print_array (o);
+  else if (o->rows->len > 0)
+    print_table (o);
   else
     note ("there is no mirror in %s; 'dmioctl create' makes one", directory);
+  note_silent_machines (o);
 }
 
 void

@@ -11,6 +11,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,7 +21,10 @@
 
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/known.h"
+#include "tool/machines/room.h"
 #include "tool/options.h"
+#include "tool/status/overview.h"
 #include "tool/status/status-private.h"
 #include "tool/tool-private.h"
 
@@ -81,11 +85,89 @@ add_text (struct families *all, const char *text, const char *mirror)
   }
 }
 
-/* Each sample gets the label "mirror", and dmio_up says which mirrors have answered. */
-static char *
-merge (GPtrArray *mirrors)
+static void
+add_gauge (struct families *all, const char *name, const char *help, const char *labels,
+           uint64_t value)
 {
-  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "metrics", RPC_CLIENT_TIMEOUT);
+  g_autofree char *type = g_strconcat (TYPE_LINE, name, " gauge", NULL);
+  bool is_new;
+  GString *family = find_family (all, type, &is_new);
+
+  if (is_new) {
+    g_string_append_printf (family, "%s\n", type);
+    if (g_str_has_suffix (name, "_bytes"))
+      g_string_append_printf (family, "# UNIT %s bytes\n", name);
+    g_string_append_printf (family, "# HELP %s %s\n", name, help);
+  }
+  g_string_append_printf (family, "%s{%s} %" PRIu64 "\n", name, labels, value);
+}
+
+/* Two volumes on different machines can have one name. */
+static void
+add_volume (struct families *all, const struct overview_row *row)
+{
+  g_autofree char *labels = g_strdup_printf ("mirror=\"%s\",uuid=\"%s\"", row->name,
+                                             row->volume != NULL ? row->volume->uuid : "");
+  g_autofree char *where =
+    g_strdup_printf ("%s,where=\"%s\"", labels, overview_served_name (row->served));
+
+  add_gauge (all, "dmio_volume_served",
+             "Where a volume on machines is served: here, elsewhere, nowhere or unknown.", where, 1);
+  add_gauge (all, "dmio_volume_whole", "1 if all its legs and voters work.", labels, row->is_whole);
+  add_gauge (all, "dmio_volume_takeover", "1 if another host could serve it now.", labels,
+             row->can_take_over);
+}
+
+static void
+add_machine (struct families *all, const struct inventory *inventory,
+             const struct inventory_machine *m)
+{
+  g_autofree char *address = g_uri_escape_string (
+    m->address, G_URI_RESERVED_CHARS_GENERIC_DELIMITERS G_URI_RESERVED_CHARS_SUBCOMPONENT_DELIMITERS "%", FALSE);
+  g_autofree char *labels = g_strdup_printf ("machine=\"%s\"", address);
+
+  add_gauge (all, "dmio_machine_up", "1 if its leg server answers.", labels, m->survey != NULL);
+  if (m->survey == NULL)
+    return;
+
+  const struct room room = room_of (inventory, m);
+  add_gauge (all, "dmio_machine_replicas", "Its replicas.", labels, room.replicas);
+  add_gauge (all, "dmio_machine_hanging", "Its replicas that hang.", labels, room.hanging);
+  add_gauge (all, "dmio_machine_leftovers", "Its replicas that no volume needs.", labels,
+             room.leftovers);
+  if (!room.has_sizes)
+    return;
+  add_gauge (all, "dmio_machine_capacity_bytes", "The size of its file system.", labels,
+             room.capacity);
+  add_gauge (all, "dmio_machine_free_bytes", "What is free there.", labels, room.free);
+  add_gauge (all, "dmio_machine_used_bytes", "What its replicas use.", labels, room.used);
+  add_gauge (all, "dmio_machine_promised_bytes", "What writes to its legs can still take.", labels,
+             room.promised);
+}
+
+static void
+add_machines (struct families *all, const struct overview *o)
+{
+  g_autoptr (GPtrArray) machines = overview_machines (o);
+
+  for (unsigned int i = 0; i < o->rows->len; i++)
+    if (OVERVIEW_ROW (o, i)->is_on_machines)
+      add_volume (all, OVERVIEW_ROW (o, i));
+  for (unsigned int i = 0; i < machines->len; i++)
+    add_machine (all, o->all, machines->pdata[i]);
+}
+
+/* Each sample of a server gets the label "mirror", and dmio_up says which have answered. */
+static char *
+merge (GPtrArray *mirrors, char **error)
+{
+  const struct overview_wish wish = { "metrics", RPC_CLIENT_TIMEOUT, known_timeout (), false };
+  g_autoptr (Overview) o = overview_take (mirrors, &wish, error);
+
+  if (o == NULL)
+    return NULL;
+
+  const GPtrArray *answers = o->answers;
   struct families all = {
     .texts = g_ptr_array_new (),
     .by_name = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
@@ -102,6 +184,7 @@ merge (GPtrArray *mirrors)
     if (text != NULL)
       add_text (&all, text, answer->mirror->name);
   }
+  add_machines (&all, o);
   for (unsigned int i = 0; i < all.texts->len; i++) {
     g_autoptr (GString) family = all.texts->pdata[i];
 
@@ -195,7 +278,7 @@ get_metrics (bool classic, char **error)
 {
   g_autoptr (GPtrArray) mirrors = server_is_named () ? NULL : mirrors_try_to_list (error);
   g_autofree char *text = server_is_named () ? get_of_server (error) :
-                          mirrors != NULL    ? merge (mirrors) :
+                          mirrors != NULL    ? merge (mirrors, error) :
                                                NULL;
 
   return text != NULL && classic ? classic_from_openmetrics (text) : g_steal_pointer (&text);
@@ -293,7 +376,7 @@ command_metrics (char **unused)
   if (server_is_named ())
     choose_server ();
   else
-    g_ptr_array_unref (mirrors_list_some ());
+    g_ptr_array_unref (known_mirrors ());
   if (address != NULL)
     serve (address);
   text = get_metrics (options.classic, &error);

@@ -17,8 +17,11 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/known.h"
+#include "tool/machines/room.h"
 #include "tool/options.h"
 #include "tool/status/clients.h"
+#include "tool/status/overview.h"
 #include "tool/status/status-private.h"
 #include "tool/terminal.h"
 #include "tool/tool-private.h"
@@ -175,33 +178,105 @@ check_server (void)
   print_check (status_health_level (status), line);
 }
 
-/* The line names the mirrors that are not well, the worst first.  A mirror that is known and does
- * not answer serves nobody, so it is critical.
+/* The sentences for each level, and how many there are. */
+struct findings {
+  GString *text[HEALTH_CRITICAL + 1];
+  unsigned int n[HEALTH_CRITICAL + 1];
+};
+
+static void G_GNUC_PRINTF (3, 4)
+add_finding (struct findings *f, enum health_level level, const char *format, ...)
+{
+  va_list arguments;
+
+  va_start (arguments, format);
+  g_string_append_vprintf (f->text[level], format, arguments);
+  va_end (arguments);
+  g_string_append (f->text[level], ". ");
+  f->n[level]++;
+}
+
+/* Of a volume on machines that has no server on this host. */
+static void
+check_volume (struct findings *f, const struct overview_row *row)
+{
+  const struct inventory_volume *v = row->volume;
+  g_autofree char *where = v->server != NULL ?
+                             g_strconcat ("is served on ", term_host (v->server), NULL) :
+                             g_strdup (row->served == SERVED_NOWHERE ? "is served nowhere" :
+                                                                       "has no server in sight");
+
+  if (!inventory_goes_on (v, NULL, 0))
+    add_finding (f, HEALTH_CRITICAL, "%s %s, and too few of its members work", row->name, where);
+  else if (!row->is_whole)
+    add_finding (f, HEALTH_WARNING, "%s %s, and lacks copies", row->name, where);
+  else
+    f->n[HEALTH_OK]++;
+}
+
+/* A mirror that is known here and does not answer is critical, unless another host serves it and
+ * no device waits for it here.
  */
+static void
+check_row (struct findings *f, const struct overview_row *row)
+{
+  const struct answer *answer = row->answer;
+
+  if (answer != NULL && answer->result != NULL) {
+    g_autofree char *summary = status_summarize (answer->result);
+
+    add_finding (f, status_health_level (answer->result), "%s: %s", row->name, summary);
+  }
+  else if (answer == NULL || (answer->is_stopped && row->served == SERVED_ELSEWHERE &&
+                              !supervisor_is_there (answer->mirror)))
+    check_volume (f, row);
+  else
+    add_finding (f, HEALTH_CRITICAL, "%s %s%s", row->name, answer->error,
+                 row->volume != NULL && !row->is_whole ? ", and lacks copies" : "");
+}
+
+static void
+check_machines (struct findings *f, const struct overview *o)
+{
+  g_autoptr (GPtrArray) machines = overview_machines (o);
+
+  for (unsigned int i = 0; i < machines->len; i++) {
+    const struct inventory_machine *m = machines->pdata[i];
+    const struct room room = m->survey != NULL ? room_of (o->all, m) : (struct room){ .has_sizes = false };
+    g_autofree char *left = text_size (room.free);
+
+    if (m->survey == NULL)
+      add_finding (f, HEALTH_WARNING, "machine %s does not answer", m->address);
+    else if (room_is_low (&room))
+      add_finding (f, HEALTH_WARNING, "machine %s has only %s free", m->address, left);
+  }
+}
+
+/* The line names what is not well, the worst first. */
 static void
 check_all (void)
 {
-  g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
-  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", RPC_CLIENT_TIMEOUT);
-  g_autoptr (GString) line = g_string_new (NULL);
-  enum health_level worst = HEALTH_OK;
-  unsigned int well = answers->len;
+  const struct overview_wish wish = { "status", RPC_CLIENT_TIMEOUT, known_timeout (), false };
+  g_autoptr (GPtrArray) mirrors = known_mirrors ();
+  g_autofree char *error = NULL;
+  g_autoptr (Overview) o = overview_take (mirrors, &wish, &error);
+  g_autoptr (GString) ok = g_string_new (NULL), warning = g_string_new (NULL),
+                      line = g_string_new (NULL);
+  struct findings f = {
+    .text = { [HEALTH_OK] = ok, [HEALTH_WARNING] = warning, [HEALTH_CRITICAL] = line }
+  };
 
-  for (enum health_level level = HEALTH_CRITICAL; level > HEALTH_OK; level--)
-    for (unsigned int i = 0; i < answers->len; i++) {
-      const struct answer *answer = answers->pdata[i];
-      GVariant *const status = answer->result;
-      g_autofree char *summary = status != NULL ? status_summarize (status) : NULL;
-
-      if ((status != NULL ? status_health_level (status) : HEALTH_CRITICAL) != level)
-        continue;
-      g_string_append_printf (line, "%s%s %s. ", answer->mirror->name, status != NULL ? ":" : "",
-                              summary ?: answer->error);
-      worst = MAX (worst, level);
-      well--;
-    }
-  g_string_append_printf (line, "%u of %u mirrors ok", well, answers->len);
-  print_check (worst, line->str);
+  if (o == NULL)
+    die ("%s", error);
+  for (unsigned int i = 0; i < o->rows->len; i++)
+    check_row (&f, OVERVIEW_ROW (o, i));
+  check_machines (&f, o);
+  g_string_append_printf (line, "%s%u of %u mirrors ok", warning->str, f.n[HEALTH_OK],
+                          o->rows->len);
+  print_check (f.n[HEALTH_CRITICAL] > 0 ? HEALTH_CRITICAL :
+               f.n[HEALTH_WARNING] > 0  ? HEALTH_WARNING :
+                                          HEALTH_OK,
+               line->str);
 }
 
 void
