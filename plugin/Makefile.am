@@ -172,6 +172,7 @@ dmioctl_SOURCES = \
 	tool/machines/resync.h \
 	tool/machines/own-server.c \
 	tool/machines/own-server.h \
+	tool/machines/check.c \
 	tool/machines/follow.c \
 	tool/machines/follow.h \
 	tool/machines/import.c \
@@ -201,6 +202,8 @@ dmioctl_SOURCES = \
 	tool/status/health.c \
 	tool/status/list.c \
 	tool/status/metrics.c \
+	tool/status/overview.c \
+	tool/status/overview.h \
 	tool/status/report.c \
 	tool/status/short-names.c \
 	tool/status/status-private.h \
