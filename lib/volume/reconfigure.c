@@ -579,12 +579,9 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
 {
   struct labelling labels = { .undo = NULL };
   struct command_context cmd = { c->cmd.overwrite, .ask = true, .remarks = c->cmd.remarks };
-  AUTO_MACHINE machine = { .address = NULL };
 
   if (!volume_may_change (v, true, error) || !answers (v, c->what, error))
     return false;
-  if (v->cluster != NULL && machine_parse (&machine, c->what) && machine.is_witness)
-    return refuse (error, "a spare is to replace a leg; leave out " MACHINE_WITNESS);
 
   AUTO_SPEC *given = spec_parse_region (c->what, error);
   AUTO_SPEC *spec = given == NULL ?

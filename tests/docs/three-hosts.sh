@@ -40,7 +40,7 @@ mount -t tmpfs tmpfs /run       # for the names of the namespaces
 ip link add bridge0 type bridge
 ip link set bridge0 up
 number=0
-for host in north south west; do
+for host in north south west east; do
   number=$(( number + 1 ))
   mkdir $host
   echo "192.0.2.$number $host" >> hosts

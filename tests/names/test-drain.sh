@@ -16,16 +16,6 @@
 . "$srcdir/names/cluster.sh"
 set -x
 
-# uses MACHINE: the volumes that have a member there.
-uses ()
-{
-  local name
-  for name in here there cold; do
-    dmioctl log "nbds+unix:///$name/log?socket=$tmp/n.sock" > log.text
-    ! grep -q "/$1.sock" log.text || echo $name
-  done
-}
-
 is_served ()
 {
   dmioctl list "$(at n)" > list.text
@@ -51,6 +41,7 @@ exits 1 'there is no machine' machine drain "$(at slip)"
 exits 1 'that is to be drained' machine drain "$(at w)" --to "$(at w)"
 exits 1 "'there': no machine that it does not use yet" machine drain "$(at w)"
 exits 1 'no machine of --to' machine drain "$(at w)" --to "$(at n)"
+exits 1 'has a member on' machine remove "$(at w)"
 dmioctl machine add "$(at e)"
 
 # It is killed during the resync of the stopped volume.
@@ -72,7 +63,7 @@ on one
 dmioctl machine drain --json "$(at w)" > drained.json
 [ "$(jq -r --arg to "$(at e)" 'map(select(.to == $to and .error == null).name) | join(" ")' \
        drained.json)" = "cold here there" ]
-[ -z "$(uses w)" ]
+dmioctl machine remove "$(at w)"
 [ ! -e e/here/leg.img ]
 [ ! -e "$DMIO_ROOT/etc/dmio/cold.conf" ]
 grep -q e.sock "$DMIO_ROOT/etc/dmio/here.conf"
@@ -86,7 +77,7 @@ exits 1 'w.sock: is drained' machine drain "$(at s)" --to "$(at w)"
 dmioctl machine add "$(at w)"
 dmioctl -m here spare add "$(at x)"
 dmioctl machine drain "$(at s)" --to "$(at w)"
-[ -z "$(uses s)" ]
+dmioctl machine remove "$(at s)"
 dmioctl machine drain "$(at x)"
 [ "$(status here '.spares | length')" = 0 ]
 

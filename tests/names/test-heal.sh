@@ -22,8 +22,7 @@ done
 on one
 dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)"
 ask vol "write 0 65536 1" flush
-exits 1 'has a replica of that name|is a leg already' spare add "$(at n)"
-exits 1 'leave out ,witness' spare add "$(at e),witness"
+exits 1 'is a leg already' spare add "$(at n)"
 dmioctl spare add "$(at e)"
 [ ! -e e/vol ]
 dmioctl stop vol
