@@ -260,7 +260,8 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   if (same != NULL)
     remove_from (&record, same);
   record_add (&record, RECORD_SPARE, text);
-  record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
+  if (!is_machine (s, spec)) /* its replica is made when it is used, so none is overwritten (L7) */
+    record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
   if (seen->identity.kind == IDENTITY_LABEL)
     record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
   if (!registry_end (s->v->registry, record, error))
@@ -321,7 +322,8 @@ use_spare (struct spares *s, const char *record, const char *spare, unsigned int
   const bool was_leg = spec != NULL && is_leg (s, spec);
 
   pthread_mutex_lock (&s->opening);
-  if (spec != NULL && !was_leg)
+  if (spec != NULL && !was_leg &&
+      (!is_machine (s, spec) || cluster_may_take_leg (s->v->cluster, spec->text, &why)))
     s->replace (s->v, number, spec, &known, &why);
   pthread_mutex_unlock (&s->opening);
   if (why != NULL) {
