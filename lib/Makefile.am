@@ -356,6 +356,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/placement.h \
 	cluster/survey.c \
 	cluster/survey.h \
+	cluster/tombstone.c \
+	cluster/tombstone.h \
 	config/account.c \
 	config/account.h \
 	config/config-file.c \

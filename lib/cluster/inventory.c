@@ -9,6 +9,7 @@
 
 #include "base/io-thread.h"
 #include "cluster/inventory.h"
+#include "cluster/tombstone.h"
 #include "config/record.h"
 #include "inspect/identity.h"
 
@@ -66,7 +67,8 @@ ask (void *context)
 {
   const struct asking *a = context;
 
-  a->machine->survey = survey_take (a->machine->address, a->timeout, &a->machine->error);
+  if (a->machine->error.code != MACHINE_SILENT)
+    a->machine->survey = survey_take (a->machine->address, a->timeout, &a->machine->error);
   return NULL;
 }
 
@@ -142,6 +144,14 @@ has_own_log (const struct survey_replica *r)
       return true;
   }
   return false;
+}
+
+static bool
+is_destroyed (const struct inventory *all, const struct survey_replica *r)
+{
+  g_autofree char *name = tombstone_destroyed (all, r->description->uuid, r->description);
+
+  return name != NULL;
 }
 
 const struct inventory_volume *
@@ -365,7 +375,7 @@ find_volumes (struct inventory *all)
   g_ptr_array_set_size (all->volumes, 0);
   g_array_set_size (all->strays, 0);
   for (unsigned int i = 0; i < places->len; i++)
-    if (has_own_log (PLACE (places, i).replica))
+    if (has_own_log (PLACE (places, i).replica) && !is_destroyed (all, PLACE (places, i).replica))
       note_log (all, PLACE (places, i).replica);
   g_ptr_array_sort (all->volumes, by_name);
   for (unsigned int i = 0; i < all->volumes->len; i++) {
@@ -403,29 +413,97 @@ add_recorded_machines (struct inventory *all, bool also_found)
   }
 }
 
+/* TEXT, which may be NULL, says where the voters of the volume UUID have gone (Q8). */
+static void
+follow (struct inventory *all, const char *text, const char *uuid)
+{
+  if (text == NULL || uuid == NULL)
+    return;
+
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+  g_autofree char *destroyed = tombstone_destroyed (all, uuid, NULL);
+  if (destroyed != NULL || (v != NULL && inventory_count (v, v->voters, NULL) > v->log->voters / 2))
+    return;
+
+  g_auto (GStrv) addresses = tombstone_addresses (text, uuid);
+  for (char **address = addresses; *address != NULL; address++)
+    add_machine (all, *address, false);
+}
+
+/* Tombstones stay for ever, so only those of the volume SOUGHT are followed. */
+static void
+follow_retired (struct inventory *all, const char *sought)
+{
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct survey *s = ((const struct inventory_machine *)all->machines->pdata[i])->survey;
+
+    for (unsigned int k = 0; s != NULL && k < s->replicas->len; k++) {
+      const struct survey_replica *r = s->replicas->pdata[k];
+
+      follow (all, g_hash_table_lookup (r->notes, NOTE_VOTERS), survey_uuid (r));
+    }
+    if (s != NULL && sought != NULL)
+      follow (all, g_hash_table_lookup (s->tombstones, sought), sought);
+  }
+}
+
 /* So many machines have been ASKED. */
 static void
-ask_the_rest (struct inventory *all, unsigned int asked, unsigned int timeout)
+ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, unsigned int timeout)
 {
   while (asked < all->machines->len) {
     ask_machines (all, asked, timeout);
     asked = all->machines->len;
     find_volumes (all);
     add_recorded_machines (all, false);
+    follow_retired (all, sought);
   }
 }
 
-struct inventory *
-inventory_take (const char *const *addresses, unsigned int timeout)
+static struct inventory *
+new_inventory (void)
 {
   struct inventory *all = g_new (struct inventory, 1);
 
   *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
                              g_ptr_array_new_with_free_func (free_volume),
                              g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
+  return all;
+}
+
+struct inventory *
+inventory_seek (const char *const *addresses, const char *uuid, unsigned int timeout)
+{
+  struct inventory *all = new_inventory ();
+
   for (const char *const *address = addresses; *address != NULL; address++)
     add_machine (all, *address, true);
-  ask_the_rest (all, 0, timeout);
+  ask_the_rest (all, 0, uuid, timeout);
+  return all;
+}
+
+struct inventory *
+inventory_take (const char *const *addresses, unsigned int timeout)
+{
+  return inventory_seek (addresses, NULL, timeout);
+}
+
+struct inventory *
+inventory_take_again (const struct inventory *old, unsigned int timeout)
+{
+  struct inventory *all = new_inventory ();
+
+  for (unsigned int i = 0; i < old->machines->len; i++) {
+    const struct inventory_machine *was = old->machines->pdata[i];
+    struct inventory_machine *m = g_new (struct inventory_machine, 1);
+
+    *m =
+      (struct inventory_machine){ .address = g_strdup (was->address), .is_given = was->is_given };
+    if (was->error.code == MACHINE_SILENT)
+      m->error = (struct machine_error){ MACHINE_SILENT, g_strdup (was->error.text) };
+    g_ptr_array_add (all->machines, m);
+  }
+  ask_the_rest (all, 0, NULL, timeout);
   return all;
 }
 
@@ -435,7 +513,7 @@ inventory_ask_recorded (struct inventory *all, unsigned int timeout)
   const unsigned int asked = all->machines->len;
 
   add_recorded_machines (all, true);
-  ask_the_rest (all, asked, timeout);
+  ask_the_rest (all, asked, NULL, timeout);
 }
 
 void

@@ -63,6 +63,11 @@ extern struct inventory *inventory_take (const char *const *addresses, unsigned 
  * anew.
  */
 extern void inventory_ask_recorded (struct inventory *all, unsigned int timeout);
+/* The same; but if the volume UUID is on none of them, also ask where it has gone. */
+extern struct inventory *inventory_seek (const char *const *addresses, const char *uuid,
+                                         unsigned int timeout);
+/* Of the machines of OLD.  Those that were silent are not waited for again. */
+extern struct inventory *inventory_take_again (const struct inventory *old, unsigned int timeout);
 extern void inventory_free (struct inventory *all);
 
 typedef struct inventory Inventory;

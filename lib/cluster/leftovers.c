@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/leftovers.h"
+#include "cluster/tombstone.h"
 #include "config/record.h"
 #include "inspect/identity.h"
 
@@ -106,6 +107,10 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
 
   if (uuid == NULL || !is_idle (&r->leg, false, uuid) || !is_idle (&r->log, true, uuid))
     return LEFTOVER_NONE;
+
+  g_autofree char *destroyed = tombstone_destroyed (all, uuid, r->description);
+  if (g_strcmp0 (destroyed, r->name) == 0)
+    return LEFTOVER_DESTROYED;
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
   return v != NULL && is_retired (all, v, at) ? LEFTOVER_RETIRED : LEFTOVER_NONE;

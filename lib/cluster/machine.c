@@ -22,8 +22,11 @@
 #define LEAST_ROOM (UINT64_C (64) << 30)
 
 #define MAX_ANSWER (UINT64_C (256) << 20)
+#define ALLOCATE_SECONDS 600
 
 #define NO_MACHINE "it is no leg server with dir=; start 'nbdkit dmio-leg dir=DIRECTORY' there"
+#define TOO_OLD                                                                                    \
+  "its leg server is too old for that, or has no dir=; upgrade dmio there, and restart it"
 
 /* The export name in URI, which is *LENGTH bytes long. */
 static const char *
@@ -153,6 +156,14 @@ read_answer (struct block_device *bdev)
   return g_strdup (text + strlen (REPLICA_ANSWER));
 }
 
+/* A leg server of 0.4.0 ignores these questions, and serves the export. */
+static bool
+is_recent (const char *question)
+{
+  return !g_str_has_prefix (question, REPLICA_LIST) &&
+         !g_str_has_prefix (question, REPLICA_CREATE) && !g_str_has_prefix (question, REPLICA_GROW);
+}
+
 /* Returns the lines of the answer, unless it is a refusal. */
 static char *
 ask (const char *uri, const char *question, unsigned int timeout, struct machine_error *error)
@@ -169,7 +180,8 @@ ask (const char *uri, const char *question, unsigned int timeout, struct machine
   else if (bdev == NULL)
     refuse (&error->text, "%s: %s", uri, why != NULL ? why : g_strerror (err));
   else if (answer == NULL)
-    refuse (&error->text, "%s: " NO_MACHINE, uri);
+    refuse (&error->text, "%s: %s", uri,
+            bdev->leg_server != NULL && is_recent (question) ? TOO_OLD : NO_MACHINE);
   else if (g_str_has_prefix (answer, REPLICA_REFUSED)) {
     refuse (&error->text, "%s: %s", uri, g_strchomp (answer + strlen (REPLICA_REFUSED)));
     g_clear_pointer (&answer, g_free);
@@ -259,15 +271,64 @@ machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeo
 }
 
 bool
+machine_enlarge (const char *text, const char *uuid, uint64_t least, uint64_t size,
+                 unsigned int timeout, struct machine_error *error)
+{
+  g_autofree char *question =
+    g_strdup_printf (REPLICA_ENLARGE "%s.%" PRIu64 ".%" PRIu64, uuid, least, size);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
+
+  return answer != NULL;
+}
+
+bool
+machine_allocate (const char *text, const char *uuid, char **error)
+{
+  g_autofree char *question = g_strconcat (REPLICA_ALLOCATE, uuid, NULL);
+
+  return order (text, question, ALLOCATE_SECONDS, error);
+}
+
+static void
+append_hex (GString *question, const char *text)
+{
+  for (const char *c = text; *c != '\0'; c++)
+    g_string_append_printf (question, "%02x", (unsigned char)*c);
+}
+
+bool
+machine_delete (const char *text, const struct term_report *seen, const char *tombstone,
+                unsigned int timeout, char **error)
+{
+  g_autoptr (GString) question = g_string_new (NULL);
+
+  g_string_printf (question, REPLICA_DELETE "%s.%" PRIu64 ".%" PRIu64 ".",
+                   seen->replica.use + strlen ("leg="), seen->replica.id, seen->term.number);
+  append_hex (question, tombstone);
+  return order (text, question->str, timeout, error);
+}
+
+bool
 machine_note (const char *text, const char *key, const char *note, unsigned int timeout,
               char **error)
 {
   g_autoptr (GString) question = g_string_new (NULL);
 
   g_string_printf (question, REPLICA_NOTE "%s.", key);
-  for (const char *c = note; *c != '\0'; c++)
-    g_string_append_printf (question, "%02x", (unsigned char)*c);
+  append_hex (question, note);
   return order (text, question->str, timeout, error);
+}
+
+char *
+machine_read_note (const char *text, const char *key, unsigned int timeout)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_autofree char *question = g_strconcat (REPLICA_READ_NOTE, key, NULL);
+  g_autofree char *answer = ask_about (text, question, timeout, &why);
+
+  return answer != NULL && g_str_has_prefix (answer, REPLICA_EXISTS) ?
+           g_strdup (answer + strlen (REPLICA_EXISTS)) :
+           NULL;
 }
 
 char *

@@ -10,11 +10,18 @@
 #ifndef DMIO_VOLUME_MACHINE_H
 #define DMIO_VOLUME_MACHINE_H
 
+#include "block-device/term.h"
 #include "config/spec.h"
 
 #define MACHINE_WITNESS ",witness"
 /* After the name of a volume, in the export that holds its backup. */
 #define MACHINE_BACKUP ".dmbackup"
+
+/* More questions about an export, like those in replica.h. */
+#define REPLICA_ENLARGE "@enlarge="     /* "UUID.LEAST.SIZE": see machine_enlarge */
+#define REPLICA_ALLOCATE "@allocate="   /* "UUID" */
+#define REPLICA_DELETE "@delete="       /* "UUID.ID.TERM.TOMBSTONE", the last in hexadecimal */
+#define REPLICA_READ_NOTE "@read-note=" /* "KEY" */
 
 /* A machine as the user names it: ADDRESS, then ",witness" or the options of a region. */
 struct machine {
@@ -65,7 +72,8 @@ machine_error_clear (struct machine_error *e)
 
 #define AUTO_MACHINE_ERROR __attribute__ ((cleanup (machine_error_clear))) struct machine_error
 
-/* Ask QUESTION about the export at URI.  Returns the lines of the answer, unless it is a refusal. */
+/* Ask QUESTION about the export at URI.  Returns the lines of the answer, unless it is a refusal.
+ */
 extern char *machine_ask_uri (const char *uri, const char *question, unsigned int timeout,
                               struct machine_error *error);
 
@@ -89,12 +97,30 @@ extern bool machine_discard (const char *text, uint32_t token, unsigned int time
 extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
                           char **error);
 
+/* Give the export, which has at least LEAST bytes, at least SIZE.  It may be in use, and must not
+ * have the label of another volume than UUID.  Only new connections see the new size.
+ */
+extern bool machine_enlarge (const char *text, const char *uuid, uint64_t least, uint64_t size,
+                             unsigned int timeout, struct machine_error *error);
+
+/* Have the file system reserve room for all of such an export. */
+extern bool machine_allocate (const char *text, const char *uuid, char **error);
+
+/* Delete the export if it still has the replica label and the term that were SEEN, and no server
+ * (L7).  Then the machine stores the TOMBSTONE for the volume of that label, unless it is empty.
+ */
+extern bool machine_delete (const char *text, const struct term_report *seen, const char *tombstone,
+                            unsigned int timeout, char **error);
+
 /* Have the machine store NOTE under KEY, beside the export that the SPEC TEXT means; an empty NOTE
  * removes it.  KEY has lower-case letters, digits and '-'; NOTE has at most 1900 bytes of UTF-8.
  * Notes outlast a change of labels, so each should name its mirror.  A survey shows them.
  */
 extern bool machine_note (const char *text, const char *key, const char *note, unsigned int timeout,
                           char **error);
+
+/* That note; NULL if there is none, or the machine does not tell. */
+extern char *machine_read_note (const char *text, const char *key, unsigned int timeout);
 
 /* The SPEC TEXT could not be opened, with the errno ERR.  If the cause is that it names a machine,
  * returns advice on what to name instead; else NULL.

@@ -34,6 +34,7 @@
 #define SURVEY_FREE "free"
 #define SURVEY_MAX_REPLICAS "max-replicas"
 #define SURVEY_MAX_SIZE "max-size"
+#define SURVEY_TOMBSTONE "tombstone-" /* before the UUID of a volume: see machine_delete */
 
 /* Of a replica.  One that hangs has no other key. */
 #define SURVEY_HANGS "hangs"

@@ -38,6 +38,7 @@ new_survey (void)
   struct survey *s = g_new0 (struct survey, 1);
 
   s->replicas = g_ptr_array_new_with_free_func (free_replica);
+  s->tombstones = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
   return s;
 }
 
@@ -47,6 +48,7 @@ survey_free (struct survey *s)
   if (s == NULL)
     return;
   g_ptr_array_unref (s->replicas);
+  g_hash_table_unref (s->tombstones);
   g_free (s->id);
   g_free (s->version);
   g_free (s->host);
@@ -108,22 +110,28 @@ read_keys (struct block_device *bdev)
   return g_steal_pointer (&keys);
 }
 
+/* Put the values of GROUP whose keys begin with PREFIX into TEXTS, by the rest of their keys. */
+static void
+parse_texts (GHashTable *texts, GKeyFile *keys, const char *group, const char *prefix)
+{
+  g_auto (GStrv) names = g_key_file_get_keys (keys, group, NULL, NULL);
+
+  for (char **key = names; key != NULL && *key != NULL; key++) {
+    char *text =
+      g_str_has_prefix (*key, prefix) ? g_key_file_get_string (keys, group, *key, NULL) : NULL;
+
+    if (text != NULL)
+      g_hash_table_insert (texts, g_strdup (*key + strlen (prefix)), text);
+  }
+}
+
 static void
 parse_replica (struct survey_replica *r, GKeyFile *keys)
 {
-  g_auto (GStrv) names = g_key_file_get_keys (keys, r->name, NULL, NULL);
-
   r->hangs = g_key_file_get_boolean (keys, r->name, SURVEY_HANGS, NULL);
   r->leg = survey_parse_export (keys, r->name, SURVEY_LEG);
   r->log = survey_parse_export (keys, r->name, SURVEY_LOG);
-  for (char **key = names; key != NULL && *key != NULL; key++) {
-    char *text = g_str_has_prefix (*key, SURVEY_NOTE) ?
-                   g_key_file_get_string (keys, r->name, *key, NULL) :
-                   NULL;
-
-    if (text != NULL)
-      g_hash_table_insert (r->notes, g_strdup (*key + strlen (SURVEY_NOTE)), text);
-  }
+  parse_texts (r->notes, keys, r->name, SURVEY_NOTE);
 }
 
 /* The text goes to terminals and into files, so it may have only the characters of ids and
@@ -171,6 +179,7 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
   s->free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL);
   s->max_replicas = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, NULL);
   s->max_size = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_SIZE, NULL);
+  parse_texts (s->tombstones, keys, SURVEY_MACHINE, SURVEY_TOMBSTONE);
   for (char **group = groups; *group != NULL; group++) {
     if (replica_name_length (*group) != strlen (*group))
       continue;

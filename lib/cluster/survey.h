@@ -30,7 +30,8 @@ struct survey {
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
   uint64_t max_replicas, max_size;
-  GPtrArray *replicas; /* struct survey_replica, by name */
+  GPtrArray *replicas;    /* struct survey_replica, by name */
+  GHashTable *tombstones; /* the texts by the UUIDs of their volumes: see tombstone.h */
 };
 
 /* Waits for up to TIMEOUT seconds at each step.  NULL with *ERROR. */

@@ -32,6 +32,7 @@ struct export
   uint32_t cache; /* atomic */
   pthread_mutex_t lock;
   struct label_file file;
+  bool is_condemned;
 };
 
 static bool
@@ -202,7 +203,8 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
   *pass = FENCE_NO_PASS;
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, &report);
-  const enum replica_verdict verdict = replica_judge (wish, &e->file.label, report.in_use);
+  const enum replica_verdict verdict =
+    e->is_condemned ? REPLICA_REFUSE : replica_judge (wish, &e->file.label, report.in_use);
   if (verdict == REPLICA_HAND_OVER)
     ok = fence_hand_over (e->fence, term);
   if (ok && verdict != REPLICA_REFUSE)
@@ -251,6 +253,20 @@ export_report (struct export *e, struct term_report *report)
   report->mark = stays_unlabelled (e) ? 0 : e->file.mark;
   report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&e->lock);
+}
+
+bool
+export_condemn (struct export *e, const struct replica *label, uint64_t number)
+{
+  struct term_report report;
+
+  pthread_mutex_lock (&e->lock);
+  fence_report (e->fence, &report);
+  const bool ok = label->id != 0 && replica_equal (&e->file.label, label) &&
+                  report.term.number == number && !report.in_use;
+  e->is_condemned |= ok;
+  pthread_mutex_unlock (&e->lock);
+  return ok;
 }
 
 void

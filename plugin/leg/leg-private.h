@@ -84,6 +84,11 @@ extern void export_note_loss (struct export *e);
 
 extern void export_report (struct export *e, struct term_report *report);
 
+/* It is about to be deleted: admit no term any more.  False, and nothing changes, unless it has
+ * this LABEL, obeys the term with this NUMBER, and is not in use.
+ */
+extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number);
+
 /* The same for the file at PATH, which ST describes and no export has open.  Writes nothing. */
 extern void export_report_closed (const char *path, const struct stat *st,
                                   struct term_report *report);

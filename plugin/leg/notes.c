@@ -19,6 +19,7 @@
 
 #define NOTES_FILE "notes"
 #define ID_FILE ".machine"
+#define TOMBSTONES ".tombstones"
 #define DRAINED_FILE ".drained"
 #define GROUP "notes"
 #define MAX_BYTES 65536
@@ -84,6 +85,61 @@ notes_remove_all (const char *path, char **error)
 
   return unlink (file) == 0 || errno == ENOENT ||
          refuse (error, "%s cannot be removed: %s", file, g_strerror (errno));
+}
+
+/* Returns 0 or -errno. */
+static int
+make_directory (const char *path)
+{
+  if (mkdir (path, S_IRWXU) == -1 && errno != EEXIST)
+    return -errno;
+  if (!g_file_test (path, G_FILE_TEST_IS_DIR))
+    return -ENOTDIR;
+  return access (path, W_OK) == 0 ? open_file_sync_directory (path) : -errno;
+}
+
+bool
+notes_check_tombstone (const char *directory, char **error)
+{
+  g_autofree char *all = g_build_filename (directory, TOMBSTONES, NULL);
+  const int r = make_directory (all);
+
+  return r == 0 || r == -ENOSPC || r == -EDQUOT ||
+         refuse (error, "%s cannot be written: %s", all, g_strerror (-r));
+}
+
+bool
+notes_set_tombstone (const char *directory, const char *uuid, const char *text, char **error)
+{
+  g_autofree char *all = g_build_filename (directory, TOMBSTONES, NULL);
+  g_autofree char *file = g_build_filename (all, uuid, NULL);
+  g_autoptr (GError) why = NULL;
+  const int r = make_directory (all);
+
+  if (r < 0)
+    return refuse (error, "%s cannot be made: %s", all, g_strerror (-r));
+  return small_file_write (file, text, 0600, &why) ||
+         refuse (error, "%s cannot be written: %s", file, why->message);
+}
+
+void
+notes_list_tombstones (const char *directory, GKeyFile *keys)
+{
+  g_autofree char *all = g_build_filename (directory, TOMBSTONES, NULL);
+  g_autoptr (GDir) dir = g_dir_open (all, 0, NULL);
+
+  for (const char *uuid; dir != NULL && (uuid = g_dir_read_name (dir)) != NULL;) {
+    g_autofree char *file = g_build_filename (all, uuid, NULL), *text = NULL;
+    g_autofree char *key = g_strconcat (SURVEY_TOMBSTONE, uuid, NULL);
+    size_t length;
+
+    if (!g_uuid_string_is_valid (uuid))
+      continue;
+    if (small_file_read (file, MAX_BYTES, &text, &length) == 0 && g_utf8_validate (text, -1, NULL))
+      g_key_file_set_string (keys, SURVEY_MACHINE, key, text);
+    else
+      report_error ("%s: cannot be read; make it readable, or remove it", file);
+  }
 }
 
 bool

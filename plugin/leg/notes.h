@@ -21,6 +21,15 @@ extern void notes_list (const char *path, GKeyFile *keys, const char *group);
 extern bool notes_set (const char *path, const char *key, const char *value, char **error);
 extern bool notes_remove_all (const char *path, char **error);
 
+/* The tombstones are in the DIRECTORY of all replicas, one for each volume UUID, and need no lock.
+ * notes_check_tombstone is false if one could not be written, even with more room.
+ * notes_list_tombstones adds them to SURVEY_MACHINE of KEYS.
+ */
+extern bool notes_check_tombstone (const char *directory, char **error);
+extern bool notes_set_tombstone (const char *directory, const char *uuid, const char *text,
+                                 char **error);
+extern void notes_list_tombstones (const char *directory, GKeyFile *keys);
+
 /* The id in the DIRECTORY of all replicas, to be freed with g_free.  It is made if there is none;
  * NULL after report_error if that fails.  For one thread at a time.
  */

@@ -15,6 +15,7 @@
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "cluster/survey-format.h"
+#include "config/refuse.h"
 #include "leg/notes.h"
 #include "leg/questions.h"
 #include "text/log.h"
@@ -59,6 +60,21 @@ list (const struct question *q)
   return g_string_free (text, FALSE);
 }
 
+/* NULL unless TEXT is the hexadecimal form of a string in UTF-8. */
+static char *
+decode (const char *text)
+{
+  const size_t n = strlen (text) / 2;
+  g_autofree char *value = g_malloc0 (n + 1);
+
+  if (text[strspn (text, G_CSET_DIGITS "abcdef")] != '\0' || text[2 * n] != '\0')
+    return NULL;
+  for (size_t i = 0; i < n; i++)
+    value[i] =
+      (char)(g_ascii_xdigit_value (text[2 * i]) << 4 | g_ascii_xdigit_value (text[2 * i + 1]));
+  return g_utf8_validate_len (value, n, NULL) ? g_steal_pointer (&value) : NULL;
+}
+
 /*----------------------------------------------------------------------
  * Making and removing exports
  */
@@ -87,14 +103,19 @@ too_large (const struct directory_options *o)
                  o->max_size);
 }
 
+static uint64_t
+largest_size (const struct question *q)
+{
+  return directory_options (q->directory)->max_size +
+         (g_str_has_suffix (q->export, REPLICA_LOG) ? LOG_ALLOWANCE : 0);
+}
+
 static char *
 create (const struct question *q)
 {
   const char *name = q->export, *path = q->path, *number = q->argument;
   const struct directory_options *o = directory_options (q->directory);
   const uint64_t has = directory_size (q->directory, name);
-  const uint64_t most =
-    g_str_has_suffix (name, REPLICA_LOG) ? o->max_size + LOG_ALLOWANCE : o->max_size;
   const struct stat like = { .st_mode = S_IRUSR | S_IWUSR, .st_uid = -1, .st_gid = -1 };
   g_autofree char *replica = g_path_get_dirname (path);
   const uint64_t size = strtoull (number, NULL, 10);
@@ -104,7 +125,7 @@ create (const struct question *q)
     return ANSWER (REPLICA_EXISTS, "%" PRIu64 "\n", has);
   if (number[strspn (number, G_CSET_DIGITS)] != '\0' || size == 0 || size % DM_IO_SECTOR_SIZE != 0)
     return ANSWER (REPLICA_REFUSED, "a size is a positive multiple of %d\n", DM_IO_SECTOR_SIZE);
-  if (size > most)
+  if (size > largest_size (q))
     return too_large (o);
   if (is_full (q))
     return ANSWER (REPLICA_REFUSED,
@@ -132,19 +153,21 @@ create (const struct question *q)
 /* The notes and the directory go with the last export.  A directory that has other files, or is a
  * mount point, stays.
  */
-static char *
-remove_export (const struct question *q)
+static bool
+remove_export (const struct question *q, char **error)
 {
   const int n = (int)replica_name_length (q->export);
   g_autofree char *other = g_strdup_printf (
     "%.*s%s", n, q->export, g_str_has_suffix (q->export, REPLICA_LOG) ? REPLICA_LEG : REPLICA_LOG);
-  g_autofree char *replica = g_path_get_dirname (q->path), *why = NULL;
+  g_autofree char *replica = g_path_get_dirname (q->path);
 
-  if (!directory_remove (q->held, q->export, &why) ||
-      (directory_size (q->directory, other) == 0 && !notes_remove_all (replica, &why)))
-    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  if (!directory_remove (q->held, q->export, error) ||
+      (directory_size (q->directory, other) == 0 && !notes_remove_all (replica, error)))
+    return false;
+
+  const int r = open_file_sync_directory (q->path);
   rmdir (replica);
-  return ANSWER (REPLICA_DONE, "%s\n", q->export);
+  return r == 0 || refuse (error, "%s cannot be flushed: %s", replica, g_strerror (-r));
 }
 
 static char *
@@ -152,14 +175,124 @@ discard (const struct question *q)
 {
   g_autofree char *replica = g_path_get_dirname (q->path);
   const uint32_t token = directory_token (q->held, q->export);
-  g_autofree char *text = g_strdup_printf ("%" PRIu32, token);
+  g_autofree char *text = g_strdup_printf ("%" PRIu32, token), *why = NULL;
 
   if (directory_find (q->held, q->export) == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
   if (token == 0 || strcmp (text, q->argument) != 0)
     return ANSWER (REPLICA_REFUSED, "somebody else has made it; remove %s there by hand\n",
                    replica);
-  return remove_export (q);
+  if (!remove_export (q, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  return ANSWER (REPLICA_DONE, "%s\n", q->export);
+}
+
+static bool
+parse_number (const char *text, uint64_t *number)
+{
+  return g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, number, NULL);
+}
+
+/* A tombstone says that the export is gone, so it is written last. */
+static char *
+delete_export (const struct question *q)
+{
+  g_auto (GStrv) words = g_strsplit (q->argument, ".", -1);
+  g_autofree char *tombstone = g_strv_length (words) == 4 ? decode (words[3]) : NULL, *why = NULL;
+  const char *directory = directory_options (q->directory)->path;
+  struct replica label;
+  uint64_t term;
+
+  if (tombstone == NULL || !g_uuid_string_is_valid (words[0]) ||
+      !parse_number (words[1], &label.id) || !parse_number (words[2], &term))
+    return ANSWER (REPLICA_REFUSED, "%s\n", "name its volume, its id, its term and a tombstone");
+  replica_set_use (label.use, g_str_has_suffix (q->export, REPLICA_LOG), words[0]);
+
+  struct export *export = directory_find (q->held, q->export);
+  if (export == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
+  if (*tombstone != '\0' && !notes_check_tombstone (directory, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  if (!export_condemn (export, &label, term))
+    return ANSWER (REPLICA_REFUSED, "%s\n", "it is in use, or has another label or term by now");
+  if (!remove_export (q, &why) ||
+      (*tombstone != '\0' && !notes_set_tombstone (directory, words[0], tombstone, &why)))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  g_message ("%s: is deleted", q->path);
+  return ANSWER (REPLICA_DONE, "%s\n", q->export);
+}
+
+/*----------------------------------------------------------------------
+ * Larger exports
+ */
+
+/* The export, unless it has the label of another volume than UUID; or NULL. */
+static struct export *
+find_of_volume (const struct question *q, const char *uuid)
+{
+  struct export *export =
+    g_uuid_string_is_valid (uuid) ? directory_find (q->held, q->export) : NULL;
+  struct term_report report;
+  char use[REPLICA_USE];
+
+  if (export == NULL)
+    return NULL;
+  export_report (export, &report);
+  replica_set_use (use, g_str_has_suffix (q->export, REPLICA_LOG), uuid);
+  return replica_is_foreign (&report.replica, use) ? NULL : export;
+}
+
+/* CHANGE returns as ftruncate does. */
+static char *
+change_file (const struct question *q, int (*change) (int fd, off_t size), uint64_t size,
+             const char *what)
+{
+  const int fd = open (q->path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+  const int err = fd == -1 || change (fd, (off_t)size) == -1 || fsync (fd) == -1 ? errno : 0;
+
+  if (fd != -1)
+    close (fd);
+  return err != 0 ?
+           ANSWER (REPLICA_REFUSED, "%s cannot be %s: %s\n", q->path, what, g_strerror (err)) :
+           ANSWER (REPLICA_DONE, "%" PRIu64 "\n", size);
+}
+
+static char *
+enlarge (const struct question *q)
+{
+  g_auto (GStrv) words = g_strsplit (q->argument, ".", -1);
+  const uint64_t has = directory_size (q->directory, q->export);
+  uint64_t least, size;
+
+  if (g_strv_length (words) != 3 || !parse_number (words[1], &least) ||
+      !parse_number (words[2], &size) || size % DM_IO_SECTOR_SIZE != 0)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "name its volume, and two sizes in whole sectors");
+
+  struct export *export = find_of_volume (q, words[0]);
+  if (export == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica of that volume");
+  if (has < least)
+    return ANSWER (REPLICA_REFUSED, "%s was cut short; remove it there\n", q->path);
+  if (size > has && size > largest_size (q))
+    return too_large (directory_options (q->directory));
+
+  char *answer = change_file (q, ftruncate, MAX (size, has), "made larger");
+  bdev_grown (export_bdev (export));
+  return answer;
+}
+
+static int
+reserve (int fd, off_t size)
+{
+  return fallocate (fd, FALLOC_FL_KEEP_SIZE, 0, size);
+}
+
+static char *
+allocate (const struct question *q)
+{
+  if (find_of_volume (q, q->argument) == NULL)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica of that volume");
+  return change_file (q, reserve, directory_size (q->directory, q->export), "allocated");
 }
 
 /* Grow a file from OLD to SIZE bytes by copying its last TAIL bytes to the new end.  The write
@@ -288,21 +421,6 @@ reply_to_call (const struct question *q)
  * Notes
  */
 
-/* NULL unless TEXT is the hexadecimal form of a string in UTF-8. */
-static char *
-decode (const char *text)
-{
-  const size_t n = strlen (text) / 2;
-  g_autofree char *value = g_malloc0 (n + 1);
-
-  if (text[strspn (text, G_CSET_DIGITS "abcdef")] != '\0' || text[2 * n] != '\0')
-    return NULL;
-  for (size_t i = 0; i < n; i++)
-    value[i] =
-      (char)(g_ascii_xdigit_value (text[2 * i]) << 4 | g_ascii_xdigit_value (text[2 * i + 1]));
-  return g_utf8_validate_len (value, n, NULL) ? g_steal_pointer (&value) : NULL;
-}
-
 static char *
 note (const struct question *q)
 {
@@ -320,6 +438,19 @@ note (const struct question *q)
   return ANSWER (REPLICA_DONE, "%s\n", key);
 }
 
+static char *
+read_note (const struct question *q)
+{
+  g_autofree char *replica = g_path_get_dirname (q->path);
+  g_autofree char *key = g_strconcat (SURVEY_NOTE, q->argument, NULL);
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+
+  notes_list (replica, keys, SURVEY_LOG);
+
+  g_autofree char *text = g_key_file_get_string (keys, SURVEY_LOG, key, NULL);
+  return text != NULL ? ANSWER (REPLICA_EXISTS, "%s", text) : ANSWER (REPLICA_DONE, "%s\n", "");
+}
+
 /*----------------------------------------------------------------------
  * The questions
  */
@@ -329,8 +460,14 @@ static const struct kind {
   char *(*answer) (const struct question *q);
   bool is_about_export, changes;
 } kinds[] = {
-  { REPLICA_LIST, list, false, false },     { REPLICA_CREATE, create, true, true },
-  { REPLICA_DISCARD, discard, true, true }, { REPLICA_GROW, grow, true, true },
+  { REPLICA_LIST, list, false, false },
+  { REPLICA_CREATE, create, true, true },
+  { REPLICA_DISCARD, discard, true, true },
+  { REPLICA_GROW, grow, true, true },
+  { REPLICA_DELETE, delete_export, true, true },
+  { REPLICA_ENLARGE, enlarge, true, true },
+  { REPLICA_ALLOCATE, allocate, true, true },
+  { REPLICA_READ_NOTE, read_note, true, false },
   { SURVEY_SET_DRAINED, set_drained, false, true },
   { REPLICA_CALL, post_call, true, true },
   { REPLICA_AWAIT, await_call, true, true },

@@ -297,6 +297,7 @@ surveyor_survey (struct surveyor *s)
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_BOOT, g_strchomp (boot));
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, o->max_replicas);
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_SIZE, o->max_size);
+  notes_list_tombstones (o->path, keys);
   if (statfs (o->path, &fs) == 0) {
     g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY,
                            (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize);

@@ -1,0 +1,198 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "cluster/tombstone.h"
+
+#define RETIRED "retired"
+#define DESTROYED "destroyed"
+#define RESCUED "rescued"
+
+/* Of all addresses together.  One is enough to find the others. */
+#define MOST_BYTES 1500
+
+static GKeyFile *
+begin (const char *group, const char *uuid)
+{
+  GKeyFile *keys = g_key_file_new ();
+
+  g_key_file_set_string (keys, group, "volume", uuid);
+  return keys;
+}
+
+/* NULL unless TEXT has that GROUP for the volume UUID. */
+static GKeyFile *
+parse (const char *text, const char *group, const char *uuid)
+{
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+
+  if (text == NULL || !g_key_file_load_from_data (keys, text, (gsize)-1, G_KEY_FILE_NONE, NULL))
+    return NULL;
+
+  g_autofree char *volume = g_key_file_get_string (keys, group, "volume", NULL);
+  return g_strcmp0 (volume, uuid) == 0 ? g_steal_pointer (&keys) : NULL;
+}
+
+static char *
+get_name (GKeyFile *keys, const char *group)
+{
+  g_autofree char *name = g_key_file_get_string (keys, group, "name", NULL);
+
+  return name != NULL ? g_strndup (name, replica_name_length (name)) : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Retired replicas
+ */
+
+char *
+tombstone_of_retired (const char *uuid, const char *const *places)
+{
+  g_autoptr (GKeyFile) keys = begin (RETIRED, uuid);
+  g_autoptr (GPtrArray) addresses = g_ptr_array_new_null_terminated (1, g_free, TRUE);
+  size_t bytes = 0;
+
+  for (const char *const *place = places; *place != NULL; place++) {
+    g_autofree char *address = machine_address_of (*place, REPLICA_LOG);
+
+    if (address != NULL && (bytes += strlen (address) + 1) <= MOST_BYTES)
+      g_ptr_array_add (addresses, g_steal_pointer (&address));
+  }
+  g_key_file_set_string_list (keys, RETIRED, "machines", (const char *const *)addresses->pdata,
+                              addresses->len);
+  return g_key_file_to_data (keys, NULL, NULL);
+}
+
+char **
+tombstone_addresses (const char *text, const char *uuid)
+{
+  g_autoptr (GKeyFile) keys = parse (text, RETIRED, uuid);
+  g_auto (GStrv) listed =
+    keys != NULL ? g_key_file_get_string_list (keys, RETIRED, "machines", NULL, NULL) : NULL;
+  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
+
+  for (char **address = listed; address != NULL && *address != NULL; address++) {
+    AUTO_MACHINE m;
+
+    if (machine_parse (&m, *address))
+      g_strv_builder_add (addresses, m.address);
+  }
+  return g_strv_builder_end (addresses);
+}
+
+/*----------------------------------------------------------------------
+ * Destroyed volumes
+ */
+
+/* It has as much of the last superblock as tells an older copy of the log from a split brain. */
+char *
+tombstone_of_voter (const struct inventory_volume *v, int number)
+{
+  const struct log_super *last = &v->log->super;
+  g_autoptr (GKeyFile) keys = begin (DESTROYED, v->uuid);
+  g_autoptr (GString) history = g_string_new (NULL);
+
+  for (unsigned int i = 0; i < last->num_history; i++)
+    g_string_append_printf (history, "%" PRIu64 ";", last->history[i]);
+  g_key_file_set_string (keys, DESTROYED, "name", v->name);
+  g_key_file_set_uint64 (keys, DESTROYED, "vote", UINT64_C (1) << number);
+  g_key_file_set_uint64 (keys, DESTROYED, "voters", last->seats);
+  g_key_file_set_uint64 (keys, DESTROYED, "copies", last->copies);
+  g_key_file_set_uint64 (keys, DESTROYED, "term", last->term.number);
+  g_key_file_set_uint64 (keys, DESTROYED, "era", last->era);
+  g_key_file_set_uint64 (keys, DESTROYED, "epoch", last->epoch);
+  g_key_file_set_value (keys, DESTROYED, "history", history->str);
+  return g_key_file_to_data (keys, NULL, NULL);
+}
+
+static uint64_t
+get_number (GKeyFile *keys, const char *key)
+{
+  return g_key_file_get_uint64 (keys, DESTROYED, key, NULL);
+}
+
+/* The tombstone of a voter on the machine with this INDEX, or NULL. */
+static GKeyFile *
+find (const struct inventory *all, unsigned int index, const char *uuid)
+{
+  const struct survey *s = ((const struct inventory_machine *)all->machines->pdata[index])->survey;
+  const char *text = s != NULL ? g_hash_table_lookup (s->tombstones, uuid) : NULL;
+
+  return text != NULL ? parse (text, DESTROYED, uuid) : NULL;
+}
+
+uint64_t
+tombstone_votes (const struct inventory *all, const char *uuid, uint64_t seats)
+{
+  uint64_t votes = 0;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    g_autoptr (GKeyFile) keys = find (all, i, uuid);
+
+    if (keys != NULL && get_number (keys, "voters") == seats)
+      votes |= get_number (keys, "vote") & seats;
+  }
+  return votes;
+}
+
+static bool
+knows_no_more (const struct log_description *own, GKeyFile *keys)
+{
+  g_autofree struct log_description *d = g_new0 (struct log_description, 1);
+  g_auto (GStrv) history = g_key_file_get_string_list (keys, DESTROYED, "history", NULL, NULL);
+  struct log_super *last = &d->super;
+
+  memcpy (last->uuid, own->super.uuid, sizeof last->uuid);
+  last->copies = get_number (keys, "copies");
+  last->term.number = get_number (keys, "term");
+  last->era = get_number (keys, "era");
+  last->epoch = get_number (keys, "epoch");
+  for (char **epoch = history; epoch != NULL && *epoch != NULL && last->num_history < LOG_HISTORY;
+       epoch++)
+    last->history[last->num_history++] = g_ascii_strtoull (*epoch, NULL, 10);
+  return log_description_knows_no_more (own, d);
+}
+
+char *
+tombstone_destroyed (const struct inventory *all, const char *uuid,
+                     const struct log_description *own)
+{
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    g_autoptr (GKeyFile) keys = find (all, i, uuid);
+    const uint64_t seats = keys != NULL ? get_number (keys, "voters") : 0;
+
+    if (seats != 0 &&
+        __builtin_popcountll (tombstone_votes (all, uuid, seats)) >
+          __builtin_popcountll (seats) / 2 &&
+        (own == NULL || knows_no_more (own, keys)))
+      return get_name (keys, DESTROYED);
+  }
+  return NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Rescued volumes
+ */
+
+char *
+rescue_note (const char *uuid, const char *name)
+{
+  g_autoptr (GKeyFile) keys = begin (RESCUED, uuid);
+
+  g_key_file_set_string (keys, RESCUED, "name", name);
+  return g_key_file_to_data (keys, NULL, NULL);
+}
+
+char *
+rescue_name (const char *note, const char *uuid)
+{
+  g_autoptr (GKeyFile) keys = parse (note, RESCUED, uuid);
+
+  return keys != NULL ? get_name (keys, RESCUED) : NULL;
+}

@@ -1,0 +1,46 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What machines remember of a volume beside its log (Q8, Q13).  The texts are key files, whose
+ * readers ignore keys that they do not know.  These functions do no I/O, and what they return is to
+ * be freed with g_free or g_strfreev.
+ *
+ * A volume is destroyed by deleting the copies of the log of its voters.  Each leaves a tombstone
+ * that names its vote, so the volume is destroyed once no majority can come together again.  Until
+ * then it has only lost votes, and they are renewed under other numbers (Q4).
+ */
+
+#ifndef DMIO_CLUSTER_TOMBSTONE_H
+#define DMIO_CLUSTER_TOMBSTONE_H
+
+#include "cluster/inventory.h"
+
+/* The keys of notes. */
+#define NOTE_VOTERS "voters" /* on a retired replica; later its tombstone */
+#define NOTE_RESCUED                                                                               \
+  "rescued" /* another volume was made from one of its legs, without a majority */
+
+/* Says that the volume UUID has voters at these PLACES, which end with NULL. */
+extern char *tombstone_of_retired (const char *uuid, const char *const *places);
+/* The addresses in such a TEXT, which may be NULL; none if it is not of the volume UUID. */
+extern char **tombstone_addresses (const char *text, const char *uuid);
+
+/* Says that the voter of V with this NUMBER was deleted in order to destroy V. */
+extern char *tombstone_of_voter (const struct inventory_volume *v, int number);
+/* The numbers of the voters among SEATS that have left such a tombstone. */
+extern uint64_t tombstone_votes (const struct inventory *all, const char *uuid, uint64_t seats);
+
+/* The name of the volume UUID if it is destroyed; else NULL.  Also NULL if the copy of its log OWN,
+ * which may be NULL, has changes that the volume had not.
+ */
+extern char *tombstone_destroyed (const struct inventory *all, const char *uuid,
+                                  const struct log_description *own);
+
+/* The note that the volume UUID was rescued as NAME; and that name from a NOTE, which may be NULL.
+ */
+extern char *rescue_note (const char *uuid, const char *name);
+extern char *rescue_name (const char *note, const char *uuid);
+
+#endif /* DMIO_CLUSTER_TOMBSTONE_H */
