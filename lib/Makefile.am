@@ -431,11 +431,13 @@ libdmio_volume_la_SOURCES = \
 	volume/volume.c \
 	volume/volume.h \
 	volume/members/closing.c \
+	volume/members/cluster-start.c \
 	volume/members/cluster.c \
 	volume/members/cluster.h \
 	volume/members/labels.c \
 	volume/members/labels.h \
 	volume/members/legs-change.c \
+	volume/members/legs-grow.c \
 	volume/members/legs-open.c \
 	volume/members/legs-private.h \
 	volume/members/legs-return.c \

@@ -631,6 +631,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   d->remains = REMAINS_NONE;
   d->alias = NULL;
   d->has_changed = bdev == NULL && err == EXDEV;
+  d->is_absent = bdev == NULL && err == ENOENT;
   if (bdev != NULL && all->read_only)
     bdev = overlay_open (bdev, d->spec->is_log ? UINT64_MAX : MAX_CORRECTED_BYTES);
   if (bdev == NULL) {

@@ -40,6 +40,7 @@ struct device {
   bool behind_leg;             /* a leg has the first sector of the same device */
   enum device_remains remains; /* device_end has found these, and has returned ENOENT */
   bool has_changed;            /* it could not be opened, since the gate found something else */
+  bool is_absent;              /* or since there is no such file or export */
   struct block_device *alias; /* if it could not be opened because this device is the same export */
 
   unsigned int windows; /* atomic, for sum-store.c: its checksums are open */

@@ -257,7 +257,7 @@ write_gate_create (const char *path, uint64_t size, const struct stat *like)
 
 /* A change that hangs is abandoned, so this may outlive its caller. */
 struct change {
-  enum { RESIZE, REMOVE, LINK } what;
+  enum { RESIZE, ENLARGE, ALLOCATE, REMOVE, LINK } what;
   char path[PATH_MAX], target[PATH_MAX];
   struct stat seen;
   uint64_t size;
@@ -282,13 +282,34 @@ make_link (const struct change *c)
   return err;
 }
 
+static int
+enlarge (const struct change *c)
+{
+  const int fd = open (c->path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+  const off_t size = (off_t)c->size;
+  struct stat now;
+  int err = 0;
+
+  if (fd == -1)
+    return errno;
+  if (fstat (fd, &now) == -1 || now.st_dev != c->seen.st_dev || now.st_ino != c->seen.st_ino)
+    err = EXDEV;
+  else if ((now.st_size < size && ftruncate (fd, size) == -1) ||
+           (c->what == ALLOCATE && fallocate (fd, 0, 0, size) == -1) || fsync (fd) == -1)
+    err = errno;
+  close (fd);
+  return err;
+}
+
 static void
 do_change (void *change)
 {
   struct change *c = change;
   struct stat now;
 
-  if ((c->what == RESIZE ? stat (c->path, &now) : lstat (c->path, &now)) == -1)
+  if (c->what == ENLARGE || c->what == ALLOCATE)
+    c->error = enlarge (c);
+  else if ((c->what == RESIZE ? stat (c->path, &now) : lstat (c->path, &now)) == -1)
     c->error = errno == ENOENT && c->what == LINK ? make_link (c) : errno;
   else if (now.st_dev != c->seen.st_dev || now.st_ino != c->seen.st_ino)
     c->error = EXDEV;
@@ -315,6 +336,13 @@ int
 write_gate_resize (const char *path, const struct stat *seen, uint64_t size)
 {
   return change (&(struct change){ RESIZE, .seen = *seen, .size = size }, path, "");
+}
+
+int
+write_gate_enlarge (const char *path, const struct stat *seen, uint64_t size, bool allocate)
+{
+  return change (&(struct change){ allocate ? ALLOCATE : ENLARGE, .seen = *seen, .size = size },
+                 path, "");
 }
 
 int

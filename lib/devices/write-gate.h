@@ -72,6 +72,11 @@ extern int write_gate_create (const char *path, uint64_t size, const struct stat
  * still happen later.
  */
 extern int write_gate_resize (const char *path, const struct stat *seen, uint64_t size);
+/* Give the file at least SIZE bytes, durably; with ALLOCATE, also the room for them.  It follows a
+ * symbolic link, too.
+ */
+extern int write_gate_enlarge (const char *path, const struct stat *seen, uint64_t size,
+                               bool allocate);
 extern int write_gate_remove (const char *path, const struct stat *seen);
 /* Rename FROM to TO, durably.  SEEN describes TO; NULL means that TO is a sidecar of ours, or is
  * absent.

@@ -13,6 +13,7 @@
 
 #include "assemble/scan.h"
 #include "block-device/file/timeout/timeout.h"
+#include "volume/members/cluster.h"
 #include "volume/volume-private.h"
 
 /* A log that is still changing is another server's, and then the next steps refuse the start. */
@@ -147,6 +148,8 @@ open_planned (struct application *a, struct volume *v, char **error)
 static bool
 open_all (struct application *a, struct volume *v, char **error)
 {
+  bool has_followed = false;
+
   for (unsigned int renewals = 0;; plan (a, v, false)) {
     if (a->plan->refusal != NULL)
       return refuse (error, "%s", a->plan->refusal);
@@ -156,6 +159,10 @@ open_all (struct application *a, struct volume *v, char **error)
       return false;
     if (ask_exports (a, v))
       continue;
+    if (!has_followed && (has_followed = cluster_follow (v, &a->given, a->seen, error)))
+      continue;
+    if (*error != NULL)
+      return false;
     if (renewals++ == MOST_RENEWALS || !has_changed (a, v))
       return true;
     /* How a copy was opened depends on its leg, so the next plan keeps only the connections. */
@@ -163,6 +170,15 @@ open_all (struct application *a, struct volume *v, char **error)
       d->has_changed = d->has_changed || !d->spec->is_uri;
     inspections_renew (a->seen);
   }
+}
+
+/* A leg that has missed a growth is missing at first, and is enlarged when it returns. */
+static void
+close_short_legs (const struct log_description *log, struct volume *v)
+{
+  FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_LEG)
+    if (d->region.bdev != NULL && legs_is_short (d, log->record, log->volume))
+      device_close (v->devices, d);
 }
 
 bool
@@ -191,8 +207,10 @@ apply_open (struct application *a, struct volume *v, char **error)
     owner_message (&v->owner, "%s", (const char *)a->plan->remarks->pdata[i]);
   if (!ok)
     return false;
-  if (a->plan->log != NULL)
+  if (a->plan->log != NULL) {
     params_inherit (p, a->plan->log->log.record, &v->owner);
+    close_short_legs (&a->plan->log->log, v);
+  }
   v->in_sidecars = a->plan->in_sidecars;
   legs_identify_all (v->legs, a->seen);
   return v->files == NULL || (log_files_suffice (v->files, a->plan, error) &&

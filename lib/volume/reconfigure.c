@@ -546,17 +546,48 @@ volume_leg_rename (struct volume *v, struct volume_change *c, char **error)
 }
 
 /* Disks may have a new size even if the volume cannot grow. */
+static bool
+grow (struct volume *v, sector_t wanted, struct command_context *cmd, char **error)
+{
+  labels_verify (v->labels, true); /* first: the volume grows over the old partition tables */
+
+  const bool ok = legs_grow (v->legs, wanted, log_files_make_room, v->files, cmd, error);
+
+  spares_check (v->spares, cmd);
+  return ok;
+}
+
 bool
 volume_grow (struct volume *v, struct volume_change *c, char **error)
 {
+  return volume_may_change (v, true, error) && volume_end_change (v, grow (v, 0, &c->cmd, error));
+}
+
+bool
+volume_enlarge (struct volume *v, struct volume_change *c, char **error)
+{
+  const sector_t before = dm_mirror_sectors (v->mirror);
+  const uint64_t unit = v->cluster != NULL ? MAX (DM_SUM_BYTES, dm_mirror_block_size (v->mirror)) :
+                                             dm_mirror_block_size (v->mirror);
+  uint64_t size;
+
   if (!volume_may_change (v, true, error))
     return false;
-  labels_verify (v->labels, true); /* first: the volume grows over the old partition tables */
+  if (!g_ascii_string_to_unsigned (c->what, 10, 1, INT64_MAX, &size, NULL))
+    return refuse (error, "size must be a positive number of bytes");
 
-  const bool ok = legs_grow (v->legs, log_files_make_room, v->files, &c->cmd, error);
+  const sector_t wanted = (size + unit - 1) / unit * unit / DM_IO_SECTOR_SIZE;
 
-  spares_check (v->spares, &c->cmd);
-  return volume_end_change (v, ok);
+  if (wanted < before)
+    return refuse (error, "the volume has %" PRIu64 " bytes, and cannot shrink; name a larger size",
+                   before * DM_IO_SECTOR_SIZE);
+  if (wanted > dm_log_largest (v->log))
+    return refuse (error,
+                   "the log has room for a volume of %" PRIu64 " bytes; name a smaller size, or "
+                   "copy the volume with 'dmioctl create --from'",
+                   dm_log_largest (v->log) * DM_IO_SECTOR_SIZE);
+  return volume_end_change (v, cluster_prepare_growth (v->cluster, wanted, error) &&
+                                 grow (v, wanted, &c->cmd, error));
 }
 
 /*----------------------------------------------------------------------

@@ -366,7 +366,8 @@ precheck (struct volume *v, const struct findings *found, char **error)
   const struct dm_log_outlook *o = found->outlook;
 
   return !o->has_leg_servers || (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
-                                 apply_precheck (&found->members, v, error));
+                                 apply_precheck (&found->members, v, error) &&
+                                 cluster_check_rescue (v, o->uuid_string, error));
 }
 
 /* The plan has checked the state file against the newest copy, which may have gone since. */
@@ -463,7 +464,11 @@ admit (void *context, const char *id, const struct io_region *region,
   if (admission->in_use != NULL)
     return;
   admission->copies = volume_open_copies (v, id, &admission->no_copy);
-  if (admission->no_copy == NULL)
+  if (admission->no_copy != NULL)
+    return;
+  if (!legs_catch_up (v->legs, id, &admission->foreign))
+    admission->verdict.kind = DM_MIRROR_FOREIGN;
+  else
     legs_admit (v->legs, id, region, source, admission);
 }
 
@@ -635,7 +640,7 @@ change_files (struct volume *v, const struct findings *found)
   if (dm_sum_is_on (v->sums))
     log_files_report_no_sums (v->files, NULL);
   if (v->params.grow && found->loaded &&
-      !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
+      !legs_grow (v->legs, 0, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
   if (has_larger_disk (v, found->members.plan))
     labels_verify (v->labels, true);

@@ -151,6 +151,7 @@ extern volume_command volume_spare_remove;  /* what */
 extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
 extern volume_command volume_confirm;       /* no arguments: a majority still obeys this server */
 extern volume_command volume_grow;          /* no arguments */
+extern volume_command volume_enlarge;       /* what: the new size in bytes */
 extern volume_command volume_upgrade;       /* no arguments */
 extern volume_command volume_log_add;       /* what, cmd */
 extern volume_command volume_log_remove;    /* what */

@@ -127,6 +127,7 @@ static const struct change_method {
   { "set", "setting", CHANGE_NO_TO, volume_set },
   { "confirm", NULL, CHANGE_NO_TO, volume_confirm },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },
+  { "enlarge", "size", CHANGE_NO_TO, volume_enlarge },
   { "upgrade", NULL, CHANGE_NO_TO, volume_upgrade },
   { "log_add", "copy", CHANGE_NO_TO, volume_log_add },
   { "log_remove", "copy", CHANGE_NO_TO, volume_log_remove },

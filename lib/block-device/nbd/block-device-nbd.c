@@ -169,7 +169,7 @@ take_events (struct nbdev *nbd)
 static bool
 has_to_run (const struct nbdev *nbd)
 {
-  return !nbd->stop || nbd->probing != 0;
+  return !nbd->stop || nbd->probing != 0 || nbd->spread.larger != NULL;
 }
 
 /* Do what is due.  True if it is time to poll, which is then prepared.
@@ -185,6 +185,8 @@ do_round (struct nbdev *nbd)
   if (nbd->broken)
     nbdev_give_up_broken (nbd);
   nbdev_end_commands (nbd);
+  if (nbd->spread.larger != NULL)
+    nbdev_spread_renew (nbd);
   if (nbd->waiting != NULL)
     nbdev_run_waiting (nbd);
   nbdev_keep_time (nbd);
@@ -476,12 +478,35 @@ nbdev_flush_again (struct block_device *bdev)
   pthread_mutex_unlock (&nbd->lock);
 }
 
+/* Only a new connection learns the size of the export.  Called with the lock, which is released meanwhile. */
+static void
+renew_if_larger (struct nbdev *nbd)
+{
+  struct nbdev_connections new;
+
+  if (!nbdev_connect_beside (nbd, &new))
+    return;
+  while (nbd->spread.larger != NULL)
+    pthread_cond_wait (&nbd->has_left, &nbd->lock);
+  if (new.export.size <= nbd->connections.export.size || nbd->stop || start_thread (nbd) != 0) {
+    nbdev_connections_close (&new);
+    return;
+  }
+  nbd->spread.larger = &new;
+  alert_owner (nbd);
+  wake (nbd);
+  while (nbd->spread.larger == &new)
+    pthread_cond_wait (&nbd->has_left, &nbd->lock);
+}
+
 static void
 nbdev_grown (struct block_device *bdev)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
 
   pthread_mutex_lock (&nbd->lock);
+  if (nbd->claim != NULL && nbd->connections.n > 0 && !bdev_is_away (bdev))
+    renew_if_larger (nbd);
   if (nbd->connections.n > 0 && nbd->connections.export.size > bdev_size (bdev)) {
     nbd->export.size = nbd->connections.export.size;
     __atomic_store_n (&bdev->size, nbd->export.size, __ATOMIC_RELAXED);

@@ -107,6 +107,7 @@ struct nbdev_spread {
   bool wants_more;
   struct nbdev_attempt *attempt; /* for more connections; or NULL */
   uint64_t retry_at;
+  struct nbdev_connections *larger; /* see nbdev_spread_renew; or NULL */
 };
 
 /* Of nbd-lend-connection.c. */
@@ -135,7 +136,7 @@ struct nbdev {
   bool beginning;               /* a thread in nbdev_start is beginning them */
 
   pthread_mutex_t lock;         /* owns the rest */
-  pthread_cond_t has_left;      /* leaving was reset */
+  pthread_cond_t has_left;      /* leaving or spread.larger was reset */
   bool has_thread, stop;        /* has_thread: thread is to be joined */
   pthread_t thread;             /* the owner thread; it has ended if is_watched */
   bool is_watched;              /* the watcher does the work of the owner thread */
@@ -332,6 +333,10 @@ extern void nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c
 /* Their parts of nbdev_keep_time and nbdev_next_event. */
 extern void nbdev_spread_keep_time (struct nbdev *nbd, uint64_t now);
 extern uint64_t nbdev_spread_next_event (const struct nbdev *nbd);
+/* By the owner thread.  The connections in spread.larger show a larger export, and take the place of the present ones
+ * as soon as no command is in flight.  Operations wait meanwhile.  Those that are not used are closed.
+ */
+extern void nbdev_spread_renew (struct nbdev *nbd);
 /* Stop making connections, before the others are closed or the owner thread ends. */
 extern void nbdev_spread_cancel (struct nbdev *nbd);
 
@@ -365,6 +370,9 @@ extern int nbdev_connect (struct nbdev *nbd, const struct term_claim *claim, str
 extern bool nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export);
 /* See bdev_space. */
 extern struct bdev_space nbdev_space (struct block_device *bdev);
+
+/* Connect as nbdev_begin_beside does, and wait for that.  With the lock, which is released meanwhile. */
+extern bool nbdev_connect_beside (struct nbdev *nbd, struct nbdev_connections *connections);
 
 /* See bdev_set_mark.  Takes the lock. */
 extern int nbdev_set_mark (struct block_device *bdev, struct replica_mark mark);

@@ -127,8 +127,8 @@ probed_by (const struct nbdev *nbd, const struct bdev_io *io)
 static struct nbdev_command *
 new_command (struct nbdev *nbd, struct bdev_io *io)
 {
-  struct nbdev_command *c = nbdev_list_take_first (&nbd->free);
   int probed = probed_by (nbd, io);
+  struct nbdev_command *c = nbd->spread.larger == NULL || probed >= 0 ? nbdev_list_take_first (&nbd->free) : NULL;
 
   if (c == NULL)
     return NULL;

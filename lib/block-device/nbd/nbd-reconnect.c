@@ -357,7 +357,7 @@ bool
 nbdev_is_settled (const struct nbdev *nbd)
 {
   return !nbd->broken && !nbd->leaving && !is_connecting (nbd) && nbd->disconnect.n == 0 && nbd->attempt == NULL &&
-    nbd->spread.attempt == NULL && !nbd->spread.wants_more;
+    nbd->spread.attempt == NULL && !nbd->spread.wants_more && nbd->spread.larger == NULL;
 }
 
 /*----------------------------------------------------------------------

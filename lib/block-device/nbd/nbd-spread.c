@@ -175,6 +175,31 @@ nbdev_spread_cancel (struct nbdev *nbd)
     nbdev_connections_close (&more);
 }
 
+/* The server keeps its cache, so what was not flushed yet is covered by the next flush. */
+void
+nbdev_spread_renew (struct nbdev *nbd)
+{
+  struct nbdev_connections *larger = nbd->spread.larger, own = nbd->connections;
+
+  own.export.size = larger->export.size;
+
+  const bool fits = own.n > 0 && !nbd->broken && !nbd->stop && may_join (&own, larger);
+
+  nbdev_loan_recall (nbd);
+  if (fits && (nbd->flying.first != NULL || nbd->ended.first != NULL || nbd->held.first != NULL ||
+               nbd->probing != 0))
+    return;
+  if (fits) {
+    nbdev_spread_cancel (nbd);
+    nbdev_connections_close (&nbd->connections);
+    nbd->connections = *larger;
+  }
+  else
+    nbdev_connections_close (larger);
+  nbd->spread.larger = NULL;
+  pthread_cond_broadcast (&nbd->has_left);
+}
+
 static uint64_t
 close_last_at (const struct nbdev *nbd)
 {

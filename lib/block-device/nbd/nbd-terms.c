@@ -99,6 +99,21 @@ await_beside (const struct nbdev *nbd, struct nbdev_attempt *attempt, struct nbd
   return nbdev_attempt_end (attempt, connections, error);
 }
 
+bool
+nbdev_connect_beside (struct nbdev *nbd, struct nbdev_connections *connections)
+{
+  struct nbdev_attempt *attempt = nbdev_begin_beside (nbd, "");
+  g_autofree char *error = NULL;
+  int err;
+
+  pthread_mutex_unlock (&nbd->lock);
+  err = await_beside (nbd, attempt, connections, &error);
+  if (err != 0)
+    g_debug ("%s: no new connection can be made: %s", nbd->common.name, error);
+  pthread_mutex_lock (&nbd->lock);
+  return err == 0;
+}
+
 /* By a connection of its own. */
 int
 nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)

@@ -5,11 +5,16 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "cluster/tombstone.h"
+#include "config/record.h"
+#include "inspect/sidecar.h"
 #include "cluster/placement.h"
 #include "volume/members/cluster.h"
+#include "volume/registry.h"
 #include "volume/volume-private.h"
 
 #define ROUND_NSEC (2 * NSEC_PER_SEC)
@@ -25,6 +30,7 @@ struct cluster {
   pthread_mutex_t asking; /* held during a request to a machine; no lock is taken under it */
   bool stopping;          /* atomic */
   char *last_refusal;     /* the job's: the last reason why a replica could not be made */
+  GHashTable *absent;     /* the job's: the locations of the voters that it has seen away */
 
   /* From cluster_answer_calls on. */
   call_handler *handler;
@@ -85,6 +91,41 @@ is_working (const struct dm_mirror_status *status, const char *location)
   return false;
 }
 
+/* The start has asked only the voters that were there. */
+static void
+ask_about_rescue (struct cluster *c, const char *location)
+{
+  g_autofree char *name = machine_volume_of (location, REPLICA_LOG);
+
+  if (name == NULL || !g_hash_table_remove (c->absent, location))
+    return;
+
+  g_autofree char *note = machine_read_note (location, NOTE_RESCUED, JOB_TIMEOUT);
+  g_autofree char *other = rescue_name (note, dm_log_uuid (c->v->log));
+  if (other != NULL)
+    owner_error (&c->v->owner,
+                 "%s says that this volume was rescued as '%s', which has its own data since; stop "
+                 "one of the two",
+                 location, other);
+}
+
+/* Legs in sync have the size of the volume.  SIZE is from before the STATUS. */
+static void
+end_growth (struct cluster *c, uint64_t size, const struct dm_mirror_status *status)
+{
+  g_autofree char *now = dm_log_record (c->v->log), *sizes = record_get (now, RECORD_SHORT);
+  g_autofree char *why = NULL;
+
+  if (sizes == NULL || status->in_sync < status->num_legs ||
+      size < g_ascii_strtoull (sizes + strcspn (sizes, " "), NULL, 10))
+    return;
+
+  char *record = registry_begin (c->v->registry);
+  record_remove (&record, RECORD_SHORT, sizes);
+  if (!registry_end (c->v->registry, record, &why))
+    owner_debug (&c->v->owner, "%s", why);
+}
+
 /* Acts only while this server has a majority: another may have taken over, and destroyed the volume
  * since.
  */
@@ -97,8 +138,10 @@ renew_job (void *context)
   if (!dm_log_may_read (c->v->log, 0, 0))
     return clock_now () + ROUND_NSEC;
 
+  const uint64_t size = size_of_volume (c);
   struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
   dm_mirror_get_status (c->v->mirror, status);
+  end_growth (c, size, status);
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++)
     if ((leg->state == DM_MIRROR_FAILED || leg->state == DM_MIRROR_MISSING || leg->unreachable) &&
@@ -110,8 +153,12 @@ renew_job (void *context)
 
   g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
   for (char **location = locations; *location != NULL; location++)
-    if (!is_working (status, *location))
-      renew (c, *location, REPLICA_LOG, machine_log_size (size_of_volume (c)));
+    if (is_working (status, *location))
+      ask_about_rescue (c, *location);
+    else {
+      g_hash_table_add (c->absent, g_strdup (*location));
+      renew (c, *location, REPLICA_LOG, machine_log_size (size));
+    }
   dm_mirror_status_clear (status);
   g_free (status);
   return clock_now () + ROUND_NSEC;
@@ -174,6 +221,10 @@ cluster_new (struct volume *v)
   struct cluster *c = g_new (struct cluster, 1);
   *c = (struct cluster){ v, name, .job = job_new (v->scheduler, renew_job, c) };
   pthread_mutex_init (&c->asking, NULL);
+  c->absent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+  FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY)
+    if (d->region.bdev == NULL)
+      g_hash_table_add (c->absent, g_strdup (d->id));
   job_schedule (c->job, clock_now () + ROUND_NSEC);
   return c;
 }
@@ -198,6 +249,7 @@ cluster_free (struct cluster *c)
   pthread_mutex_destroy (&c->asking);
   g_free (c->last_refusal);
   g_free (c->name);
+  g_hash_table_unref (c->absent);
   g_free (c);
 }
 
@@ -254,7 +306,8 @@ cluster_may_take_leg (struct cluster *c, const char *text, char **error)
   if (survey == NULL)
     return refuse (error, "%s", why.text);
 
-  const char *obstacle = placement_obstacle (&(struct inventory_machine){ .survey = survey }, &wish);
+  const char *obstacle =
+    placement_obstacle (&(struct inventory_machine){ .survey = survey }, &wish);
   return obstacle == NULL ||
          refuse (error, "%s: %s; name another machine, or see 'dmioctl machine list'", m.address,
                  obstacle);
@@ -307,4 +360,42 @@ cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct c
     return true;
   }
   return (from == NULL && to == NULL) || log_files_change (c->v->files, from, to, cmd, error);
+}
+
+static bool
+record_growth (struct cluster *c, sector_t wanted, char **error)
+{
+  char *record = registry_begin (c->v->registry);
+  g_autofree char *old = record_get (record, RECORD_SHORT);
+  g_autofree char *sizes = g_strdup_printf (
+    "%" PRIu64 " %" PRIu64, old != NULL ? g_ascii_strtoull (old, NULL, 10) : size_of_volume (c),
+    wanted * DM_IO_SECTOR_SIZE);
+
+  record_remove (&record, RECORD_SHORT, NULL);
+  record_add (&record, RECORD_SHORT, sizes);
+  return registry_end (c->v->registry, record, error);
+}
+
+/* A copy that is away keeps its vote, and gets room for the checksums with the next growth. */
+bool
+cluster_prepare_growth (struct cluster *c, sector_t wanted, char **error)
+{
+  if (c == NULL)
+    return true;
+
+  g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
+  for (char **location = locations; *location != NULL; location++) {
+    g_autofree char *name = machine_volume_of (*location, REPLICA_LOG);
+    AUTO_HELD *d = devices_hold_id (c->v->devices, DEVICE_COPY, *location);
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+    if (name != NULL && d != NULL && !bdev_is_away (d->region.bdev) &&
+        dm_bdev_sectors (d->region.bdev) < sidecar_area_sectors (wanted) &&
+        !machine_enlarge (*location, dm_log_uuid (c->v->log), 0,
+                          machine_log_size (wanted * DM_IO_SECTOR_SIZE), c->v->params.timeout,
+                          &why) &&
+        why.code == MACHINE_REFUSES)
+      return refuse (error, "%s", why.text);
+  }
+  return record_growth (c, wanted, error);
 }

@@ -61,4 +61,25 @@ extern void cluster_abandon (struct cluster *c, const struct cluster_member *mem
 extern bool cluster_pass_vote (struct cluster *c, const char *from, const char *to,
                                struct command_context *cmd, char **error);
 
+/* Before the volume grows to WANTED sectors: record that legs may miss that, and enlarge the copies
+ * of the log that need it.  C may be NULL.
+ */
+extern bool cluster_prepare_growth (struct cluster *c, sector_t wanted, char **error);
+
+/*----------------------------------------------------------------------
+ * cluster-start.c: what the machines say of a volume that is starting
+ */
+
+struct named_members;
+struct inspections;
+
+/* If named voters have been retired, and their machines know where the voters are now (Q8), make
+ * GIVEN name the present members, and return true.  Sets *ERROR if the volume was destroyed.
+ */
+extern bool cluster_follow (struct volume *v, struct named_members *given, struct inspections *seen,
+                            char **error);
+
+/* False if an open voter says that the volume UUID was rescued. */
+extern bool cluster_check_rescue (struct volume *v, const char *uuid, char **error);
+
 #endif /* DMIO_VOLUME_MEMBERS_CLUSTER_H */

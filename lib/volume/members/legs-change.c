@@ -32,24 +32,20 @@ free_closed (struct legs *legs)
     }
 }
 
-static struct legs *
-begin_change (struct legs *legs)
+struct legs *
+legs_begin_change (struct legs *legs)
 {
   pthread_mutex_lock (&legs->change_lock);
   free_closed (legs);
   return legs;
 }
 
-static void
-end_change (struct legs *const *legs)
+void
+legs_end_change (struct legs *const *legs)
 {
   free_closed (*legs);
   pthread_mutex_unlock (&(*legs)->change_lock);
 }
-
-/* Hold change_lock until the end of the scope. */
-#define LOCK_CHANGES(legs)                                                                         \
-  __attribute__ ((cleanup (end_change), unused)) struct legs *const locked = begin_change (legs)
 
 int
 legs_free_slot (struct legs *legs)
@@ -623,95 +619,4 @@ legs_add (struct legs *legs, const struct legs_addition *a, char **error)
     release (legs, row, slot, was_open, is_new);
   }
   return slot;
-}
-
-/*----------------------------------------------------------------------
- * A larger volume
- */
-
-sector_t
-legs_usable_sectors (const struct device *leg)
-{
-  return write_gate_admitted (leg->region.bdev).identity.kind == IDENTITY_LABEL &&
-             !leg->spec->has_count ?
-           disk_label_volume_sectors (leg->region.count) :
-           leg->region.count;
-}
-
-/* Set SECTORS to the size that the region in each slot has now.  Returns the smallest, or NULL. */
-static const struct device *
-find_sizes (struct legs *legs, sector_t *sectors, char **error)
-{
-  const unsigned long missing = dm_mirror_get_slots (legs->mirror).missing;
-  const struct device *smallest = NULL;
-  struct dm_log_leg leg;
-
-  for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &leg); i++) {
-    struct leg_row *row = missing & 1UL << i ? NULL : row_of (legs, i);
-
-    if (row == NULL || row->dev.region.bdev == NULL || bdev_is_released (row->dev.region.bdev)) {
-      refuse (error,
-              "region '%s' is not used, so its size is not known; use 'dmioctl add' or 'dmioctl "
-              "remove' first",
-              dm_mirror_leg_id (legs->mirror, i));
-      return NULL;
-    }
-    if (!device_resize (legs->devices, &row->dev, error))
-      return NULL;
-    sectors[i] = row->dev.region.count;
-    if (smallest == NULL || legs_usable_sectors (&row->dev) < legs_usable_sectors (smallest))
-      smallest = &row->dev;
-  }
-  return smallest;
-}
-
-/* The sizes of the legs are recorded even if the volume does not grow, since the next start
- * compares them.
- */
-bool
-legs_grow (struct legs *legs, legs_make_room *make_room, void *context, struct command_context *cmd,
-           char **error)
-{
-  LOCK_CHANGES (legs);
-  const sector_t unit = dm_mirror_block_size (legs->mirror) / DM_IO_SECTOR_SIZE;
-  const sector_t before = dm_mirror_sectors (legs->mirror);
-  sector_t sectors[DM_IO_MAX_REGIONS] = { 0 }, volume;
-  const struct device *smallest = find_sizes (legs, sectors, error);
-  g_autofree char *limit = NULL;
-  int r;
-
-  if (smallest == NULL)
-    return false;
-  volume = MAX (legs_usable_sectors (smallest) / unit * unit, before);
-  if (volume > before)
-    volume = make_room (context, volume, cmd, &limit);
-  closing_suspend (legs->closing);
-  r = dm_mirror_grow (legs->mirror, volume, sectors);
-  closing_resume (legs->closing);
-  if (r < 0)
-    return refuse (error, "the volume cannot grow: %s: %s",
-                   r == -EIO ? "the log cannot be written" :
-                               "its log or checksums cannot be made larger",
-                   g_strerror (-r));
-  if (volume == before && limit != NULL)
-    return refuse (error, "the volume cannot grow: %s", limit);
-  if (limit != NULL)
-    remark (legs->owner, cmd, G_LOG_LEVEL_CRITICAL, "the volume stays smaller than its regions: %s",
-            limit);
-  if (volume == before &&
-      (bdev_is_away (smallest->region.bdev) || bdev_is_given_up (smallest->region.bdev)))
-    return refuse (error,
-                   "the volume cannot grow: region '%s' cannot be reached, so its size is not "
-                   "known; try again after 'dmioctl wait'",
-                   smallest->spec->text);
-  return volume != before ||
-         refuse (error,
-                 "the volume cannot grow: region '%s' has %" PRIu64 " bytes; make it and all "
-                 "others larger first%s",
-                 smallest->spec->text, smallest->region.count * DM_IO_SECTOR_SIZE,
-                 smallest->spec->is_uri ?
-                   ", and then restart their servers one by one, or start this one again with "
-                   "grow=yes, as an NBD server tells its new size only to new connections" :
-                 smallest->spec->has_count ? ", and start the server with a larger count= for it" :
-                                             "");
 }

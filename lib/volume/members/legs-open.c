@@ -195,16 +195,6 @@ legs_id_nowhere (const char *id, unsigned int number)
  */
 
 bool
-legs_open_row (struct legs *legs, struct leg_row *row, const struct block_device *instead,
-               char **error)
-{
-  if (row->dev.region.bdev != NULL)
-    return true;
-  device_begin (legs->devices, &row->dev, 0);
-  return device_end (legs->devices, &row->dev, 0, instead, error) == 0;
-}
-
-bool
 legs_claim_row (struct legs *legs, struct leg_row *row, bool overwrite, char **error)
 {
   if (claim_device (legs->claim, row->dev.spec, row->dev.region.bdev, row->named, overwrite, error))

@@ -61,6 +61,13 @@ struct legs {
 
 #define FOR_EACH(row, legs) FOR_EACH_DEVICE (struct leg_row, row, (legs)->devices, DEVICE_LEG)
 
+/* Hold change_lock until the end of the scope. */
+#define LOCK_CHANGES(legs)                                                                         \
+  __attribute__ ((cleanup (legs_end_change), unused)) struct legs *const locked =                  \
+    legs_begin_change (legs)
+extern struct legs *legs_begin_change (struct legs *legs);
+extern void legs_end_change (struct legs *const *legs);
+
 /* The row with this id; and the row whose SPEC or id is NAME.  A row stays valid while either lock
  * is held.
  */

@@ -186,8 +186,19 @@ typedef sector_t legs_make_room (void *context, sector_t wanted, struct command_
  */
 extern sector_t legs_usable_sectors (const struct device *leg);
 
-/* Make the volume as large as its smallest leg is now.  CMD may be NULL. */
-extern bool legs_grow (struct legs *legs, legs_make_room *make_room, void *context,
+/* In the record, while legs on machines may have missed a growth: "LEAST WANTED", in bytes. */
+#define RECORD_SHORT "short"
+
+/* True if the open leg D is such a leg, going by the RECORD of a log for a VOLUME of that size. */
+extern bool legs_is_short (const struct device *d, const char *record, sector_t volume);
+/* If the leg with this ID is such a leg, have its machine enlarge it.  It must be open. */
+extern bool legs_catch_up (struct legs *legs, const char *id, char **error);
+
+/* Make the volume as large as its smallest leg is now.  Or, unless WANTED is 0, give it so many
+ * sectors, and first enlarge the legs that are files or on machines.  With a majority log, machines
+ * may then be away.  CMD may be NULL.
+ */
+extern bool legs_grow (struct legs *legs, sector_t wanted, legs_make_room *make_room, void *context,
                        struct command_context *cmd, char **error);
 
 #endif /* DMIO_VOLUME_MEMBERS_LEGS_H */

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
 #include "block-device/file/timeout/timeout.h"
+#include "cluster/tombstone.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
@@ -360,6 +361,22 @@ remove_files (struct log_files *f, struct copy *c, bool may_erase)
     remove_path (f, path, &c->dev.region.bdev->file->st);
 }
 
+/* A host that knows only retired voters finds the present ones by this note (Q8). */
+static void
+leave_forwarding_note (struct log_files *f, const struct copy *c)
+{
+  g_autofree char *name = machine_volume_of (c->dev.id, REPLICA_LOG), *why = NULL;
+
+  if (name == NULL || !IS_OPEN (c) || bdev_is_away (c->dev.region.bdev))
+    return;
+
+  g_auto (GStrv) voters = dm_log_voter_places (f->log);
+  g_autofree char *note = tombstone_of_retired (dm_log_uuid (f->log), (const char *const *)voters);
+
+  if (!machine_note (c->dev.id, NOTE_VOTERS, note, f->params->timeout, &why))
+    owner_message (f->owner, "%s; other hosts need 'dmioctl import' to find the new machines", why);
+}
+
 /* See struct removal for SUCCESSOR and LEG_GOES.  The last copy is refused by the log, with a
  * better message than the check of the checksums would give.
  */
@@ -391,6 +408,7 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, 
     owner_message (f->owner,
                    "log copy '%s': has changes that this mirror has not, and is left as it is",
                    c->dev.spec->text);
+  leave_forwarding_note (f, c);
   remove_files (f, c, may_erase || occupant == OCCUPANT_NONE);
   copies_drop (f, c);
   return true;

@@ -1,0 +1,118 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "cluster/tombstone.h"
+#include "volume/members/cluster.h"
+#include "volume/volume-private.h"
+
+/* The machines whose copies of the log are gone or erased, unless a majority of the copies is well.
+ */
+static char **
+find_retired (struct volume *v, struct inspections *seen)
+{
+  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
+  unsigned int well = 0, voters = 0;
+
+  FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY) {
+    g_autofree char *address = machine_address_of (d->id, REPLICA_LOG);
+    const struct membership *log = address != NULL ? inspect (seen, d->spec)->log : NULL;
+
+    if (log != NULL && strcmp (log->log.uuid, v->params.volume) == 0) {
+      well++;
+      voters = MAX (voters, log->log.voters);
+    }
+    else if (address != NULL && (d->region.bdev != NULL || d->is_absent))
+      g_strv_builder_add (addresses, address);
+  }
+  return well > voters / 2 ? NULL : g_strv_builder_end (addresses);
+}
+
+static bool
+has_other_voter (const struct inventory_volume *found, const GPtrArray *named)
+{
+  for (unsigned int i = 0; i < found->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (found->voters, struct inventory_member, i);
+    bool is_named = false;
+
+    for (unsigned int k = 0; k < named->len && m->spec != NULL; k++) {
+      g_autofree char *text = spec_absolute_text (named->pdata[k]);
+
+      is_named |= strcmp (text, m->spec) == 0;
+    }
+    if (m->is_found && m->spec != NULL && !is_named)
+      return true;
+  }
+  return false;
+}
+
+static void
+name_members (GPtrArray *specs, const GArray *members)
+{
+  g_ptr_array_set_size (specs, 0);
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+    struct spec *spec =
+      m->spec != NULL ? (m->slot < 0 ? spec_parse_log : spec_parse_region) (m->spec, NULL) : NULL;
+
+    if (spec != NULL)
+      g_ptr_array_add (specs, spec);
+  }
+}
+
+bool
+cluster_follow (struct volume *v, struct named_members *given, struct inspections *seen,
+                char **error)
+{
+  const struct params *p = &v->params;
+
+  if (p->log_quorum != LOG_QUORUM_MAJORITY || p->volume == NULL || p->init != INIT_NOT_SAID)
+    return false;
+
+  g_auto (GStrv) addresses = find_retired (v, seen);
+  if (addresses == NULL || *addresses == NULL)
+    return false;
+
+  g_autoptr (Inventory) all =
+    inventory_seek ((const char *const *)addresses, p->volume, p->timeout);
+  const struct inventory_volume *found = inventory_volume (all, p->volume);
+  g_autofree char *destroyed = tombstone_destroyed (all, p->volume, NULL);
+
+  if (destroyed != NULL)
+    return refuse (error, "the volume was destroyed; 'dmioctl destroy %s' forgets it on this host",
+                   destroyed);
+  if (found == NULL || !has_other_voter (found, given->logs))
+    return false;
+  owner_message (&v->owner, "the volume has left the machines that are named; it is started where "
+                            "they say that it is now");
+  name_members (given->logs, found->voters);
+  name_members (given->regions, found->legs);
+  return true;
+}
+
+bool
+cluster_check_rescue (struct volume *v, const char *uuid, char **error)
+{
+  if (v->params.readonly && !v->owner.is_dry_run)
+    return true;
+  FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY) {
+    g_autofree char *name = d->region.bdev != NULL && d->region.bdev->leg_server != NULL ?
+                              machine_volume_of (d->id, REPLICA_LOG) :
+                              NULL;
+    g_autofree char *note =
+      name != NULL ? machine_read_note (d->id, NOTE_RESCUED, v->params.timeout) : NULL;
+    g_autofree char *other = rescue_name (note, uuid);
+
+    if (other != NULL)
+      return refuse (error,
+                     "the volume was rescued as '%s' while most of its machines were away, says "
+                     "%s; use that one, or serve both with 'dmioctl start %s --ignore-rescue'",
+                     other, d->id, name);
+  }
+  return true;
+}
