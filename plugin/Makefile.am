@@ -158,12 +158,18 @@ dmioctl_SOURCES = \
 	tool/backup/show.c \
 	tool/backup/source.c \
 	tool/backup/spool.c \
+	tool/create/choose.c \
+	tool/create/choose.h \
 	tool/create/create.c \
 	tool/create/create.h \
 	tool/create/machines.c \
 	tool/create/machines.h \
 	tool/create/new-file.c \
 	tool/create/new-file.h \
+	tool/create/rescue.c \
+	tool/create/rescue.h \
+	tool/machines/delete.c \
+	tool/machines/delete.h \
 	tool/machines/call.c \
 	tool/machines/call.h \
 	tool/machines/drain.c \
@@ -175,6 +181,8 @@ dmioctl_SOURCES = \
 	tool/machines/check.c \
 	tool/machines/follow.c \
 	tool/machines/follow.h \
+	tool/machines/grow.c \
+	tool/machines/grow.h \
 	tool/machines/import.c \
 	tool/machines/import.h \
 	tool/machines/known.c \
@@ -190,6 +198,8 @@ dmioctl_SOURCES = \
 	tool/service/boot-mounts.h \
 	tool/service/daemon.c \
 	tool/service/daemon.h \
+	tool/service/delete-files.c \
+	tool/service/delete-files.h \
 	tool/service/dry-run.c \
 	tool/service/mirrors.c \
 	tool/service/register.c \

@@ -173,6 +173,9 @@ plugin_tests = \
 	names/test-cluster.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-addresses.sh \
+	names/test-grow-machines.sh \
+	names/test-leftovers.sh \
+	names/test-room.sh \
 	names/test-machine-check.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
@@ -378,6 +381,8 @@ long_tests += \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
+	names/test-grow-machines.sh \
+	names/test-leftovers.sh \
 	names/test-cluster-many.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \

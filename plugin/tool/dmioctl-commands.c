@@ -20,6 +20,7 @@
 #include "tool/confirm.h"
 #include "tool/disks/member.h"
 #include "tool/create/new-file.h"
+#include "tool/machines/grow.h"
 #include "tool/status/status-private.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
@@ -212,9 +213,9 @@ command_rename (char **arguments)
 void
 command_grow (char **unused)
 {
-  g_autoptr (GIOStream) stream = connect_to_server (0);
-  g_autoptr (GVariant) status = change (stream, NULL, NULL, NULL, NULL);
-  const bool has_device = attach_follow_size (socket_path, status);
+  g_autoptr (GIOStream) stream = options.size == NULL ? connect_to_server (0) : NULL;
+  g_autoptr (GVariant) status = stream != NULL ? change (stream, NULL, NULL, NULL, NULL) : grow_to_size ();
+  const bool has_device = socket_path != NULL && attach_follow_size (socket_path, status);
   g_autofree char *volume = text_volume (status);
 
   if (options.as_json)

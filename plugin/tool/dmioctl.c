@@ -110,6 +110,10 @@ static void command_help (char **arguments);
 static const GOptionEntry create_options[] = {
   { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
+  { "copies", 0, 0, G_OPTION_ARG_STRING, &options.copies,
+    "Choose so many of the known machines for its legs", "N" },
+  { "thick", 0, 0, G_OPTION_ARG_NONE, &options.thick,
+    "Allocate the room of the legs now", NULL },
   { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
     "Copy this raw image, backup or leg to the volume", "IMAGE" },
   { "salvage", 0, 0, G_OPTION_ARG_NONE, &options.salvage,
@@ -130,6 +134,21 @@ static const GOptionEntry start_options[] = {
     "Also if another host may be serving it; that server ends", NULL },
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what would be done with each leg", NULL },
+  { "ignore-rescue", 0, 0, G_OPTION_ARG_NONE, &options.ignore_rescue,
+    "Also if 'create --from' has made another volume in its place", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry destroy_options[] = {
+  { "data", 0, 0, G_OPTION_ARG_NONE, &options.data,
+    "Also delete its files, or its replicas on machines", NULL },
+  YES_OPTION,
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry grow_options[] = {
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
+    "First give this size to its files, or its legs on machines", "SIZE" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -294,12 +313,12 @@ static const struct command {
   const char *summary;          /* a line of --help */
   const char *help;
 } commands[] = {
-  { "create", "NAME SPEC...", command_create, create_options,
+  { "create", "NAME [SPEC...]", command_create, create_options,
     "make a mirror of files, disks or servers",
     "Make a mirror with a leg on each SPEC: a file, which is made if it is missing; a whole disk;\n"
     "or an NBD export.  All must be empty.  Start it, enable it for the next boot, and print its URI.\n"
     "Or name three or more machines, each by the address of its 'nbdkit dmio-leg dir=', such as nbds://HOST;\n"
-    "one with ,witness after it gets a vote and no data." },
+    "one with ,witness after it gets a vote and no data.  --copies chooses the machines." },
   { "keygen", "[FILE]", command_keygen, NULL,
     "make the key for nbds:// and leg servers",
     "Make a key for TLS.  Without FILE it is put where nbds:// and dmio-leg.service look for it." },
@@ -328,10 +347,10 @@ static const struct command {
   { "detach", "[MIRROR]", command_detach, detach_options,
     "take that device away",
     "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
-  { "destroy", "[MIRROR]", command_destroy, stop_options,
-    "stop a mirror and forget it; the data stays",
-    "Stop a mirror, and remove its configuration.  The legs stay as they are, and 'import' takes them\n"
-    "again.  The mirror has to be named, here or with -m." },
+  { "destroy", "[MIRROR]", command_destroy, destroy_options,
+    "forget a mirror; --data deletes it, too",
+    "Stop a mirror, and remove its configuration.  Without --data the legs stay as they are, and 'import'\n"
+    "takes them again.  The mirror has to be named, here or with -m." },
   { "import", "FILE [NAME]", command_import, import_options,
     "take a mirror that exists, by one of its legs",
     "Make the mirror known to which a file or disk belongs, start it, and enable it for the next boot.\n"
@@ -354,6 +373,10 @@ static const struct command {
     "their versions, room and replicas",
     "Print a line for each machine that this host or one of its volumes knows.  PROMISED is what\n"
     "writes to its replicas can still take." },
+  { "machine prune", "[MACHINE]", command_machine_prune, stop_options,
+    "delete replicas that no volume needs",
+    "Delete the replicas that have left their volumes, or whose volumes are destroyed; on all known\n"
+    "machines, or on this one.  Backups, halves of a split brain and unknown replicas stay." },
   { "machine check", "MACHINE", command_machine_check, machine_check_options,
     "whether it can be switched off now",
     "Exit with 0 if every volume, served or stopped, can do without this machine now.  Otherwise say\n"
@@ -429,10 +452,10 @@ static const struct command {
     "give a leg a name",
     "Give a leg a name, by which commands know it.  At the start ,name=NAME after a region\n"
     "does the same." },
-  { "grow", "[MIRROR]", command_grow, NULL,
-    "make the volume as large as the legs are now",
-    "Make the volume as large as the smallest leg is now.  Its device grows with it; NBD clients\n"
-    "see the new size when they connect again." },
+  { "grow", "[MIRROR]", command_grow, grow_options,
+    "make the volume larger",
+    "Give the volume --size, or else the size that its smallest leg has now.  Its device grows with it;\n"
+    "NBD clients see the new size when they connect again." },
   { "upgrade", "[MIRROR]", command_upgrade, upgrade_options,
     "give an older volume the new features",
     "Give the volume of a running mirror the features that it lacks, and say what they bring.  There is\n"
@@ -642,7 +665,7 @@ parse_arguments (const struct command *command, int argc, char **argv)
 
   for (i = 0; i < most; i++)
     least += words[i][0] != '[';
-  if (g_str_has_suffix (command->arguments, "..."))
+  if (strstr (command->arguments, "...") != NULL)
     most = G_MAXINT;
   if (most != 1 || least != 1 || argc != 2 || is_help (argv[1])) {
     parse_options (command, &argc, &argv);

@@ -21,6 +21,8 @@ struct dmioctl_options {
   gint64 since;   /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
+  char *copies;
+  gboolean thick, data, ignore_rescue;
   char *method;    /* the command as the server calls it: "log_add" for 'log add' */
   int exit_status; /* for a command that returns */
 };

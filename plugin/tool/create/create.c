@@ -7,23 +7,28 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/value.h"
+#include "cluster/machine.h"
 #include "config/account.h"
 #include "config/tag.h"
 #include "create/create.h"
 #include "dm-sum/dm-sum.h"
+#include "devices/write-gate.h"
+#include "tool/create/choose.h"
 #include "tool/create/create.h"
 #include "tool/create/machines.h"
 #include "tool/create/new-file.h"
+#include "tool/create/rescue.h"
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/task.h"
 
-static uint64_t
-parse_size (void)
+uint64_t
+create_parse_size (void)
 {
   uint64_t size = 0;
   const char *why = options.size != NULL ? value_parse_size (options.size, &size) : NULL;
@@ -112,8 +117,13 @@ add_machines (struct creation *c, char **arguments)
 {
   const uint64_t blocks = (MAX (c->wanted, c->image.size) + DM_SUM_BYTES - 1) / DM_SUM_BYTES;
   g_auto (Registration) exports = registration_new ();
+  g_auto (GStrv) chosen =
+    options.copies != NULL ? choose_machines (c->name, blocks * DM_SUM_BYTES) : NULL;
 
-  c->is_shared = machines_create (c->name, arguments, blocks * DM_SUM_BYTES, &exports);
+  c->is_shared =
+    machines_create (c->name, chosen != NULL ? chosen : arguments, blocks * DM_SUM_BYTES, &exports);
+  if (chosen != NULL && !c->is_shared)
+    die ("the machines that were chosen do not answer any more; try again");
   for (unsigned int i = 0; i < exports.legs->len; i++)
     add_location (c, exports.legs->pdata[i], false);
   for (unsigned int i = 0; i < exports.logs->len; i++)
@@ -140,6 +150,36 @@ new_creation (const struct mirror *mirror, const struct registration *r)
   };
 }
 
+/* Before the log records their times. */
+static void
+allocate_files (const struct creation *c)
+{
+  for (unsigned int i = 0; i < c->num_legs; i++) {
+    const struct location *l = c->locations->pdata[i];
+    const char *path = l->dev.spec->absolute;
+    struct stat st;
+
+    if (l->type != WHOLE_FILE)
+      continue;
+
+    const int err = stat (path, &st) == 0 ? write_gate_enlarge (path, &st, c->size, true) : errno;
+    if (err != 0)
+      die ("%s: cannot be allocated: %s; make room, or leave out --thick", path, g_strerror (err));
+  }
+}
+
+static void
+allocate_replicas (const struct registration *r)
+{
+  for (unsigned int i = 0; i < r->legs->len; i++) {
+    g_autofree char *why = NULL;
+
+    if (!machine_allocate (r->legs->pdata[i], r->uuid, &why))
+      die ("%s; make room, or leave out --thick", why);
+    die_if_interrupted ();
+  }
+}
+
 static void
 make_and_start (const struct mirror *mirror, struct creation *c, struct registration *r)
 {
@@ -148,6 +188,8 @@ make_and_start (const struct mirror *mirror, struct creation *c, struct registra
   if (r->uuid == NULL)
     register_remove_state (mirror);
   must (r->uuid != NULL);
+  if (options.thick && c->is_shared)
+    allocate_replicas (r);
   r->is_new = true;
   r->is_shared = c->is_shared;
   source_image_close (&c->image);
@@ -172,7 +214,10 @@ undo_locations (void *creation)
 void
 command_create (char **arguments)
 {
-  const uint64_t wanted = parse_size ();
+  if ((options.copies != NULL) == (arguments[1] != NULL))
+    die ("create: use it with NAME SPEC..., or with NAME --copies N; see 'dmioctl help create'");
+
+  const uint64_t wanted = create_parse_size ();
   g_autoptr (Mirror) mirror = register_reserve (arguments[0]);
   g_auto (Registration) r = registration_new ();
   struct creation c = new_creation (mirror, &r);
@@ -190,6 +235,10 @@ command_create (char **arguments)
     add_locations (&c, mirror, arguments + 1);
   tool_task_add_undo (undo_locations, &c);
   must (creation_prepare (&c));
+  if (options.thick)
+    allocate_files (&c);
+  if (options.from != NULL)
+    rescue_announce (options.from, mirror->name);
   make_and_start (mirror, &c, &r);
   if (c.num_legs == 1)
     note ("one leg protects nothing yet; 'dmioctl -m %s add SPEC' adds another", mirror->name);

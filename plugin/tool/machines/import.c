@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/tombstone.h"
 #include "config/record.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
@@ -34,8 +35,12 @@ volume_of (const struct inventory *all, const struct machine *m, const struct su
 {
   const struct inventory_volume *v =
     r->description != NULL ? inventory_volume (all, r->description->uuid) : NULL;
+  g_autofree char *destroyed =
+    survey_uuid (r) != NULL ? tombstone_destroyed (all, survey_uuid (r), r->description) : NULL;
 
-  if (is_backup (r)) {
+  if (destroyed != NULL)
+    note ("'%s' was destroyed, so it is left out; 'dmioctl machine prune' deletes it", r->name);
+  else if (is_backup (r)) {
     g_autofree char *spec = machine_spec (m, r->name, REPLICA_LEG);
 
     note ("%s is a backup, so it is left out; 'dmioctl import %s' makes a mirror of it", r->name,
@@ -60,6 +65,18 @@ volume_of (const struct inventory *all, const struct machine *m, const struct su
   else
     return v;
   return NULL;
+}
+
+/* The volume that has retired R, if the note on R has led to it (Q8); else NULL. */
+static const struct inventory_volume *
+moved_from (const struct inventory *all, const struct survey_replica *r)
+{
+  const struct inventory_volume *v = r->description == NULL && survey_uuid (r) != NULL &&
+                                         g_hash_table_contains (r->notes, NOTE_VOTERS) ?
+                                       inventory_volume (all, survey_uuid (r)) :
+                                       NULL;
+
+  return v != NULL && strcmp (v->name, r->name) == 0 ? v : NULL;
 }
 
 static const char *
@@ -116,7 +133,8 @@ import_replicas (const struct inventory *all, const struct machine *m, const cha
         !(is_backup (r) && strcmp (r->name, backup) == 0))
       continue;
 
-    const struct inventory_volume *v = volume_of (all, m, r);
+    const struct inventory_volume *v =
+      (name != NULL ? moved_from (all, r) : NULL) ?: volume_of (all, m, r);
     const char *outcome = v != NULL ? import_volume (all, v) : NULL;
     if (outcome == NULL)
       continue;
@@ -132,7 +150,8 @@ machines_import (const char *text, const char *name)
 {
   AUTO_MACHINE m;
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, SHARED_TIMEOUT, &why) : NULL;
+  g_auto (GStrv) exports =
+    machine_parse (&m, text) ? machine_list (&m, SHARED_TIMEOUT, &why) : NULL;
   g_autoptr (JsonArray) list = json_array_new ();
   g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
 

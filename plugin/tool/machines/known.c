@@ -168,6 +168,30 @@ known_addresses (void)
   return known_addresses_of (list, mirrors);
 }
 
+const struct inventory_volume *
+known_volume (const struct inventory *all, const struct mirror *mirror)
+{
+  const struct inventory_volume *found = NULL;
+
+  if (g_file_test (mirror->config, G_FILE_TEST_EXISTS)) {
+    g_auto (GStrv) uuids = config_file_values (mirror->config, "volume");
+
+    return *uuids != NULL ? inventory_volume (all, *uuids) : NULL;
+  }
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (strcmp (v->name, mirror->name) != 0)
+      continue;
+    if (found != NULL)
+      die ("the machines have several volumes '%s'; first take the one that is meant with 'dmioctl "
+           "import ADDRESS %s'",
+           v->name, v->name);
+    found = v;
+  }
+  return found;
+}
+
 unsigned int
 known_timeout (void)
 {

@@ -18,10 +18,12 @@
 #include "tool/attach/supervisor.h"
 #include "tool/backup/backup.h"
 #include "tool/machines/import.h"
+#include "tool/create/rescue.h"
 #include "tool/die.h"
 #include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/delete.h"
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/rpc-client.h"
@@ -87,6 +89,8 @@ command_start (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
 
+  if (options.ignore_rescue && !options.dry_run)
+    rescue_withdraw (mirror);
   (options.dry_run ? plan_start : start) (mirror);
 }
 
@@ -121,6 +125,14 @@ command_destroy (char **arguments)
 
   if (arguments[0] == NULL && mirror_option == NULL)
     die ("destroy: say which mirror is to be forgotten, also if there is only one");
+  if (options.data) {
+    mirror = arguments[0] != NULL && mirror_option != NULL ?
+               mirror_choose (arguments[0]) :
+               mirror_new (arguments[0] != NULL ? arguments[0] : mirror_option);
+    mirror_lock (mirror);
+    delete_volume (mirror);
+    return;
+  }
   mirror = choose_and_lock (arguments[0]);
   const bool is_shared = mirror_is_shared (mirror);
   attach_refuse_if_in_use (mirror);

@@ -1,0 +1,393 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* 'dmioctl destroy --data' and 'machine prune' (Q13).  The first deletes the votes of a volume (see
+ * tombstone.h), and so turns its replicas into leftovers.  Both then delete leftovers.
+ */
+
+#include <config.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/leftovers.h"
+#include "cluster/tombstone.h"
+#include "config/config-file.h"
+#include "tool/attach/attach.h"
+#include "tool/confirm.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/delete.h"
+#include "tool/machines/known.h"
+#include "tool/options.h"
+#include "tool/rpc-client.h"
+#include "tool/service/delete-files.h"
+#include "tool/service/register.h"
+#include "tool/service/service.h"
+#include "tool/status/clients.h"
+#include "tool/task.h"
+#include "tool/tool-private.h"
+
+#define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
+#define PLACE(array, i) g_array_index (array, struct inventory_place, i)
+
+static void
+insist_on_yes (const char *warning)
+{
+  if (!options.yes && !confirm (warning, "Delete?"))
+    die ("%s; say --yes to go ahead", warning);
+}
+
+/* False after a message. */
+static bool
+delete_export (struct inventory_place at, bool is_log, const char *tombstone)
+{
+  const struct survey_export *e = is_log ? &at.replica->log : &at.replica->leg;
+  const struct machine m = { at.machine->address, .options = (char *)"" };
+  g_autofree char *spec = machine_spec (&m, at.replica->name, is_log ? REPLICA_LOG : REPLICA_LEG);
+  g_autofree char *why = NULL;
+
+  if (e->size == 0 || machine_delete (spec, &e->report, tombstone, 0, &why))
+    return true;
+  note ("%s", why);
+  options.exit_status = EXIT_FAILURE;
+  return false;
+}
+
+/* Its log goes last, as that shows what it is.  A retired one goes on saying where the voters are.
+ */
+static bool
+delete_leftover (const struct inventory *all, struct inventory_place at)
+{
+  const struct inventory_volume *v = inventory_volume (all, survey_uuid (at.replica));
+  const char *places[DM_IO_MAX_REGIONS + 1] = { NULL }, **next = places;
+
+  for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
+    next += (*next = MEMBER (v->voters, i)->spec) != NULL;
+
+  g_autofree char *tombstone = leftover_kind (all, at) == LEFTOVER_RETIRED && v != NULL ?
+                                 tombstone_of_retired (v->uuid, places) :
+                                 g_strdup ("");
+  return delete_export (at, false, "") && delete_export (at, true, tombstone);
+}
+
+/*----------------------------------------------------------------------
+ * machine prune
+ */
+
+/* OLD was a leftover before the logs in ALL were read, and nobody has used it since.  So it has not
+ * become a member between the surveys of two machines.
+ */
+static struct inventory_place
+find_unchanged (const struct inventory *all, struct inventory_place old)
+{
+  const struct inventory_machine *m = inventory_machine (all, old.machine->address);
+  const struct survey_replica *r =
+    m->survey != NULL ? survey_find (m->survey, old.replica->name) : NULL;
+
+  if (r != NULL && replica_equal (&r->leg.report.replica, &old.replica->leg.report.replica) &&
+      replica_equal (&r->log.report.replica, &old.replica->log.report.replica) &&
+      leftover_kind (all, (struct inventory_place){ m, r }) != LEFTOVER_NONE)
+    return (struct inventory_place){ m, r };
+  return (struct inventory_place){ NULL, NULL };
+}
+
+static void
+report_deleted (const struct inventory *all, struct inventory_place at, JsonArray *list)
+{
+  const char *kind = leftover_kind_name (leftover_kind (all, at));
+  JsonObject *object = json_object_new ();
+
+  value_put_name (object, "name", at.replica->name);
+  value_put_name (object, "machine", at.machine->address);
+  value_put_name (object, "kind", kind);
+  json_array_add_object_element (list, object);
+  if (!options.as_json)
+    printf ("%s replica %s on %s is deleted\n", kind, at.replica->name, at.machine->address);
+}
+
+static void
+confirm_prune (const struct inventory *all, const GArray *leftovers)
+{
+  g_autofree char *warning = g_strdup_printf ("%u %s would be deleted for good", leftovers->len,
+                                              leftovers->len == 1 ? "replica" : "replicas");
+
+  for (unsigned int i = 0; i < leftovers->len && !options.yes; i++) {
+    const struct inventory_place at = PLACE (leftovers, i);
+    g_autofree char *size = text_size (at.replica->leg.used + at.replica->log.used);
+
+    note ("%s on %s: %s, %s", at.replica->name, at.machine->address,
+          leftover_kind_name (leftover_kind (all, at)), size);
+  }
+  insist_on_yes (warning);
+}
+
+void
+command_machine_prune (char **arguments)
+{
+  AUTO_MACHINE named = { .address = NULL };
+  const bool is_address = arguments[0] != NULL && machine_parse (&named, arguments[0]);
+  g_autoptr (Inventory) before = known_inventory (
+    (const char *const[]){ is_address ? named.address : NULL, NULL }, SHARED_TIMEOUT);
+  const struct inventory_machine *only =
+    arguments[0] != NULL ? known_find (before, arguments[0]) : NULL;
+
+  if (arguments[0] != NULL && only == NULL)
+    die ("there is no machine '%s'; 'dmioctl machine list' shows them", arguments[0]);
+  if (only != NULL && only->survey == NULL)
+    die ("%s", only->error.text);
+  for (unsigned int i = 0; i < before->machines->len && only == NULL; i++)
+    if (((const struct inventory_machine *)before->machines->pdata[i])->survey == NULL)
+      note ("%s; it is left out",
+            ((const struct inventory_machine *)before->machines->pdata[i])->error.text);
+
+  g_autoptr (GArray) leftovers = leftovers_find (before, only);
+  g_autoptr (JsonArray) list = json_array_new ();
+  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+  if (leftovers->len > 0)
+    confirm_prune (before, leftovers);
+
+  g_autoptr (Inventory) all =
+    leftovers->len > 0 ? inventory_take_again (before, SHARED_TIMEOUT) : NULL;
+  for (unsigned int i = 0; i < leftovers->len; i++) {
+    const struct inventory_place old = PLACE (leftovers, i), at = find_unchanged (all, old);
+
+    if (at.replica == NULL)
+      note ("%s on %s has changed meanwhile, and stays", old.replica->name, old.machine->address);
+    else if (delete_leftover (all, at))
+      report_deleted (all, at, list);
+  }
+  if (options.as_json)
+    value_print_node (node);
+  else if (leftovers->len == 0)
+    printf ("there are no leftovers\n");
+}
+
+/*----------------------------------------------------------------------
+ * destroy --data
+ */
+
+static bool
+is_known (const struct mirror *mirror)
+{
+  return g_file_test (mirror->config, G_FILE_TEST_EXISTS);
+}
+
+static void
+confirm_and_stop (const struct mirror *mirror)
+{
+  g_autofree char *warning =
+    g_strdup_printf ("all data of '%s' would be deleted for good", mirror->name);
+
+  if (is_known (mirror))
+    attach_refuse_if_in_use (mirror);
+  insist_on_yes (warning);
+  if (!is_known (mirror))
+    return;
+  clients_confirm_cut (mirror);
+  attach_detach (mirror);
+  service_stop (mirror);
+}
+
+/* The UUID of the volume with that name; or of a destroyed one that has leftovers. */
+static char *
+find_uuid (const struct inventory *all, const struct mirror *mirror)
+{
+  g_autoptr (GArray) leftovers = leftovers_find (all, NULL);
+  const struct inventory_volume *v = known_volume (all, mirror);
+  const char *name = mirror->name, *uuid = v != NULL ? v->uuid : NULL;
+
+  for (unsigned int i = 0; i < leftovers->len && uuid == NULL; i++)
+    if (strcmp (PLACE (leftovers, i).replica->name, name) == 0)
+      uuid = survey_uuid (PLACE (leftovers, i).replica);
+  if (uuid == NULL)
+    die ("there is no mirror '%s', here or on the known machines; 'dmioctl list' shows them", name);
+  return g_strdup (uuid);
+}
+
+static bool
+can_delete_vote (const struct inventory_member *voter)
+{
+  return voter->is_found && voter->place.machine->survey->version != NULL &&
+         !voter->place.machine->survey->is_read_only;
+}
+
+/* The volume UUID, if it can be destroyed; NULL if it is already.  With IS_HERE, this host may
+ * still be serving it.
+ */
+static const struct inventory_volume *
+check_volume (const struct inventory *all, const char *name, const char *uuid, bool is_here)
+{
+  g_autofree char *destroyed = tombstone_destroyed (all, uuid, NULL);
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+
+  if (destroyed != NULL)
+    return NULL;
+  if (v != NULL && v->server != NULL &&
+      !(is_here && term_is_of_host (v->server, g_get_host_name ())))
+    die ("host %s is serving '%s'; stop it there first", term_host (v->server), name);
+
+  uint64_t votes = v != NULL ? tombstone_votes (all, uuid, v->log->super.seats) : 0;
+  for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
+    if (can_delete_vote (MEMBER (v->voters, i)))
+      votes |= v->log->super.seats & UINT64_C (1)
+                                       << MEMBER (v->voters, i)->place.replica->description->copy;
+  if (v == NULL || (unsigned int)__builtin_popcountll (votes) <= v->log->voters / 2)
+    die ("no majority of the machines of '%s' can record that it is destroyed; bring them back, "
+         "and upgrade leg servers of 0.4.0 or earlier: see 'dmioctl machine list'",
+         name);
+  return v;
+}
+
+/* Returns the vote as a set, or 0 after a message. */
+static uint64_t
+delete_vote (const struct inventory_volume *v, const struct inventory_member *voter)
+{
+  const int number = voter->place.replica->description->copy;
+  g_autofree char *tombstone = tombstone_of_voter (v, number);
+
+  return delete_export (voter->place, true, tombstone) ? UINT64_C (1) << number : 0;
+}
+
+/* The newest copy goes last, and only to complete a majority, so that a command that is repeated
+ * sees the same voters.
+ */
+static void
+delete_votes (const struct inventory *all, const struct inventory_volume *v)
+{
+  uint64_t votes = tombstone_votes (all, v->uuid, v->log->super.seats);
+  const struct inventory_member *newest = NULL;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *voter = MEMBER (v->voters, i);
+
+    if (can_delete_vote (voter) && voter->place.replica->description == v->log)
+      newest = voter;
+    else if (can_delete_vote (voter))
+      votes |= delete_vote (v, voter);
+  }
+  if (newest != NULL && (unsigned int)__builtin_popcountll (votes) >= v->log->voters / 2)
+    delete_vote (v, newest);
+}
+
+/* The configuration may have been all that named the machines, and a prune will need them. */
+static void
+remember_machines (const struct inventory_volume *v)
+{
+  known_lock ();
+
+  g_autoptr (GPtrArray) list = known_read ();
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_machine *m = MEMBER (v->voters, i)->place.machine;
+    bool is_listed = m == NULL;
+
+    for (unsigned int k = 0; k < list->len && !is_listed; k++) {
+      const struct known_machine *known = list->pdata[k];
+
+      is_listed =
+        strcmp (known->address, m->address) == 0 ||
+        (m->survey != NULL && known->id != NULL && g_strcmp0 (known->id, m->survey->id) == 0);
+    }
+    if (!is_listed)
+      known_append (list, m->address, m->survey != NULL ? m->survey->id : NULL);
+  }
+  known_write (list);
+}
+
+/* True if all machines of V answer. */
+static bool
+report_absent (const struct inventory_volume *v)
+{
+  bool is_all = true;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_place at = MEMBER (v->voters, i)->place;
+
+    if (at.machine != NULL && (at.machine->survey == NULL || (at.replica && at.replica->hangs))) {
+      note ("%s does not answer; 'dmioctl machine prune' deletes its replica when it is back",
+            at.machine->address);
+      is_all = false;
+    }
+  }
+  return is_all;
+}
+
+/* False if any stays. */
+static bool
+delete_replicas (const struct inventory *all, const char *name, const char *uuid)
+{
+  bool is_all = true;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+    const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+    const struct inventory_place at = { m, r };
+
+    if (r == NULL || r->hangs || (survey_uuid (r) != NULL && strcmp (survey_uuid (r), uuid) != 0))
+      continue;
+    if (leftover_kind (all, at) != LEFTOVER_DESTROYED)
+      note ("'%s' stays on %s, as it is in use, has no label, or has changes of its own", name,
+            m->address);
+    else if (delete_leftover (all, at))
+      continue;
+    is_all = false;
+  }
+  return is_all;
+}
+
+static bool
+delete_on_machines (const struct mirror *mirror, const char *configured)
+{
+  const char *name = mirror->name;
+  g_auto (GStrv) addresses = known_addresses ();
+  g_autoptr (Inventory) first =
+    inventory_seek ((const char *const *)addresses, configured, SHARED_TIMEOUT);
+  g_autofree char *uuid = configured != NULL ? g_strdup (configured) : find_uuid (first, mirror);
+
+  check_volume (first, name, uuid, configured != NULL && !rpc_client_is_stopped (mirror));
+  confirm_and_stop (mirror);
+
+  g_autoptr (Inventory) stopped = inventory_take_again (first, SHARED_TIMEOUT);
+  const struct inventory_volume *v = check_volume (stopped, name, uuid, false);
+  const bool answer = v == NULL || report_absent (v);
+  if (!answer)
+    remember_machines (v);
+  if (v != NULL)
+    delete_votes (stopped, v);
+
+  g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
+  g_autofree char *destroyed = tombstone_destroyed (last, uuid, NULL);
+  if (destroyed == NULL)
+    die (
+      "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",
+      name);
+  return delete_replicas (last, name, uuid) && answer;
+}
+
+void
+delete_volume (const struct mirror *mirror)
+{
+  g_auto (GStrv) uuids = is_known (mirror) ? config_file_values (mirror->config, "volume") : NULL;
+  bool is_all;
+
+  if (uuids != NULL && *uuids == NULL)
+    die ("%s has no volume=, so nothing shows which data is that of '%s'; add that line, or leave "
+         "out --data",
+         mirror->config, mirror->name);
+  if (uuids == NULL || mirror_is_shared (mirror))
+    is_all = delete_on_machines (mirror, uuids != NULL ? *uuids : NULL);
+  else {
+    delete_files_check (mirror);
+    confirm_and_stop (mirror);
+    is_all = delete_files (mirror, *uuids);
+  }
+  if (uuids != NULL)
+    register_forget (mirror);
+  if (options.as_json)
+    printf ("{ \"name\" : \"%s\", \"complete\" : %s }\n", mirror->name, is_all ? "true" : "false");
+  else
+    printf ("mirror %s is destroyed, %s\n", mirror->name,
+            is_all ? "and its data is deleted" : "but some of its data may be left");
+}
