@@ -172,7 +172,8 @@ note_log (struct inventory *all, const struct survey_replica *r)
     g_array_set_clear_func (v->legs, clear_member);
     g_ptr_array_add (all->volumes, v);
   }
-  else if (log_description_rules (r->description, v->log))
+  else if (v->log->lacks_names ? !log_description_rules (v->log, r->description) :
+                                 log_description_rules (r->description, v->log))
     v->log = r->description;
 }
 

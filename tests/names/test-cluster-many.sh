@@ -65,10 +65,15 @@ for (( i = 6; i <= volumes; i++ )); do
   dmioctl stop v$i > /dev/null
 done
 
-for (( i = 1; i <= stopped; i++ )); do
-  dmioctl create stopped$i --size 1G "$(at n)" "$(at s)" "$(at w)" > /dev/null 2>&1
-  dmioctl stop stopped$i > /dev/null
+makers=()
+for first in 1 2 3 4; do
+  for (( i = first; i <= stopped; i += 4 )); do
+    dmioctl create stopped$i --size 4M "$(at n)" "$(at s)" "$(at w)" > /dev/null 2>&1
+    dmioctl stop stopped$i > /dev/null
+  done &
+  makers+=($!)
 done
+wait "${makers[@]}"
 time_command "$(( volumes + stopped )) volumes" machine list
 time_command "$(( volumes + stopped )) volumes" list
 [ "$(jq length listed.json)" -eq $(( volumes + stopped )) ]

@@ -32,6 +32,7 @@ for name in a b c.dmbackup; do
   dmioctl create $name --size 4M "$(at n)" "$(at s)" "$(at w)"
 done
 ask b "write 0 4096 1" flush
+cp -a w/a old-a
 dmioctl -m a replace "$(at w)" "$(at e)"
 wait_for has a 3 3
 dmioctl -m a wait
@@ -56,8 +57,21 @@ cp "$config" b.conf
 dmioctl import "$(at s)"
 cmp "$config" b.conf
 
+# One machine that has missed a change of members is no reason to undo it.
+dmioctl import "$(at s)" a
+cp "$DMIO_ROOT/etc/dmio/a.conf" a.conf
+stop_named n s w e
+mv w/a left-a
+mv old-a w/a
+boot w
+exits 0 'most of its machines are not found' import "$(at w)" a
+cmp "$DMIO_ROOT/etc/dmio/a.conf" a.conf
+stop_named w
+rm -r w/a
+mv left-a w/a
+boot e
+
 # All machines get new addresses, and one of them has no answer for a while.
-stop_named n s w
 for m in n s w; do
   mv $m new-$m
 done

@@ -133,6 +133,12 @@ check_members (struct check *c, const struct inventory_volume *v)
     inventory_has_member (v, c->machine) || (r != NULL && (r->hangs || !inventory_is_certain (v)));
   const unsigned int quorum = MAX (configured_quorum (v), v->run_quorum);
 
+  if (may_have_one && v->log->lacks_names) {
+    object (c, v->name, "unknown",
+            "the legs or settings of volume '%s' cannot be read from its log; see 'dmioctl log'",
+            v->name);
+    return;
+  }
   if (!may_have_one || inventory_goes_on (v, c->machine, quorum))
     return;
 
@@ -145,7 +151,7 @@ check_members (struct check *c, const struct inventory_volume *v)
     object (c, v->name, "needed", "volume '%s' needs it, as its %s at %s %s; %s", v->name,
             m->slot < 0 ? "voter" : "leg", m->address ?: m->spec ?: "an unknown place", fault_of (m),
             v->server != NULL ? "'dmioctl status' on its host says more" :
-                                "'dmioctl heal' gives a stopped volume its copies back");
+                                "once that is in working order, use 'dmioctl heal'");
 }
 
 static bool

@@ -119,6 +119,33 @@ set_line (struct edit *e, const struct config_entry *entry, char *text)
   e->lines->pdata[entry->line - 1] = text;
 }
 
+/* ENTRY may be NULL. */
+static void
+name_member (struct edit *e, const struct config_entry *entry, const char *key,
+             const struct inventory_member *m)
+{
+  g_autofree char *spec = present_spec (e->all, e->v, m), *quoted = config_file_quote (spec);
+
+  set_line (e, entry, g_strconcat (key, "=", quoted, NULL));
+}
+
+static void
+follow_moves (struct edit *e, const GPtrArray *members, const GPtrArray *entries, const char *role)
+{
+  for (unsigned int k = 0; k < entries->len; k++) {
+    const struct config_entry *entry = entries->pdata[k];
+    g_autofree char *address = machine_address_of (entry->value, role);
+
+    for (unsigned int i = 0; i < members->len; i++) {
+      const struct inventory_member *m = members->pdata[i];
+
+      if (m->is_found && address != NULL && g_strcmp0 (address, m->address) == 0)
+        name_member (e, entry, entry->key, m);
+    }
+  }
+}
+
+/* The log of a minority may be older than the configuration, so it changes no members. */
 static void
 edit_lines (struct edit *e, const char *key, const char *role, const GArray *all_members)
 {
@@ -131,14 +158,14 @@ edit_lines (struct edit *e, const char *key, const char *role, const GArray *all
     if (strcmp (((const struct config_entry *)e->entries->pdata[i])->key, key) == 0)
       g_ptr_array_add (entries, e->entries->pdata[i]);
   pair_off (e, members, entries, role, names_member);
+  if (!inventory_is_certain (e->v)) {
+    follow_moves (e, members, entries, role);
+    return;
+  }
   if (members->len == entries->len)
     pair_off (e, members, entries, role, may_name_member);
-  for (unsigned int i = 0; i < members->len; i++) {
-    g_autofree char *spec = present_spec (e->all, e->v, members->pdata[i]);
-    g_autofree char *quoted = config_file_quote (spec);
-
-    set_line (e, i < entries->len ? entries->pdata[i] : NULL, g_strconcat (key, "=", quoted, NULL));
-  }
+  for (unsigned int i = 0; i < members->len; i++)
+    name_member (e, i < entries->len ? entries->pdata[i] : NULL, key, members->pdata[i]);
   for (unsigned int i = members->len; i < entries->len; i++)
     set_line (e, entries->pdata[i], NULL);
 }
@@ -218,7 +245,8 @@ follow_all (const struct inventory *all)
     const struct inventory_volume *v = all->volumes->pdata[i];
     g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
 
-    if (mirror != NULL && register_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL)
+    if (mirror != NULL && register_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL &&
+        !v->log->lacks_names)
       follow_volume (all, v, mirror);
   }
   follow_list (all);

@@ -83,6 +83,8 @@ import_volume (const struct inventory *all, const struct inventory_volume *v)
   g_auto (Registration) r = registration_new ();
   struct stat st;
 
+  if (register_is_of (mirror, v->uuid) && !inventory_is_certain (v))
+    return "was known, but most of its machines are not found";
   if (register_is_of (mirror, v->uuid))
     return options.dry_run ? "is known, and would get its present machines" :
                              "was known, and has its present machines now";
