@@ -35,7 +35,7 @@ struct check {
 
 /* VOLUME may be NULL. */
 static void G_GNUC_PRINTF (4, 5)
-object (struct check *c, const char *volume, const char *cause, const char *format, ...)
+  object (struct check *c, const char *volume, const char *cause, const char *format, ...)
 {
   GVariantBuilder reason = MESSAGE_OBJECT;
   va_list arguments;
@@ -149,7 +149,11 @@ check_members (struct check *c, const struct inventory_volume *v)
             v->name, quorum);
   else
     object (c, v->name, "needed", "volume '%s' needs it, as its %s at %s %s; %s", v->name,
-            m->slot < 0 ? "voter" : "leg", m->address ?: m->spec ?: "an unknown place", fault_of (m),
+            m->slot < 0 ? "voter" : "leg",
+            m->address ?:
+              m->spec  ?:
+                         "an unknown place",
+            fault_of (m),
             v->server != NULL ? "'dmioctl status' on its host says more" :
                                 "once that is in working order, use 'dmioctl heal'");
 }

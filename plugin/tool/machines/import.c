@@ -134,7 +134,8 @@ machines_import (const char *text, const char *name)
 {
   AUTO_MACHINE m;
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, SHARED_TIMEOUT, &why) : NULL;
+  g_auto (GStrv) exports =
+    machine_parse (&m, text) ? machine_list (&m, SHARED_TIMEOUT, &why) : NULL;
   g_autoptr (JsonArray) list = json_array_new ();
   g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
 

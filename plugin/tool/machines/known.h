@@ -43,7 +43,8 @@ extern char **known_addresses_of (const GPtrArray *list, const GPtrArray *mirror
 /* The machine that the user means by TEXT, an address or an id; NULL if ALL has none. */
 extern const struct inventory_machine *known_find (const struct inventory *all, const char *text);
 
-/* The seconds that a command which only looks waits for a machine: --timeout, or else the default. */
+/* The seconds that a command which only looks waits for a machine: --timeout, or else the default.
+ */
 extern unsigned int known_timeout (void);
 
 /* Of all known machines, and of those at the addresses MORE, which may be NULL. */

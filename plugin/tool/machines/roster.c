@@ -79,7 +79,8 @@ print_size (const struct room *room, uint64_t bytes)
 static void
 print_row (const struct inventory *all, const struct inventory_machine *m, int width)
 {
-  const struct room room = m->survey != NULL ? room_of (all, m) : (struct room){ .has_sizes = false };
+  const struct room room =
+    m->survey != NULL ? room_of (all, m) : (struct room){ .has_sizes = false };
 
   printf ("%-*s  %-9s  %-7s", width, m->address, m->survey != NULL ? "yes" : "no",
           m->survey != NULL && m->survey->version != NULL ? m->survey->version : "-");

@@ -112,7 +112,8 @@ add_volume (struct families *all, const struct overview_row *row)
     g_strdup_printf ("%s,where=\"%s\"", labels, overview_served_name (row->served));
 
   add_gauge (all, "dmio_volume_served",
-             "Where a volume on machines is served: here, elsewhere, nowhere or unknown.", where, 1);
+             "Where a volume on machines is served: here, elsewhere, nowhere or unknown.", where,
+             1);
   add_gauge (all, "dmio_volume_whole", "1 if all its legs and voters work.", labels, row->is_whole);
   add_gauge (all, "dmio_volume_takeover", "1 if another host could serve it now.", labels,
              row->can_take_over);
@@ -123,7 +124,9 @@ add_machine (struct families *all, const struct inventory *inventory,
              const struct inventory_machine *m)
 {
   g_autofree char *address = g_uri_escape_string (
-    m->address, G_URI_RESERVED_CHARS_GENERIC_DELIMITERS G_URI_RESERVED_CHARS_SUBCOMPONENT_DELIMITERS "%", FALSE);
+    m->address,
+    G_URI_RESERVED_CHARS_GENERIC_DELIMITERS G_URI_RESERVED_CHARS_SUBCOMPONENT_DELIMITERS "%",
+    FALSE);
   g_autofree char *labels = g_strdup_printf ("machine=\"%s\"", address);
 
   add_gauge (all, "dmio_machine_up", "1 if its leg server answers.", labels, m->survey != NULL);

@@ -101,7 +101,8 @@ add_rows (struct overview *o, bool only_mirrors)
     const bool is_on_machines = o->all != NULL && names_machine (answer->mirror);
     const struct inventory_volume *v = is_on_machines ? volume_of (o->all, answer->mirror) : NULL;
 
-    add_row (o, (struct overview_row){ answer->mirror->name, answer, v, .is_on_machines = is_on_machines });
+    add_row (o, (struct overview_row){ answer->mirror->name, answer, v,
+                                       .is_on_machines = is_on_machines });
     g_hash_table_add (imported, (void *)v);
   }
   for (unsigned int i = 0; o->all != NULL && !only_mirrors && i < o->all->volumes->len; i++) {
@@ -168,7 +169,8 @@ static bool
 counts (const struct overview *o, const struct inventory_machine *m)
 {
   for (unsigned int i = 0; i < o->added->len; i++)
-    if (inventory_machine (o->all, ((const struct known_machine *)o->added->pdata[i])->address) == m)
+    if (inventory_machine (o->all, ((const struct known_machine *)o->added->pdata[i])->address) ==
+        m)
       return true;
   for (unsigned int i = 0; i < o->all->volumes->len; i++)
     if (inventory_has_member (o->all->volumes->pdata[i], m))

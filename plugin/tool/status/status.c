@@ -185,7 +185,7 @@ struct findings {
 };
 
 static void G_GNUC_PRINTF (3, 4)
-add_finding (struct findings *f, enum health_level level, const char *format, ...)
+  add_finding (struct findings *f, enum health_level level, const char *format, ...)
 {
   va_list arguments;
 
@@ -201,10 +201,10 @@ static void
 check_volume (struct findings *f, const struct overview_row *row)
 {
   const struct inventory_volume *v = row->volume;
-  g_autofree char *where = v->server != NULL ?
-                             g_strconcat ("is served on ", term_host (v->server), NULL) :
-                             g_strdup (row->served == SERVED_NOWHERE ? "is served nowhere" :
-                                                                       "has no server in sight");
+  g_autofree char *where =
+    v->server != NULL ?
+      g_strconcat ("is served on ", term_host (v->server), NULL) :
+      g_strdup (row->served == SERVED_NOWHERE ? "is served nowhere" : "has no server in sight");
 
   if (!inventory_goes_on (v, NULL, 0))
     add_finding (f, HEALTH_CRITICAL, "%s %s, and too few of its members work", row->name, where);
@@ -242,7 +242,8 @@ check_machines (struct findings *f, const struct overview *o)
 
   for (unsigned int i = 0; i < machines->len; i++) {
     const struct inventory_machine *m = machines->pdata[i];
-    const struct room room = m->survey != NULL ? room_of (o->all, m) : (struct room){ .has_sizes = false };
+    const struct room room =
+      m->survey != NULL ? room_of (o->all, m) : (struct room){ .has_sizes = false };
     g_autofree char *left = text_size (room.free);
 
     if (m->survey == NULL)
