@@ -35,7 +35,7 @@ struct check {
 
 /* VOLUME may be NULL. */
 static void G_GNUC_PRINTF (4, 5)
-object (struct check *c, const char *volume, const char *cause, const char *format, ...)
+  object (struct check *c, const char *volume, const char *cause, const char *format, ...)
 {
   GVariantBuilder reason = MESSAGE_OBJECT;
   va_list arguments;
@@ -133,6 +133,12 @@ check_members (struct check *c, const struct inventory_volume *v)
     inventory_has_member (v, c->machine) || (r != NULL && (r->hangs || !inventory_is_certain (v)));
   const unsigned int quorum = MAX (configured_quorum (v), v->run_quorum);
 
+  if (may_have_one && v->log->lacks_names) {
+    object (c, v->name, "unknown",
+            "the legs or settings of volume '%s' cannot be read from its log; see 'dmioctl log'",
+            v->name);
+    return;
+  }
   if (!may_have_one || inventory_goes_on (v, c->machine, quorum))
     return;
 
@@ -143,9 +149,13 @@ check_members (struct check *c, const struct inventory_volume *v)
             v->name, quorum);
   else
     object (c, v->name, "needed", "volume '%s' needs it, as its %s at %s %s; %s", v->name,
-            m->slot < 0 ? "voter" : "leg", m->address ?: m->spec ?: "an unknown place", fault_of (m),
+            m->slot < 0 ? "voter" : "leg",
+            m->address ?:
+              m->spec  ?:
+                         "an unknown place",
+            fault_of (m),
             v->server != NULL ? "'dmioctl status' on its host says more" :
-                                "'dmioctl heal' gives a stopped volume its copies back");
+                                "once that is in working order, use 'dmioctl heal'");
 }
 
 static bool
