@@ -153,5 +153,6 @@ calls_answer (const char *uri, const struct term *term, unsigned int timeout, ca
     return refuse (error, "%s: it has arrived too late", uri);
 
   g_autofree char *request = parse_hex (words[1]), *reply = handler (context, request);
-  return send_reply (uri, g_strcanon (words[0], G_CSET_DIGITS "abcdef", '0'), reply, timeout, error);
+  return send_reply (uri, g_strcanon (words[0], G_CSET_DIGITS "abcdef", '0'), reply, timeout,
+                     error);
 }

@@ -4,9 +4,9 @@
  */
 
 /* A call reaches the server of a volume through one of its voters, since hosts need not reach each
- * other.  The leg server keeps the call in memory, and gives it out once.  Until then it answers the
- * server's probes with a hole that does not read as zero.  A call whose sender has stopped asking
- * for it is not given out.  Any thread can call these functions.
+ * other.  The leg server keeps the call in memory, and gives it out once.  Until then it answers
+ * the server's probes with a hole that does not read as zero.  A call whose sender has stopped
+ * asking for it is not given out.  Any thread can call these functions.
  */
 
 #ifndef DMIO_CLUSTER_CALLS_H
@@ -33,8 +33,8 @@ enum call_outcome {
   CALL_FAILED, /* it may have run */
 };
 
-/* Send REQUEST through the copy of the log at URI, and wait for the reply.  *TEXT is set to that, or
- * else to a message; it is to be freed with g_free.
+/* Send REQUEST through the copy of the log at URI, and wait for the reply.  *TEXT is set to that,
+ * or else to a message; it is to be freed with g_free.
  */
 extern enum call_outcome calls_send (const char *uri, const char *request, unsigned int timeout,
                                      char **text);

@@ -5,8 +5,8 @@
 
 /* An owner may end the process when it hears of a takeover, so that clients lose their connections
  * and send their requests to the new server.  No client may get an error before that.  So the lock
- * is held while the owner is notified, and otherwise only briefly, and every thread that learns of the takeover
- * waits for it.
+ * is held while the owner is notified, and otherwise only briefly, and every thread that learns of
+ * the takeover waits for it.
  */
 
 #include <config.h>
@@ -259,8 +259,8 @@ claim_look (struct claim *c, const struct dm_log_rules *rules, const struct clai
                             g_strdup_printf ("%.64s" TERM_MAINTENANCE, g_get_host_name ()) :
                             g_strdup (g_get_host_name ());
 
-  if (!dm_log_look_ahead (&c->outlook, host, rules, d->num_copies, d->copies,
-                          d->num_legs, d->legs, error))
+  if (!dm_log_look_ahead (&c->outlook, host, rules, d->num_copies, d->copies, d->num_legs, d->legs,
+                          error))
     return NULL;
   c->has_majority = rules->voters != 0;
   c->of_copies.term = c->of_legs.term = c->outlook.term;

@@ -5,7 +5,8 @@
 
 /* Calls from other hosts (cluster/calls.h).  Whoever has the key of the machines can send them, and
  * must gain no access to this host by that.  So only some methods and parameters are allowed, and
- * the request for the control socket is written anew from those.  A job of the volume does all this.
+ * the request for the control socket is written anew from those.  A job of the volume does all
+ * this.
  */
 
 #include <config.h>
@@ -66,10 +67,9 @@ is_like_voter (struct volume *volume, const char *text)
 static bool
 is_allowed (struct volume *volume, const char *key, GVariant *value)
 {
-  return strcmp (key, "size") == 0 ||
-         (g_strv_contains (address_keys, key) &&
-          g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
-          is_like_voter (volume, g_variant_get_string (value, NULL)));
+  return strcmp (key, "size") == 0 || (g_strv_contains (address_keys, key) &&
+                                       g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
+                                       is_like_voter (volume, g_variant_get_string (value, NULL)));
 }
 
 /* Returns the request for the control socket; or NULL. */
@@ -77,8 +77,10 @@ static char *
 admit (struct volume *volume, const char *text, char **error)
 {
   struct span span;
-  GVariant *parsed = span_parse (text, strlen (text), &span, error) && span_type (span) == SPAN_OBJECT ?
-                       span_to_variant (span) : NULL;
+  GVariant *parsed =
+    span_parse (text, strlen (text), &span, error) && span_type (span) == SPAN_OBJECT ?
+      span_to_variant (span) :
+      NULL;
   g_autoptr (GVariant) call = g_variant_ref_sink (parsed ?: g_variant_new ("a{sv}", NULL));
   g_autoptr (GVariant) params = g_variant_lookup_value (call, "params", G_VARIANT_TYPE_VARDICT);
   const char *method, *uuid, *key;
@@ -162,9 +164,9 @@ handle (void *volume, const char *text)
   if (reply != NULL)
     return reply;
 
-  g_autoptr (GVariant) refusal = g_variant_ref_sink (
-    g_variant_new_parsed ("{'jsonrpc': <'2.0'>, 'id': <1>, 'error': <{'code': <%i>, 'message': %v}>}",
-                          RPC_FAILED, message_string (why)));
+  g_autoptr (GVariant) refusal = g_variant_ref_sink (g_variant_new_parsed (
+    "{'jsonrpc': <'2.0'>, 'id': <1>, 'error': <{'code': <%i>, 'message': %v}>}", RPC_FAILED,
+    message_string (why)));
   return json_gvariant_serialize_data (refusal, NULL);
 }
 

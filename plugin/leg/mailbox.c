@@ -110,7 +110,8 @@ split (const char *argument, unsigned int n)
 {
   g_auto (GStrv) words = g_strsplit (argument, ".", -1);
 
-  return g_strv_length (words) == n && argument[strspn (argument, G_CSET_DIGITS "abcdef.")] == '\0' ?
+  return g_strv_length (words) == n &&
+             argument[strspn (argument, G_CSET_DIGITS "abcdef.")] == '\0' ?
            g_steal_pointer (&words) :
            NULL;
 }
@@ -131,7 +132,8 @@ mailbox_call (struct mailbox *box, const char *argument, const struct term_repor
 
   lock (box);
   if (words == NULL || find (box, words[0]) != NULL)
-    return unlock (box, REPLICA_REFUSED, "a call is a new id, a dot, and a text in hexadecimal", "");
+    return unlock (box, REPLICA_REFUSED, "a call is a new id, a dot, and a text in hexadecimal",
+                   "");
   if (box->calls->len == MAX_CALLS)
     return unlock (box, REPLICA_REFUSED, "too many calls are waiting there; try again later", "");
 

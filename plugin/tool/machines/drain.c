@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'dmioctl machine drain'.  It keeps no state: each step is chosen from a new inventory, and the log
- * of a volume records a replace that has begun.
+/* 'dmioctl machine drain'.  It keeps no state: each step is chosen from a new inventory, and the
+ * log of a volume records a replace that has begun.
  */
 
 #include <config.h>
@@ -36,7 +36,7 @@ struct drain {
   char **named; /* the addresses of --to, and then that of the machine, if it was named by one */
   unsigned int num_targets;
   char *address;
-  const struct inventory *all;             /* the first one, or else the next field */
+  const struct inventory *all; /* the first one, or else the next field */
   struct inventory *later;
   const struct inventory_machine *machine; /* in ALL */
 };
@@ -348,9 +348,10 @@ mark (const struct inventory_machine *m)
     note ("%s; if it comes back, it may be chosen for new replicas until it is drained again",
           m->error.text);
   else if (m->survey->version == NULL)
-    note ("%s has an earlier leg server, so it may still be chosen for new replicas; upgrade it, or "
-          "use 'dmioctl machine remove'",
-          m->address);
+    note (
+      "%s has an earlier leg server, so it may still be chosen for new replicas; upgrade it, or "
+      "use 'dmioctl machine remove'",
+      m->address);
   else if (!survey_set_drained (m->address, true, SHARED_TIMEOUT, &why))
     note ("%s; so it may still be chosen for new replicas, until 'dmioctl machine remove'",
           why.text);
