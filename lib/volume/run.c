@@ -50,7 +50,7 @@ note_quorum (struct volume *v, char **record)
   g_autofree char *text = g_strdup_printf ("%u", v->params.quorum);
   const bool has_one = v->params.quorum != 0 && dm_log_voters (v->log) != 0;
 
-  if (record_has (*record, RECORD_RUN_QUORUM, text))
+  if (v->params.maintenance || record_has (*record, RECORD_RUN_QUORUM, text))
     return;
   record_remove (record, RECORD_RUN_QUORUM, NULL);
   if (has_one)

@@ -25,6 +25,8 @@ ask vol "write 0 65536 1" flush
 exits 1 'is a leg already' spare add "$(at n)"
 dmioctl spare add "$(at e)"
 [ ! -e e/vol ]
+echo quorum=2 >> "$DMIO_ROOT/etc/dmio/vol.conf"
+dmioctl restart vol
 dmioctl stop vol
 
 on two
@@ -37,6 +39,7 @@ rm -r s
 boot s
 [ "$(dmioctl heal --json | jq -r '.[] | "\(.name) \(.error)"')" = "vol null" ]
 cmp n/vol/leg.img s/vol/leg.img
+grep -qa run-quorum s/vol/log.img     # the quorum of host one is still on record
 exits 0 'all volumes are whole' heal
 
 on one

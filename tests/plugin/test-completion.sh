@@ -34,7 +34,7 @@ offers ()
   [ "$offered" = "$(printf '%s\n' "${@:2}" | sort -u)" ]
 }
 
-offers 'dmioctl ' add attach backup create destroy detach events examine fail grow help import integrity keygen label list log \
+offers 'dmioctl ' add attach backup create destroy detach events examine fail grow heal help import integrity keygen label list log \
        machine metrics move pause rate remove rename replace restart resume scrub set spare start status stop upgrade uri wait
 offers 'dmioctl re' remove rename replace restart resume
 offers 'dmioctl help r' rate remove rename replace restart resume
