@@ -34,14 +34,13 @@ struct callee *
 callee_open (const struct inventory_volume *v, char **error)
 {
   g_autoptr (Mirror) mirror = register_find (v->uuid, NULL, NULL);
-  g_autoptr (Callee) c = g_new0 (struct callee, 1);
+  struct callee c = { .v = v };
 
-  c->v = v;
   if (mirror != NULL && !rpc_client_is_stopped (mirror))
-    c->mirror = g_steal_pointer (&mirror);
-  else if (v->server == NULL && (c->own = own_server_start (v, error)) == NULL)
+    c.mirror = g_steal_pointer (&mirror);
+  else if (v->server == NULL && (c.own = own_server_start (v, error)) == NULL)
     return NULL;
-  return g_steal_pointer (&c);
+  return g_memdup2 (&c, sizeof c);
 }
 
 void
