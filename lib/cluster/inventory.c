@@ -93,6 +93,8 @@ ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
     const struct inventory_machine *same =
       m->survey != NULL && m->survey->id != NULL ? inventory_machine (all, m->survey->id) : m;
 
+    if (m->survey != NULL)
+      g_ptr_array_add (all->surveys, m->survey);
     if (same != m) {
       m->same = same;
       g_ptr_array_set_size (m->survey->replicas, 0);
@@ -149,7 +151,7 @@ has_own_log (const struct survey_replica *r)
 static bool
 is_destroyed (const struct inventory *all, const struct survey_replica *r)
 {
-  g_autofree char *name = tombstone_destroyed (all, r->description->uuid, r->description);
+  g_autofree char *name = tombstone_destroyed (all->surveys, r->description->uuid, r->description);
 
   return name != NULL;
 }
@@ -422,7 +424,7 @@ follow (struct inventory *all, const char *text, const char *uuid)
     return;
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
-  g_autofree char *destroyed = tombstone_destroyed (all, uuid, NULL);
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
   if (destroyed != NULL || (v != NULL && inventory_count (v, v->voters, NULL) > v->log->voters / 2))
     return;
 
@@ -467,7 +469,7 @@ new_inventory (void)
   struct inventory *all = g_new (struct inventory, 1);
 
   *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
-                             g_ptr_array_new_with_free_func (free_volume),
+                             g_ptr_array_new_with_free_func (free_volume), g_ptr_array_new (),
                              g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
   return all;
 }
@@ -521,6 +523,7 @@ void
 inventory_free (struct inventory *all)
 {
   g_array_unref (all->strays);
+  g_ptr_array_unref (all->surveys);
   g_ptr_array_unref (all->volumes);
   g_ptr_array_unref (all->machines);
   g_free (all);

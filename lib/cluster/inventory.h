@@ -52,6 +52,7 @@ struct inventory_volume {
 struct inventory {
   GPtrArray *machines; /* struct inventory_machine; those that were given come first */
   GPtrArray *volumes;  /* struct inventory_volume, by name; several can have one name */
+  GPtrArray *surveys;  /* those of the machines that have answered */
   GArray *strays;      /* struct inventory_place: replicas that no volume counts as its own */
 };
 

@@ -108,7 +108,7 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
   if (uuid == NULL || !is_idle (&r->leg, false, uuid) || !is_idle (&r->log, true, uuid))
     return LEFTOVER_NONE;
 
-  g_autofree char *destroyed = tombstone_destroyed (all, uuid, r->description);
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, r->description);
   if (g_strcmp0 (destroyed, r->name) == 0)
     return LEFTOVER_DESTROYED;
 

@@ -92,15 +92,15 @@ tombstone_addresses (const char *text, const char *uuid)
 
 /* It has as much of the last superblock as tells an older copy of the log from a split brain. */
 char *
-tombstone_of_voter (const struct inventory_volume *v, int number)
+tombstone_of_voter (const char *name, const struct log_description *log, int number)
 {
-  const struct log_super *last = &v->log->super;
-  g_autoptr (GKeyFile) keys = begin (DESTROYED, v->uuid);
+  const struct log_super *last = &log->super;
+  g_autoptr (GKeyFile) keys = begin (DESTROYED, log->uuid);
   g_autoptr (GString) history = g_string_new (NULL);
 
   for (unsigned int i = 0; i < last->num_history; i++)
     g_string_append_printf (history, "%" PRIu64 ";", last->history[i]);
-  g_key_file_set_string (keys, DESTROYED, "name", v->name);
+  g_key_file_set_string (keys, DESTROYED, "name", name);
   g_key_file_set_uint64 (keys, DESTROYED, "vote", UINT64_C (1) << number);
   g_key_file_set_uint64 (keys, DESTROYED, "voters", last->seats);
   g_key_file_set_uint64 (keys, DESTROYED, "copies", last->copies);
@@ -117,23 +117,23 @@ get_number (GKeyFile *keys, const char *key)
   return g_key_file_get_uint64 (keys, DESTROYED, key, NULL);
 }
 
-/* The tombstone of a voter on the machine with this INDEX, or NULL. */
+/* The tombstone of a voter in the survey with this INDEX, or NULL. */
 static GKeyFile *
-find (const struct inventory *all, unsigned int index, const char *uuid)
+find (const GPtrArray *surveys, unsigned int index, const char *uuid)
 {
-  const struct survey *s = ((const struct inventory_machine *)all->machines->pdata[index])->survey;
-  const char *text = s != NULL ? g_hash_table_lookup (s->tombstones, uuid) : NULL;
+  const struct survey *s = surveys->pdata[index];
+  const char *text = g_hash_table_lookup (s->tombstones, uuid);
 
   return text != NULL ? parse (text, DESTROYED, uuid) : NULL;
 }
 
 uint64_t
-tombstone_votes (const struct inventory *all, const char *uuid, uint64_t seats)
+tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats)
 {
   uint64_t votes = 0;
 
-  for (unsigned int i = 0; i < all->machines->len; i++) {
-    g_autoptr (GKeyFile) keys = find (all, i, uuid);
+  for (unsigned int i = 0; i < surveys->len; i++) {
+    g_autoptr (GKeyFile) keys = find (surveys, i, uuid);
 
     if (keys != NULL && get_number (keys, "voters") == seats)
       votes |= get_number (keys, "vote") & seats;
@@ -160,15 +160,14 @@ knows_no_more (const struct log_description *own, GKeyFile *keys)
 }
 
 char *
-tombstone_destroyed (const struct inventory *all, const char *uuid,
-                     const struct log_description *own)
+tombstone_destroyed (const GPtrArray *surveys, const char *uuid, const struct log_description *own)
 {
-  for (unsigned int i = 0; i < all->machines->len; i++) {
-    g_autoptr (GKeyFile) keys = find (all, i, uuid);
+  for (unsigned int i = 0; i < surveys->len; i++) {
+    g_autoptr (GKeyFile) keys = find (surveys, i, uuid);
     const uint64_t seats = keys != NULL ? get_number (keys, "voters") : 0;
 
     if (seats != 0 &&
-        __builtin_popcountll (tombstone_votes (all, uuid, seats)) >
+        __builtin_popcountll (tombstone_votes (surveys, uuid, seats)) >
           __builtin_popcountll (seats) / 2 &&
         (own == NULL || knows_no_more (own, keys)))
       return get_name (keys, DESTROYED);

@@ -15,7 +15,7 @@
 #ifndef DMIO_CLUSTER_TOMBSTONE_H
 #define DMIO_CLUSTER_TOMBSTONE_H
 
-#include "cluster/inventory.h"
+#include "cluster/survey.h"
 
 /* The keys of notes. */
 #define NOTE_VOTERS "voters" /* on a retired replica; later its tombstone */
@@ -27,15 +27,16 @@ extern char *tombstone_of_retired (const char *uuid, const char *const *places);
 /* The addresses in such a TEXT, which may be NULL; none if it is not of the volume UUID. */
 extern char **tombstone_addresses (const char *text, const char *uuid);
 
-/* Says that the voter of V with this NUMBER was deleted in order to destroy V. */
-extern char *tombstone_of_voter (const struct inventory_volume *v, int number);
-/* The numbers of the voters among SEATS that have left such a tombstone. */
-extern uint64_t tombstone_votes (const struct inventory *all, const char *uuid, uint64_t seats);
+/* Says that the voter with this NUMBER was deleted to destroy the volume NAME, which has that LOG.
+ */
+extern char *tombstone_of_voter (const char *name, const struct log_description *log, int number);
+/* The numbers of the voters among SEATS that have left such a tombstone in SURVEYS. */
+extern uint64_t tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats);
 
 /* The name of the volume UUID if it is destroyed; else NULL.  Also NULL if the copy of its log OWN,
  * which may be NULL, has changes that the volume had not.
  */
-extern char *tombstone_destroyed (const struct inventory *all, const char *uuid,
+extern char *tombstone_destroyed (const GPtrArray *surveys, const char *uuid,
                                   const struct log_description *own);
 
 /* The note that the volume UUID was rescued as NAME; and that name from a NOTE, which may be NULL.

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "volume/members/cluster.h"
 #include "volume/volume-private.h"
@@ -81,7 +82,7 @@ cluster_follow (struct volume *v, struct named_members *given, struct inspection
   g_autoptr (Inventory) all =
     inventory_seek ((const char *const *)addresses, p->volume, p->timeout);
   const struct inventory_volume *found = inventory_volume (all, p->volume);
-  g_autofree char *destroyed = tombstone_destroyed (all, p->volume, NULL);
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, p->volume, NULL);
 
   if (destroyed != NULL)
     return refuse (error, "the volume was destroyed; 'dmioctl destroy %s' forgets it on this host",

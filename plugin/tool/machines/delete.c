@@ -220,7 +220,7 @@ can_delete_vote (const struct inventory_member *voter)
 static const struct inventory_volume *
 check_volume (const struct inventory *all, const char *name, const char *uuid, bool is_here)
 {
-  g_autofree char *destroyed = tombstone_destroyed (all, uuid, NULL);
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
   const struct inventory_volume *v = inventory_volume (all, uuid);
 
   if (destroyed != NULL)
@@ -229,7 +229,7 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
       !(is_here && term_is_of_host (v->server, g_get_host_name ())))
     die ("host %s is serving '%s'; stop it there first", term_host (v->server), name);
 
-  uint64_t votes = v != NULL ? tombstone_votes (all, uuid, v->log->super.seats) : 0;
+  uint64_t votes = v != NULL ? tombstone_votes (all->surveys, uuid, v->log->super.seats) : 0;
   for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
     if (can_delete_vote (MEMBER (v->voters, i)))
       votes |= v->log->super.seats & UINT64_C (1)
@@ -246,7 +246,7 @@ static uint64_t
 delete_vote (const struct inventory_volume *v, const struct inventory_member *voter)
 {
   const int number = voter->place.replica->description->copy;
-  g_autofree char *tombstone = tombstone_of_voter (v, number);
+  g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, number);
 
   return delete_export (voter->place, true, tombstone) ? UINT64_C (1) << number : 0;
 }
@@ -257,7 +257,7 @@ delete_vote (const struct inventory_volume *v, const struct inventory_member *vo
 static void
 delete_votes (const struct inventory *all, const struct inventory_volume *v)
 {
-  uint64_t votes = tombstone_votes (all, v->uuid, v->log->super.seats);
+  uint64_t votes = tombstone_votes (all->surveys, v->uuid, v->log->super.seats);
   const struct inventory_member *newest = NULL;
 
   for (unsigned int i = 0; i < v->voters->len; i++) {
@@ -358,7 +358,7 @@ delete_on_machines (const struct mirror *mirror, const char *configured)
     delete_votes (stopped, v);
 
   g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
-  g_autofree char *destroyed = tombstone_destroyed (last, uuid, NULL);
+  g_autofree char *destroyed = tombstone_destroyed (last->surveys, uuid, NULL);
   if (destroyed == NULL)
     die (
       "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",

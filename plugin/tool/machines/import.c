@@ -36,7 +36,8 @@ volume_of (const struct inventory *all, const struct machine *m, const struct su
   const struct inventory_volume *v =
     r->description != NULL ? inventory_volume (all, r->description->uuid) : NULL;
   g_autofree char *destroyed =
-    survey_uuid (r) != NULL ? tombstone_destroyed (all, survey_uuid (r), r->description) : NULL;
+    survey_uuid (r) != NULL ? tombstone_destroyed (all->surveys, survey_uuid (r), r->description) :
+                              NULL;
 
   if (destroyed != NULL)
     note ("'%s' was destroyed, so it is left out; 'dmioctl machine prune' deletes it", r->name);
