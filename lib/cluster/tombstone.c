@@ -144,9 +144,9 @@ tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats)
 static bool
 knows_no_more (const struct log_description *own, GKeyFile *keys)
 {
-  g_autofree struct log_description *d = g_new0 (struct log_description, 1);
+  struct log_description d = { .record = NULL };
   g_auto (GStrv) history = g_key_file_get_string_list (keys, DESTROYED, "history", NULL, NULL);
-  struct log_super *last = &d->super;
+  struct log_super *last = &d.super;
 
   memcpy (last->uuid, own->super.uuid, sizeof last->uuid);
   last->copies = get_number (keys, "copies");
@@ -156,7 +156,7 @@ knows_no_more (const struct log_description *own, GKeyFile *keys)
   for (char **epoch = history; epoch != NULL && *epoch != NULL && last->num_history < LOG_HISTORY;
        epoch++)
     last->history[last->num_history++] = g_ascii_strtoull (*epoch, NULL, 10);
-  return log_description_knows_no_more (own, d);
+  return log_description_knows_no_more (own, &d);
 }
 
 char *

@@ -65,14 +65,17 @@ static char *
 decode (const char *text)
 {
   const size_t n = strlen (text) / 2;
-  g_autofree char *value = g_malloc0 (n + 1);
 
   if (text[strspn (text, G_CSET_DIGITS "abcdef")] != '\0' || text[2 * n] != '\0')
     return NULL;
+
+  char *value = g_malloc0 (n + 1);
   for (size_t i = 0; i < n; i++)
     value[i] =
       (char)(g_ascii_xdigit_value (text[2 * i]) << 4 | g_ascii_xdigit_value (text[2 * i + 1]));
-  return g_utf8_validate_len (value, n, NULL) ? g_steal_pointer (&value) : NULL;
+  if (!g_utf8_validate_len (value, n, NULL))
+    g_clear_pointer (&value, g_free);
+  return value;
 }
 
 /*----------------------------------------------------------------------
