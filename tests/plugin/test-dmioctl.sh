@@ -27,7 +27,9 @@ fails ()
 
 # Not understood, or nobody there.
 export DMIO_ROOT=$tmp/root
-all='create, keygen, list, start, stop, restart, uri, attach, detach, destroy, import, examine, label repair, label clear, '
+all='create, keygen, list, start, stop, restart, uri, attach, detach, destroy, import, '
+all+='machine add, machine drain, heal, machine list, machine prune, machine check, machine remove, '
+all+='examine, label repair, label clear, '
 all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
 all+='rename, grow, upgrade, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
