@@ -254,6 +254,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/monitor/free-space.h \
 	dm-mirror/monitor/health.c \
 	dm-mirror/monitor/health.h \
+	dm-mirror/monitor/low-space.h \
 	dm-mirror/monitor/monitor-private.h \
 	dm-mirror/monitor/monitor.c \
 	dm-mirror/monitor/outside-check.c \
@@ -343,19 +344,27 @@ libdmio_volume_la_SOURCES = \
 	backup/snapshot.c \
 	backup/tracker.c \
 	backup/tracker.h \
+	cluster/calls.c \
+	cluster/calls.h \
 	cluster/claim.c \
 	cluster/claim.h \
 	cluster/heard-format.h \
 	cluster/inventory.c \
 	cluster/inventory.h \
+	cluster/leftovers.c \
+	cluster/leftovers.h \
 	cluster/machine.c \
 	cluster/machine.h \
 	cluster/machine-keys.c \
 	cluster/machine-keys.h \
 	cluster/predecessor.c \
 	cluster/predecessor.h \
+	cluster/placement.c \
+	cluster/placement.h \
 	cluster/survey.c \
 	cluster/survey.h \
+	cluster/tombstone.c \
+	cluster/tombstone.h \
 	config/account.c \
 	config/account.h \
 	config/config-file.c \
@@ -431,11 +440,13 @@ libdmio_volume_la_SOURCES = \
 	volume/volume.c \
 	volume/volume.h \
 	volume/members/closing.c \
+	volume/members/cluster-start.c \
 	volume/members/cluster.c \
 	volume/members/cluster.h \
 	volume/members/labels.c \
 	volume/members/labels.h \
 	volume/members/legs-change.c \
+	volume/members/legs-grow.c \
 	volume/members/legs-open.c \
 	volume/members/legs-private.h \
 	volume/members/legs-return.c \

@@ -53,6 +53,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/message.c \
 	control/message.h \
 	control/metrics.c \
+	control/other-hosts.c \
 	control/rpc.c \
 	control/rpc.h \
 	control/socket-owner.c \
@@ -77,6 +78,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/leg.c \
 	leg/keys.c \
 	leg/keys.h \
+	leg/mailbox.c \
+	leg/mailbox.h \
 	leg/notes.c \
 	leg/notes.h \
 	leg/options.c \
@@ -157,6 +160,8 @@ dmioctl_SOURCES = \
 	tool/backup/show.c \
 	tool/backup/source.c \
 	tool/backup/spool.c \
+	tool/create/choose.c \
+	tool/create/choose.h \
 	tool/create/create.c \
 	tool/create/create.h \
 	tool/create/machines.c \
@@ -165,8 +170,30 @@ dmioctl_SOURCES = \
 	tool/create/new-file.h \
 	tool/machines/keys.c \
 	tool/machines/keys.h \
+	tool/create/rescue.c \
+	tool/create/rescue.h \
+	tool/machines/delete.c \
+	tool/machines/delete.h \
+	tool/machines/call.c \
+	tool/machines/call.h \
+	tool/machines/drain.c \
+	tool/machines/heal.c \
+	tool/machines/resync.c \
+	tool/machines/resync.h \
+	tool/machines/own-server.c \
+	tool/machines/own-server.h \
+	tool/machines/check.c \
+	tool/machines/follow.c \
+	tool/machines/follow.h \
+	tool/machines/grow.c \
+	tool/machines/grow.h \
+	tool/machines/import.c \
+	tool/machines/import.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
+	tool/machines/room.c \
+	tool/machines/room.h \
+	tool/machines/roster.c \
 	tool/disks/examine.c \
 	tool/disks/member.c \
 	tool/disks/member.h \
@@ -175,6 +202,8 @@ dmioctl_SOURCES = \
 	tool/service/boot-mounts.h \
 	tool/service/daemon.c \
 	tool/service/daemon.h \
+	tool/service/delete-files.c \
+	tool/service/delete-files.h \
 	tool/service/dry-run.c \
 	tool/service/mirrors.c \
 	tool/service/register.c \
@@ -189,6 +218,8 @@ dmioctl_SOURCES = \
 	tool/status/health.c \
 	tool/status/list.c \
 	tool/status/metrics.c \
+	tool/status/overview.c \
+	tool/status/overview.h \
 	tool/status/report.c \
 	tool/status/short-names.c \
 	tool/status/status-private.h \

@@ -173,9 +173,18 @@ plugin_tests = \
 	names/test-cluster.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-addresses.sh \
+	names/test-grow-machines.sh \
+	names/test-leftovers.sh \
+	names/test-room.sh \
+	names/test-machine-check.sh \
+	names/test-machine-hangs.sh \
+	names/test-machine-list.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
 	names/test-cluster-dead.sh \
+	names/test-calls.sh \
+	names/test-drain.sh \
+	names/test-heal.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
 	names/test-cluster-keys.sh \
@@ -375,9 +384,15 @@ long_tests += \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
+	names/test-grow-machines.sh \
+	names/test-leftovers.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-quorum.sh \
+	names/test-machine-hangs.sh \
+	names/test-machine-list.sh \
 	nbd/test-far-compare.sh \
+	names/test-calls.sh \
+	names/test-drain.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
 	names/test-many.sh \

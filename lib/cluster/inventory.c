@@ -9,6 +9,7 @@
 
 #include "base/io-thread.h"
 #include "cluster/inventory.h"
+#include "cluster/tombstone.h"
 #include "config/record.h"
 #include "inspect/identity.h"
 
@@ -66,7 +67,8 @@ ask (void *context)
 {
   const struct asking *a = context;
 
-  a->machine->survey = survey_take (a->machine->address, a->timeout, &a->machine->error);
+  if (a->machine->error.code != MACHINE_SILENT)
+    a->machine->survey = survey_take (a->machine->address, a->timeout, &a->machine->error);
   return NULL;
 }
 
@@ -91,6 +93,8 @@ ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
     const struct inventory_machine *same =
       m->survey != NULL && m->survey->id != NULL ? inventory_machine (all, m->survey->id) : m;
 
+    if (m->survey != NULL)
+      g_ptr_array_add (all->surveys, m->survey);
     if (same != m) {
       m->same = same;
       g_ptr_array_set_size (m->survey->replicas, 0);
@@ -144,6 +148,14 @@ has_own_log (const struct survey_replica *r)
   return false;
 }
 
+static bool
+is_destroyed (const struct inventory *all, const struct survey_replica *r)
+{
+  g_autofree char *name = tombstone_destroyed (all->surveys, r->description->uuid, r->description);
+
+  return name != NULL;
+}
+
 const struct inventory_volume *
 inventory_volume (const struct inventory *all, const char *uuid)
 {
@@ -172,7 +184,8 @@ note_log (struct inventory *all, const struct survey_replica *r)
     g_array_set_clear_func (v->legs, clear_member);
     g_ptr_array_add (all->volumes, v);
   }
-  else if (log_description_rules (r->description, v->log))
+  else if (v->log->lacks_names ? !log_description_rules (v->log, r->description) :
+                                 log_description_rules (r->description, v->log))
     v->log = r->description;
 }
 
@@ -202,6 +215,12 @@ is_leg (const struct inventory_volume *v, const struct inventory_member *leg,
   return identity_is_same (&known, &there);
 }
 
+static const struct survey_export *
+export_of (const struct inventory_member *m, const struct survey_replica *r)
+{
+  return m->slot < 0 ? &r->log : &r->leg;
+}
+
 /* NAMED has the replicas with the name of the volume.  If a machine was cloned, the one at the
  * recorded address counts.
  */
@@ -227,12 +246,32 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
   if (!m->is_found)
     return;
 
-  const struct term_report *report =
-    m->slot < 0 ? &m->place.replica->log.report : &m->place.replica->leg.report;
-  if (report->in_use && (v->server == NULL || report->term.number > v->server->number))
+  /* The connection of a server that was superseded can linger. */
+  const struct term_report *report = &export_of (m, m->place.replica)->report;
+  if (report->in_use && report->term.number >= v->log->term.number &&
+      (v->server == NULL || report->term.number > v->server->number))
     v->server = &report->term;
+}
+
+/* A server checks the mark of a leg when it connects.  It then raises that, possibly between the
+ * look at the leg and the look at the log.
+ */
+static void
+judge (const struct inventory_volume *v, struct inventory_member *m)
+{
+  if (!m->is_found || m->place.machine->survey->is_read_only)
+    return;
+
+  const struct survey_export *e = export_of (m, m->place.replica);
+  const bool is_connected =
+    v->server != NULL && e->report.in_use && strcmp (e->report.term.owner, v->server->owner) == 0;
+
   m->works = m->slot < 0 || (v->log->legs[m->slot].state == DM_LOG_IN_SYNC &&
-                             report->mark >= v->log->legs[m->slot].label);
+                             e->size / DM_IO_SECTOR_SIZE >= v->log->volume &&
+                             (is_connected || e->report.mark >= v->log->legs[m->slot].label));
+  m->is_used = m->works && (v->server == NULL || is_connected) &&
+               (v->server == NULL || m->slot >= 0 ||
+                v->log->copies >> m->place.replica->description->copy & 1);
 }
 
 static struct inventory_member *
@@ -249,17 +288,24 @@ add_member (GArray *members, const char *spec, int slot)
   return MEMBER (members, members->len - 1);
 }
 
+/* 0 if there is none. */
+static unsigned int
+recorded_quorum (const struct log_description *log, const char *key)
+{
+  g_autofree char *text = record_get (log->record, key);
+  guint64 quorum = 0;
+
+  if (text != NULL)
+    g_ascii_string_to_unsigned (text, 10, 1, DM_IO_MAX_REGIONS, &quorum, NULL);
+  return quorum;
+}
+
 /* As in log-quorum.c. */
 static unsigned int
-find_quorum (const struct log_description *log)
+default_quorum (const struct log_description *log)
 {
-  g_autofree char *recorded = record_get (log->record, "quorum");
   unsigned int n = 0;
-  guint64 quorum;
 
-  if (recorded != NULL &&
-      g_ascii_string_to_unsigned (recorded, 10, 1, DM_IO_MAX_REGIONS, &quorum, NULL))
-    return quorum;
   for (const struct log_super_leg *leg = log->super.legs; leg < log->super.legs + log->num_legs;
        leg++)
     n += leg->state != DM_LOG_VACANT && !leg->is_new && leg->replaces < 0;
@@ -278,7 +324,12 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
   for (int i = 0; i < (int)log->num_legs; i++)
     if (log->legs[i].state != DM_LOG_VACANT)
       locate (all, v, named, add_member (v->legs, log->legs[i].names.id, i), -1);
-  v->quorum = find_quorum (log);
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    judge (v, MEMBER (v->voters, i));
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    judge (v, MEMBER (v->legs, i));
+  v->quorum = recorded_quorum (log, "quorum") ?: default_quorum (log);
+  v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM));
 }
 
 static int
@@ -327,7 +378,7 @@ find_volumes (struct inventory *all)
   g_ptr_array_set_size (all->volumes, 0);
   g_array_set_size (all->strays, 0);
   for (unsigned int i = 0; i < places->len; i++)
-    if (has_own_log (PLACE (places, i).replica))
+    if (has_own_log (PLACE (places, i).replica) && !is_destroyed (all, PLACE (places, i).replica))
       note_log (all, PLACE (places, i).replica);
   g_ptr_array_sort (all->volumes, by_name);
   for (unsigned int i = 0; i < all->volumes->len; i++) {
@@ -347,41 +398,132 @@ find_volumes (struct inventory *all)
 }
 
 static void
-add_machines_of (struct inventory *all, const GArray *members)
+add_machines_of (struct inventory *all, const GArray *members, bool also_found)
 {
   for (unsigned int i = 0; i < members->len; i++)
-    if (!MEMBER (members, i)->is_found)
+    if (also_found || !MEMBER (members, i)->is_found)
       add_machine (all, MEMBER (members, i)->address, false);
+}
+
+static void
+add_recorded_machines (struct inventory *all, bool also_found)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    add_machines_of (all, v->voters, also_found);
+    add_machines_of (all, v->legs, also_found);
+  }
+}
+
+/* TEXT, which may be NULL, says where the voters of the volume UUID have gone (Q8). */
+static void
+follow (struct inventory *all, const char *text, const char *uuid)
+{
+  if (text == NULL || uuid == NULL)
+    return;
+
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
+  if (destroyed != NULL || (v != NULL && inventory_count (v, v->voters, NULL) > v->log->voters / 2))
+    return;
+
+  g_auto (GStrv) addresses = tombstone_addresses (text, uuid);
+  for (char **address = addresses; *address != NULL; address++)
+    add_machine (all, *address, false);
+}
+
+/* Tombstones stay for ever, so only those of the volume SOUGHT are followed. */
+static void
+follow_retired (struct inventory *all, const char *sought)
+{
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct survey *s = ((const struct inventory_machine *)all->machines->pdata[i])->survey;
+
+    for (unsigned int k = 0; s != NULL && k < s->replicas->len; k++) {
+      const struct survey_replica *r = s->replicas->pdata[k];
+
+      follow (all, g_hash_table_lookup (r->notes, NOTE_VOTERS), survey_uuid (r));
+    }
+    if (s != NULL && sought != NULL)
+      follow (all, g_hash_table_lookup (s->tombstones, sought), sought);
+  }
+}
+
+/* So many machines have been ASKED. */
+static void
+ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, unsigned int timeout)
+{
+  while (asked < all->machines->len) {
+    ask_machines (all, asked, timeout);
+    asked = all->machines->len;
+    find_volumes (all);
+    add_recorded_machines (all, false);
+    follow_retired (all, sought);
+  }
+}
+
+static struct inventory *
+new_inventory (void)
+{
+  struct inventory *all = g_new (struct inventory, 1);
+
+  *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
+                             g_ptr_array_new_with_free_func (free_volume), g_ptr_array_new (),
+                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
+  return all;
+}
+
+struct inventory *
+inventory_seek (const char *const *addresses, const char *uuid, unsigned int timeout)
+{
+  struct inventory *all = new_inventory ();
+
+  for (const char *const *address = addresses; *address != NULL; address++)
+    add_machine (all, *address, true);
+  ask_the_rest (all, 0, uuid, timeout);
+  return all;
 }
 
 struct inventory *
 inventory_take (const char *const *addresses, unsigned int timeout)
 {
-  struct inventory *all = g_new (struct inventory, 1);
+  return inventory_seek (addresses, NULL, timeout);
+}
 
-  *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
-                             g_ptr_array_new_with_free_func (free_volume),
-                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
-  for (const char *const *address = addresses; *address != NULL; address++)
-    add_machine (all, *address, true);
-  for (unsigned int asked = 0; asked < all->machines->len;) {
-    ask_machines (all, asked, timeout);
-    asked = all->machines->len;
-    find_volumes (all);
-    for (unsigned int i = 0; i < all->volumes->len; i++) {
-      const struct inventory_volume *v = all->volumes->pdata[i];
+struct inventory *
+inventory_take_again (const struct inventory *old, unsigned int timeout)
+{
+  struct inventory *all = new_inventory ();
 
-      add_machines_of (all, v->voters);
-      add_machines_of (all, v->legs);
-    }
+  for (unsigned int i = 0; i < old->machines->len; i++) {
+    const struct inventory_machine *was = old->machines->pdata[i];
+    struct inventory_machine *m = g_new (struct inventory_machine, 1);
+
+    *m =
+      (struct inventory_machine){ .address = g_strdup (was->address), .is_given = was->is_given };
+    if (was->error.code == MACHINE_SILENT)
+      m->error = (struct machine_error){ MACHINE_SILENT, g_strdup (was->error.text) };
+    g_ptr_array_add (all->machines, m);
   }
+  ask_the_rest (all, 0, NULL, timeout);
   return all;
+}
+
+void
+inventory_ask_recorded (struct inventory *all, unsigned int timeout)
+{
+  const unsigned int asked = all->machines->len;
+
+  add_recorded_machines (all, true);
+  ask_the_rest (all, asked, NULL, timeout);
 }
 
 void
 inventory_free (struct inventory *all)
 {
   g_array_unref (all->strays);
+  g_ptr_array_unref (all->surveys);
   g_ptr_array_unref (all->volumes);
   g_ptr_array_unref (all->machines);
   g_free (all);
@@ -391,9 +533,27 @@ inventory_free (struct inventory *all)
  * What a volume can do
  */
 
-unsigned int
-inventory_count (const struct inventory_volume *v, const GArray *members,
-                 const struct inventory_machine *without)
+/* An earlier leg server tells no id, so only the labels show that two addresses lead to it. */
+static bool
+is_on (const struct inventory_volume *v, const struct inventory_member *m,
+       const struct inventory_machine *machine)
+{
+  if (machine == NULL)
+    return false;
+  if (m->place.machine == machine)
+    return true;
+
+  const struct survey_replica *r =
+    m->is_found && machine->survey != NULL && machine->survey->id == NULL ?
+      survey_find (machine->survey, v->name) :
+      NULL;
+  return r != NULL && replica_equal (&export_of (m, r)->report.replica,
+                                     &export_of (m, m->place.replica)->report.replica);
+}
+
+static unsigned int
+count (const struct inventory_volume *v, const GArray *members,
+       const struct inventory_machine *without, bool only_used)
 {
   uint64_t slots = 0;
   unsigned int voters = 0;
@@ -401,7 +561,7 @@ inventory_count (const struct inventory_volume *v, const GArray *members,
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = MEMBER (members, i);
 
-    if (!m->works || m->place.machine == without)
+    if (!(only_used ? m->is_used : m->works) || is_on (v, m, without))
       continue;
     if (m->slot < 0) {
       voters++;
@@ -414,16 +574,53 @@ inventory_count (const struct inventory_volume *v, const GArray *members,
   return voters + __builtin_popcountll (slots);
 }
 
+unsigned int
+inventory_count (const struct inventory_volume *v, const GArray *members,
+                 const struct inventory_machine *without)
+{
+  return count (v, members, without, false);
+}
+
 bool
 inventory_can_serve (const struct inventory_volume *v, const struct inventory_machine *without)
 {
-  return inventory_count (v, v->voters, without) > v->log->voters / 2 &&
-         inventory_count (v, v->legs, without) >= v->quorum;
+  return count (v, v->voters, without, false) > v->log->voters / 2 &&
+         count (v, v->legs, without, false) >= v->quorum;
+}
+
+bool
+inventory_goes_on (const struct inventory_volume *v, const struct inventory_machine *without,
+                   unsigned int quorum)
+{
+  return count (v, v->voters, without, true) > v->log->voters / 2 &&
+         count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
+}
+
+bool
+inventory_is_certain (const struct inventory_volume *v)
+{
+  unsigned int found = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    found += MEMBER (v->voters, i)->is_found;
+  return found > v->log->voters / 2;
+}
+
+bool
+inventory_has_member (const struct inventory_volume *v, const struct inventory_machine *m)
+{
+  bool has = false;
+
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    has |= is_on (v, MEMBER (v->voters, i), m);
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    has |= is_on (v, MEMBER (v->legs, i), m);
+  return has;
 }
 
 bool
 inventory_is_whole (const struct inventory_volume *v)
 {
-  return inventory_count (v, v->voters, NULL) == v->log->voters &&
-         inventory_count (v, v->legs, NULL) == v->legs->len;
+  return count (v, v->voters, NULL, true) == v->log->voters &&
+         count (v, v->legs, NULL, true) == v->legs->len;
 }

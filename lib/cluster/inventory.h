@@ -34,6 +34,7 @@ struct inventory_member {
   int slot;         /* of a leg in the log; -1 for a voter */
   bool is_found;    /* a machine has it, with its label */
   bool works;       /* a voter that is found; or a leg that is found, in sync and not set back */
+  bool is_used;     /* it works, and the server of the volume, if there is one, is using it */
   /* If it is not found: the machine at its address, and any replica of that name there. */
   struct inventory_place place;
 };
@@ -44,12 +45,14 @@ struct inventory_volume {
   const struct log_description *log; /* the newest copy that was seen */
   GArray *voters, *legs;             /* struct inventory_member */
   unsigned int quorum;               /* as recorded, or the default */
+  unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */
 };
 
 struct inventory {
   GPtrArray *machines; /* struct inventory_machine; those that were given come first */
   GPtrArray *volumes;  /* struct inventory_volume, by name; several can have one name */
+  GPtrArray *surveys;  /* those of the machines that have answered */
   GArray *strays;      /* struct inventory_place: replicas that no volume counts as its own */
 };
 
@@ -57,6 +60,15 @@ struct inventory {
  * were not found.  Each step waits for up to TIMEOUT seconds.
  */
 extern struct inventory *inventory_take (const char *const *addresses, unsigned int timeout);
+/* Also survey the recorded addresses of members that were found elsewhere.  All volumes are made
+ * anew.
+ */
+extern void inventory_ask_recorded (struct inventory *all, unsigned int timeout);
+/* The same; but if the volume UUID is on none of them, also ask where it has gone. */
+extern struct inventory *inventory_seek (const char *const *addresses, const char *uuid,
+                                         unsigned int timeout);
+/* Of the machines of OLD.  Those that were silent are not waited for again. */
+extern struct inventory *inventory_take_again (const struct inventory *old, unsigned int timeout);
 extern void inventory_free (struct inventory *all);
 
 typedef struct inventory Inventory;
@@ -76,7 +88,15 @@ extern unsigned int inventory_count (const struct inventory_volume *v, const GAr
 /* True if a majority of the voters and a quorum of the legs work, apart from those on WITHOUT. */
 extern bool inventory_can_serve (const struct inventory_volume *v,
                                  const struct inventory_machine *without);
-/* True if all members work, and no leg is being replaced. */
+/* The same of the members that are used, and with at least QUORUM legs. */
+extern bool inventory_goes_on (const struct inventory_volume *v,
+                               const struct inventory_machine *without, unsigned int quorum);
+/* True if a majority of the voters was found, so that no commit can have been missed. */
+extern bool inventory_is_certain (const struct inventory_volume *v);
+/* True if a member is on M, or ought to be. */
+extern bool inventory_has_member (const struct inventory_volume *v,
+                                  const struct inventory_machine *m);
+/* True if all members are used, and no leg is being replaced. */
 extern bool inventory_is_whole (const struct inventory_volume *v);
 
 #endif /* DMIO_CLUSTER_INVENTORY_H */

@@ -38,7 +38,7 @@ struct params {
   enum params_log_quorum log_quorum;
   bool degraded, takeover, retry, grow;
   bool only_if_dead; /* takeover=if-dead; takeover is set, too */
-  bool readonly, label_disks, has_reconnect_window;
+  bool readonly, maintenance, label_disks, has_reconnect_window;
   bool degraded_auto;   /* degraded is set when the members have been looked for */
   char *control;        /* absolute path; NULL: no socket */
   uint64_t resync_rate; /* bytes per second; 0: no limit */

@@ -71,6 +71,8 @@ choose_term (struct volume *v, struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
+  if (v->params.maintenance)
+    claim_for_maintenance (v->claim);
   found->outlook = claim_look (v->claim, &rules, &devices, error);
   return found->outlook != NULL;
 }
@@ -377,7 +379,8 @@ precheck (struct volume *v, const struct findings *found, char **error)
   const struct dm_log_outlook *o = found->outlook;
 
   return !o->has_leg_servers || (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
-                                 apply_precheck (&found->members, v, error));
+                                 apply_precheck (&found->members, v, error) &&
+                                 cluster_check_rescue (v, o->uuid_string, error));
 }
 
 /* The plan has checked the state file against the newest copy, which may have gone since. */
@@ -474,7 +477,11 @@ admit (void *context, const char *id, const struct io_region *region,
   if (admission->in_use != NULL)
     return;
   admission->copies = volume_open_copies (v, id, &admission->no_copy);
-  if (admission->no_copy == NULL)
+  if (admission->no_copy != NULL)
+    return;
+  if (!legs_catch_up (v->legs, id, &admission->foreign))
+    admission->verdict.kind = DM_MIRROR_FOREIGN;
+  else
     legs_admit (v->legs, id, region, source, admission);
 }
 
@@ -647,7 +654,7 @@ change_files (struct volume *v, const struct findings *found)
   if (dm_sum_is_on (v->sums))
     log_files_report_no_sums (v->files, NULL);
   if (v->params.grow && found->loaded &&
-      !legs_grow (v->legs, log_files_make_room, v->files, NULL, &why))
+      !legs_grow (v->legs, 0, log_files_make_room, v->files, NULL, &why))
     owner_error (&v->owner, "grow=yes: %s", why);
   if (has_larger_disk (v, found->members.plan))
     labels_verify (v->labels, true);
@@ -694,8 +701,9 @@ open_members (struct volume *v, struct findings *found, char **error)
          choose_term (v, found, error) && take_term (v, found, error);
 }
 
-/* After a power cut, the connections of this host's last server seem open for a while.  The
- * next try of systemd would lack takeover=if-dead, and so take from a server that only restarts.
+/* After a power cut, the connections of this host's last server seem open for a while.  And
+ * maintenance ends by itself.  The next try of systemd would lack takeover=if-dead, and so take from
+ * a server that only restarts.
  */
 static bool
 may_start_later (struct volume *v)
@@ -711,7 +719,8 @@ may_start_later (struct volume *v)
 
     if (server == NULL || !server->in_use || !bdev_is_unclaimed (d.copies[i].region.bdev))
       continue;
-    if (!term_is_of_host (&server->term, g_get_host_name ()))
+    if (!term_is_of_host (&server->term, g_get_host_name ()) &&
+        !term_is_maintenance (&server->term))
       return false;
     is_held_up = true;
   }

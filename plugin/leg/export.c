@@ -33,12 +33,14 @@ struct export
 {
   struct block_device *bdev;
   struct fence *fence;
+  struct mailbox *mailbox;
   struct recent_writes *recent;
   struct written_sums *written;
   uint32_t cache; /* atomic */
   pthread_mutex_t lock;
   struct label_file file;
   char yielded[TERM_OWNER]; /* see HEARD_YIELD */
+  bool is_condemned;
 };
 
 static bool
@@ -104,6 +106,7 @@ export_open (const char *path, const char *terms, unsigned int direct)
 {
   struct export *e = g_new0 (struct export, 1);
 
+  e->mailbox = mailbox_new ();
   pthread_mutex_init (&e->lock, NULL);
   e->recent = recent_writes_new ();
   e->written = written_sums_new ();
@@ -129,6 +132,7 @@ export_close (struct export *e)
   fence_close (e->fence);
   recent_writes_free (e->recent);
   written_sums_free (e->written);
+  mailbox_free (e->mailbox);
   pthread_mutex_destroy (&e->lock);
   g_free (e);
 }
@@ -143,6 +147,12 @@ struct fence *
 export_fence (const struct export *e)
 {
   return e->fence;
+}
+
+struct mailbox *
+export_mailbox (const struct export *e)
+{
+  return e->mailbox;
 }
 
 struct recent_writes *
@@ -201,7 +211,8 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
   *pass = FENCE_NO_PASS;
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, &report);
-  const enum replica_verdict verdict = replica_judge (wish, &e->file.label, report.in_use);
+  const enum replica_verdict verdict =
+    e->is_condemned ? REPLICA_REFUSE : replica_judge (wish, &e->file.label, report.in_use);
   if (verdict == REPLICA_HAND_OVER)
     ok = fence_hand_over (e->fence, term);
   if (ok && verdict != REPLICA_REFUSE)
@@ -310,6 +321,20 @@ export_report (struct export *e, struct term_report *report)
   report->mark = stays_unlabelled (e) ? 0 : e->file.mark;
   report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&e->lock);
+}
+
+bool
+export_condemn (struct export *e, const struct replica *label, uint64_t number)
+{
+  struct term_report report;
+
+  pthread_mutex_lock (&e->lock);
+  fence_report (e->fence, &report);
+  const bool ok = label->id != 0 && replica_equal (&e->file.label, label) &&
+                  report.term.number == number && !report.in_use;
+  e->is_condemned |= ok;
+  pthread_mutex_unlock (&e->lock);
+  return ok;
 }
 
 void

@@ -14,6 +14,7 @@
 #include "block-device/block-device.h"
 #include "inspect/identity.h"
 #include "leg/fence.h"
+#include "leg/mailbox.h"
 #include "leg/recent-writes.h"
 #include "leg/written-sums.h"
 
@@ -64,6 +65,7 @@ extern void export_close (struct export *e);
 
 extern struct block_device *export_bdev (const struct export *e);
 extern struct fence *export_fence (const struct export *e);
+extern struct mailbox *export_mailbox (const struct export *e);
 extern struct recent_writes *export_recent (const struct export *e);
 extern struct written_sums *export_written (const struct export *e);
 
@@ -86,6 +88,11 @@ extern void export_set_mark (struct export *e, fence_pass pass, const struct rep
 extern void export_note_loss (struct export *e);
 
 extern void export_report (struct export *e, struct term_report *report);
+
+/* It is about to be deleted: admit no term any more.  False, and nothing changes, unless it has
+ * this LABEL, obeys the term with this NUMBER, and is not in use.
+ */
+extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number);
 
 /* The same for the file at PATH, which ST describes and no export has open.  Writes nothing. */
 extern void export_report_closed (const char *path, const struct stat *st,

@@ -111,6 +111,10 @@ static void command_help (char **arguments);
 static const GOptionEntry create_options[] = {
   { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
+  { "copies", 0, 0, G_OPTION_ARG_STRING, &options.copies,
+    "Choose so many of the known machines for its legs", "N" },
+  { "thick", 0, 0, G_OPTION_ARG_NONE, &options.thick,
+    "Allocate the room of the legs now", NULL },
   { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
     "Copy this raw image, backup or leg to the volume", "IMAGE" },
   { "salvage", 0, 0, G_OPTION_ARG_NONE, &options.salvage,
@@ -135,6 +139,21 @@ static const GOptionEntry start_options[] = {
     "Start every mirror that is known here, and report each", NULL },
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what would be done with each leg", NULL },
+  { "ignore-rescue", 0, 0, G_OPTION_ARG_NONE, &options.ignore_rescue,
+    "Also if 'create --from' has made another volume in its place", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry destroy_options[] = {
+  { "data", 0, 0, G_OPTION_ARG_NONE, &options.data,
+    "Also delete its files, or its replicas on machines", NULL },
+  YES_OPTION,
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry grow_options[] = {
+  { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
+    "First give this size to its files, or its legs on machines", "SIZE" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -242,6 +261,12 @@ static const GOptionEntry upgrade_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry drain_options[] = {
+  { "to", 0, 0, G_OPTION_ARG_STRING_ARRAY, &options.to,
+    "Move them only to this machine; can be repeated", "ADDRESS" },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry attach_options[] = {
   { "foreground", 0, 0, G_OPTION_ARG_NONE, &options.foreground,
     "Stay until SIGTERM, as dmio-attach@.service does", NULL },
@@ -250,6 +275,19 @@ static const GOptionEntry attach_options[] = {
 
 static const GOptionEntry list_options[] = {
   TIMEOUT_OPTION,
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry machine_check_options[] = {
+  { "wait", 0, 0, G_OPTION_ARG_NONE, &options.wait,
+    "Wait until the answer is yes", NULL },
+  TIMEOUT_OPTION,
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry machine_remove_options[] = {
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
+    "Also if volumes have members on it", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -280,12 +318,12 @@ static const struct command {
   const char *summary;          /* a line of --help */
   const char *help;
 } commands[] = {
-  { "create", "NAME SPEC...", command_create, create_options,
+  { "create", "NAME [SPEC...]", command_create, create_options,
     "make a mirror of files, disks or servers",
     "Make a mirror with a leg on each SPEC: a file, which is made if it is missing; a whole disk;\n"
     "or an NBD export.  All must be empty.  Start it, enable it for the next boot, and print its URI.\n"
     "Or name three or more machines, each by the address of its 'nbdkit dmio-leg dir=', such as nbds://HOST;\n"
-    "one with ,witness after it gets a vote and no data." },
+    "one with ,witness after it gets a vote and no data.  --copies chooses the machines." },
   { "keygen", "[FILE]", command_keygen, NULL,
     "make the key for nbds:// and leg servers",
     "Make a key for TLS.  Without FILE it is put where nbds:// and dmio-leg.service look for it." },
@@ -302,8 +340,8 @@ static const struct command {
     "it is locked out.  This asks, or wants --yes." },
   { "list", "[ADDRESS]", command_list, list_options,
     "the mirrors that have a name",
-    "Print a line for each mirror that has a name, whether it runs or not; or for each volume that\n"
-    "the machine at ADDRESS has." },
+    "Print a line for each mirror that has a name, whether it runs or not, and for each volume on\n"
+    "the machines that this host knows; or for each replica that the machine at ADDRESS has." },
   { "start", "[MIRROR]", command_start, start_options,
     "start the server of a mirror",
     "Start the server of a mirror and print its URI, or say why the start is refused." },
@@ -325,16 +363,43 @@ static const struct command {
   { "detach", "[MIRROR]", command_detach, detach_options,
     "take that device away",
     "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
-  { "destroy", "[MIRROR]", command_destroy, stop_options,
-    "stop a mirror and forget it; the data stays",
-    "Stop a mirror, and remove its configuration.  The legs stay as they are, and 'import' takes them\n"
-    "again.  The mirror has to be named, here or with -m." },
+  { "destroy", "[MIRROR]", command_destroy, destroy_options,
+    "forget a mirror; --data deletes it, too",
+    "Stop a mirror, and remove its configuration.  Without --data the legs stay as they are, and 'import'\n"
+    "takes them again.  The mirror has to be named, here or with -m." },
   { "import", "FILE [NAME]", command_import, import_options,
     "take a mirror that exists, by one of its legs",
     "Make the mirror known to which a file or disk belongs, start it, and enable it for the next boot.\n"
     "Without NAME it keeps its name.  For legs without a label, name a copy of the log.\n"
     "A backup is verified, and becomes the only leg of a new mirror.\n"
     "With the address of a machine for FILE, make its volume NAME known, or all of them, and start none." },
+  { "machine add", "ADDRESS...", command_machine_add, NULL,
+    "make machines known to this host",
+    "Put each machine on this host's list, by the address of its 'nbdkit dmio-leg dir=', such as\n"
+    "nbds://HOST.  If one has a new address, the configurations of this host get that." },
+  { "machine drain", "MACHINE", command_machine_drain, drain_options,
+    "move all its replicas to other machines",
+    "Move the legs and votes of all volumes, served or stopped, off a machine, even a dead one.  They go\n"
+    "one at a time to the known machines with the most room.  If it is interrupted, run it again." },
+  { "heal", "[NAME]", command_heal, NULL,
+    "give stopped volumes their copies back",
+    "Resync each stopped volume on the known machines that lacks a copy, or only NAME, and wait until\n"
+    "they and the served ones are whole." },
+  { "machine list", "", command_machine_list, list_options,
+    "their versions, room and replicas",
+    "Print a line for each machine that this host or one of its volumes knows.  PROMISED is what\n"
+    "writes to its replicas can still take." },
+  { "machine prune", "[MACHINE]", command_machine_prune, stop_options,
+    "delete replicas that no volume needs",
+    "Delete the replicas that have left their volumes, or whose volumes are destroyed; on all known\n"
+    "machines, or on this one.  Backups, halves of a split brain and unknown replicas stay." },
+  { "machine check", "MACHINE", command_machine_check, machine_check_options,
+    "whether it can be switched off now",
+    "Exit with 0 if every volume, served or stopped, can do without this machine now.  Otherwise say\n"
+    "why not, and exit with 2.  MACHINE is an address or an id." },
+  { "machine remove", "MACHINE", command_machine_remove, machine_remove_options,
+    "forget a machine",
+    "Take a machine off this host's list, by its address or id.  Nothing on it is changed." },
   { "examine", "FILE", command_examine, NULL,
     "whose leg a file or disk is (needs no server)",
     "Show to which mirror a file or disk belongs, whether it is in sync, how old it is, where its data\n"
@@ -352,7 +417,8 @@ static const struct command {
     "Show the state of the mirror and of each of its legs, how fast they are, and where the\n"
     "copies of the log are.  --check exits with 0 if all is well, 1 for a warning, 2 if writes\n"
     "are refused, data is damaged or a leg needs you, 3 without an answer.\n"
-    "Without -m and -s it covers all mirrors that have a name; one that does not run is critical." },
+    "Without -m and -s it covers all mirrors that have a name; one that no host serves is critical.\n"
+    "--check then also covers the machines that this host knows, and all their volumes." },
   { "events", "[MIRROR]", command_events, events_options,
     "what happens, as it happens",
     "Print a line of JSON for everything that happens to the mirror, or run a program.  A terminal\n"
@@ -389,7 +455,8 @@ static const struct command {
     "checked, and only what the leg has missed is resynced." },
   { "spare add", "SPEC", command_change_spare, spare_options,
     "keep a region ready to replace a leg that fails",
-    "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten." },
+    "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten.\n"
+    "SPEC can be the address of a machine, which then takes the vote, too." },
   { "spare remove", "SPARE", command_change_spare, NULL,
     "forget a spare",
     "Forget a spare, named as 'status' shows it or by another SPEC.  It is not changed." },
@@ -401,10 +468,10 @@ static const struct command {
     "give a leg a name",
     "Give a leg a name, by which commands know it.  At the start ,name=NAME after a region\n"
     "does the same." },
-  { "grow", "[MIRROR]", command_grow, NULL,
-    "make the volume as large as the legs are now",
-    "Make the volume as large as the smallest leg is now.  Its device grows with it; NBD clients\n"
-    "see the new size when they connect again." },
+  { "grow", "[MIRROR]", command_grow, grow_options,
+    "make the volume larger",
+    "Give the volume --size, or else the size that its smallest leg has now.  Its device grows with it;\n"
+    "NBD clients see the new size when they connect again." },
   { "upgrade", "[MIRROR]", command_upgrade, upgrade_options,
     "give an older volume the new features",
     "Give the volume of a running mirror the features that it lacks, and say what they bring.  There is\n"
@@ -532,7 +599,8 @@ describe_commands (void)
   static const struct {
     const char *first, *title;
   } groups[] = {
-    { "create", "Mirrors" }, { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
+    { "create", "Mirrors" }, { "machine add", "Machines" },
+    { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
     { "rate", "Recovery" }, { "log", "Copies of the log" }, { "integrity on", "Checksums and scrubs" },
     { "backup", "Backups" }, { "help", "Help" },
   };
@@ -613,7 +681,7 @@ parse_arguments (const struct command *command, int argc, char **argv)
 
   for (i = 0; i < most; i++)
     least += words[i][0] != '[';
-  if (g_str_has_suffix (command->arguments, "..."))
+  if (strstr (command->arguments, "...") != NULL)
     most = G_MAXINT;
   if (most != 1 || least != 1 || argc != 2 || is_help (argv[1])) {
     parse_options (command, &argc, &argv);
@@ -649,10 +717,10 @@ static bool
 is_about_name (const struct command *command)
 {
   static const char *const names[] = {
-    "create", "list", "start", "stop", "restart", "uri", "attach", "detach", "destroy", "import", NULL,
+    "create", "heal", "list", "start", "stop", "restart", "uri", "attach", "detach", "destroy", "import", NULL,
   };
 
-  return g_strv_contains (names, command->name);
+  return g_strv_contains (names, command->name) || g_str_has_prefix (command->name, "machine ");
 }
 
 /* The name of a mirror after a command for its server stands for -m. */

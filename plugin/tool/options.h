@@ -18,9 +18,12 @@ struct dmioctl_options {
   gboolean verbose, legs, force, create;
   gboolean takeover_if_dead, start_all;
   double timeout; /* seconds */
+  char **to;      /* addresses */
   gint64 since;   /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
+  char *copies;
+  gboolean thick, data, ignore_rescue;
   char *method;    /* the command as the server calls it: "log_add" for 'log add' */
   int exit_status; /* for a command that returns */
 };

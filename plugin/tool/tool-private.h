@@ -14,6 +14,10 @@
 extern void command_backup (char **arguments);
 extern void command_backup_forget (char **arguments);
 
+/* machines/drain.c and heal.c. */
+extern void command_machine_drain (char **arguments);
+extern void command_heal (char **arguments);
+
 /* disks/examine.c: dmioctl examine FILE-OR-DEVICE: whose leg is this?  It needs no server, and
  * writes nothing. */
 extern void command_examine (char **arguments);
@@ -21,6 +25,14 @@ extern void command_examine (char **arguments);
 /* disks/relabel.c: 'dmioctl label repair' and 'label clear', for disks that no server has open. */
 extern void command_label_repair (char **arguments);
 extern void command_label_clear (char **arguments);
+
+/* machines/check.c: 'dmioctl machine check'. */
+extern void command_machine_check (char **arguments);
+
+/* machines/roster.c: the list of the machines that this host knows. */
+extern void command_machine_add (char **arguments);
+extern void command_machine_list (char **unused);
+extern void command_machine_remove (char **arguments);
 
 /* service/mirrors.c: The commands of dmioctl that start, stop, forget and import a named mirror.
  * ARGUMENTS ends with NULL.  They end the process if they fail.
@@ -31,6 +43,9 @@ extern void command_restart (char **arguments);
 extern void command_destroy (char **arguments);
 extern void command_import (char **arguments);
 extern void command_uri (char **arguments);
+
+/* machines/delete.c */
+extern void command_machine_prune (char **arguments);
 
 /* service/dry-run.c: --dry-run of 'dmioctl start' and 'import': assemble the volume read-only, and
  * print what a start would do. */

@@ -107,6 +107,7 @@ struct nbdev_spread {
   bool wants_more;
   struct nbdev_attempt *attempt; /* for more connections; or NULL */
   uint64_t retry_at;
+  struct nbdev_connections *larger; /* see nbdev_spread_renew; or NULL */
 };
 
 /* Of nbd-lend-connection.c. */
@@ -136,7 +137,7 @@ struct nbdev {
   bool beginning;               /* a thread in nbdev_start is beginning them */
 
   pthread_mutex_t lock;         /* owns the rest */
-  pthread_cond_t has_left;      /* leaving was reset */
+  pthread_cond_t has_left;      /* leaving or spread.larger was reset */
   bool has_thread, stop;        /* has_thread: thread is to be joined */
   pthread_t thread;             /* the owner thread; it has ended if is_watched */
   bool is_watched;              /* the watcher does the work of the owner thread */
@@ -167,9 +168,10 @@ struct nbdev {
   struct bdev_io *waiting, **waiting_end; /* operations that wait for a command or memory */
   uint64_t retry_at;            /* clock_now when to look for memory again; or 0 */
   uint64_t sent_at[NBD_CONNECTIONS]; /* clock_now when the last command was sent over each */
+  uint64_t probed_at;           /* clock_now of the last probe */
   unsigned int probing;         /* bit set: these of the next field are under way */
   struct nbdev_waited probes[NBD_CONNECTIONS]; /* see nbdev_probe */
-  struct bdev_extent probe_extent; /* the answers to probes; never read */
+  struct bdev_extent probe_extent; /* the answer to the last probe */
   unsigned char probe_block[DM_IO_PAGE_SIZE];
   bool broken;                  /* a connection has failed: all are given up soon */
   int error;                    /* the errno with which it failed; or 0 */
@@ -332,6 +334,10 @@ extern void nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c
 /* Their parts of nbdev_keep_time and nbdev_next_event. */
 extern void nbdev_spread_keep_time (struct nbdev *nbd, uint64_t now);
 extern uint64_t nbdev_spread_next_event (const struct nbdev *nbd);
+/* By the owner thread.  The connections in spread.larger show a larger export, and take the place of the present ones
+ * as soon as no command is in flight.  Operations wait meanwhile.  Those that are not used are closed.
+ */
+extern void nbdev_spread_renew (struct nbdev *nbd);
 /* Stop making connections, before the others are closed or the owner thread ends. */
 extern void nbdev_spread_cancel (struct nbdev *nbd);
 
@@ -368,6 +374,9 @@ extern struct bdev_space nbdev_space (struct block_device *bdev);
 
 /* See bdev_try_connection. */
 extern void nbdev_try_connection (struct block_device *bdev);
+
+/* Connect as nbdev_begin_beside does, and wait for that.  With the lock, which is released meanwhile. */
+extern bool nbdev_connect_beside (struct nbdev *nbd, struct nbdev_connections *connections);
 
 /* See bdev_set_mark.  Takes the lock. */
 extern int nbdev_set_mark (struct block_device *bdev, struct replica_mark mark);

@@ -5,13 +5,13 @@
 
 /* A volume on machines (machine.h).  The leg and the voter of a machine are added, removed and
  * replaced together, and a machine that has lost its replica gets a blank one.  Any thread can call
- * these functions, except for the first three.  They do nothing for other volumes.
+ * these functions, except for the first four.  They do nothing for other volumes.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_CLUSTER_H
 #define DMIO_VOLUME_MEMBERS_CLUSTER_H
 
-#include "cluster/machine.h"
+#include "cluster/calls.h"
 
 struct cluster;
 struct volume;
@@ -22,6 +22,9 @@ struct volume;
 extern struct cluster *cluster_new (struct volume *v);
 extern void cluster_stop (struct cluster *c);
 extern void cluster_free (struct cluster *c);
+
+/* From now on, until V ends, a job passes the calls from other hosts to HANDLER, one at a time. */
+extern void cluster_answer_calls (struct volume *v, call_handler *handler, void *context);
 
 /* The SPECs of the exports of a machine that the user has named.  LEG is NULL for a witness; both
  * are NULL if TEXT is no machine.
@@ -42,6 +45,9 @@ extern bool cluster_has_vote (const struct cluster *c, const char *location);
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);
 
+/* True if the machine TEXT could get a new leg now.  It is asked, and not changed. */
+extern bool cluster_may_take_leg (struct cluster *c, const char *text, char **error);
+
 /* MEMBER is to join, replacing the voter at the location INSTEAD unless that is NULL.  Check that
  * MEMBER can get a vote, and create its missing exports. cluster_abandon removes those again.
  */
@@ -54,5 +60,26 @@ extern void cluster_abandon (struct cluster *c, const struct cluster_member *mem
  */
 extern bool cluster_pass_vote (struct cluster *c, const char *from, const char *to,
                                struct command_context *cmd, char **error);
+
+/* Before the volume grows to WANTED sectors: record that legs may miss that, and enlarge the copies
+ * of the log that need it.  C may be NULL.
+ */
+extern bool cluster_prepare_growth (struct cluster *c, sector_t wanted, char **error);
+
+/*----------------------------------------------------------------------
+ * cluster-start.c: what the machines say of a volume that is starting
+ */
+
+struct named_members;
+struct inspections;
+
+/* If named voters have been retired, and their machines know where the voters are now (Q8), make
+ * GIVEN name the present members, and return true.  Sets *ERROR if the volume was destroyed.
+ */
+extern bool cluster_follow (struct volume *v, struct named_members *given, struct inspections *seen,
+                            char **error);
+
+/* False if an open voter says that the volume UUID was rescued. */
+extern bool cluster_check_rescue (struct volume *v, const char *uuid, char **error);
 
 #endif /* DMIO_VOLUME_MEMBERS_CLUSTER_H */

@@ -17,6 +17,10 @@
 /* The value of takeover= for one start. */
 enum takeover { TAKEOVER_NO, TAKEOVER_YES, TAKEOVER_IF_DEAD };
 
+/* The paths of the programs, to be freed with g_free. */
+extern char *daemon_find_nbdkit (void);
+extern char *daemon_find_plugin (void);
+
 /* Exit if it is plain that the server could not be started. */
 extern void daemon_check (const struct mirror *mirror);
 
