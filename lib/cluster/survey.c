@@ -90,15 +90,17 @@ read_keys (struct block_device *bdev)
   const size_t step = (size_t)STEP_SECTORS * DM_IO_SECTOR_SIZE, magic = strlen (SURVEY_MAGIC);
   g_autoptr (GString) text = g_string_new (NULL);
   g_autoptr (GKeyFile) keys = g_key_file_new ();
-  g_autofree char *data = g_malloc (step);
 
   if (bdev->leg_server != NULL || !bdev->read_only || dm_bdev_sectors (bdev) < STRIDE_SECTORS)
     return NULL;
   for (sector_t at = 0; at < STRIDE_SECTORS && text->len == at * DM_IO_SECTOR_SIZE;
        at += STEP_SECTORS) {
+    const size_t before = text->len;
+    char *const data = g_string_set_size (text, before + step)->str + before;
+
     if (dm_io_sync_vm (1, &(struct io_region){ bdev, at, STEP_SECTORS }, READ, data, NULL) != 0)
       return NULL;
-    g_string_append_len (text, data, (gssize)strnlen (data, step));
+    g_string_truncate (text, before + strnlen (data, step));
     if (!g_str_has_prefix (text->str, SURVEY_MAGIC))
       return NULL;
   }
