@@ -89,6 +89,7 @@ MAY_CALL = {
     "plugin/tool/attach/state.c": "open unlink",
     "plugin/tool/backup/spool.c": "g_mkstemp unlink",
     "plugin/tool/service/daemon.c": "open rename unlink",
+    "plugin/tool/machines/known.c": "open",
     "plugin/tool/machines/own-server.c": "unlink",
     "plugin/tool/create/machines.c": "open unlink",
     "plugin/tool/names.c": "g_file_set_contents open unlink",
