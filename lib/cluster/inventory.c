@@ -306,9 +306,14 @@ default_quorum (const struct log_description *log)
 {
   unsigned int n = 0;
 
-  for (const struct log_super_leg *leg = log->super.legs; leg < log->super.legs + log->num_legs;
-       leg++)
-    n += leg->state != DM_LOG_VACANT && !leg->is_new && leg->replaces < 0;
+  for (unsigned int i = 0; i < log->num_legs; i++) {
+    const struct log_super_leg *leg = &log->super.legs[i];
+    const struct identity identity = identity_parse (log->legs[i].names.identity);
+
+    n += leg->state != DM_LOG_VACANT && !leg->is_new && leg->replaces < 0 &&
+         (identity_is_replica (&identity) ||
+          !record_has (log->record, RECORD_COUNTED, RECORD_COUNTED_SERVERS));
+  }
   return n >= 3 ? n / 2 + 1 : 1;
 }
 

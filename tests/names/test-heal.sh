@@ -42,6 +42,19 @@ cmp n/vol/leg.img s/vol/leg.img
 grep -qa run-quorum s/vol/log.img     # the quorum of host one is still on record
 exits 0 'all volumes are whole' heal
 
+# Maintenance leaves a server as dead, or as possibly alive, as it has found it (Q12).
+on one
+dmioctl start vol --takeover-if-dead
+dmioctl set dead-after=1h
+signal_server KILL vol
+on two
+kill_named w
+rm -r w
+boot w
+dmioctl heal
+dmioctl import "$(at n)"
+exits 2 dead-after start vol --takeover-if-dead
+
 on one
 echo spare-after=1s >> "$DMIO_ROOT/etc/dmio/vol.conf"
 kill_named n
