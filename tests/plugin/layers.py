@@ -90,6 +90,7 @@ MAY_CALL = {
     "plugin/tool/backup/spool.c": "g_mkstemp unlink",
     "plugin/tool/service/daemon.c": "open rename unlink",
     "plugin/tool/create/machines.c": "open unlink",
+    "plugin/tool/machines/known.c": "open",
     "plugin/tool/names.c": "g_file_set_contents open unlink",
     "plugin/tool/service/register.c": "open unlink",
     "plugin/tool/service/service.c": "g_file_set_contents unlink",
