@@ -93,6 +93,7 @@ MAY_CALL = {
     "plugin/tool/machines/own-server.c": "unlink",
     "plugin/tool/machines/known.c": "open",
     "plugin/tool/create/machines.c": "open unlink",
+    "plugin/tool/machines/known.c": "open",
     "plugin/tool/names.c": "g_file_set_contents open unlink",
     "plugin/tool/service/register.c": "open unlink",
     "plugin/tool/service/service.c": "g_file_set_contents unlink",
