@@ -29,6 +29,7 @@
 struct devices {
   unsigned int timeout;
   bool read_only, have_timeouts, is_dry_run;
+  bool (*on_machine) (const struct spec *spec); /* or NULL */
   pthread_mutex_t lock; /* owns the list, and what its devices have of sectors; a leaf */
   pthread_cond_t let_go;
   GPtrArray *list;
@@ -85,6 +86,12 @@ devices_configure (struct devices *all, bool have_timeouts, bool is_dry_run)
 {
   all->have_timeouts = have_timeouts;
   all->is_dry_run = is_dry_run;
+}
+
+void
+devices_restrict (struct devices *all, bool (*on_machine) (const struct spec *spec))
+{
+  all->on_machine = on_machine;
 }
 
 bool
@@ -603,6 +610,12 @@ device_resize (struct devices *all, struct device *d, char **error)
  * Opening and closing
  */
 
+static bool
+is_shunned (const struct devices *all, const struct device *d)
+{
+  return all->on_machine != NULL && !all->on_machine (d->spec);
+}
+
 void
 device_begin (struct devices *all, struct device *d, unsigned int flags)
 {
@@ -614,6 +627,8 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
     .timeout = d->spec->timeout != 0 ? d->spec->timeout : all->timeout,
   };
 
+  if (is_shunned (all, d))
+    return;
   d->opening =
     write_gate_begin (flags & OPEN_AS_GIVEN ? d->spec->device : d->spec->absolute, &options);
 }
@@ -622,6 +637,11 @@ int
 device_end (struct devices *all, struct device *d, unsigned int flags,
             const struct block_device *instead, char **error)
 {
+  if (is_shunned (all, d)) {
+    spec_refuse (error, d->spec, "is not on a machine, so maintenance=yes leaves it alone");
+    return ENXIO;
+  }
+
   struct device new = { .spec = d->spec, .is_sidecar = d->is_sidecar };
   g_autofree char *why = NULL;
   struct block_device *bdev =

@@ -65,6 +65,9 @@ extern struct devices *devices_new (unsigned int timeout, bool read_only);
  * (P2).  IS_DRY_RUN: devices that are not writable are refused, although they are only read.
  */
 extern void devices_configure (struct devices *all, bool have_timeouts, bool is_dry_run);
+/* Before any device is opened.  A SPEC that is not ON_MACHINE is never opened, and counts as away.
+ */
+extern void devices_restrict (struct devices *all, bool (*on_machine) (const struct spec *spec));
 extern bool devices_are_read_only (const struct devices *all);
 extern void devices_free (struct devices *all);
 

@@ -12,7 +12,9 @@
 #include <string.h>
 
 #include "assemble/scan.h"
+#include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
+#include "cluster/machine.h"
 #include "volume/members/cluster.h"
 #include "volume/volume-private.h"
 
@@ -181,12 +183,24 @@ close_short_legs (const struct log_description *log, struct volume *v)
       device_close (v->devices, d);
 }
 
+static bool
+is_on_machine (const struct spec *spec)
+{
+  g_autofree char *text = spec_quote (spec->absolute, "");
+  g_autofree char *name = machine_volume_of (text, spec->is_log ? REPLICA_LOG : REPLICA_LEG);
+
+  return name != NULL;
+}
+
+/* Maintenance runs on any host, where the other locations in the log mean something else. */
 bool
 apply_open (struct application *a, struct volume *v, char **error)
 {
   struct params *p = &v->params;
   const bool has_named = scan_read_named (&a->given, p, error);
 
+  if (p->maintenance)
+    probe_shun_paths ();
   a->seen = inspections_new ();
   if (has_named)
     plan (a, v, true);
@@ -195,6 +209,8 @@ apply_open (struct application *a, struct volume *v, char **error)
   a->start_watchdog = timeout_watchdog_begin (p->timeout != 0 ? p->timeout : DM_BDEV_TIMEOUT);
   v->devices = devices_new (p->timeout, p->readonly);
   devices_configure (v->devices, !p->log_none, v->owner.is_dry_run);
+  if (p->maintenance)
+    devices_restrict (v->devices, is_on_machine);
   v->legs = legs_new (p, &v->owner, v->devices, v->claim);
   if (!p->log_none)
     v->files = log_files_new (p, &v->owner, v->devices, v->claim, v->legs);

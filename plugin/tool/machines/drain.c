@@ -248,6 +248,13 @@ move_leg (struct step *s, const struct inventory_member *leg, char **error)
       continue;
     if (other->place.machine != NULL && other->place.machine->survey == NULL)
       return change_member (s, "replace", leg, NULL, error);
+    if (!open_callee (s, error))
+      return false;
+    if (other->address == NULL && callee_is_own (s->callee))
+      return refuse (error,
+                     "%s replaces its leg, and is not on a machine; start the volume on the host "
+                     "that has it, and run this command again",
+                     other->spec);
     g_free (*s->to);
     *s->to = g_strdup (other->address);
     return await_replace (s, error);

@@ -25,6 +25,7 @@
 struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
   bool can_resync;                        /* such a member is not on a silent machine */
+  const char *other; /* the SPEC of a member that is not on a machine; or NULL */
 };
 
 static void
@@ -33,7 +34,9 @@ find_lack (const GArray *members, struct lack *lack)
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
 
-    if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
+    if (m->spec != NULL && m->address == NULL)
+      lack->other = m->spec;
+    else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
       lack->silent = m->place.machine;
     else if (!m->works)
       lack->can_resync = true;
@@ -49,6 +52,42 @@ is_complete (GVariant *status)
 }
 
 static bool
+is_on_machine (GVariant *member, const char *key, const char *role)
+{
+  const char *spec = value_get_string (member, key);
+  g_autofree char *name = spec != NULL ? machine_volume_of (spec, role) : NULL;
+
+  return name != NULL;
+}
+
+static bool
+is_complete_on_machines (GVariant *status)
+{
+  g_autoptr (GVariant) log = value_get_object (status, "log");
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
+
+  for (unsigned int i = 0; i < legs->len; i++)
+    if (is_on_machine (legs->pdata[i], "spec", REPLICA_LEG) &&
+        g_strcmp0 (value_get_string (legs->pdata[i], "state"), "in sync") != 0)
+      return false;
+  for (unsigned int i = 0; i < copies->len; i++)
+    if (is_on_machine (copies->pdata[i], "place", REPLICA_LOG) &&
+        !value_get_bool (copies->pdata[i], "in_use"))
+      return false;
+  return true;
+}
+
+static bool
+refuse_other (const struct lack *lack, char **error)
+{
+  return refuse (error,
+                 "%s is not on a machine, and is left alone; to check or resync it, start the "
+                 "volume on the host that has it",
+                 lack->other);
+}
+
+static bool
 heal (const struct inventory_volume *v, char **error)
 {
   struct lack lack = { .silent = NULL };
@@ -60,8 +99,12 @@ heal (const struct inventory_volume *v, char **error)
   if (lack.silent != NULL && !lack.can_resync)
     return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",
                    lack.silent->error.text);
+  if (lack.other != NULL && !lack.can_resync && v->server == NULL)
+    return refuse_other (&lack, error);
 
   g_autoptr (Callee) c = callee_open (v, error);
+  if (c != NULL && lack.other != NULL && callee_is_own (c))
+    return resync_await (c, is_complete_on_machines, error) && refuse_other (&lack, error);
   return c != NULL && resync_await (c, is_complete, error);
 }
 

@@ -21,6 +21,7 @@
 #include "base/path.h"
 #include "block-device/file/timeout/closer.h"
 #include "block-device/file/timeout/probe.h"
+#include "block-device/nbd/nbd-uri.h"
 
 /* A path that has answered is not probed again for so long. */
 #define FRESH_NSEC (NSEC_PER_SEC / 2)
@@ -53,6 +54,7 @@ struct probe {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf */
 static GSList *probes;
 static struct settings last_settings; /* atomic; for threads that have none of their own */
+static bool shuns_paths;              /* atomic */
 static __thread struct settings own_settings;
 static __thread unsigned int hangs;
 
@@ -238,11 +240,19 @@ probe_set_timeout (unsigned int seconds, bool will_write)
   __atomic_store (&last_settings, &own_settings, __ATOMIC_RELAXED);
 }
 
+void
+probe_shun_paths (void)
+{
+  __atomic_store_n (&shuns_paths, true, __ATOMIC_RELAXED);
+}
+
 bool
 probe_path_hangs (const char *path)
 {
   struct settings s = own_settings;
 
+  if (__atomic_load_n (&shuns_paths, __ATOMIC_RELAXED))
+    return !nbdev_is_uri (path);
   if (s.seconds == 0)
     __atomic_load (&last_settings, &s, __ATOMIC_RELAXED);
   if (s.seconds == 0 || strstr (path, "://") != NULL)

@@ -22,6 +22,9 @@
  */
 extern void probe_set_timeout (unsigned int seconds, bool will_write);
 
+/* From now on every path counts as hanging at once, so this process touches no member by a path. */
+extern void probe_shun_paths (void);
+
 /* Probe a leg in the calling thread, however long that takes. */
 extern void probe_ask_leg (const char *path, bool will_write);
 
