@@ -80,7 +80,7 @@
   "               not heard for so long (default 30s), or stopped.\n"   \
   "retry=yes      Exit with 75, not 1, if a later start may succeed.\n" \
   "maintenance=yes\n"                                                   \
-  "               Other hosts are told that this server ends soon.\n"   \
+  "               Use only machines, and give way to any other start.\n"\
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \

@@ -27,9 +27,8 @@ struct run {
   char **found; /* the words of a run that is unbroken so far, or NULL */
   char *id;
   uint64_t first_term;
-  char *text;        /* for the record */
-  bool follows_stop; /* the last server has stopped with no device attached */
-  bool is_pending;   /* atomic: the record still has the run of another location */
+  char *text;      /* for the record */
+  bool is_pending; /* atomic: the record still has the run of another location */
 };
 
 struct run *
@@ -39,9 +38,7 @@ run_new (struct volume *v, const struct term *last)
   g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
   struct run *run = g_new (struct run, 1);
 
-  *run = (struct run){ .v = v,
-                       .follows_stop =
-                         last != NULL && record_has (record, RECORD_STOPPED, last->owner) };
+  *run = (struct run){ .v = v };
   if (last != NULL && term_keeps_run (last) && g_strv_length (words) == WORDS &&
       strcmp (words[HOST], term_host (last)) == 0)
     run->found = g_steal_pointer (&words);
@@ -138,8 +135,8 @@ run_note_stop (struct run *run)
 
   if (run == NULL || dm_log_voters (run->v->log) == 0 || !dm_log_may_read (run->v->log, 0, 0))
     return;
-  /* Maintenance cannot see the device on the volume's own host. */
-  if (run->v->params.maintenance && !run->follows_stop)
+  /* Maintenance cannot see the device on the volume's own host, but may have found it dead. */
+  if (run->v->params.maintenance && !run->v->params.only_if_dead)
     return;
 
   char *record = registry_begin (run->v->registry);

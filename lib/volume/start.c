@@ -39,6 +39,7 @@ struct findings {
   struct application members;
   const struct dm_log_outlook *outlook;
   bool loaded;                   /* the log was there before */
+  bool ends_maintenance;         /* see may_end_maintenance */
   char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
 };
 
@@ -64,13 +65,37 @@ get_devices (const struct volume *v, struct claim_devices *d)
       d->num_legs++;
 }
 
+/* Maintenance has no clients, so a start takes over from it unasked, if it can fence it (Q14). */
+static bool
+may_end_maintenance (const struct volume *v, const struct claim_devices *d)
+{
+  const struct params *p = &v->params;
+  bool is_in_use = false;
+
+  if (p->maintenance || p->readonly || p->log_quorum != LOG_QUORUM_MAJORITY)
+    return false;
+  for (unsigned int i = 0; i < d->num_copies + d->num_legs; i++) {
+    const struct block_device *bdev =
+      i < d->num_copies ? d->copies[i].region.bdev : d->legs[i - d->num_copies];
+    const struct term_report *server = bdev->leg_server;
+    const bool is_used = server != NULL && server->in_use;
+
+    if (bdev->late > 0 || (is_used && !term_is_maintenance (&server->term)))
+      return false;
+    is_in_use |= is_used;
+  }
+  return is_in_use;
+}
+
 static bool
 choose_term (struct volume *v, struct findings *found, char **error)
 {
-  const struct dm_log_rules rules = rules_of (&v->params);
+  struct dm_log_rules rules = rules_of (&v->params);
   struct claim_devices devices;
 
   get_devices (v, &devices);
+  found->ends_maintenance = may_end_maintenance (v, &devices);
+  rules.takeover |= found->ends_maintenance;
   if (v->params.maintenance)
     claim_for_maintenance (v->claim);
   found->outlook = claim_look (v->claim, &rules, &devices, error);
@@ -94,7 +119,8 @@ take_term (struct volume *v, const struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
-  if ((v->params.only_if_dead && !fence_if_dead (v, found, &devices, error)) ||
+  if ((v->params.only_if_dead && !found->ends_maintenance &&
+       !fence_if_dead (v, found, &devices, error)) ||
       !claim_take (v->claim, &devices, error))
     return false;
   v->claimed_at = clock_read (CLOCK_BOOTTIME);

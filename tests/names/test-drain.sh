@@ -49,7 +49,7 @@ dmioctl machine add "$(at e)"
 drain=$!
 wait_for test -e e/cold/leg.img
 on two
-exits 1 'is using it for maintenance' start cold
+wait_for is_served --maintenance
 kill -KILL $drain
 wait $drain || :
 wait_for is_served ' -'

@@ -42,7 +42,7 @@ cmp n/vol/leg.img s/vol/leg.img
 grep -qa run-quorum s/vol/log.img     # the quorum of host one is still on record
 exits 0 'all volumes are whole' heal
 
-# Maintenance leaves a server as dead, or as possibly alive, as it has found it (Q12).
+# Maintenance leaves a dead server dead.  It waits for one that may be alive, and then uses it (Q12).
 on one
 dmioctl start vol --takeover-if-dead
 dmioctl set dead-after=1h
@@ -51,11 +51,17 @@ on two
 kill_named w
 rm -r w
 boot w
-dmioctl heal
+dmioctl heal > heal.text 2>&1 &
+heal=$!
+wait_for grep 'waiting until its last server returns' heal.text
 dmioctl import "$(at n)"
 exits 2 dead-after start vol --takeover-if-dead
-
 on one
+dmioctl start vol
+wait $heal
+has vol 3 3
+dmioctl stop vol
+
 echo spare-after=1s >> "$DMIO_ROOT/etc/dmio/vol.conf"
 kill_named n
 dmioctl start vol

@@ -9,15 +9,26 @@
 #include <unistd.h>
 
 #include "cluster/calls.h"
+#include "cluster/predecessor.h"
 #include "config/refuse.h"
 #include "offline/offline.h"
+#include "tool/die.h"
+#include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/call.h"
+#include "tool/machines/known.h"
 #include "tool/machines/own-server.h"
 #include "tool/rpc-client.h"
 #include "tool/service/register.h"
 
 #define REPLY_SECONDS 120
+
+/* Twice the default of dead-after=.  The voters go on counting, so a later run waits less. */
+#define DEAD_USEC (INT64_C (60) * G_USEC_PER_SEC)
+#define RETRY_USEC G_USEC_PER_SEC
+
+/* The most servers that one call is offered to. */
+#define MAX_SERVERS 3
 
 /* If so many voters have rung in vain, the fault is with the server. */
 #define MAX_UNTAKEN 2
@@ -25,22 +36,87 @@
 /* If it has neither a mirror nor a server, the volume is served on another host. */
 struct callee {
   const struct inventory_volume *v;
+  struct inventory *later; /* has V, unless that is the caller's */
   struct mirror *mirror;
   struct own_server *own;
   unsigned int voter; /* the one to try first */
 };
 
+/* True if a server other than that of this process has the volume. */
+static bool
+find_server (struct callee *c)
+{
+  g_autoptr (Mirror) mirror = register_find (c->v->uuid, NULL, NULL);
+
+  if (mirror != NULL && !rpc_client_is_stopped (mirror))
+    c->mirror = g_steal_pointer (&mirror);
+  return c->mirror != NULL || c->v->server != NULL;
+}
+
+/* The same, by a new inventory. */
+static bool
+find_server_again (struct callee *c)
+{
+  g_autoptr (GPtrArray) addresses = g_ptr_array_new_null_terminated (0, NULL, TRUE);
+
+  for (unsigned int i = 0; i < c->v->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (c->v->voters, struct inventory_member, i);
+
+    if (m->is_found)
+      g_ptr_array_add (addresses, m->place.machine->address);
+  }
+
+  g_autoptr (Inventory) all =
+    known_inventory ((const char *const *)addresses->pdata, SHARED_TIMEOUT);
+  const struct inventory_volume *v = inventory_volume (all, c->v->uuid);
+  if (v == NULL)
+    return false;
+  g_clear_pointer (&c->later, inventory_free);
+  c->later = g_steal_pointer (&all);
+  c->v = v;
+  c->voter = 0;
+  return find_server (c);
+}
+
+/* A server without connections may be restarting, or cut off.  So only the voters can tell that the
+ * volume is free (Q12).
+ */
+static bool
+start_or_find_server (struct callee *c, char **error)
+{
+  const int64_t end = g_get_monotonic_time () + DEAD_USEC;
+
+  for (bool is_first = true;; is_first = false) {
+    g_autofree char *why = NULL;
+
+    if ((c->own = own_server_start (c->v, &why)) != NULL)
+      return true;
+
+    const bool may_live = strstr (why, PREDECESSOR_LIVES) != NULL;
+    if (may_live && is_first)
+      note ("volume '%s': waiting until its last server returns, or counts as dead", c->v->name);
+    if (may_live)
+      g_usleep (RETRY_USEC);
+    if (find_server_again (c))
+      return true;
+    if (!may_live)
+      return refuse (error, "%s%s", why,
+                     strstr (why, "takeover=") != NULL ?
+                       "; or start the volume, and run this command again" :
+                       "");
+    if (g_get_monotonic_time () > end)
+      return refuse (error, "its last server " PREDECESSOR_LIVES " (dead-after=); start the "
+                            "volume, or run this command again later");
+  }
+}
+
 struct callee *
 callee_open (const struct inventory_volume *v, char **error)
 {
-  g_autoptr (Mirror) mirror = register_find (v->uuid, NULL, NULL);
-  struct callee c = { .v = v };
+  g_autoptr (Callee) c = g_new0 (struct callee, 1);
 
-  if (mirror != NULL && !rpc_client_is_stopped (mirror))
-    c.mirror = g_steal_pointer (&mirror);
-  else if (v->server == NULL && (c.own = own_server_start (v, error)) == NULL)
-    return NULL;
-  return g_memdup2 (&c, sizeof c);
+  c->v = v;
+  return find_server (c) || start_or_find_server (c, error) ? g_steal_pointer (&c) : NULL;
 }
 
 void
@@ -50,6 +126,7 @@ callee_close (struct callee *c)
     return;
   own_server_stop (c->own);
   mirror_free (c->mirror);
+  g_clear_pointer (&c->later, inventory_free);
   g_free (c);
 }
 
@@ -156,32 +233,57 @@ send_through_voters (struct callee *c, const char *request, char **text)
   return CALL_NOT_TAKEN;
 }
 
-/* If that server has ended since the inventory was taken, this process starts its own. */
+static bool
+changes_nothing (const char *method)
+{
+  return strcmp (method, "status") == 0;
+}
+
+/* Sets *IS_GONE if that server may have ended since the inventory, and the call can be repeated. */
 static GVariant *
-call_elsewhere (struct callee *c, const char *method, GVariant *params, char **error)
+call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is_gone, char **error)
 {
   g_autoptr (GVariant) call = g_variant_ref_sink (g_variant_new_parsed (
     "{'volume': <%s>, 'method': <%s>, 'params': %v}", c->v->uuid, method, params));
   g_autofree char *request = json_gvariant_serialize_data (call, NULL), *text = NULL;
+  const enum call_outcome outcome = send_through_voters (c, request, &text);
 
-  switch (send_through_voters (c, request, &text)) {
-  case CALL_OK:
+  if (outcome == CALL_OK)
     return parse_reply (text, error);
-  case CALL_NO_SERVER:
-    c->own = own_server_start (c->v, error);
-    return c->own != NULL ? call_here (c, method, params, error) : NULL;
-  default:
-    refuse (error, "%s", text);
-    return NULL;
-  }
+  *is_gone = outcome == CALL_NO_SERVER || (outcome == CALL_FAILED && changes_nothing (method));
+  refuse (error, "%s", outcome == CALL_NO_SERVER ? "its server keeps ending; try again" : text);
+  return NULL;
 }
 
+/* True if another server has taken the volume from that of this process, which is ended anyway. */
+static bool
+follow_successor (struct callee *c)
+{
+  g_clear_pointer (&c->own, own_server_stop);
+  return find_server_again (c) && (c->mirror != NULL || !term_is_maintenance (c->v->server));
+}
+
+/* A call goes to another server only if it has not run, or changes nothing (Q14). */
 GVariant *
 callee_call (struct callee *c, const char *method, GVariant *params, char **error)
 {
   g_autoptr (GVariant) owned = g_variant_ref_sink (params);
 
-  if (c->own != NULL || c->mirror != NULL)
-    return call_here (c, method, owned, error);
-  return call_elsewhere (c, method, owned, error);
+  for (unsigned int servers = 1;; servers++) {
+    g_autofree char *why = NULL;
+    bool is_gone = false;
+    GVariant *result = c->own != NULL || c->mirror != NULL ?
+                         call_here (c, method, owned, &why) :
+                         call_elsewhere (c, method, owned, &is_gone, &why);
+
+    if (result != NULL)
+      return result;
+    if (servers == MAX_SERVERS ||
+        !(is_gone || (c->own != NULL && changes_nothing (method) && follow_successor (c)))) {
+      refuse (error, "%s", why);
+      return NULL;
+    }
+    if (is_gone && !start_or_find_server (c, error))
+      return NULL;
+  }
 }

@@ -71,6 +71,7 @@ command_line (const struct inventory_volume *v, const char *control)
 {
   static const char *const always[] = {
     "maintenance=yes",
+    "takeover=if-dead",
     "log-quorum=majority",
     "timeout=" G_STRINGIFY (SHARED_TIMEOUT),
   };

@@ -15,7 +15,7 @@
 
 struct own_server;
 
-/* NULL with the reason in *ERROR, as when another server has the volume. */
+/* NULL with the reason in *ERROR, as when the last server is not known to be dead (Q12). */
 extern struct own_server *own_server_start (const struct inventory_volume *v, char **error);
 /* Returns when it has ended.  S may be NULL. */
 extern void own_server_stop (struct own_server *s);
