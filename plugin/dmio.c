@@ -91,6 +91,7 @@
   "name=NAME      The name of the volume.\n"                            \
   "volume=UUID    Start only this volume, and find its disks.\n"        \
   "state=FILE     Keep the places of the members in FILE.\n"            \
+  "voters=FILE    Keep the machines that vote in FILE.\n"              \
   "label-disks=yes\n"                                                   \
   "               Whole disks get a label, log and checksums.\n"        \
   "spare-after=TIME\n"                                                  \

@@ -185,6 +185,7 @@ plugin_tests = \
 	names/test-calls.sh \
 	names/test-drain.sh \
 	names/test-heal.sh \
+	names/test-drain-restart.sh \
 	names/test-drain-gives-way.sh \
 	names/test-heal-own-files.sh \
 	names/test-cluster-tasks.sh \

@@ -236,6 +236,13 @@ set_state (struct params *p, const char *value, char **error)
 }
 
 static bool
+set_voters (struct params *p, const char *value, char **error)
+{
+  p->voters = path_absolute (value, NULL);
+  return value[0] != '\0' || refuse (error, "the path is empty; name a file to be kept");
+}
+
+static bool
 set_journal (struct params *p, const char *value, char **error)
 {
   p->journal = path_absolute (value, NULL);
@@ -337,6 +344,7 @@ static const struct parameter {
   { "name", set_name, .of_log = true, .is_setting = true },
   { "volume", set_volume, .of_log = true },
   { "state", set_state, .of_log = true },
+  { "voters", set_voters, .of_log = false },
   { "label-disks", FLAG (label_disks), .of_log = true, .is_setting = true },
   { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
   { "dead-after", set_dead_after, .of_log = true, .is_setting = true },
@@ -371,7 +379,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
       "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, "
       "takeover=yes|if-dead, dead-after=TIME, retry=yes, "
-      "name=NAME, volume=UUID, state=FILE, label-disks=yes, spare-after=TIME, "
+      "name=NAME, volume=UUID, state=FILE, voters=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "
       "control=SOCKET, config=FILE, readonly=yes, maintenance=yes, read=balance|first and "
@@ -531,5 +539,6 @@ params_clear (struct params *p)
   g_free (p->name);
   g_free (p->volume);
   g_free (p->state);
+  g_free (p->voters);
   g_free (p->settings);
 }

@@ -46,7 +46,7 @@ struct params {
   uint64_t integrity_cache;  /* bytes; 0: not said */
   char *name, *volume;       /* or NULL */
   char *journal;             /* absolute path, or NULL */
-  char *state;               /* absolute path, or NULL */
+  char *state, *voters;      /* absolute paths, or NULL */
   uint64_t spare_after;      /* nsec; 0: not said */
   uint64_t dead_after;       /* nsec; 0: not said */
   uint64_t reconnect_window; /* nsec */

@@ -151,6 +151,7 @@ new_mirror (const char *name, bool is_roots)
     .config = file_of (config, name, CONFIG_SUFFIX),
     .places = file_of (config, name, ".places"),
     .state = file_of (state, name, ".state"),
+    .voters = file_of (state, name, ".voters"),
     .log = file_of (state, name, ".dmlog"),
     .messages = file_of (state, name, ".messages"),
     .socket = file_of (runtime, name, SOCKET_SUFFIX),
@@ -203,6 +204,7 @@ mirror_free (struct mirror *mirror)
   g_free (mirror->config);
   g_free (mirror->places);
   g_free (mirror->state);
+  g_free (mirror->voters);
   g_free (mirror->log);
   g_free (mirror->messages);
   g_free (mirror->socket);

@@ -28,6 +28,7 @@ struct mirror {
   char *config;   /* CONFIGURATION/NAME.conf: the mirror is known if this exists */
   char *places;   /* CONFIGURATION/NAME.places: see service/boot-mounts.h */
   char *state;    /* STATE/NAME.state, which the server writes */
+  char *voters;   /* STATE/NAME.voters, likewise */
   char *log;      /* STATE/NAME.dmlog: the mirror's log, if no leg has room for it */
   char *messages; /* STATE/NAME.messages: what the server says, without systemd */
   char *socket;   /* RUNTIME/NAME.sock, for NBD clients */

@@ -5,14 +5,43 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <string.h>
 
+#include "base/small-file.h"
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "volume/members/cluster.h"
 #include "volume/volume-private.h"
 
-/* The machines whose copies of the log are gone or erased, unless a majority of the copies is well.
+/* Far more than the locations of all voters take. */
+#define MAX_VOTERS_BYTES (1 << 20)
+
+/* The file only says whom to ask: the machines decide what the volume is. */
+static void
+add_kept_voters (const struct volume *v, GStrvBuilder *addresses)
+{
+  const char *path = v->params.voters;
+  g_autofree char *text = NULL;
+  size_t length;
+  const int r = path != NULL ? small_file_read (path, MAX_VOTERS_BYTES, &text, &length) : -ENOENT;
+
+  if (r < 0 && r != -ENOENT)
+    owner_error (&v->owner, "voters=%s: %s", path, g_strerror (-r));
+  if (r < 0 || !g_str_has_prefix (text, CLUSTER_VOTERS_MARK))
+    return;
+
+  g_auto (GStrv) lines = g_strsplit (text + strlen (CLUSTER_VOTERS_MARK), "\n", -1);
+  for (char **line = lines; *line != NULL; line++) {
+    g_autofree char *address = machine_address_of (*line, REPLICA_LOG);
+
+    if (address != NULL)
+      g_strv_builder_add (addresses, address);
+  }
+}
+
+/* The machines whose copies of the log are gone or erased, and those of voters=; unless a majority
+ * of the copies is well.
  */
 static char **
 find_retired (struct volume *v, struct inspections *seen)
@@ -31,7 +60,10 @@ find_retired (struct volume *v, struct inspections *seen)
     else if (address != NULL && (d->region.bdev != NULL || d->is_absent))
       g_strv_builder_add (addresses, address);
   }
-  return well > voters / 2 ? NULL : g_strv_builder_end (addresses);
+  if (well > voters / 2)
+    return NULL;
+  add_kept_voters (v, addresses);
+  return g_strv_builder_end (addresses);
 }
 
 static bool

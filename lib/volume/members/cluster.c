@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
+#include "devices/write-gate.h"
 #include "inspect/sidecar.h"
 #include "cluster/placement.h"
 #include "volume/members/cluster.h"
@@ -31,6 +32,8 @@ struct cluster {
   bool stopping;          /* atomic */
   char *last_refusal;     /* the job's: the last reason why a replica could not be made */
   GHashTable *absent;     /* the job's: the locations of the voters that it has seen away */
+  char *kept;             /* the job's: the text that it has written to voters=, or NULL */
+  bool cannot_keep;       /* the job's: that has failed, and was reported */
 
   /* From cluster_answer_calls on. */
   call_handler *handler;
@@ -126,6 +129,46 @@ end_growth (struct cluster *c, uint64_t size, const struct dm_mirror_status *sta
     owner_debug (&c->v->owner, "%s", why);
 }
 
+static bool
+is_named (const struct params *p, const char *location)
+{
+  for (unsigned int i = 0; i < p->num_logs; i++) {
+    g_autofree char *text = spec_absolute_text (p->logs[i]);
+
+    if (strcmp (text, location) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* Other hosts can move all voters away from those that this host's configuration names (Q8). */
+static void
+keep_voters (struct cluster *c)
+{
+  const struct params *p = &c->v->params;
+  g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
+  g_autoptr (GString) text = g_string_new (CLUSTER_VOTERS_MARK);
+  g_autofree char *why = NULL;
+  bool is_needed = c->kept != NULL;
+
+  for (char **location = locations; *location != NULL; location++) {
+    g_string_append_printf (text, "%s\n", *location);
+    is_needed |= !is_named (p, *location);
+  }
+  if (p->voters == NULL || !is_needed || g_strcmp0 (text->str, c->kept) == 0)
+    return;
+  if (write_gate_replace (p->voters, CLUSTER_VOTERS_MARK, text->str, &why)) {
+    g_free (c->kept);
+    c->kept = g_strdup (text->str);
+  }
+  else if (!c->cannot_keep)
+    owner_error (&c->v->owner,
+                 "voters=%s: cannot be written: %s; until it can, a start may not find the "
+                 "volume; 'dmioctl machine add' with one of its machines updates the configuration",
+                 p->voters, why);
+  c->cannot_keep = why != NULL;
+}
+
 /* Acts only while this server has a majority: another may have taken over, and destroyed the volume
  * since.
  */
@@ -135,6 +178,7 @@ renew_job (void *context)
   struct cluster *c = context;
   struct dm_log_leg known;
 
+  keep_voters (c);
   if (!dm_log_may_read (c->v->log, 0, 0))
     return clock_now () + ROUND_NSEC;
 
@@ -238,6 +282,7 @@ cluster_stop (struct cluster *c)
   job_stop (c->job);
   claim_hear_calls (c->v->claim, NULL, NULL);
   job_stop (c->calls);
+  keep_voters (c);
 }
 
 void
@@ -248,6 +293,7 @@ cluster_free (struct cluster *c)
   g_free (c->caller);
   pthread_mutex_destroy (&c->asking);
   g_free (c->last_refusal);
+  g_free (c->kept);
   g_free (c->name);
   g_hash_table_unref (c->absent);
   g_free (c);

@@ -13,6 +13,9 @@
 
 #include "cluster/calls.h"
 
+/* The file of voters= has this line, and then one with the location of each voter. */
+#define CLUSTER_VOTERS_MARK "dmio voters\n"
+
 struct cluster;
 struct volume;
 

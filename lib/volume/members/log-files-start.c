@@ -230,6 +230,9 @@ log_files_suffice (struct log_files *f, const struct plan *plan, char **error)
   }
   if (f->in_sidecars ? devices_count (f->devices, DEVICE_COPY) > 0 : any)
     return true;
+  if (f->params->log_quorum == LOG_QUORUM_MAJORITY && f->params->volume != NULL)
+    return refuse (error, UNREACHABLE "; if the volume has moved, name one of its present machines "
+                                      "with 'dmioctl machine add ADDRESS'");
   if (linked || !f->in_sidecars || plan->log != NULL)
     return refuse (error, UNREACHABLE);
   return refuse (error,

@@ -354,12 +354,13 @@ make_arguments (const struct mirror *mirror, enum takeover takeover)
   g_autofree char *config = g_strconcat ("config=", mirror->config, NULL);
   g_autofree char *control = g_strconcat ("control=", mirror->control, NULL);
   g_autofree char *journal = g_strconcat ("journal=", mirror->journal, NULL);
+  g_autofree char *voters = g_strconcat ("voters=", mirror->voters, NULL);
   g_autoptr (GStrvBuilder) argv = g_strv_builder_new ();
 
   g_strv_builder_add_many (argv, nbdkit, "-f", NULL);
   if (takeover == TAKEOVER_NO)
     g_strv_builder_add_many (argv, "-U", mirror->socket, NULL);
-  g_strv_builder_add_many (argv, "-P", mirror->pid, plugin, config, journal, control, NULL);
+  g_strv_builder_add_many (argv, "-P", mirror->pid, plugin, config, voters, journal, control, NULL);
   if (takeover != TAKEOVER_NO)
     g_strv_builder_add (argv, takeover == TAKEOVER_IF_DEAD ? "takeover=if-dead" : "takeover=yes");
   return g_strv_builder_end (argv);
