@@ -33,7 +33,12 @@ on two
 dmioctl machine add "$(at n)"
 exits 0 'all volumes are whole' heal
 exits 1 "has a volume 'other'" heal other
+on three
+dmioctl machine add "$(at s)"
 kill_named s
+exits 1 'may have been missed' heal
+exits 1 'may have been missed' machine drain "$(at s)" --to "$(at e)"
+on two
 exits 1 'bring that machine back' heal
 rm -r s
 boot s

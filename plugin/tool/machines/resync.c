@@ -122,10 +122,10 @@ resync_check_silent (const struct inventory *all)
 
   for (unsigned int i = 0; i < all->machines->len; i++)
     silent += ((const struct inventory_machine *)all->machines->pdata[i])->survey == NULL;
-  if (silent < DM_LOG_LEAST_VOTERS)
+  if (silent < (all->volumes->len > 0 ? DM_LOG_LEAST_VOTERS : 1))
     return;
-  note ("%u machines do not answer, so whole volumes may have been missed; see 'dmioctl machine "
-        "list', and run this command again",
-        silent);
+  note ("%u %s not answer, so whole volumes may have been missed; see 'dmioctl machine list', name "
+        "other machines with 'dmioctl machine add ADDRESS', and run this command again",
+        silent, silent == 1 ? "machine does" : "machines do");
   options.exit_status = EXIT_FAILURE;
 }

@@ -24,7 +24,9 @@ extern bool resync_is_possible (const struct inventory_volume *v, char **error);
 extern void resync_report (GVariantBuilder *list, const struct inventory_volume *v,
                            const char *done, const char *to, const char *error);
 
-/* Set the exit status if so many machines are silent that a volume may not be in ALL. */
+/* Set the exit status if a machine is silent and the others show no volume, or if so many are
+ * silent that they could hold one.
+ */
 extern void resync_check_silent (const struct inventory *all);
 
 #endif /* DMIO_TOOL_MACHINES_RESYNC_H */
