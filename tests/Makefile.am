@@ -177,6 +177,7 @@ plugin_tests = \
 	names/test-leftovers.sh \
 	names/test-room.sh \
 	names/test-machine-check.sh \
+	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
 	names/test-cluster-swaps.sh \
@@ -388,6 +389,7 @@ long_tests += \
 	names/test-leftovers.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-quorum.sh \
+	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
 	nbd/test-far-compare.sh \

@@ -25,4 +25,7 @@
 
 #define HEARD_SEPARATOR ":"
 
+/* The default of dead-after=, in seconds. */
+#define HEARD_DEAD_AFTER 30
+
 #endif /* DMIO_HEARD_FORMAT_H */

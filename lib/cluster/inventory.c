@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/io-thread.h"
+#include "base/value.h"
+#include "cluster/heard-format.h"
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
@@ -334,7 +336,10 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
   for (unsigned int i = 0; i < v->legs->len; i++)
     judge (v, MEMBER (v->legs, i));
   v->quorum = recorded_quorum (log, "quorum") ?: default_quorum (log);
-  v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM));
+  /* A server that has recorded none runs with the default, whatever was set since. */
+  v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM) ?:
+                                    v->server != NULL                      ? default_quorum (log) :
+                                                                             0);
 }
 
 static int
@@ -599,6 +604,32 @@ inventory_goes_on (const struct inventory_volume *v, const struct inventory_mach
 {
   return count (v, v->voters, without, true) > v->log->voters / 2 &&
          count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
+}
+
+bool
+inventory_has_dead_server (const struct inventory_volume *v)
+{
+  g_autofree char *recorded = record_get (v->log->record, "dead-after");
+  uint64_t usec;
+  unsigned int silent = 0;
+
+  if (recorded == NULL || value_parse_duration (recorded, &usec) != NULL)
+    usec = (uint64_t)HEARD_DEAD_AFTER * G_USEC_PER_SEC;
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    silent += MEMBER (v->voters, i)->is_found &&
+              MEMBER (v->voters, i)->place.replica->log.silence >= usec / 1000;
+  return v->server != NULL && silent > v->log->voters / 2;
+}
+
+unsigned int
+inventory_damage (const struct inventory_volume *v)
+{
+  const struct damage_summary *damage = &v->log->super.damage;
+  unsigned int kinds = 0;
+
+  for (unsigned int i = 0; i < damage->n; i++)
+    kinds |= 1U << damage->ranges[i].kind;
+  return kinds;
 }
 
 bool

@@ -91,6 +91,10 @@ extern bool inventory_can_serve (const struct inventory_volume *v,
 /* The same of the members that are used, and with at least QUORUM legs. */
 extern bool inventory_goes_on (const struct inventory_volume *v,
                                const struct inventory_machine *without, unsigned int quorum);
+/* True if its server still has connections, but is dead by Q12, as after a power loss. */
+extern bool inventory_has_dead_server (const struct inventory_volume *v);
+/* The kinds of damage that its log lists (H3), as a set like DAMAGE_ANY. */
+extern unsigned int inventory_damage (const struct inventory_volume *v);
 /* True if a majority of the voters was found, so that no commit can have been missed. */
 extern bool inventory_is_certain (const struct inventory_volume *v);
 /* True if a member is on M, or ought to be. */

@@ -22,7 +22,7 @@
 #include "dm-log/log-rivals.h"
 
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
-#define DEAD_AFTER_NSEC (30 * NSEC_PER_SEC)
+#define DEAD_AFTER_NSEC (HEARD_DEAD_AFTER * NSEC_PER_SEC)
 
 /* How long a voter gets for a question.  Those about the lease save at most its length. */
 #define ASK_SECONDS 5U

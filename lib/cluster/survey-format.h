@@ -42,11 +42,13 @@
 #define SURVEY_LOG "log"
 #define SURVEY_SIZE "-size" /* after one of those two */
 #define SURVEY_USED "-used"
+#define SURVEY_SILENCE "-silence"
 #define SURVEY_NOTE "note-" /* before the key of REPLICA_NOTE */
 
 struct survey_export {
-  uint64_t size; /* 0: there is no such export */
-  uint64_t used; /* by its file; 0 if that is not known */
+  uint64_t size;    /* 0: there is no such export */
+  uint64_t used;    /* by its file; 0 if that is not known */
+  uint64_t silence; /* msec since the owner of its term was heard; 0 if that is not known */
   struct term_report report;
 };
 

@@ -594,6 +594,9 @@ log_commit (struct dm_log *log, bool clears)
   return log->dead ? -EIO : 0;
 }
 
+/* A clean mirror reads its voters so seldom that the threads for that can end in between. */
+#define ROLLBACK_CHECK_NSEC (60 * NSEC_PER_SEC)
+
 /* Locked, but for the I/O.  True if one of COPIES shows an old superblock, or its read was given
  * up.  Then a commit has to follow.
  */
@@ -602,8 +605,9 @@ is_any_older (struct dm_log *log, unsigned long copies)
 {
   const uint64_t sequence = log->durable_sequence;
 
-  if (copies == 0 || log->leading || !knows_supers (log))
+  if (copies == 0 || log->leading || !knows_supers (log) || clock_now () < log->next_rollback_check)
     return false;
+  log->next_rollback_check = clock_now () + ROLLBACK_CHECK_NSEC;
   log_wait_to_lead (log);
   pthread_mutex_unlock (&log->lock);
   const unsigned long older = log_find_older (log, copies, sequence);

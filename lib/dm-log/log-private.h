@@ -165,6 +165,7 @@ struct dm_log {
    */
   unsigned long behind, torn;
   unsigned long rolled_back;    /* legs: see dm_log_rolled_back */
+  uint64_t next_rollback_check; /* clock_now: see dm_log_check_rollbacks */
   unsigned long away;           /* legs: see dm_log_set_away */
   unsigned long stumbled;       /* atomic: copies where I/O has failed, and no commit has succeeded since */
   unsigned long unwanted;       /* copies that the next commit takes out of use: log_expel */

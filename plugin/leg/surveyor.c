@@ -221,6 +221,9 @@ look_at_export (struct look *l, struct held *h, const char *role)
   g_key_file_set_string (l->keys, l->name, role, text);
   set_number (l, role, SURVEY_SIZE, st.st_size);
   set_number (l, role, SURVEY_USED, (uint64_t)st.st_blocks * DM_IO_SECTOR_SIZE);
+  if (export != NULL)
+    set_number (l, role, SURVEY_SILENCE,
+                fence_silence (export_fence (export)) / (NSEC_PER_SEC / 1000));
   return true;
 }
 

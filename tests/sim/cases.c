@@ -1916,7 +1916,7 @@ roll_back (struct member *m, struct sim_drive *image)
 
   old.drive = image;
   m->is_meddled = m->may_be_rewritten = true;
-  status_doubt (m, sim_now + 10 * SECOND);
+  status_doubt (m, sim_now + 70 * SECOND);
   medium_copy (member_leg (m), member_leg (&old));
   medium_copy (member_log (m, &offset), member_log (&old, &offset));
 }
@@ -1968,6 +1968,7 @@ machine_is_rolled_back_in_use (void)
   write_and_flush (OLD);
   sim_sleep (20 * SECOND);
   roll_back (MEMBER (1), image);
+  sim_sleep (60 * SECOND); /* a clean mirror looks once a minute */
   check_caught_up (MEMBER (1));
   history_finish ();
 }
@@ -2031,6 +2032,7 @@ two_machines_are_rolled_back_in_use (void)
   sim_sleep (20 * SECOND);
   roll_back (MEMBER (0), first);
   roll_back (MEMBER (1), second);
+  sim_sleep (60 * SECOND);
   check_caught_up (MEMBER (0));
   check_caught_up (MEMBER (1));
   history_finish ();

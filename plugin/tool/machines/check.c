@@ -23,6 +23,7 @@
 #include "tool/tool-private.h"
 
 #define EXIT_NO 2
+#define LEAST_ROOM (UINT64_C (16) << 20)
 #define PAUSE_USEC (G_USEC_PER_SEC / 2)
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
@@ -125,6 +126,45 @@ find_fault (const struct check *c, const GArray *members)
   return NULL;
 }
 
+/* True if writes to the leg may need more room than its machine has. */
+static bool
+is_full (const struct inventory_member *leg)
+{
+  const struct survey *s = leg->place.machine->survey;
+  const struct survey_export *e = &leg->place.replica->leg;
+
+  return s->capacity != 0 && s->free < MIN (e->size - MIN (e->used, e->size), LEAST_ROOM);
+}
+
+/* The other legs are enough for QUORUM.  But can they serve all that the one on this machine can?
+ */
+static void
+check_other_legs (struct check *c, const struct inventory_volume *v, unsigned int quorum)
+{
+  const struct inventory_member *full = NULL;
+  unsigned int with_room = 0;
+  bool has_leg = false;
+
+  for (unsigned int i = 0; i < v->legs->len; i++) {
+    const struct inventory_member *leg = MEMBER (v->legs, i);
+
+    if (leg->is_used && leg->place.machine == c->machine)
+      has_leg = true;
+    else if (leg->is_used && is_full (leg))
+      full = leg;
+    else
+      with_room += leg->is_used;
+  }
+  if (has_leg && full != NULL && with_room < quorum)
+    object (c, v->name, "needed", "volume '%s' needs it, as %s is full; free some space there",
+            v->name, full->place.machine->address);
+  else if (has_leg && inventory_damage (v) & ~DAMAGE_FAILS_READS)
+    object (c, v->name, "needed",
+            "volume '%s' has damage, so this may be the only good copy of a block; use 'dmioctl "
+            "scrub %s' on its host",
+            v->name, v->name);
+}
+
 static void
 check_members (struct check *c, const struct inventory_volume *v)
 {
@@ -139,8 +179,12 @@ check_members (struct check *c, const struct inventory_volume *v)
             v->name);
     return;
   }
-  if (!may_have_one || inventory_goes_on (v, c->machine, quorum))
+  if (!may_have_one)
     return;
+  if (inventory_goes_on (v, c->machine, quorum)) {
+    check_other_legs (c, v, quorum);
+    return;
+  }
 
   const struct inventory_member *m = find_fault (c, v->legs) ?: find_fault (c, v->voters);
   if (m == NULL)

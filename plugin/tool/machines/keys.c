@@ -16,12 +16,14 @@
 #include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine-keys.h"
+#include "config/record.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/keys.h"
 #include "tool/machines/known.h"
 #include "tool/options.h"
+#include "tool/rpc-client.h"
 
 #define TIMEOUT 10 /* seconds */
 
@@ -76,7 +78,8 @@ add_machine (struct ring *r, const struct inventory_machine *m)
     return;
   }
   if (m->survey == NULL && m->same == NULL)
-    die ("%s" NEEDS_ALL ": bring it back, or replace and remove it", m->error.text);
+    die ("%s" NEEDS_ALL ": bring it back, or remove it as a member, spare or backup",
+         m->error.text);
 
   GPtrArray *keys = ask (m->address, NULL, NULL);
 
@@ -89,13 +92,71 @@ add_machine (struct ring *r, const struct inventory_machine *m)
     }
 }
 
+/* TEXT is a machine, or the leg or backup on one, or something else. */
+static void
+add_address (GPtrArray *addresses, const char *text)
+{
+  AUTO_MACHINE m;
+  char *address =
+    machine_parse (&m, text) ? g_strdup (m.address) : machine_address_of (text, REPLICA_LEG);
+
+  if (address != NULL)
+    g_ptr_array_add (addresses, address);
+}
+
+static void
+add_addresses_in (GPtrArray *addresses, GVariant *status, const char *list, const char *key)
+{
+  g_autoptr (GPtrArray) items = value_get_list (status, list);
+
+  for (unsigned int i = 0; i < items->len; i++)
+    add_address (addresses, value_get_string (items->pdata[i], key));
+}
+
+/* Spares and backups are no members, and a mirror of this host may have a leg on a machine. */
+static struct inventory *
+find_machines (void)
+{
+  g_autoptr (Inventory) members = known_inventory (NULL, TIMEOUT);
+  g_autoptr (GPtrArray) more = g_ptr_array_new_null_terminated (1, g_free, TRUE);
+  g_autoptr (GPtrArray) mirrors = mirrors_list ();
+  g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", TIMEOUT);
+
+  for (unsigned int i = 0; i < members->volumes->len; i++) {
+    const char *record = ((const struct inventory_volume *)members->volumes->pdata[i])->log->record;
+    g_auto (GStrv) spares = record_spares (record), backups = record_backups (record);
+
+    for (char **spare = spares; *spare != NULL; spare++)
+      add_address (more, *spare);
+    for (char **backup = backups; *backup != NULL; backup++) {
+      g_auto (GStrv) words = g_strsplit (*backup, " ", 3); /* see backup-targets.c */
+
+      if (g_strv_length (words) == 3)
+        add_address (more, words[2]);
+    }
+  }
+  for (unsigned int i = 0; i < answers->len; i++) {
+    const struct answer *a = answers->pdata[i];
+
+    if (a->result != NULL) {
+      add_addresses_in (more, a->result, "legs", "spec");
+      add_addresses_in (more, a->result, "backups", "target");
+    }
+    else if (!mirror_is_shared (a->mirror))
+      note (
+        "mirror %s %s; if it has a leg or backup on another machine, 'dmioctl machine add' that",
+        a->mirror->name, a->error);
+  }
+  return known_inventory ((const char *const *)more->pdata, TIMEOUT);
+}
+
 static struct ring
 ring_read (const char *file)
 {
   struct ring r = { file != NULL ? path_absolute (file, NULL) : nbdev_default_key (),
                     g_ptr_array_new_with_free_func (g_free),
                     .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
-  g_autoptr (Inventory) all = known_inventory (NULL, TIMEOUT);
+  g_autoptr (Inventory) all = find_machines ();
 
   for (unsigned int i = 0; i < all->machines->len; i++)
     add_machine (&r, all->machines->pdata[i]);

@@ -40,7 +40,7 @@ where_served (const struct overview_row *row)
   if (row->answer != NULL && !row->answer->is_stopped &&
       (server == NULL || term_is_of_host (server, g_get_host_name ())))
     return SERVED_HERE;
-  if (server != NULL)
+  if (server != NULL && !inventory_has_dead_server (v))
     return SERVED_ELSEWHERE;
   return v != NULL && inventory_is_certain (v) ? SERVED_NOWHERE : SERVED_UNKNOWN;
 }

@@ -208,8 +208,15 @@ check_volume (struct findings *f, const struct overview_row *row)
 
   if (!inventory_goes_on (v, NULL, 0))
     add_finding (f, HEALTH_CRITICAL, "%s %s, and too few of its members work", row->name, where);
+  else if (inventory_has_dead_server (v))
+    add_finding (f, HEALTH_CRITICAL, "%s has a dead server on %s", row->name,
+                 term_host (v->server));
+  else if (inventory_damage (v) & DAMAGE_FAILS_READS)
+    add_finding (f, HEALTH_CRITICAL, "%s %s, and has damage", row->name, where);
   else if (!row->is_whole)
     add_finding (f, HEALTH_WARNING, "%s %s, and lacks copies", row->name, where);
+  else if (inventory_damage (v) != 0)
+    add_finding (f, HEALTH_WARNING, "%s %s, and has legs that differ", row->name, where);
   else
     f->n[HEALTH_OK]++;
 }
