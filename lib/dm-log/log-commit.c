@@ -392,15 +392,22 @@ knows_supers (const struct dm_log *log)
 
 /* Locked, but for the I/O.  A new superblock would hide that a copy was restored from an image
  * while it was in use (L2), so the old ones are read first.  Such a copy fails; if no other is
- * left, it is written again from memory.  Returns the copies that fail.
+ * left, it is written again from memory.  A witness is not read, since a slow one would hold up
+ * clients twice.  Returns the copies that fail.
  */
 static unsigned long
 check_supers (struct dm_log *log)
 {
-  const unsigned long copies = log->current & ~log->unwanted;
+  const unsigned long in_use = log->current & ~log->unwanted;
   const uint64_t sequence = log->durable_sequence;
   const bool writes_super = log->super_wanted != log->super_durable || log->super.quiet > 0;
+  unsigned long copies = 0;
 
+  for (unsigned long left = in_use; left != 0; left &= left - 1) {
+    const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+
+    copies |= !bdev_is_on_server (copy->region.bdev) || legs_dated_by (log, copy) != 0 ? left & -left : 0;
+  }
   if (!writes_super || copies == 0 || !knows_supers (log))
     return 0;
   pthread_mutex_unlock (&log->lock);
@@ -415,7 +422,7 @@ check_supers (struct dm_log *log)
             "log copy %s: it was set back to an older state while it was in use: it is written again",
             copy->name);
   }
-  if (older != 0 && older == copies && log->voters == 0)
+  if (older != 0 && older == in_use && log->voters == 0)
     return rewrite_blocks (log, older);
   return older | (log_hanging (log) & copies);
 }
