@@ -40,7 +40,7 @@ struct export
   pthread_mutex_t lock;
   struct label_file file;
   char yielded[TERM_OWNER]; /* see HEARD_YIELD */
-  bool is_condemned;
+  bool is_condemned, is_contested;
 };
 
 static bool
@@ -217,6 +217,8 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
     ok = fence_hand_over (e->fence, term);
   if (ok && verdict != REPLICA_REFUSE)
     ok = fence_connect (e->fence, term, pass);
+  if (*pass != FENCE_NO_PASS && report.term.number > 0)
+    e->is_contested |= strcmp (term_host (term), term_host (&report.term)) != 0;
   if (*pass != FENCE_NO_PASS && verdict != REPLICA_SERVE && !relabel (e, &wish->replica)) {
     fence_disconnect (e->fence, *pass);
     ok = false;
@@ -335,6 +337,27 @@ export_condemn (struct export *e, const struct replica *label, uint64_t number)
   e->is_condemned |= ok;
   pthread_mutex_unlock (&e->lock);
   return ok;
+}
+
+void
+export_contest (struct export *e)
+{
+  pthread_mutex_lock (&e->lock);
+  e->is_contested = true;
+  pthread_mutex_unlock (&e->lock);
+}
+
+int
+export_condemn_new (struct export *e)
+{
+  struct term_report report;
+
+  pthread_mutex_lock (&e->lock);
+  fence_report (e->fence, &report);
+  const int r = e->is_contested && report.term.number > 0 ? -EPERM : report.in_use ? -EBUSY : 0;
+  e->is_condemned |= r == 0;
+  pthread_mutex_unlock (&e->lock);
+  return r;
 }
 
 void

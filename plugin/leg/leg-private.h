@@ -94,6 +94,13 @@ extern void export_report (struct export *e, struct term_report *report);
  */
 extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number);
 
+/* Somebody besides its maker wants it.  The terms of two hosts show that, too. */
+extern void export_contest (struct export *e);
+/* As export_condemn, to undo its creation.  Returns 0; -EPERM if it is contested and has had a
+ * term, so that it may hold another's data; or -EBUSY if it is in use.
+ */
+extern int export_condemn_new (struct export *e);
+
 /* The same for the file at PATH, which ST describes and no export has open.  Writes nothing. */
 extern void export_report_closed (const char *path, const struct stat *st,
                                   struct term_report *report);

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "cluster/survey-format.h"
@@ -25,6 +26,9 @@
 
 /* The size of the backup header of a volume of 128 TiB. */
 #define MAX_TAIL (UINT64_C (1) << 30)
+
+/* How long the undo of a creation waits for the connections that its sender has closed to end. */
+#define CLOSE_NSEC (3 * NSEC_PER_SEC)
 
 static const char *const roles[] = { SURVEY_LEG, SURVEY_LOG };
 
@@ -124,6 +128,12 @@ create (const struct question *q)
   const uint64_t size = strtoull (number, NULL, 10);
   struct stat st;
 
+  struct export *made =
+    has > 0 && directory_token (q->held, name) != 0 ? directory_find (q->held, name) : NULL;
+  if (made != NULL)
+    export_contest (made);
+  else
+    directory_set_token (q->held, name, 0);
   if (has > 0)
     return ANSWER (REPLICA_EXISTS, "%" PRIu64 "\n", has);
   if (number[strspn (number, G_CSET_DIGITS)] != '\0' || size == 0 || size % DM_IO_SECTOR_SIZE != 0)
@@ -179,12 +189,20 @@ discard (const struct question *q)
   g_autofree char *replica = g_path_get_dirname (q->path);
   const uint32_t token = directory_token (q->held, q->export);
   g_autofree char *text = g_strdup_printf ("%" PRIu32, token), *why = NULL;
+  struct export *export = directory_find (q->held, q->export);
+  const uint64_t until = clock_now () + CLOSE_NSEC;
+  int r;
 
-  if (directory_find (q->held, q->export) == NULL)
+  if (export == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
   if (token == 0 || strcmp (text, q->argument) != 0)
     return ANSWER (REPLICA_REFUSED, "somebody else has made it; remove %s there by hand\n",
                    replica);
+  while ((r = export_condemn_new (export)) == -EBUSY && clock_now () < until)
+    g_usleep (G_USEC_PER_SEC / 100);
+  if (r < 0)
+    return ANSWER (REPLICA_REFUSED, "it stays, as %s; 'dmioctl list' shows the volumes\n",
+                   r == -EBUSY ? "it is in use" : "somebody else may have taken it");
   if (!remove_export (q, &why))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   return ANSWER (REPLICA_DONE, "%s\n", q->export);

@@ -205,10 +205,17 @@ create_as_it_is (const struct mirror *mirror, struct registration *r)
   g_ptr_array_unref (c.locations);
 }
 
+/* Replicas are not erased, as another host may have taken them.  Their leg servers can tell, and
+ * are asked to remove them afterwards.
+ */
 static void
 undo_locations (void *creation)
 {
-  creation_undo (creation);
+  struct creation *c = creation;
+
+  for (unsigned int i = 0; i < c->locations->len && c->is_shared; i++)
+    ((struct location *)c->locations->pdata[i])->is_taken = false;
+  creation_undo (c);
 }
 
 void
