@@ -96,7 +96,7 @@ placement_explain (const struct inventory *all, const struct placement_wish *wis
     const char *why = is_candidate (m, wish) ? placement_obstacle (m, wish) : NULL;
 
     if (why != NULL)
-      g_string_append_printf (text, "\n  %s: %s", m->address, why);
+      g_string_append_printf (text, "; %s: %s", m->address, why);
   }
   return g_string_free (text, FALSE);
 }

@@ -30,8 +30,8 @@ extern const char *placement_obstacle (const struct inventory_machine *m,
 extern GPtrArray *placement_choose (const struct inventory *all, const struct placement_wish *wish,
                                     unsigned int n);
 
-/* A line "ADDRESS: OBSTACLE" for each given machine that has one, apart from those in WITHOUT.  Each
- * begins with a newline and two blanks.  To be freed with g_free.
+/* "; ADDRESS: OBSTACLE" for each given machine that has one, apart from those in WITHOUT.  To be
+ * freed with g_free.
  */
 extern char *placement_explain (const struct inventory *all, const struct placement_wish *wish);
 
