@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "cluster/leftovers.h"
@@ -73,6 +74,18 @@ is_committed (const struct inventory_volume *v)
   return n > v->log->voters / 2;
 }
 
+/* True if R has changes that V has not. */
+static bool
+is_split (const struct inventory_volume *v, const struct survey_replica *r)
+{
+  if (r->description == NULL)
+    return false;
+
+  g_autofree char *epoch = g_strdup_printf ("%" PRIu64, r->description->super.epoch);
+  return g_strcmp0 (g_hash_table_lookup (r->notes, NOTE_SPLIT_BRAIN), epoch) == 0 ||
+         !log_description_knows_no_more (r->description, v->log);
+}
+
 static bool
 is_retired (const struct inventory *all, const struct inventory_volume *v,
             struct inventory_place at)
@@ -84,8 +97,7 @@ is_retired (const struct inventory *all, const struct inventory_volume *v,
       v->log->super.seats == 0 ||
       MAX (r->leg.report.term.number, r->log.report.term.number) > v->log->term.number)
     return false;
-  if (own != NULL && (own->copy < 0 || v->log->super.seats >> own->copy & 1 ||
-                      !log_description_knows_no_more (own, v->log)))
+  if (own != NULL && (own->copy < 0 || v->log->super.seats >> own->copy & 1 || is_split (v, r)))
     return false;
   return !may_be_leg (v, r) && !is_spare (all, v, at) && is_committed (v);
 }
@@ -113,7 +125,26 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
     return LEFTOVER_DESTROYED;
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
-  return v != NULL && is_retired (all, v, at) ? LEFTOVER_RETIRED : LEFTOVER_NONE;
+  return v != NULL && is_retired (all, v, at) && inventory_is_whole (v) ? LEFTOVER_RETIRED :
+                                                                          LEFTOVER_NONE;
+}
+
+const char *
+leftover_obstacle (const struct inventory *all, struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+  const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
+  const struct inventory_volume *v = uuid != NULL ? inventory_volume (all, uuid) : NULL;
+
+  if (v == NULL || strcmp (r->name, v->name) != 0)
+    return NULL;
+  if (is_split (v, r))
+    return "it has changes that its volume has not (split brain); save them with 'dmioctl create "
+           "NEW --from', or give them up by removing its directory there";
+  if (is_retired (all, v, at) && !inventory_is_whole (v))
+    return "it is retired, but its volume is not whole and may need its data; see 'dmioctl list', "
+           "and bring back or replace what is missing";
+  return NULL;
 }
 
 const char *

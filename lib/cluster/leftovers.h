@@ -10,13 +10,24 @@
 
 #include "cluster/inventory.h"
 
+/* The note on a replica that was retired as a half of a split brain, since the history in the log
+ * of its volume is bounded.  Its text is the epoch of the replica's log, in decimal, so it is void
+ * once that is overwritten.
+ */
+#define NOTE_SPLIT_BRAIN "split-brain"
+
 enum leftover_kind {
   LEFTOVER_NONE,      /* a member, a backup, a half of a split brain, in use, or not known */
-  LEFTOVER_RETIRED,   /* it has left its volume, as a majority of the voters records */
+  LEFTOVER_RETIRED,   /* a majority of the voters records that it has left a whole volume */
   LEFTOVER_DESTROYED, /* a majority of the voters records that its volume is destroyed */
 };
 
 extern enum leftover_kind leftover_kind (const struct inventory *all, struct inventory_place at);
+
+/* Why a replica that has left a known volume is no leftover, with advice.  NULL if it is one, or if
+ * the reason is neither a split brain nor the state of the volume.
+ */
+extern const char *leftover_obstacle (const struct inventory *all, struct inventory_place at);
 
 /* "retired" or "destroyed"; NULL for LEFTOVER_NONE. */
 extern const char *leftover_kind_name (enum leftover_kind kind);

@@ -46,13 +46,17 @@ may_go (const struct dm_log *log, unsigned long copy)
   return log->dead && !log->copies[__builtin_ctzl (copy)].superseded ? -EIO : 0;
 }
 
-/* While a copy was closed, somebody may have put another file in its place. */
+/* While a copy was closed, somebody may have put another file in its place.  A voter on a leg server
+ * that is split brain has the history of another, too (Q13).
+ */
 static bool
 is_of_another (struct dm_log *log, const struct log_copy *c)
 {
   g_autofree char *whose = NULL;
+  const enum dm_log_content content = dm_log_look_at (log, &c->region, &whose);
 
-  return dm_log_look_at (log, &c->region, &whose) == DM_LOG_OF_OTHER;
+  return content == DM_LOG_OF_OTHER ||
+    (content == DM_LOG_SPLIT && c->region.bdev->leg_server != NULL && dm_log_voters (log) != 0);
 }
 
 /* False if the copy may still have a superblock. */

@@ -444,6 +444,22 @@ cancel_replace (struct volume *v, unsigned int slot, struct command_context *cmd
   return ok;
 }
 
+/* The leg that is replaced is removed later, when no command can tell of this (Q13). */
+static void
+remark_on_split_brain (struct volume *v, unsigned int slot, struct command_context *cmd)
+{
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+
+  dm_mirror_get_status (v->mirror, status);
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    if (status->legs[i].slot == slot && g_strcmp0 (status->legs[i].reason, "split brain") == 0)
+      remark (&v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+              "region '%s': has changes that this mirror has not, so its replica stays (split "
+              "brain); 'dmioctl create NEW --from' saves them",
+              dm_mirror_leg_id (v->mirror, slot));
+  dm_mirror_status_clear (status);
+}
+
 bool
 volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
 {
@@ -460,6 +476,8 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   g_snprintf (number, sizeof number, "%u", dm_mirror_leg_number (v->mirror, slot));
 
   g_autofree char *vote = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
+  if (c->to != NULL && vote != NULL)
+    remark_on_split_brain (v, slot, &c->cmd);
   if (c->to != NULL)
     return volume_end_change (v, add_member (v, c->to, number, vote, c, error));
   return volume_end_change (v, cancel_replace (v, slot, &c->cmd, error));

@@ -80,9 +80,15 @@ on one
 kill_named e
 prunes
 boot e
+exits 0 "'vol' stays on .*s.sock.*not whole" machine prune --yes
+boot n
+dmioctl start vol
+wait_for has vol 3 3
+dmioctl stop vol
 exits 1 'say --yes' machine prune < /dev/null
 prunes 'retired vol s' 'retired vol w'
 [ ! -e s/vol ]
+kill_named n
 on three
 dmioctl start vol
 ask vol "read 0 4096 1"

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
 #include "block-device/file/timeout/timeout.h"
+#include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
@@ -29,6 +30,9 @@
 
 /* How long the removal of a copy waits for requests to its checksums. */
 #define CLOSE_NSEC (10 * NSEC_PER_SEC)
+
+/* A copy with a request that is older than this is not asked for its history. */
+#define HANG_NSEC (5 * NSEC_PER_SEC)
 
 /* The log's status of a copy.  The number is UINT_MAX if the log does not know the copy. */
 static struct dm_log_copy_status
@@ -185,6 +189,26 @@ enum occupant {
   OCCUPANT_HISTORY, /* it has changes that this mirror has not */
   OCCUPANT_OTHER,
 };
+
+/* What a voter on a server holds.  *EPOCH is set for OCCUPANT_HISTORY.  One that does not answer is
+ * not waited for: the log checks again before it erases one.
+ */
+static enum occupant
+find_on_server (const struct log_files *f, const struct copy *c, uint64_t *epoch)
+{
+  const struct dm_log_copy_status status = status_of (f, c);
+
+  if (status.in_use || !status.reachable || status.oldest_request > HANG_NSEC)
+    return OCCUPANT_COPY;
+
+  g_autoptr (Membership) own = membership_read (&c->dev.region), log = membership_of_log (f->log);
+
+  if (own == NULL || strcmp (own->log.uuid, log->log.uuid) != 0 ||
+      log_description_knows_no_more (&own->log, &log->log))
+    return OCCUPANT_COPY;
+  *epoch = own->log.super.epoch;
+  return OCCUPANT_HISTORY;
+}
 
 /* The occupant is another copy of this log if a disk has got a second name.  A symbolic link to
  * another copy does not count as one.
@@ -377,6 +401,15 @@ leave_forwarding_note (struct log_files *f, const struct copy *c)
     owner_message (f->owner, "%s; other hosts need 'dmioctl import' to find the new machines", why);
 }
 
+static void
+mark_split_brain (struct log_files *f, const struct copy *c, uint64_t epoch)
+{
+  g_autofree char *note = g_strdup_printf ("%" PRIu64, epoch), *why = NULL;
+
+  if (!machine_note (c->dev.id, NOTE_SPLIT_BRAIN, note, f->params->timeout, &why))
+    shortfall (f, "%s; save the data of that replica before any 'dmioctl machine prune'", why);
+}
+
 /* See struct removal for SUCCESSOR and LEG_GOES.  The last copy is refused by the log, with a
  * better message than the check of the checksums would give.
  */
@@ -396,18 +429,26 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, 
                         " sectors, or say 'dmioctl integrity off'",
                         sidecar_area_sectors (dm_log_volume (f->log)));
 
-  /* A copy with the changes of another history is erased only by a user's command (L8). */
-  const enum occupant occupant = find_occupant (f, c);
+  /* A copy with the changes of another history is erased only by a user's command (L8).  A
+   * voter on a server never is, since its replica would then pass for a leftover (Q13).
+   */
+  g_autofree char *replica = machine_volume_of (c->dev.id, REPLICA_LOG);
+  const bool is_on_server = c->dev.spec->is_uri && dm_log_voters (f->log) != 0;
+  uint64_t epoch = 0;
+  const enum occupant occupant =
+    is_on_server ? find_on_server (f, c, &epoch) : find_occupant (f, c);
   const bool may_erase =
-    occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL);
+    occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL && !is_on_server);
 
   if (IS_OPEN (c) &&
       !remove_from_log (&(struct removal){ f, c, successor, leg_goes, error, may_erase }))
     return false;
   if (occupant == OCCUPANT_HISTORY && !may_erase)
-    owner_message (f->owner,
-                   "log copy '%s': has changes that this mirror has not, and is left as it is",
-                   c->dev.spec->text);
+    remark (f->owner, f->cmd, G_LOG_LEVEL_MESSAGE,
+            "log copy '%s': has changes that this mirror has not, and is left as it is%s",
+            c->dev.spec->text, replica != NULL ? "; its replica stays (split brain)" : "");
+  if (occupant == OCCUPANT_HISTORY && replica != NULL)
+    mark_split_brain (f, c, epoch);
   leave_forwarding_note (f, c);
   remove_files (f, c, may_erase || occupant == OCCUPANT_NONE);
   copies_drop (f, c);

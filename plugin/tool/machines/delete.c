@@ -124,6 +124,18 @@ confirm_prune (const struct inventory *all, const GArray *leftovers)
   insist_on_yes (warning);
 }
 
+static void
+note_obstacles (const struct inventory *all, const struct inventory_machine *only)
+{
+  for (unsigned int i = 0; i < all->strays->len; i++) {
+    const struct inventory_place at = PLACE (all->strays, i);
+    const char *why = only == NULL || at.machine == only ? leftover_obstacle (all, at) : NULL;
+
+    if (why != NULL)
+      note ("'%s' stays on %s: %s", at.replica->name, at.machine->address, why);
+  }
+}
+
 void
 command_machine_prune (char **arguments)
 {
@@ -142,6 +154,7 @@ command_machine_prune (char **arguments)
     if (((const struct inventory_machine *)before->machines->pdata[i])->survey == NULL)
       note ("%s; it is left out",
             ((const struct inventory_machine *)before->machines->pdata[i])->error.text);
+  note_obstacles (before, only);
 
   g_autoptr (GArray) leftovers = leftovers_find (before, only);
   g_autoptr (JsonArray) list = json_array_new ();

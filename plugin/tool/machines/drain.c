@@ -364,8 +364,9 @@ note_what_stays (const struct drain *d)
     const struct inventory_place at = g_array_index (d->all->strays, struct inventory_place, i);
 
     if (at.machine == d->machine && leftover_kind (d->all, at) == LEFTOVER_NONE)
-      note ("'%s' stays there: it is a backup, or no member of a volume that is known",
-            at.replica->name);
+      note ("'%s' stays there: %s", at.replica->name,
+            leftover_obstacle (d->all, at) ?:
+              "it is a backup, or no member of a volume that is known");
   }
 }
 

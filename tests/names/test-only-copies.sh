@@ -1,0 +1,112 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Neither the undo of a create nor a prune deletes what may be the only copy of some data (Q13).
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+# question MACHINE EXPORT: the answer of its leg server.
+question ()
+{
+  nbdcopy "nbds+unix://dmio@/$2?socket=$tmp/$1.sock&tls-psk-file=$tmp/key.psk" - | tr -d '\0'
+}
+
+# token_of MACHINE EXPORT: create it.
+token_of ()
+{
+  question "$1" "$2@create=4194304" | awk '$1 == "done" { print $3 }'
+}
+
+is_split ()
+{
+  [ "$(status "$1" '.legs[0].reason')" = "split brain" ]
+}
+
+requires nbdcopy libnbd-bin
+for m in n s w e; do
+  boot $m
+done
+on one
+dmioctl machine add "$(at n)" "$(at s)" "$(at w)" "$(at e)"
+
+# A create that fails removes what it has made, also if it has asked for that twice.
+ln -s n.sock x.sock
+exits 1 'second address of' create twice --size 4M "$(at n)" "$(at s)" "$(at x)"
+[ -z "$(find n s -name twice)" ]
+
+# One that has lost a race cannot remove what the winner has taken, whether that runs or not.
+token=$(token_of n won/leg)
+dmioctl create won --size 4M "$(at n)" "$(at s)" "$(at w)"
+ask won "write 0 4096 7" flush
+question n "won/leg@discard=$token" | grep '^refused it stays'
+dmioctl stop won
+question n "won/leg@discard=$token" | grep '^refused it stays'
+holds n/won/leg.img 0 4096 7
+dmioctl destroy --data --yes won
+
+# The only leg is moved to a machine that then loses it.
+dmioctl create last --size 4M "$(at n)" "$(at s),witness" "$(at w),witness"
+ask last "write 0 4096 1" flush
+dmioctl stop last
+dmioctl machine drain "$(at n)" --to "$(at e)"
+dmioctl machine add "$(at n)"
+kill_named e
+exits 1 'too few machines.*adds one; .*e.sock' create many --size 4M --copies 4
+rm -r e/last
+boot e
+exits 0 "'last' stays on .*n.sock.*not whole" machine prune --yes
+holds n/last/leg.img 0 4096 1
+dmioctl destroy --data --yes last
+
+# Only n has 2 in these volumes, which go on from an image of s.
+for name in drained replaced; do
+  dmioctl create $name --size 4M "$(at n)" "$(at s)" "$(at w)"
+  dmioctl stop $name
+  cp -a s/$name $name.image
+done
+kill_named w
+for name in drained replaced; do
+  dmioctl start $name
+  ask $name "write 0 4096 2" flush
+  dmioctl stop $name
+done
+kill_named n s
+for name in drained replaced; do
+  cp --sparse=always $name.image/* s/$name
+done
+boot s
+boot w
+on two
+for name in drained replaced; do
+  dmioctl import "$(at s)" $name
+  dmioctl start $name
+  ask $name "write 4096 4096 3" flush
+  dmioctl restart $name
+done
+boot n
+wait_for is_split drained
+wait_for is_split replaced
+exits 0 'replica stays .split brain' -m replaced replace "$(at n)" "$(at e)"
+wait_for has replaced 3 3
+exits 0 "'drained' stays there.*split brain" machine drain "$(at n)" --to "$(at e)"
+wait_for has drained 3 3
+for name in drained replaced; do
+  exits 0 "'$name' stays on .*n.sock.*split brain" machine prune --yes "$(at n)"
+  grep split-brain n/$name/notes
+  holds n/$name/leg.img 0 4096 2
+  dmioctl stop $name
+done
+dmioctl create saved --from "nbds+unix:///drained/leg?socket=$tmp/n.sock" legs/a.img legs/b.img
+ask saved "read 0 4096 2"
+dmioctl stop saved
+stop_named n s w e
