@@ -72,6 +72,37 @@ ask (void *context)
   return NULL;
 }
 
+static bool
+is_same_export (const struct survey_export *a, const struct survey_export *b)
+{
+  return a->report.replica.id != 0 && replica_equal (&a->report.replica, &b->report.replica);
+}
+
+/* Note the volumes of M that OTHER has, too; all of them if that has the id of M. */
+static void
+note_clones (struct inventory *all, const struct inventory_machine *m,
+             const struct inventory_machine *other)
+{
+  const struct survey *s = m->survey, *t = other->survey;
+
+  if (s == NULL || t == NULL || s->process == NULL || t->process == NULL ||
+      strcmp (s->process, t->process) == 0)
+    return;
+  for (unsigned int i = 0; i < s->replicas->len; i++) {
+    const struct survey_replica *r = s->replicas->pdata[i], *twin = survey_find (t, r->name);
+    const bool has_twin = twin != NULL && (is_same_export (&r->leg, &twin->leg) ||
+                                           is_same_export (&r->log, &twin->log));
+
+    if (survey_uuid (r) != NULL && (has_twin || (s->id != NULL && g_strcmp0 (s->id, t->id) == 0)))
+      g_hash_table_insert (
+        all->clones, g_strdup (survey_uuid (r)),
+        g_strdup_printf ("is on %s, and %s has a clone of that %s, or its original; stop the leg "
+                         "servers that are not meant, or keep this host from reaching them%s",
+                         m->address, other->address, has_twin ? "replica" : "machine",
+                         has_twin ? "" : ", or remove the file .machine from the clone"));
+  }
+}
+
 /* Survey the machines from FIRST on. */
 static void
 ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
@@ -88,6 +119,11 @@ ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
   for (unsigned int i = 0; i < n; i++)
     if (asked[i].has_thread)
       pthread_join (asked[i].thread, NULL);
+  for (unsigned int i = first; i < all->machines->len; i++)
+    for (unsigned int k = 0; k < i; k++) {
+      note_clones (all, all->machines->pdata[i], all->machines->pdata[k]);
+      note_clones (all, all->machines->pdata[k], all->machines->pdata[i]);
+    }
   for (unsigned int i = 0; i < n; i++) {
     struct inventory_machine *m = asked[i].machine;
     const struct inventory_machine *same =
@@ -177,6 +213,7 @@ note_log (struct inventory *all, const struct survey_replica *r)
       .uuid = r->description->uuid,
       .name = g_strdup (r->name),
       .log = r->description,
+      .clones = g_hash_table_lookup (all->clones, r->description->uuid),
       .voters = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
       .legs = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
     };
@@ -221,8 +258,8 @@ export_of (const struct inventory_member *m, const struct survey_replica *r)
   return m->slot < 0 ? &r->log : &r->leg;
 }
 
-/* NAMED has the replicas with the name of the volume.  If a machine was cloned, the one at the
- * recorded address counts.
+/* NAMED has the replicas with the name of the volume.  Of several that fit, the one at the recorded
+ * address counts; but a clone that was given outranks what a search has found (L8).
  */
 static void
 locate (const struct inventory *all, struct inventory_volume *v, const GArray *named,
@@ -238,7 +275,8 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
     const struct inventory_place at = PLACE (named, i);
 
     if ((m->slot < 0 ? is_voter (v, copy, at.replica) : is_leg (v, m, at)) &&
-        (!m->is_found || at.machine == recorded)) {
+        (!m->is_found || (at.machine == recorded && (v->clones == NULL || recorded->is_given ||
+                                                     !m->place.machine->is_given)))) {
       m->place = at;
       m->is_found = true;
     }
@@ -410,14 +448,25 @@ add_machines_of (struct inventory *all, const GArray *members, bool also_found)
       add_machine (all, MEMBER (members, i)->address, false);
 }
 
+static bool
+was_searched_for (const GArray *members)
+{
+  for (unsigned int i = 0; i < members->len; i++)
+    if (MEMBER (members, i)->is_found && !MEMBER (members, i)->place.machine->is_given)
+      return true;
+  return false;
+}
+
+/* A search can lead from clones to an original.  The other recorded addresses then show that. */
 static void
 add_recorded_machines (struct inventory *all, bool also_found)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
+    const bool wants_all = also_found || was_searched_for (v->voters) || was_searched_for (v->legs);
 
-    add_machines_of (all, v->voters, also_found);
-    add_machines_of (all, v->legs, also_found);
+    add_machines_of (all, v->voters, wants_all);
+    add_machines_of (all, v->legs, wants_all);
   }
 }
 
@@ -475,7 +524,8 @@ new_inventory (void)
 
   *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
                              g_ptr_array_new_with_free_func (free_volume), g_ptr_array_new (),
-                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
+                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)),
+                             g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free) };
   return all;
 }
 
@@ -527,6 +577,7 @@ inventory_ask_recorded (struct inventory *all, unsigned int timeout)
 void
 inventory_free (struct inventory *all)
 {
+  g_hash_table_unref (all->clones);
   g_array_unref (all->strays);
   g_ptr_array_unref (all->surveys);
   g_ptr_array_unref (all->volumes);

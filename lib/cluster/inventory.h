@@ -47,6 +47,7 @@ struct inventory_volume {
   unsigned int quorum;               /* as recorded, or the default */
   unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */
+  const char *clones;                /* see struct inventory; or NULL */
 };
 
 struct inventory {
@@ -54,6 +55,10 @@ struct inventory {
   GPtrArray *volumes;  /* struct inventory_volume, by name; several can have one name */
   GPtrArray *surveys;  /* those of the machines that have answered */
   GArray *strays;      /* struct inventory_place: replicas that no volume counts as its own */
+  /* By the UUID of a volume: the message that it was seen on a machine and on a clone of that.
+   * Nothing shows which is meant, so such a volume must not be imported, changed or deleted (M3).
+   */
+  GHashTable *clones;
 };
 
 /* Survey the machines at ADDRESSES, all at once; and then those where the logs name members that

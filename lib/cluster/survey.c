@@ -53,6 +53,7 @@ survey_free (struct survey *s)
   g_free (s->version);
   g_free (s->host);
   g_free (s->boot);
+  g_free (s->process);
   g_free (s);
 }
 
@@ -175,6 +176,7 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
   s->version = get_word (keys, SURVEY_VERSION);
   s->host = get_word (keys, SURVEY_HOST);
   s->boot = get_word (keys, SURVEY_BOOT);
+  s->process = get_word (keys, SURVEY_PROCESS);
   s->is_read_only = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, NULL);
   s->is_drained = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, NULL);
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);

@@ -26,6 +26,7 @@ struct survey {
   /* A leg server of 0.4.0 or earlier has no VERSION, and tells only of its replicas. */
   char *id, *version; /* or NULL */
   char *host, *boot;  /* its host name, and the boot id of its kernel; or NULL */
+  char *process;      /* differs for each leg server that is started; or NULL */
   bool is_read_only;
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */

@@ -27,6 +27,7 @@
 
 struct surveyor {
   struct directory *directory;
+  char *process;          /* see SURVEY_PROCESS */
   pthread_mutex_t naming; /* held while the machine's id is read or made */
   pthread_mutex_t lock;   /* owns the queue, and what struct look and struct batch say; a leaf */
   pthread_cond_t ended;
@@ -63,6 +64,7 @@ surveyor_new (struct directory *d)
   struct surveyor *s = g_new0 (struct surveyor, 1);
 
   s->directory = d;
+  s->process = g_uuid_string_random ();
   pthread_mutex_init (&s->naming, NULL);
   pthread_mutex_init (&s->lock, NULL);
   pthread_cond_init (&s->ended, NULL);
@@ -82,6 +84,7 @@ surveyor_free (struct surveyor *s)
   pthread_cond_destroy (&s->ended);
   pthread_mutex_destroy (&s->lock);
   pthread_mutex_destroy (&s->naming);
+  g_free (s->process);
   g_free (s);
 }
 
@@ -291,6 +294,7 @@ surveyor_survey (struct surveyor *s)
   if (id != NULL)
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_ID, id);
   g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_VERSION, PACKAGE_VERSION);
+  g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_PROCESS, s->process);
   g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, notes_is_drained (o->path));
   g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_HOST, g_get_host_name ());
   if (g_file_get_contents (BOOT_ID, &boot, NULL, NULL))

@@ -36,6 +36,10 @@ callee_open (const struct inventory_volume *v, char **error)
   g_autoptr (Mirror) mirror = register_find (v->uuid, NULL, NULL);
   struct callee c = { .v = v };
 
+  if (v->clones != NULL) {
+    refuse (error, "the volume %s", v->clones);
+    return NULL;
+  }
   if (mirror != NULL && !rpc_client_is_stopped (mirror))
     c.mirror = g_steal_pointer (&mirror);
   else if (v->server == NULL && (c.own = own_server_start (v, error)) == NULL)

@@ -136,6 +136,7 @@ command_machine_prune (char **arguments)
 
   if (arguments[0] != NULL && only == NULL)
     die ("there is no machine '%s'; 'dmioctl machine list' shows them", arguments[0]);
+  known_refuse_clones (before, NULL);
   if (only != NULL && only->survey == NULL)
     die ("%s", only->error.text);
   for (unsigned int i = 0; i < before->machines->len && only == NULL; i++)
@@ -175,11 +176,35 @@ is_known (const struct mirror *mirror)
   return g_file_test (mirror->config, G_FILE_TEST_EXISTS);
 }
 
+/* True if M has a replica of the volume UUID under that NAME. */
+static bool
+has_replica (const struct inventory_machine *m, const char *name, const char *uuid)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+
+  return r != NULL && g_strcmp0 (survey_uuid (r), uuid) == 0;
+}
+
+/* The machines that have such a replica, as the end of a sentence. */
+static char *
+list_machines (const struct inventory *all, const char *name, const char *uuid)
+{
+  GString *text = g_string_new (NULL);
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (has_replica (m, name, uuid))
+      g_string_append_printf (text, "%s %s", text->len == 0 ? " on" : " and", m->address);
+  }
+  return g_string_free (text, FALSE);
+}
+
 static void
-confirm_and_stop (const struct mirror *mirror)
+confirm_and_stop (const struct mirror *mirror, const char *where)
 {
   g_autofree char *warning =
-    g_strdup_printf ("all data of '%s' would be deleted for good", mirror->name);
+    g_strdup_printf ("all data of '%s' would be deleted for good%s", mirror->name, where);
 
   if (is_known (mirror))
     attach_refuse_if_in_use (mirror);
@@ -214,6 +239,30 @@ can_delete_vote (const struct inventory_member *voter)
          !voter->place.machine->survey->is_read_only;
 }
 
+/* Voters at other addresses than the recorded ones may be clones of machines that are down.  What
+ * only their log names would then be an original (L8).
+ */
+static void
+refuse_unnamed (const struct inventory *all, const struct inventory_volume *v)
+{
+  bool has_moved = false;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = MEMBER (v->voters, i);
+
+    has_moved |= m->is_found && m->address != NULL &&
+                 inventory_machine (all, m->address) != m->place.machine;
+  }
+  for (unsigned int i = 0; i < all->machines->len && has_moved; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (!m->is_given && has_replica (m, v->name, v->uuid))
+      die ("the known machines of '%s' have moved or are clones, and only its log names %s; if its "
+           "data is to be deleted there, too, first use 'dmioctl machine add' for that",
+           v->name, m->address);
+  }
+}
+
 /* The volume UUID, if it can be destroyed; NULL if it is already.  With IS_HERE, this host may
  * still be serving it.
  */
@@ -223,6 +272,9 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
   const struct inventory_volume *v = inventory_volume (all, uuid);
 
+  known_refuse_clones (all, uuid);
+  if (v != NULL)
+    refuse_unnamed (all, v);
   if (destroyed != NULL)
     return NULL;
   if (v != NULL && v->server != NULL &&
@@ -346,8 +398,11 @@ delete_on_machines (const struct mirror *mirror, const char *configured)
     inventory_seek ((const char *const *)addresses, configured, SHARED_TIMEOUT);
   g_autofree char *uuid = configured != NULL ? g_strdup (configured) : find_uuid (first, mirror);
 
+  inventory_ask_recorded (first, SHARED_TIMEOUT);
   check_volume (first, name, uuid, configured != NULL && !rpc_client_is_stopped (mirror));
-  confirm_and_stop (mirror);
+
+  g_autofree char *where = list_machines (first, name, uuid);
+  confirm_and_stop (mirror, where);
 
   g_autoptr (Inventory) stopped = inventory_take_again (first, SHARED_TIMEOUT);
   const struct inventory_volume *v = check_volume (stopped, name, uuid, false);
@@ -359,6 +414,7 @@ delete_on_machines (const struct mirror *mirror, const char *configured)
 
   g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
   g_autofree char *destroyed = tombstone_destroyed (last->surveys, uuid, NULL);
+  known_refuse_clones (last, uuid);
   if (destroyed == NULL)
     die (
       "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",
@@ -380,7 +436,7 @@ delete_volume (const struct mirror *mirror)
     is_all = delete_on_machines (mirror, uuids != NULL ? *uuids : NULL);
   else {
     delete_files_check (mirror);
-    confirm_and_stop (mirror);
+    confirm_and_stop (mirror, "");
     is_all = delete_files (mirror, *uuids);
   }
   if (uuids != NULL)

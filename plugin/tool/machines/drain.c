@@ -385,6 +385,7 @@ command_machine_drain (char **arguments)
          arguments[0]);
   if (d.num_targets > 0 && is_allowed (&d, d.machine))
     die ("--to names the machine that is to be drained; name another");
+  known_refuse_clones (first, NULL);
   d.address = d.machine->address;
   mark (d.machine);
 

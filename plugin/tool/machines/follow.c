@@ -20,6 +20,8 @@ follow_obstacle (const struct inventory_volume *v)
 {
   bool has_all = v->voters->len == v->log->voters;
 
+  if (v->clones != NULL)
+    return v->clones;
   for (unsigned int i = 0; i < v->voters->len; i++)
     has_all &= MEMBER (v->voters, i)->spec != NULL;
   return has_all ? NULL : "has voters whose addresses none of its machines knows";
@@ -245,9 +247,13 @@ follow_all (const struct inventory *all)
     const struct inventory_volume *v = all->volumes->pdata[i];
     g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
 
+    if (v->clones != NULL)
+      note ("'%s' %s", v->name, v->clones);
     if (mirror != NULL && register_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL &&
         !v->log->lacks_names)
       follow_volume (all, v, mirror);
   }
-  follow_list (all);
+  /* The id of a clone that is down would lead to its original. */
+  if (g_hash_table_size (all->clones) == 0)
+    follow_list (all);
 }

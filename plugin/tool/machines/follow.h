@@ -23,7 +23,7 @@ extern void follow_members (const struct inventory *all, const struct inventory_
  */
 extern void follow_all (const struct inventory *all);
 
-/* Why the members of V are not known, as a constant; NULL if they are. */
+/* Why the members of V are not known, as a constant or a part of V; NULL if they are. */
 extern const char *follow_obstacle (const struct inventory_volume *v);
 
 #endif /* DMIO_TOOL_MACHINES_FOLLOW_H */

@@ -192,6 +192,21 @@ known_volume (const struct inventory *all, const struct mirror *mirror)
   return found;
 }
 
+void
+known_refuse_clones (const struct inventory *all, const char *uuid)
+{
+  GHashTableIter clones;
+  void *cloned, *why;
+
+  g_hash_table_iter_init (&clones, all->clones);
+  while (g_hash_table_iter_next (&clones, &cloned, &why)) {
+    const struct inventory_volume *v = inventory_volume (all, cloned);
+
+    if (uuid == NULL || strcmp (uuid, cloned) == 0)
+      die ("'%s' %s", v != NULL ? v->name : (const char *)cloned, (const char *)why);
+  }
+}
+
 unsigned int
 known_timeout (void)
 {

@@ -50,6 +50,9 @@ struct mirror;
 extern const struct inventory_volume *known_volume (const struct inventory *all,
                                                     const struct mirror *mirror);
 
+/* Exit if ALL has seen clones of the volume UUID; if that is NULL, of any volume. */
+extern void known_refuse_clones (const struct inventory *all, const char *uuid);
+
 /* The seconds that a command which only looks waits for a machine: --timeout, or else the default.
  */
 extern unsigned int known_timeout (void);
