@@ -384,15 +384,32 @@ by_name (const void *a, const void *b)
   return strcmp (v->name, w->name) ?: strcmp (v->uuid, w->uuid);
 }
 
+/* True if AT was part of V when that was destroyed.  V is then what a split brain has left, and has
+ * no claim to it.  Of a leg without a log, only the tombstone of that log shows this.
+ */
+static bool
+was_destroyed (const struct inventory *all, const struct inventory_volume *v,
+               struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+  g_autofree char *name = tombstone_destroyed (all->surveys, v->uuid, r->description);
+
+  return name != NULL &&
+         (r->description != NULL ||
+          (r->log.size == 0 && g_hash_table_contains (at.machine->survey->tombstones, v->uuid)));
+}
+
 /* A replica that hangs, or is still blank, belongs to the member at its address. */
 static void
-claim_replicas (const struct inventory_volume *v, const GArray *members, GHashTable *claimed)
+claim_replicas (const struct inventory *all, const struct inventory_volume *v,
+                const GArray *members, GHashTable *claimed)
 {
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = MEMBER (members, i);
     const char *uuid = m->place.replica != NULL ? survey_uuid (m->place.replica) : NULL;
 
-    if (m->place.replica != NULL && (uuid == NULL || strcmp (uuid, v->uuid) == 0))
+    if (m->place.replica != NULL && (uuid == NULL || strcmp (uuid, v->uuid) == 0) &&
+        !was_destroyed (all, v, m->place))
       g_hash_table_add (claimed, (void *)m->place.replica);
   }
 }
@@ -429,11 +446,12 @@ find_volumes (struct inventory *all)
     g_autoptr (GArray) named = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
 
     for (unsigned int k = 0; k < places->len; k++)
-      if (strcmp (PLACE (places, k).replica->name, v->name) == 0)
+      if (strcmp (PLACE (places, k).replica->name, v->name) == 0 &&
+          !was_destroyed (all, v, PLACE (places, k)))
         g_array_append_val (named, PLACE (places, k));
     find_members (all, v, named);
-    claim_replicas (v, v->voters, claimed);
-    claim_replicas (v, v->legs, claimed);
+    claim_replicas (all, v, v->voters, claimed);
+    claim_replicas (all, v, v->legs, claimed);
   }
   for (unsigned int i = 0; i < places->len; i++)
     if (!g_hash_table_contains (claimed, PLACE (places, i).replica))
