@@ -175,6 +175,7 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
+	names/test-destroy-doubts.sh \
 	names/test-room.sh \
 	names/test-machine-check.sh \
 	names/test-machine-hangs.sh \
@@ -386,6 +387,7 @@ long_tests += \
 	space/test-xfs.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
+	names/test-destroy-doubts.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-quorum.sh \
 	names/test-machine-hangs.sh \

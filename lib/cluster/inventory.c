@@ -78,6 +78,17 @@ is_same_export (const struct survey_export *a, const struct survey_export *b)
   return a->report.replica.id != 0 && replica_equal (&a->report.replica, &b->report.replica);
 }
 
+/* Copied files lose their labels, but their log still says which voter it is, and where. */
+static bool
+is_same_replica (const struct survey_replica *a, const struct survey_replica *b)
+{
+  return is_same_export (&a->leg, &b->leg) || is_same_export (&a->log, &b->log) ||
+         (survey_own_place (a) != NULL &&
+          g_strcmp0 (survey_own_place (a), survey_own_place (b)) == 0 &&
+          strcmp (a->description->uuid, b->description->uuid) == 0 &&
+          a->description->copy == b->description->copy);
+}
+
 /* Note the volumes of M that OTHER has, too; all of them if that has the id of M. */
 static void
 note_clones (struct inventory *all, const struct inventory_machine *m,
@@ -90,8 +101,7 @@ note_clones (struct inventory *all, const struct inventory_machine *m,
     return;
   for (unsigned int i = 0; i < s->replicas->len; i++) {
     const struct survey_replica *r = s->replicas->pdata[i], *twin = survey_find (t, r->name);
-    const bool has_twin = twin != NULL && (is_same_export (&r->leg, &twin->leg) ||
-                                           is_same_export (&r->log, &twin->log));
+    const bool has_twin = twin != NULL && is_same_replica (r, twin);
 
     if (survey_uuid (r) != NULL && (has_twin || (s->id != NULL && g_strcmp0 (s->id, t->id) == 0)))
       g_hash_table_insert (
@@ -155,6 +165,7 @@ free_volume (void *data)
 
   g_array_unref (v->voters);
   g_array_unref (v->legs);
+  g_free (v->rescued_as);
   g_free (v->name);
   g_free (v);
 }
@@ -375,6 +386,24 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
   v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM));
 }
 
+/* A split brain that has outlived a destruction needs a note of its own. */
+static char *
+find_rescue (const struct inventory *all, const struct inventory_volume *v)
+{
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, v->uuid, NULL);
+  char *name = NULL;
+
+  if (inventory_is_certain (v))
+    return NULL;
+  for (unsigned int i = 0; i < v->voters->len && name == NULL; i++) {
+    const struct inventory_member *m = MEMBER (v->voters, i);
+
+    if (m->is_found)
+      name = rescue_name (g_hash_table_lookup (m->place.replica->notes, NOTE_RESCUED), v->uuid);
+  }
+  return name != NULL || destroyed != NULL ? name : tombstone_rescued (all->surveys, v->uuid);
+}
+
 static int
 by_name (const void *a, const void *b)
 {
@@ -450,6 +479,7 @@ find_volumes (struct inventory *all)
           !was_destroyed (all, v, PLACE (places, k)))
         g_array_append_val (named, PLACE (places, k));
     find_members (all, v, named);
+    v->rescued_as = find_rescue (all, v);
     claim_replicas (all, v, v->voters, claimed);
     claim_replicas (all, v, v->legs, claimed);
   }
@@ -522,10 +552,46 @@ follow_retired (struct inventory *all, const char *sought)
   }
 }
 
+static bool
+is_given_up (const struct inventory *all, const struct inventory_machine *m)
+{
+  bool is_named = false;
+
+  if (m->is_given || m->survey != NULL)
+    return false;
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (!inventory_has_member (v, m))
+      continue;
+    if (v->rescued_as == NULL)
+      return false;
+    is_named = true;
+  }
+  return is_named;
+}
+
+/* Whoever rescues a volume says that its other machines will not come back.  Callers may hold
+ * those before FIRST.
+ */
+static void
+forget_given_up (struct inventory *all, unsigned int first)
+{
+  g_autoptr (GPtrArray) gone = g_ptr_array_new_with_free_func (free_machine);
+
+  for (unsigned int i = all->machines->len; i-- > first;)
+    if (is_given_up (all, all->machines->pdata[i]))
+      g_ptr_array_add (gone, g_ptr_array_steal_index (all->machines, i));
+  if (gone->len > 0)
+    find_volumes (all);
+}
+
 /* So many machines have been ASKED. */
 static void
 ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, unsigned int timeout)
 {
+  const unsigned int first = asked;
+
   while (asked < all->machines->len) {
     ask_machines (all, asked, timeout);
     asked = all->machines->len;
@@ -533,6 +599,7 @@ ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, uns
     add_recorded_machines (all, false);
     follow_retired (all, sought);
   }
+  forget_given_up (all, first);
 }
 
 static struct inventory *

@@ -47,6 +47,7 @@ struct inventory_volume {
   unsigned int quorum;               /* as recorded, or the default */
   unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */
+  char *rescued_as;                  /* if it was rescued, and still has no majority; else NULL */
   const char *clones;                /* see struct inventory; or NULL */
 };
 
@@ -62,7 +63,8 @@ struct inventory {
 };
 
 /* Survey the machines at ADDRESSES, all at once; and then those where the logs name members that
- * were not found.  Each step waits for up to TIMEOUT seconds.
+ * were not found.  Each step waits for up to TIMEOUT seconds.  A machine that does not answer is
+ * left out if only rescued volumes name it.
  */
 extern struct inventory *inventory_take (const char *const *addresses, unsigned int timeout);
 /* Also survey the recorded addresses of members that were found elsewhere.  All volumes are made

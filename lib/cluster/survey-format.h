@@ -27,7 +27,7 @@
 #define SURVEY_ID "id"
 #define SURVEY_VERSION "version"
 #define SURVEY_HOST "host"
-#define SURVEY_BOOT "boot" /* the boot id of its kernel */
+#define SURVEY_BOOT "boot"       /* the boot id of its kernel */
 #define SURVEY_PROCESS "process" /* a random id, which tells a clone from a second address */
 #define SURVEY_READ_ONLY "read-only"
 #define SURVEY_DRAINED "drained"

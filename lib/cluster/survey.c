@@ -303,3 +303,11 @@ survey_uuid (const struct survey_replica *r)
     return label->use + strlen ("leg=");
   return r->description != NULL ? r->description->uuid : NULL;
 }
+
+const char *
+survey_own_place (const struct survey_replica *r)
+{
+  const struct log_description *d = r->description;
+
+  return d != NULL && d->copy >= 0 && d->copy < (int)DM_IO_MAX_REGIONS ? d->places[d->copy] : NULL;
+}

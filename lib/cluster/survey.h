@@ -54,4 +54,7 @@ extern const struct survey_replica *survey_find (const struct survey *s, const c
 /* The UUID of the mirror that the labels of R name, or else its log; or NULL.  A part of R. */
 extern const char *survey_uuid (const struct survey_replica *r);
 
+/* The SPEC that the log of R has recorded for itself; or NULL.  A part of R. */
+extern const char *survey_own_place (const struct survey_replica *r);
+
 #endif /* DMIO_CLUSTER_SURVEY_H */

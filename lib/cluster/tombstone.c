@@ -195,3 +195,14 @@ rescue_name (const char *note, const char *uuid)
 
   return keys != NULL ? get_name (keys, RESCUED) : NULL;
 }
+
+char *
+tombstone_rescued (const GPtrArray *surveys, const char *uuid)
+{
+  char *name = NULL;
+
+  for (unsigned int i = 0; i < surveys->len && name == NULL; i++)
+    name = rescue_name (
+      g_hash_table_lookup (((const struct survey *)surveys->pdata[i])->tombstones, uuid), uuid);
+  return name;
+}

@@ -43,5 +43,7 @@ extern char *tombstone_destroyed (const GPtrArray *surveys, const char *uuid,
  */
 extern char *rescue_note (const char *uuid, const char *name);
 extern char *rescue_name (const char *note, const char *uuid);
+/* That name from the tombstones in SURVEYS, to which the note is added when its log is deleted. */
+extern char *tombstone_rescued (const GPtrArray *surveys, const char *uuid);
 
 #endif /* DMIO_CLUSTER_TOMBSTONE_H */

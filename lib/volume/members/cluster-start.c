@@ -96,6 +96,23 @@ cluster_follow (struct volume *v, struct named_members *given, struct inspection
   return true;
 }
 
+/* The log copy D is absent.  Its machine may have kept the note of a rescue. */
+static bool
+check_tombstone (const struct volume *v, const struct device *d, const char *uuid, char **error)
+{
+  g_autofree char *address = machine_address_of (d->id, REPLICA_LOG);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_autoptr (Survey) s = address != NULL ? survey_take (address, v->params.timeout, &why) : NULL;
+  g_autofree char *other =
+    s != NULL ? rescue_name (g_hash_table_lookup (s->tombstones, uuid), uuid) : NULL;
+
+  return other == NULL ||
+         refuse (error,
+                 "the volume was rescued as '%s' and then destroyed, says %s; use that one, or "
+                 "remove .tombstones/%s there to serve both",
+                 other, address, uuid);
+}
+
 bool
 cluster_check_rescue (struct volume *v, const char *uuid, char **error)
 {
@@ -114,6 +131,8 @@ cluster_check_rescue (struct volume *v, const char *uuid, char **error)
                      "the volume was rescued as '%s' while most of its machines were away, says "
                      "%s; use that one, or serve both with 'dmioctl start %s --ignore-rescue'",
                      other, d->id, name);
+    if (d->region.bdev == NULL && d->is_absent && !check_tombstone (v, d, uuid, error))
+      return false;
   }
   return true;
 }

@@ -15,6 +15,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
+#include "config/record.h"
 #include "tool/attach/attach.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-text.h"
@@ -247,11 +248,14 @@ refuse_unnamed (const struct inventory *all, const struct inventory_volume *v)
 {
   bool has_moved = false;
 
-  for (unsigned int i = 0; i < v->voters->len; i++) {
-    const struct inventory_member *m = MEMBER (v->voters, i);
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+    const char *place = has_replica (m, v->name, v->uuid) ?
+                          survey_own_place (survey_find (m->survey, v->name)) :
+                          NULL;
+    g_autofree char *address = place != NULL ? machine_address_of (place, REPLICA_LOG) : NULL;
 
-    has_moved |= m->is_found && m->address != NULL &&
-                 inventory_machine (all, m->address) != m->place.machine;
+    has_moved |= address != NULL && inventory_machine (all, address) != m;
   }
   for (unsigned int i = 0; i < all->machines->len && has_moved; i++) {
     const struct inventory_machine *m = all->machines->pdata[i];
@@ -260,6 +264,19 @@ refuse_unnamed (const struct inventory *all, const struct inventory_volume *v)
       die ("the known machines of '%s' have moved or are clones, and only its log names %s; if its "
            "data is to be deleted there, too, first use 'dmioctl machine add' for that",
            v->name, m->address);
+  }
+}
+
+static void
+refuse_unfinished_rescue (const struct inventory *all, const struct inventory_volume *v)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *new = all->volumes->pdata[i];
+
+    if (strcmp (new->name, v->rescued_as) == 0 &&
+        record_has (new->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+      die ("the rescue of '%s' as '%s' has not finished; run that 'dmioctl create' again", v->name,
+           new->name);
   }
 }
 
@@ -275,11 +292,18 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
   known_refuse_clones (all, uuid);
   if (v != NULL)
     refuse_unnamed (all, v);
-  if (destroyed != NULL)
+
+  g_autofree char *rescued = v == NULL ? tombstone_rescued (all->surveys, uuid) : NULL;
+  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  if ((destroyed != NULL && !is_rescued) || rescued != NULL)
     return NULL;
   if (v != NULL && v->server != NULL &&
       !(is_here && term_is_of_host (v->server, g_get_host_name ())))
     die ("host %s is serving '%s'; stop it there first", term_host (v->server), name);
+  if (is_rescued) {
+    refuse_unfinished_rescue (all, v);
+    return v;
+  }
 
   uint64_t votes = v != NULL ? tombstone_votes (all->surveys, uuid, v->log->super.seats) : 0;
   for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
@@ -322,6 +346,36 @@ delete_votes (const struct inventory *all, const struct inventory_volume *v)
   }
   if (newest != NULL && (unsigned int)__builtin_popcountll (votes) >= v->log->voters / 2)
     delete_vote (v, newest);
+}
+
+/* A rescued volume has no majority to wait for.  The log goes last, as it has the note; and that
+ * stays in its tombstone, in case the other machines come back.
+ */
+static void
+delete_rescued (const struct inventory_volume *v)
+{
+  g_autofree char *rescue = rescue_note (v->uuid, v->rescued_as);
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *voter = MEMBER (v->voters, i);
+
+    if (!voter->is_found)
+      continue;
+
+    const struct inventory_place at = voter->place;
+    g_autofree char *vote = tombstone_of_voter (v->name, v->log, at.replica->description->copy);
+    g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
+    char use[REPLICA_USE];
+
+    replica_set_use (use, false, v->uuid);
+    if (!can_delete_vote (voter))
+      die ("%s is read-only, or has a leg server of 0.4.0 or earlier; mend that, and give this "
+           "command again",
+           at.machine->address);
+    if ((strcmp (at.replica->leg.report.replica.use, use) == 0 && !delete_export (at, false, "")) ||
+        !delete_export (at, true, tombstone))
+      die ("'%s' stays on %s; give this command again", v->name, at.machine->address);
+  }
 }
 
 /* The configuration may have been all that named the machines, and a prune will need them. */
@@ -406,20 +460,25 @@ delete_on_machines (const struct mirror *mirror, const char *configured)
 
   g_autoptr (Inventory) stopped = inventory_take_again (first, SHARED_TIMEOUT);
   const struct inventory_volume *v = check_volume (stopped, name, uuid, false);
-  const bool answer = v == NULL || report_absent (v);
+  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  const bool answer = v == NULL || is_rescued || report_absent (v);
   if (!answer)
     remember_machines (v);
-  if (v != NULL)
+  if (is_rescued)
+    delete_rescued (v);
+  else if (v != NULL)
     delete_votes (stopped, v);
 
   g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
   g_autofree char *destroyed = tombstone_destroyed (last->surveys, uuid, NULL);
+  g_autofree char *rescued =
+    v == NULL || is_rescued ? tombstone_rescued (last->surveys, uuid) : NULL;
   known_refuse_clones (last, uuid);
-  if (destroyed == NULL)
+  if (destroyed == NULL && rescued == NULL)
     die (
       "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",
       name);
-  return delete_replicas (last, name, uuid) && answer;
+  return delete_replicas (last, name, uuid) && answer && destroyed != NULL;
 }
 
 void

@@ -88,6 +88,9 @@ resync_is_possible (const struct inventory_volume *v, char **error)
 {
   if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     return refuse (error, "'dmioctl create' has not finished; run that command again");
+  if (v->rescued_as != NULL)
+    return refuse (error, "it was rescued as '%s'; 'dmioctl destroy --data %s' deletes the rest",
+                   v->rescued_as, v->name);
   return inventory_count (v, v->voters, NULL) > v->log->voters / 2 ||
          refuse (error, "no majority of its machines has it; bring more of them back, or rescue it "
                         "with 'dmioctl create --from'");

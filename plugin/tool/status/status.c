@@ -206,7 +206,10 @@ check_volume (struct findings *f, const struct overview_row *row)
       g_strconcat ("is served on ", term_host (v->server), NULL) :
       g_strdup (row->served == SERVED_NOWHERE ? "is served nowhere" : "has no server in sight");
 
-  if (!inventory_goes_on (v, NULL, 0))
+  if (v->rescued_as != NULL)
+    add_finding (f, HEALTH_WARNING, "%s was rescued as %s; 'dmioctl destroy --data %s' deletes it",
+                 row->name, v->rescued_as, row->name);
+  else if (!inventory_goes_on (v, NULL, 0))
     add_finding (f, HEALTH_CRITICAL, "%s %s, and too few of its members work", row->name, where);
   else if (!row->is_whole)
     add_finding (f, HEALTH_WARNING, "%s %s, and lacks copies", row->name, where);
