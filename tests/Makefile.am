@@ -176,6 +176,7 @@ plugin_tests = \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
 	names/test-only-copies.sh \
+	names/test-destroy-doubts.sh \
 	names/test-room.sh \
 	names/test-machine-check.sh \
 	names/test-machine-doubts.sh \
@@ -389,6 +390,7 @@ long_tests += \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
 	names/test-only-copies.sh \
+	names/test-destroy-doubts.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-quorum.sh \
 	names/test-machine-doubts.sh \

@@ -26,6 +26,7 @@ struct survey {
   /* A leg server of 0.4.0 or earlier has no VERSION, and tells only of its replicas. */
   char *id, *version; /* or NULL */
   char *host, *boot;  /* its host name, and the boot id of its kernel; or NULL */
+  char *process;      /* differs for each leg server that is started; or NULL */
   bool is_read_only;
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
@@ -52,5 +53,8 @@ extern const struct survey_replica *survey_find (const struct survey *s, const c
 
 /* The UUID of the mirror that the labels of R name, or else its log; or NULL.  A part of R. */
 extern const char *survey_uuid (const struct survey_replica *r);
+
+/* The SPEC that the log of R has recorded for itself; or NULL.  A part of R. */
+extern const char *survey_own_place (const struct survey_replica *r);
 
 #endif /* DMIO_CLUSTER_SURVEY_H */
