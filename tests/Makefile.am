@@ -175,8 +175,11 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
+	names/test-only-copies.sh \
+	names/test-destroy-doubts.sh \
 	names/test-room.sh \
 	names/test-machine-check.sh \
+	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
 	names/test-cluster-swaps.sh \
@@ -389,8 +392,11 @@ long_tests += \
 	space/test-xfs.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
+	names/test-only-copies.sh \
+	names/test-destroy-doubts.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-quorum.sh \
+	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
 	nbd/test-far-compare.sh \

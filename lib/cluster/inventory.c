@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/io-thread.h"
+#include "base/value.h"
+#include "cluster/heard-format.h"
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
@@ -72,6 +74,47 @@ ask (void *context)
   return NULL;
 }
 
+static bool
+is_same_export (const struct survey_export *a, const struct survey_export *b)
+{
+  return a->report.replica.id != 0 && replica_equal (&a->report.replica, &b->report.replica);
+}
+
+/* Copied files lose their labels, but their log still says which voter it is, and where. */
+static bool
+is_same_replica (const struct survey_replica *a, const struct survey_replica *b)
+{
+  return is_same_export (&a->leg, &b->leg) || is_same_export (&a->log, &b->log) ||
+         (survey_own_place (a) != NULL &&
+          g_strcmp0 (survey_own_place (a), survey_own_place (b)) == 0 &&
+          strcmp (a->description->uuid, b->description->uuid) == 0 &&
+          a->description->copy == b->description->copy);
+}
+
+/* Note the volumes of M that OTHER has, too; all of them if that has the id of M. */
+static void
+note_clones (struct inventory *all, const struct inventory_machine *m,
+             const struct inventory_machine *other)
+{
+  const struct survey *s = m->survey, *t = other->survey;
+
+  if (s == NULL || t == NULL || s->process == NULL || t->process == NULL ||
+      strcmp (s->process, t->process) == 0)
+    return;
+  for (unsigned int i = 0; i < s->replicas->len; i++) {
+    const struct survey_replica *r = s->replicas->pdata[i], *twin = survey_find (t, r->name);
+    const bool has_twin = twin != NULL && is_same_replica (r, twin);
+
+    if (survey_uuid (r) != NULL && (has_twin || (s->id != NULL && g_strcmp0 (s->id, t->id) == 0)))
+      g_hash_table_insert (
+        all->clones, g_strdup (survey_uuid (r)),
+        g_strdup_printf ("is on %s, and %s has a clone of that %s, or its original; stop the leg "
+                         "servers that are not meant, or keep this host from reaching them%s",
+                         m->address, other->address, has_twin ? "replica" : "machine",
+                         has_twin ? "" : ", or remove the file .machine from the clone"));
+  }
+}
+
 /* Survey the machines from FIRST on. */
 static void
 ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
@@ -88,6 +131,11 @@ ask_machines (struct inventory *all, unsigned int first, unsigned int timeout)
   for (unsigned int i = 0; i < n; i++)
     if (asked[i].has_thread)
       pthread_join (asked[i].thread, NULL);
+  for (unsigned int i = first; i < all->machines->len; i++)
+    for (unsigned int k = 0; k < i; k++) {
+      note_clones (all, all->machines->pdata[i], all->machines->pdata[k]);
+      note_clones (all, all->machines->pdata[k], all->machines->pdata[i]);
+    }
   for (unsigned int i = 0; i < n; i++) {
     struct inventory_machine *m = asked[i].machine;
     const struct inventory_machine *same =
@@ -119,6 +167,7 @@ free_volume (void *data)
 
   g_array_unref (v->voters);
   g_array_unref (v->legs);
+  g_free (v->rescued_as);
   g_free (v->name);
   g_free (v);
 }
@@ -177,6 +226,7 @@ note_log (struct inventory *all, const struct survey_replica *r)
       .uuid = r->description->uuid,
       .name = g_strdup (r->name),
       .log = r->description,
+      .clones = g_hash_table_lookup (all->clones, r->description->uuid),
       .voters = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
       .legs = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
     };
@@ -221,8 +271,8 @@ export_of (const struct inventory_member *m, const struct survey_replica *r)
   return m->slot < 0 ? &r->log : &r->leg;
 }
 
-/* NAMED has the replicas with the name of the volume.  If a machine was cloned, the one at the
- * recorded address counts.
+/* NAMED has the replicas with the name of the volume.  Of several that fit, the one at the recorded
+ * address counts; but a clone that was given outranks what a search has found (L8).
  */
 static void
 locate (const struct inventory *all, struct inventory_volume *v, const GArray *named,
@@ -238,7 +288,8 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
     const struct inventory_place at = PLACE (named, i);
 
     if ((m->slot < 0 ? is_voter (v, copy, at.replica) : is_leg (v, m, at)) &&
-        (!m->is_found || at.machine == recorded)) {
+        (!m->is_found || (at.machine == recorded && (v->clones == NULL || recorded->is_given ||
+                                                     !m->place.machine->is_given)))) {
       m->place = at;
       m->is_found = true;
     }
@@ -334,7 +385,28 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
   for (unsigned int i = 0; i < v->legs->len; i++)
     judge (v, MEMBER (v->legs, i));
   v->quorum = recorded_quorum (log, "quorum") ?: default_quorum (log);
-  v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM));
+  /* A server that has recorded none runs with the default, whatever was set since. */
+  v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM) ?:
+                                    v->server != NULL                      ? default_quorum (log) :
+                                                                             0);
+}
+
+/* A split brain that has outlived a destruction needs a note of its own. */
+static char *
+find_rescue (const struct inventory *all, const struct inventory_volume *v)
+{
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, v->uuid, NULL);
+  char *name = NULL;
+
+  if (inventory_is_certain (v))
+    return NULL;
+  for (unsigned int i = 0; i < v->voters->len && name == NULL; i++) {
+    const struct inventory_member *m = MEMBER (v->voters, i);
+
+    if (m->is_found)
+      name = rescue_name (g_hash_table_lookup (m->place.replica->notes, NOTE_RESCUED), v->uuid);
+  }
+  return name != NULL || destroyed != NULL ? name : tombstone_rescued (all->surveys, v->uuid);
 }
 
 static int
@@ -346,15 +418,32 @@ by_name (const void *a, const void *b)
   return strcmp (v->name, w->name) ?: strcmp (v->uuid, w->uuid);
 }
 
+/* True if AT was part of V when that was destroyed.  V is then what a split brain has left, and has
+ * no claim to it.  Of a leg without a log, only the tombstone of that log shows this.
+ */
+static bool
+was_destroyed (const struct inventory *all, const struct inventory_volume *v,
+               struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+  g_autofree char *name = tombstone_destroyed (all->surveys, v->uuid, r->description);
+
+  return name != NULL &&
+         (r->description != NULL ||
+          (r->log.size == 0 && g_hash_table_contains (at.machine->survey->tombstones, v->uuid)));
+}
+
 /* A replica that hangs, or is still blank, belongs to the member at its address. */
 static void
-claim_replicas (const struct inventory_volume *v, const GArray *members, GHashTable *claimed)
+claim_replicas (const struct inventory *all, const struct inventory_volume *v,
+                const GArray *members, GHashTable *claimed)
 {
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = MEMBER (members, i);
     const char *uuid = m->place.replica != NULL ? survey_uuid (m->place.replica) : NULL;
 
-    if (m->place.replica != NULL && (uuid == NULL || strcmp (uuid, v->uuid) == 0))
+    if (m->place.replica != NULL && (uuid == NULL || strcmp (uuid, v->uuid) == 0) &&
+        !was_destroyed (all, v, m->place))
       g_hash_table_add (claimed, (void *)m->place.replica);
   }
 }
@@ -391,11 +480,13 @@ find_volumes (struct inventory *all)
     g_autoptr (GArray) named = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
 
     for (unsigned int k = 0; k < places->len; k++)
-      if (strcmp (PLACE (places, k).replica->name, v->name) == 0)
+      if (strcmp (PLACE (places, k).replica->name, v->name) == 0 &&
+          !was_destroyed (all, v, PLACE (places, k)))
         g_array_append_val (named, PLACE (places, k));
     find_members (all, v, named);
-    claim_replicas (v, v->voters, claimed);
-    claim_replicas (v, v->legs, claimed);
+    v->rescued_as = find_rescue (all, v);
+    claim_replicas (all, v, v->voters, claimed);
+    claim_replicas (all, v, v->legs, claimed);
   }
   for (unsigned int i = 0; i < places->len; i++)
     if (!g_hash_table_contains (claimed, PLACE (places, i).replica))
@@ -410,14 +501,25 @@ add_machines_of (struct inventory *all, const GArray *members, bool also_found)
       add_machine (all, MEMBER (members, i)->address, false);
 }
 
+static bool
+was_searched_for (const GArray *members)
+{
+  for (unsigned int i = 0; i < members->len; i++)
+    if (MEMBER (members, i)->is_found && !MEMBER (members, i)->place.machine->is_given)
+      return true;
+  return false;
+}
+
+/* A search can lead from clones to an original.  The other recorded addresses then show that. */
 static void
 add_recorded_machines (struct inventory *all, bool also_found)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
+    const bool wants_all = also_found || was_searched_for (v->voters) || was_searched_for (v->legs);
 
-    add_machines_of (all, v->voters, also_found);
-    add_machines_of (all, v->legs, also_found);
+    add_machines_of (all, v->voters, wants_all);
+    add_machines_of (all, v->legs, wants_all);
   }
 }
 
@@ -455,10 +557,46 @@ follow_retired (struct inventory *all, const char *sought)
   }
 }
 
+static bool
+is_given_up (const struct inventory *all, const struct inventory_machine *m)
+{
+  bool is_named = false;
+
+  if (m->is_given || m->survey != NULL)
+    return false;
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (!inventory_has_member (v, m))
+      continue;
+    if (v->rescued_as == NULL)
+      return false;
+    is_named = true;
+  }
+  return is_named;
+}
+
+/* Whoever rescues a volume says that its other machines will not come back.  Callers may hold
+ * those before FIRST.
+ */
+static void
+forget_given_up (struct inventory *all, unsigned int first)
+{
+  g_autoptr (GPtrArray) gone = g_ptr_array_new_with_free_func (free_machine);
+
+  for (unsigned int i = all->machines->len; i-- > first;)
+    if (is_given_up (all, all->machines->pdata[i]))
+      g_ptr_array_add (gone, g_ptr_array_steal_index (all->machines, i));
+  if (gone->len > 0)
+    find_volumes (all);
+}
+
 /* So many machines have been ASKED. */
 static void
 ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, unsigned int timeout)
 {
+  const unsigned int first = asked;
+
   while (asked < all->machines->len) {
     ask_machines (all, asked, timeout);
     asked = all->machines->len;
@@ -466,6 +604,7 @@ ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, uns
     add_recorded_machines (all, false);
     follow_retired (all, sought);
   }
+  forget_given_up (all, first);
 }
 
 static struct inventory *
@@ -475,7 +614,8 @@ new_inventory (void)
 
   *all = (struct inventory){ g_ptr_array_new_with_free_func (free_machine),
                              g_ptr_array_new_with_free_func (free_volume), g_ptr_array_new (),
-                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)) };
+                             g_array_new (FALSE, FALSE, sizeof (struct inventory_place)),
+                             g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free) };
   return all;
 }
 
@@ -527,6 +667,7 @@ inventory_ask_recorded (struct inventory *all, unsigned int timeout)
 void
 inventory_free (struct inventory *all)
 {
+  g_hash_table_unref (all->clones);
   g_array_unref (all->strays);
   g_ptr_array_unref (all->surveys);
   g_ptr_array_unref (all->volumes);
@@ -599,6 +740,32 @@ inventory_goes_on (const struct inventory_volume *v, const struct inventory_mach
 {
   return count (v, v->voters, without, true) > v->log->voters / 2 &&
          count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
+}
+
+bool
+inventory_has_dead_server (const struct inventory_volume *v)
+{
+  g_autofree char *recorded = record_get (v->log->record, "dead-after");
+  uint64_t usec;
+  unsigned int silent = 0;
+
+  if (recorded == NULL || value_parse_duration (recorded, &usec) != NULL)
+    usec = (uint64_t)HEARD_DEAD_AFTER * G_USEC_PER_SEC;
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    silent += MEMBER (v->voters, i)->is_found &&
+              MEMBER (v->voters, i)->place.replica->log.silence >= usec / 1000;
+  return v->server != NULL && silent > v->log->voters / 2;
+}
+
+unsigned int
+inventory_damage (const struct inventory_volume *v)
+{
+  const struct damage_summary *damage = &v->log->super.damage;
+  unsigned int kinds = 0;
+
+  for (unsigned int i = 0; i < damage->n; i++)
+    kinds |= 1U << damage->ranges[i].kind;
+  return kinds;
 }
 
 bool

@@ -47,6 +47,8 @@ struct inventory_volume {
   unsigned int quorum;               /* as recorded, or the default */
   unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */
+  char *rescued_as;                  /* if it was rescued, and still has no majority; else NULL */
+  const char *clones;                /* see struct inventory; or NULL */
 };
 
 struct inventory {
@@ -54,10 +56,15 @@ struct inventory {
   GPtrArray *volumes;  /* struct inventory_volume, by name; several can have one name */
   GPtrArray *surveys;  /* those of the machines that have answered */
   GArray *strays;      /* struct inventory_place: replicas that no volume counts as its own */
+  /* By the UUID of a volume: the message that it was seen on a machine and on a clone of that.
+   * Nothing shows which is meant, so such a volume must not be imported, changed or deleted (M3).
+   */
+  GHashTable *clones;
 };
 
 /* Survey the machines at ADDRESSES, all at once; and then those where the logs name members that
- * were not found.  Each step waits for up to TIMEOUT seconds.
+ * were not found.  Each step waits for up to TIMEOUT seconds.  A machine that does not answer is
+ * left out if only rescued volumes name it.
  */
 extern struct inventory *inventory_take (const char *const *addresses, unsigned int timeout);
 /* Also survey the recorded addresses of members that were found elsewhere.  All volumes are made
@@ -91,6 +98,10 @@ extern bool inventory_can_serve (const struct inventory_volume *v,
 /* The same of the members that are used, and with at least QUORUM legs. */
 extern bool inventory_goes_on (const struct inventory_volume *v,
                                const struct inventory_machine *without, unsigned int quorum);
+/* True if its server still has connections, but is dead by Q12, as after a power loss. */
+extern bool inventory_has_dead_server (const struct inventory_volume *v);
+/* The kinds of damage that its log lists (H3), as a set like DAMAGE_ANY. */
+extern unsigned int inventory_damage (const struct inventory_volume *v);
 /* True if a majority of the voters was found, so that no commit can have been missed. */
 extern bool inventory_is_certain (const struct inventory_volume *v);
 /* True if a member is on M, or ought to be. */

@@ -27,7 +27,8 @@
 #define SURVEY_ID "id"
 #define SURVEY_VERSION "version"
 #define SURVEY_HOST "host"
-#define SURVEY_BOOT "boot" /* the boot id of its kernel */
+#define SURVEY_BOOT "boot"       /* the boot id of its kernel */
+#define SURVEY_PROCESS "process" /* a random id, which tells a clone from a second address */
 #define SURVEY_READ_ONLY "read-only"
 #define SURVEY_DRAINED "drained"
 #define SURVEY_CAPACITY "capacity"
@@ -42,11 +43,13 @@
 #define SURVEY_LOG "log"
 #define SURVEY_SIZE "-size" /* after one of those two */
 #define SURVEY_USED "-used"
+#define SURVEY_SILENCE "-silence"
 #define SURVEY_NOTE "note-" /* before the key of REPLICA_NOTE */
 
 struct survey_export {
-  uint64_t size; /* 0: there is no such export */
-  uint64_t used; /* by its file; 0 if that is not known */
+  uint64_t size;    /* 0: there is no such export */
+  uint64_t used;    /* by its file; 0 if that is not known */
+  uint64_t silence; /* msec since the owner of its term was heard; 0 if that is not known */
   struct term_report report;
 };
 

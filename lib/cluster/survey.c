@@ -53,6 +53,7 @@ survey_free (struct survey *s)
   g_free (s->version);
   g_free (s->host);
   g_free (s->boot);
+  g_free (s->process);
   g_free (s);
 }
 
@@ -175,6 +176,7 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
   s->version = get_word (keys, SURVEY_VERSION);
   s->host = get_word (keys, SURVEY_HOST);
   s->boot = get_word (keys, SURVEY_BOOT);
+  s->process = get_word (keys, SURVEY_PROCESS);
   s->is_read_only = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, NULL);
   s->is_drained = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, NULL);
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);
@@ -300,4 +302,12 @@ survey_uuid (const struct survey_replica *r)
   if (label->id != 0)
     return label->use + strlen ("leg=");
   return r->description != NULL ? r->description->uuid : NULL;
+}
+
+const char *
+survey_own_place (const struct survey_replica *r)
+{
+  const struct log_description *d = r->description;
+
+  return d != NULL && d->copy >= 0 && d->copy < (int)DM_IO_MAX_REGIONS ? d->places[d->copy] : NULL;
 }

@@ -69,7 +69,7 @@ find_server_again (struct callee *c)
   g_autoptr (Inventory) all =
     known_inventory ((const char *const *)addresses->pdata, SHARED_TIMEOUT);
   const struct inventory_volume *v = inventory_volume (all, c->v->uuid);
-  if (v == NULL)
+  if (v == NULL || v->clones != NULL)
     return false;
   g_clear_pointer (&c->later, inventory_free);
   c->later = g_steal_pointer (&all);
@@ -115,6 +115,10 @@ callee_open (const struct inventory_volume *v, char **error)
 {
   g_autoptr (Callee) c = g_new0 (struct callee, 1);
 
+  if (v->clones != NULL) {
+    refuse (error, "the volume %s", v->clones);
+    return NULL;
+  }
   c->v = v;
   return find_server (c) || start_or_find_server (c, error) ? g_steal_pointer (&c) : NULL;
 }

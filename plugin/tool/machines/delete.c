@@ -15,6 +15,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
+#include "config/record.h"
 #include "tool/attach/attach.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-text.h"
@@ -124,6 +125,18 @@ confirm_prune (const struct inventory *all, const GArray *leftovers)
   insist_on_yes (warning);
 }
 
+static void
+note_obstacles (const struct inventory *all, const struct inventory_machine *only)
+{
+  for (unsigned int i = 0; i < all->strays->len; i++) {
+    const struct inventory_place at = PLACE (all->strays, i);
+    const char *why = only == NULL || at.machine == only ? leftover_obstacle (all, at) : NULL;
+
+    if (why != NULL)
+      note ("'%s' stays on %s: %s", at.replica->name, at.machine->address, why);
+  }
+}
+
 void
 command_machine_prune (char **arguments)
 {
@@ -136,12 +149,14 @@ command_machine_prune (char **arguments)
 
   if (arguments[0] != NULL && only == NULL)
     die ("there is no machine '%s'; 'dmioctl machine list' shows them", arguments[0]);
+  known_refuse_clones (before, NULL);
   if (only != NULL && only->survey == NULL)
     die ("%s", only->error.text);
   for (unsigned int i = 0; i < before->machines->len && only == NULL; i++)
     if (((const struct inventory_machine *)before->machines->pdata[i])->survey == NULL)
       note ("%s; it is left out",
             ((const struct inventory_machine *)before->machines->pdata[i])->error.text);
+  note_obstacles (before, only);
 
   g_autoptr (GArray) leftovers = leftovers_find (before, only);
   g_autoptr (JsonArray) list = json_array_new ();
@@ -175,11 +190,35 @@ is_known (const struct mirror *mirror)
   return g_file_test (mirror->config, G_FILE_TEST_EXISTS);
 }
 
+/* True if M has a replica of the volume UUID under that NAME. */
+static bool
+has_replica (const struct inventory_machine *m, const char *name, const char *uuid)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+
+  return r != NULL && g_strcmp0 (survey_uuid (r), uuid) == 0;
+}
+
+/* The machines that have such a replica, as the end of a sentence. */
+static char *
+list_machines (const struct inventory *all, const char *name, const char *uuid)
+{
+  GString *text = g_string_new (NULL);
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (has_replica (m, name, uuid))
+      g_string_append_printf (text, "%s %s", text->len == 0 ? " on" : " and", m->address);
+  }
+  return g_string_free (text, FALSE);
+}
+
 static void
-confirm_and_stop (const struct mirror *mirror)
+confirm_and_stop (const struct mirror *mirror, const char *where)
 {
   g_autofree char *warning =
-    g_strdup_printf ("all data of '%s' would be deleted for good", mirror->name);
+    g_strdup_printf ("all data of '%s' would be deleted for good%s", mirror->name, where);
 
   if (is_known (mirror))
     attach_refuse_if_in_use (mirror);
@@ -214,6 +253,46 @@ can_delete_vote (const struct inventory_member *voter)
          !voter->place.machine->survey->is_read_only;
 }
 
+/* Voters at other addresses than the recorded ones may be clones of machines that are down.  What
+ * only their log names would then be an original (L8).
+ */
+static void
+refuse_unnamed (const struct inventory *all, const struct inventory_volume *v)
+{
+  bool has_moved = false;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+    const char *place = has_replica (m, v->name, v->uuid) ?
+                          survey_own_place (survey_find (m->survey, v->name)) :
+                          NULL;
+    g_autofree char *address = place != NULL ? machine_address_of (place, REPLICA_LOG) : NULL;
+
+    has_moved |= address != NULL && inventory_machine (all, address) != m;
+  }
+  for (unsigned int i = 0; i < all->machines->len && has_moved; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (!m->is_given && has_replica (m, v->name, v->uuid))
+      die ("the known machines of '%s' have moved or are clones, and only its log names %s; if its "
+           "data is to be deleted there, too, first use 'dmioctl machine add' for that",
+           v->name, m->address);
+  }
+}
+
+static void
+refuse_unfinished_rescue (const struct inventory *all, const struct inventory_volume *v)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *new = all->volumes->pdata[i];
+
+    if (strcmp (new->name, v->rescued_as) == 0 &&
+        record_has (new->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+      die ("the rescue of '%s' as '%s' has not finished; run that 'dmioctl create' again", v->name,
+           new->name);
+  }
+}
+
 /* The volume UUID, if it can be destroyed; NULL if it is already.  With IS_HERE, this host may
  * still be serving it.
  */
@@ -223,11 +302,21 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
   const struct inventory_volume *v = inventory_volume (all, uuid);
 
-  if (destroyed != NULL)
+  known_refuse_clones (all, uuid);
+  if (v != NULL)
+    refuse_unnamed (all, v);
+
+  g_autofree char *rescued = v == NULL ? tombstone_rescued (all->surveys, uuid) : NULL;
+  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  if ((destroyed != NULL && !is_rescued) || rescued != NULL)
     return NULL;
   if (v != NULL && v->server != NULL &&
       !(is_here && term_is_of_host (v->server, g_get_host_name ())))
     die ("host %s is serving '%s'; stop it there first", term_host (v->server), name);
+  if (is_rescued) {
+    refuse_unfinished_rescue (all, v);
+    return v;
+  }
 
   uint64_t votes = v != NULL ? tombstone_votes (all->surveys, uuid, v->log->super.seats) : 0;
   for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
@@ -270,6 +359,36 @@ delete_votes (const struct inventory *all, const struct inventory_volume *v)
   }
   if (newest != NULL && (unsigned int)__builtin_popcountll (votes) >= v->log->voters / 2)
     delete_vote (v, newest);
+}
+
+/* A rescued volume has no majority to wait for.  The log goes last, as it has the note; and that
+ * stays in its tombstone, in case the other machines come back.
+ */
+static void
+delete_rescued (const struct inventory_volume *v)
+{
+  g_autofree char *rescue = rescue_note (v->uuid, v->rescued_as);
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *voter = MEMBER (v->voters, i);
+
+    if (!voter->is_found)
+      continue;
+
+    const struct inventory_place at = voter->place;
+    g_autofree char *vote = tombstone_of_voter (v->name, v->log, at.replica->description->copy);
+    g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
+    char use[REPLICA_USE];
+
+    replica_set_use (use, false, v->uuid);
+    if (!can_delete_vote (voter))
+      die ("%s is read-only, or has a leg server of 0.4.0 or earlier; mend that, and give this "
+           "command again",
+           at.machine->address);
+    if ((strcmp (at.replica->leg.report.replica.use, use) == 0 && !delete_export (at, false, "")) ||
+        !delete_export (at, true, tombstone))
+      die ("'%s' stays on %s; give this command again", v->name, at.machine->address);
+  }
 }
 
 /* The configuration may have been all that named the machines, and a prune will need them. */
@@ -346,24 +465,33 @@ delete_on_machines (const struct mirror *mirror, const char *configured)
     inventory_seek ((const char *const *)addresses, configured, SHARED_TIMEOUT);
   g_autofree char *uuid = configured != NULL ? g_strdup (configured) : find_uuid (first, mirror);
 
+  inventory_ask_recorded (first, SHARED_TIMEOUT);
   check_volume (first, name, uuid, configured != NULL && !rpc_client_is_stopped (mirror));
-  confirm_and_stop (mirror);
+
+  g_autofree char *where = list_machines (first, name, uuid);
+  confirm_and_stop (mirror, where);
 
   g_autoptr (Inventory) stopped = inventory_take_again (first, SHARED_TIMEOUT);
   const struct inventory_volume *v = check_volume (stopped, name, uuid, false);
-  const bool answer = v == NULL || report_absent (v);
+  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  const bool answer = v == NULL || is_rescued || report_absent (v);
   if (!answer)
     remember_machines (v);
-  if (v != NULL)
+  if (is_rescued)
+    delete_rescued (v);
+  else if (v != NULL)
     delete_votes (stopped, v);
 
   g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
   g_autofree char *destroyed = tombstone_destroyed (last->surveys, uuid, NULL);
-  if (destroyed == NULL)
+  g_autofree char *rescued =
+    v == NULL || is_rescued ? tombstone_rescued (last->surveys, uuid) : NULL;
+  known_refuse_clones (last, uuid);
+  if (destroyed == NULL && rescued == NULL)
     die (
       "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",
       name);
-  return delete_replicas (last, name, uuid) && answer;
+  return delete_replicas (last, name, uuid) && answer && destroyed != NULL;
 }
 
 void
@@ -380,7 +508,7 @@ delete_volume (const struct mirror *mirror)
     is_all = delete_on_machines (mirror, uuids != NULL ? *uuids : NULL);
   else {
     delete_files_check (mirror);
-    confirm_and_stop (mirror);
+    confirm_and_stop (mirror, "");
     is_all = delete_files (mirror, *uuids);
   }
   if (uuids != NULL)

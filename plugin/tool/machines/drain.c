@@ -371,8 +371,9 @@ note_what_stays (const struct drain *d)
     const struct inventory_place at = g_array_index (d->all->strays, struct inventory_place, i);
 
     if (at.machine == d->machine && leftover_kind (d->all, at) == LEFTOVER_NONE)
-      note ("'%s' stays there: it is a backup, or no member of a volume that is known",
-            at.replica->name);
+      note ("'%s' stays there: %s", at.replica->name,
+            leftover_obstacle (d->all, at) ?:
+              "it is a backup, or no member of a volume that is known");
   }
 }
 
@@ -392,6 +393,7 @@ command_machine_drain (char **arguments)
          arguments[0]);
   if (d.num_targets > 0 && is_allowed (&d, d.machine))
     die ("--to names the machine that is to be drained; name another");
+  known_refuse_clones (first, NULL);
   d.address = d.machine->address;
   mark (d.machine);
 
