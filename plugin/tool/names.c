@@ -7,7 +7,9 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -16,6 +18,7 @@
 
 #include "base/path.h"
 #include "base/value.h"
+#include "block-device/file/open-file.h"
 #include "config/config-file.h"
 #include "tool/die.h"
 #include "tool/names.h"
@@ -316,17 +319,56 @@ mirror_make_directory_of (const char *path)
     die ("%s: cannot make the directory: %m", directory);
 }
 
+/* Returns the file at PATH, locked; or -1.  The writer before may have renamed it meanwhile. */
+static int
+open_locked (const char *path)
+{
+  for (;;) {
+    const int fd = open (path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    struct stat opened, named;
+
+    if (fd == -1)
+      return -1;
+
+    const bool ok = flock (fd, LOCK_EX) == 0 && fstat (fd, &opened) == 0;
+    const int err = errno;
+    if (ok && lstat (path, &named) == 0 && named.st_ino == opened.st_ino)
+      return fd;
+    close (fd);
+    errno = err;
+    if (!ok)
+      return -1;
+  }
+}
+
+static bool
+fill (int fd, const char *text)
+{
+  if (ftruncate (fd, 0) == -1)
+    return false;
+  for (ssize_t n; *text != '\0'; text += n)
+    if ((n = write (fd, text, strlen (text))) == -1)
+      return false;
+  return fchmod (fd, 0644) == 0 && fsync (fd) == 0;
+}
+
+/* The new file has a fixed name, so the next writer uses up what a killed one has left. */
 bool
 mirror_write_file (const char *path, const char *text, GError **error)
 {
-  const mode_t mask = umask (S_IWGRP | S_IWOTH);
-  const bool ok = g_file_set_contents_full (
-    path, text, -1,
-    /* NOLINTNEXTLINE(*EnumCastOutOfRange): these are flags */
-    G_FILE_SET_CONTENTS_CONSISTENT | G_FILE_SET_CONTENTS_DURABLE, 0644, error);
+  g_autofree char *new = g_strconcat (path, ".dmnew", NULL);
+  const int fd = open_locked (new);
+  const bool ok = fd != -1 && fill (fd, text) && rename (new, path) == 0;
+  const int err = ok ? -open_file_sync_directory (path) : errno;
 
-  umask (mask);
-  return ok;
+  if (fd != -1 && !ok)
+    unlink (new);
+  if (fd != -1)
+    close (fd);
+  if (err != 0)
+    g_set_error (error, G_FILE_ERROR, g_file_error_from_errno (err), "%s: cannot be written: %s",
+                 path, g_strerror (err));
+  return err == 0;
 }
 
 static void

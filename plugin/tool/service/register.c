@@ -141,7 +141,6 @@ register_write (const struct mirror *mirror, const struct registration *what)
   append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
   if (!mirror_write_file (mirror->config, text->str, &error))
     die ("%s", error->message);
-  sync_directory_of (mirror->config);
 }
 
 static void
