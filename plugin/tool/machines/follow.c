@@ -12,6 +12,7 @@
 #include "tool/machines/follow.h"
 #include "tool/machines/known.h"
 #include "tool/rpc-client.h"
+#include "tool/service/boot-mounts.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
@@ -184,6 +185,17 @@ write_lines (const struct mirror *mirror, const GPtrArray *lines)
 }
 
 static void
+follow_places (const struct inventory *all, const struct inventory_volume *v,
+               const struct mirror *mirror)
+{
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
+  g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+
+  follow_members (all, v, &(struct registration){ .legs = legs, .logs = logs });
+  boot_mounts_follow (mirror, legs, logs);
+}
+
+static void
 follow_volume (const struct inventory *all, const struct inventory_volume *v,
                const struct mirror *mirror)
 {
@@ -202,6 +214,8 @@ follow_volume (const struct inventory *all, const struct inventory_volume *v,
       g_ptr_array_add (lines, g_strdup (*line));
   edit_lines (&e, "region", REPLICA_LEG, v->legs);
   edit_lines (&e, "log", REPLICA_LOG, v->voters);
+  if (inventory_is_certain (v))
+    follow_places (all, v, mirror);
   if (!e.has_changed)
     return;
   write_lines (mirror, lines);

@@ -53,18 +53,55 @@ append_members (GString *text, const char *kind, GVariant *object, const char *l
       append_location (text, kind, g_variant_get_string (members->pdata[i], NULL), false);
 }
 
+static void
+store (const struct mirror *mirror, const GString *text)
+{
+  g_autoptr (GError) error = NULL;
+
+  if (!mirror_write_file (mirror->places, text->str, &error))
+    note ("%s; at a boot the mirror may start before its file systems", error->message);
+}
+
 void
 boot_mounts_record (const struct mirror *mirror, GVariant *status)
 {
   g_autoptr (GVariant) log = g_variant_lookup_value (status, "log", G_VARIANT_TYPE_VARDICT);
   g_autoptr (GString) text = g_string_new ("# Written by dmioctl, for the order of the boot.\n");
-  g_autoptr (GError) error = NULL;
 
   if (mirror == NULL)
     return;
   append_members (text, "region", status, "legs", "spec");
   append_members (text, "log", log, "places", "place");
   append_members (text, "spare", status, "spares", NULL);
-  if (!mirror_write_file (mirror->places, text->str, &error))
-    note ("%s; at a boot the mirror may start before its file systems", error->message);
+  store (mirror, text);
+}
+
+static void
+append_uris (GString *text, const char *kind, const GPtrArray *specs)
+{
+  for (guint i = 0; i < specs->len; i++) {
+    AUTO_SPEC *spec = spec_parse_region (specs->pdata[i], NULL);
+
+    if (spec != NULL && spec->is_uri)
+      append_line (text, kind, spec->device);
+  }
+}
+
+void
+boot_mounts_follow (const struct mirror *mirror, const GPtrArray *legs, const GPtrArray *logs)
+{
+  g_autofree char *old = NULL;
+
+  if (!g_file_get_contents (mirror->places, &old, NULL, NULL))
+    return; /* the generator goes by the configuration then */
+
+  g_auto (GStrv) lines = g_strsplit (old, "\n", -1);
+  g_autoptr (GString) text = g_string_new (NULL);
+  for (char **line = lines; *line != NULL; line++)
+    if (**line != '\0' && strstr (*line, "://") == NULL)
+      g_string_append_printf (text, "%s\n", *line);
+  append_uris (text, "region", legs);
+  append_uris (text, "log", logs);
+  if (strcmp (text->str, old) != 0)
+    store (mirror, text);
 }

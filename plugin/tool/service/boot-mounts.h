@@ -16,5 +16,8 @@
  * only reported.
  */
 extern void boot_mounts_record (const struct mirror *mirror, GVariant *status);
+/* The same without a server: replace the recorded URIs by those among the SPECs LEGS and LOGS. */
+extern void boot_mounts_follow (const struct mirror *mirror, const GPtrArray *legs,
+                                const GPtrArray *logs);
 
 #endif /* DMIO_TOOL_SERVICE_BOOT_MOUNTS_H */
