@@ -25,6 +25,7 @@
  * -t, -s    seconds, and the seed of the random numbers
  * -H        leave the second half of the volume alone
  * -r        only read; no block may change
+ * -u FILE   a light load that goes on until FILE exists, and says "running" again and again
  *
  * `lock` owns the model and the counters.  nbd-load.h tells of the threads.
  */
@@ -50,6 +51,7 @@ struct load load = {
   .nr_connections = 4, .depth = 16, .seconds = 10,
 };
 static bool may_be_killed, kept, lossy, may_fail, only_read, only_half, check;
+static const char *until;
 static uint64_t nr_blocks;
 static unsigned int losses;
 static struct told { unsigned int flushes, changes; } *told;    /* what has failed on each connection */
@@ -169,7 +171,7 @@ end (struct request *r, bool success)
     model_end_change (r, success, r->flags & LIBNBD_CMD_FLAG_FUA);
   else if (success)
     model_end_read (r);
-  if (++all_done == RUNNING) {
+  if (++all_done == RUNNING || (until != NULL && all_done % RUNNING == 0)) {
     printf ("running\n");
     fflush (stdout);
   }
@@ -249,7 +251,7 @@ work (void *arg)
   unsigned i, busy;
 
   do {
-    bool more = !killed && load_goes_on ();
+    bool more = !killed && (until != NULL ? access (until, F_OK) == -1 : load_goes_on ());
 
     for (i = busy = 0; i < load.depth && !is_lost (c); i++) {
       struct request *r = &c->requests[i];
@@ -258,8 +260,8 @@ work (void *arg)
         submit (r);
       busy += r->busy;
     }
-    if (refused)
-      usleep (10000);           /* no busy loop while all legs are dead */
+    if (refused || until != NULL)
+      usleep (10000);           /* no busy loop, also while all legs are dead */
     refused = false;
     if (busy > 0 && !await_answers (c)) {
       killed = true;
@@ -341,7 +343,7 @@ summary (uint64_t unsure)
 static void __attribute__ ((__noreturn__))
 usage (void)
 {
-  fputs ("crash-load [--check] [-aeHklmr] [-f N] " LOAD_USAGE " STATE URI\n", stderr);
+  fputs ("crash-load [--check] [-aeHklmr] [-f N] [-u FILE] " LOAD_USAGE " STATE URI\n", stderr);
   exit (EXIT_FAILURE);
 }
 
@@ -353,7 +355,7 @@ parse_options (int argc, char *argv[])
   };
   int option;
 
-  while ((option = getopt_long (argc, argv, LOAD_OPTIONS "aef:Hklmr",
+  while ((option = getopt_long (argc, argv, LOAD_OPTIONS "aef:Hklmru:",
                                 long_options, NULL)) != -1)
     switch (option) {
     case 'C': check = true; break;
@@ -365,6 +367,7 @@ parse_options (int argc, char *argv[])
     case 'l': lossy = true; break;
     case 'm': model_allow_mixtures (); break;
     case 'r': only_read = true; break;
+    case 'u': until = optarg; break;
     default:
       if (!parse_load_option (option, optarg))
         usage ();

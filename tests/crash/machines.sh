@@ -12,9 +12,12 @@
 requires_namespaces
 requires mkfs.ext4 e2fsprogs
 
+# A directory with key.psk, of which each new disk gets a copy.  Without one there is no TLS.
+keys=''
+
 at ()
 {
-  echo "nbd://10.2.0.$1"
+  echo "nbd${keys:+s}://10.2.0.$1"
 }
 
 socket_of ()
@@ -44,7 +47,7 @@ new_host ()
 new_disk ()
 {
   make_regions 512M "$1.disk"
-  mkfs.ext4 -q -b 4096 -J size=4 -E lazy_itable_init=0,lazy_journal_init=1 "$1.disk"
+  mkfs.ext4 -q -b 4096 -J size=4 -E lazy_itable_init=0,lazy_journal_init=1 ${keys:+-d "$keys"} "$1.disk"
 }
 
 keep_image ()
@@ -56,10 +59,11 @@ keep_image ()
 
 start_leg_server ()
 {
-  local inside launcher
+  local inside launcher access=(trusted-network=yes)
+  [ -z "$keys" ] || access=(--tls=require "--tls-psk=$tmp/$1/key.psk" "key-file=$1/key.psk")
   inside "$1"
   launcher=("${inside[@]}")
-  launch_named "$1" -i "10.2.0.$1" "$leg_plugin" "dir=$1/legs" trusted-network=yes
+  launch_named "$1" -i "10.2.0.$1" "$leg_plugin" "dir=$1/legs" "${access[@]}"
   await_named "$1" || die "the leg server of machine $1 does not start"
 }
 
@@ -72,8 +76,15 @@ boot ()
   in_namespace hub ip neighbour flush dev bridge
 }
 
-# Nothing more is sent, and the file system drops what it has not written: FS_IOC_SHUTDOWN with
-# NOLOGFLUSH.
+# The file system drops what it has not written: FS_IOC_SHUTDOWN with NOLOGFLUSH.
+lose_cache ()
+{
+  "$python" -c 'import fcntl, os, struct, sys
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$1"
+  umount "$1"
+}
+
+# Nothing more is sent or written.
 power_off ()
 {
   local m pid
@@ -84,9 +95,7 @@ power_off ()
     pid=$(cat "$tmp/host$m/run/dmio/vol/pid" 2> /dev/null) || pid=''
     [ -z "$pid" ] || ! kill -KILL "$pid" 2> /dev/null || wait_for has_ended "$pid"
     kill_named "$m" 2> /dev/null
-    "$python" -c 'import fcntl, os, struct, sys
-fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$m"
-    umount "$m"
+    lose_cache "$m"
   done
 }
 
@@ -102,6 +111,20 @@ unblock ()
   in_namespace "$1" ip neighbour flush to "10.2.0.$2" nud all
 }
 
+new_machine ()
+{
+  new_host "$1"
+  in_namespace hub ip link add "to$1" type veth peer name eth0 netns "${namespace_pid[$1]}"
+  in_namespace hub ip link set "to$1" master bridge up
+  in_namespace "$1" ip address add "10.2.0.$1/24" dev eth0
+  mkdir "$1"
+  ln -s "host$1/var/lib/dmio/vol.messages" "host$1.log" # shown if the test fails
+  thaw_at_exit "$tmp/$1"
+  at_exit "umount -l $tmp/$1 2> /dev/null"
+  new_disk "$1"
+  boot "$1"
+}
+
 new_machines ()
 {
   local m
@@ -110,15 +133,6 @@ new_machines ()
   in_namespace hub ip address add 10.2.0.100/24 dev bridge
   in_namespace hub ip link set bridge up
   for m; do
-    new_host "$m"
-    in_namespace hub ip link add "to$m" type veth peer name eth0 netns "${namespace_pid[$m]}"
-    in_namespace hub ip link set "to$m" master bridge up
-    in_namespace "$m" ip address add "10.2.0.$m/24" dev eth0
-    mkdir "$m"
-    ln -s "host$m/var/lib/dmio/vol.messages" "host$m.log" # shown if the test fails
-    thaw_at_exit "$tmp/$m"
-    at_exit "umount -l $tmp/$m 2> /dev/null"
-    new_disk "$m"
-    boot "$m"
+    new_machine "$m"
   done
 }
