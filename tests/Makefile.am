@@ -341,6 +341,7 @@ plain_tests = \
 	docs/test-manual.sh \
 	docs/test-rules.sh \
 	$(sim_scripts) \
+	failover/test-day-two.sh \
 	failover/test-pacemaker.sh \
 	harness/test-listed.sh \
 	harness/test-processes.sh \
@@ -366,6 +367,7 @@ endif
 long_tests = \
 	$(vm_tests) \
 	clients/test-fio-verify.sh \
+	failover/test-day-two.sh \
 	failover/test-pacemaker.sh \
 	plugin/test-examples.sh \
 	plugin/test-metrics.sh \
