@@ -18,7 +18,8 @@
 #include "cluster/survey.h"
 
 /* The keys of notes. */
-#define NOTE_VOTERS "voters" /* on a retired replica; later its tombstone */
+#define NOTE_VOTERS "voters"           /* on a retired replica; later its tombstone */
+#define NOTE_RESCUE_DONE "rescue-done" /* the same text as the next, once the copy is complete */
 #define NOTE_RESCUED                                                                               \
   "rescued" /* another volume was made from one of its legs, without a majority */
 

@@ -115,6 +115,10 @@ dmioctl create rescued --from "nbds+unix:///lost/leg?socket=$tmp/w.sock" "$(at w
 wait_for has rescued 3 3
 exits 1 'lost was rescued' status --check
 exits 1 "rescued as 'rescued'" heal lost
+cp w/lost/notes notes
+sed -i '/^rescue-done=/d' w/lost/notes # as after a rescue that was killed
+exits 1 'has not finished' destroy --data --yes lost
+cp notes w/lost/notes
 exits 0 'data may be left' destroy --data --yes lost
 [ ! -e w/lost ]
 ask rescued "read 0 4096 1"
@@ -129,3 +133,15 @@ exits 0 'no leftovers' machine prune --yes
 exits 0 'data is deleted' destroy --data --yes lost
 [ -z "$(find n s w -name lost)" ]
 stop_named n s w n2 s2
+
+# A leg's file is reused for a backup.
+on six
+dmioctl create old --size 1M legs/a.img legs/b.img
+dmioctl stop old
+dmioctl create new --size 1M legs/c.img legs/d.img
+ask new "write 0 4096 7" flush
+dmioctl -m new backup --overwrite legs/a.img
+exits 0 'a.img stays' destroy --data --yes old
+holds legs/a.img 0 4096 7
+[ ! -e legs/b.img ]
+dmioctl stop new

@@ -60,6 +60,9 @@ dmioctl machine check --wait "$(at n)"
 
 dmioctl spare add "$(at e)"
 dmioctl backup "$(at b)"
+echo "region=nbds+unix:///disk?socket=$tmp/plain.sock" > "$DMIO_ROOT/etc/dmio/plain.conf"
+exits 1 'is no machine' key rotate
+rm "$DMIO_ROOT/etc/dmio/plain.conf"
 [ "$(dmioctl key rotate --json | jq '.machines | length')" -eq 5 ]
 
 dmioctl set dead-after=3

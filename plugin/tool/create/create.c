@@ -247,6 +247,7 @@ command_create (char **arguments)
   if (options.from != NULL)
     rescue_announce (options.from, mirror->name);
   make_and_start (mirror, &c, &r);
+  rescue_complete ();
   if (c.num_legs == 1)
     note ("one leg protects nothing yet; 'dmioctl -m %s add SPEC' adds another", mirror->name);
   else if (!creation_is_in_sync (&c))

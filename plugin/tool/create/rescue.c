@@ -16,6 +16,7 @@
 static struct change {
   char *spec, *old;
 } changes[DM_IO_MAX_REGIONS];
+static char *announced; /* the new note */
 
 static char *
 log_at (const struct inventory_place *at)
@@ -55,7 +56,7 @@ rescue_announce (const char *from, const char *name)
   if (v == NULL || inventory_count (v, v->voters, NULL) > v->log->voters / 2)
     return;
 
-  g_autofree char *text = rescue_note (v->uuid, name);
+  announced = rescue_note (v->uuid, name);
   for (unsigned int i = 0; i < v->voters->len; i++) {
     const struct inventory_place *at = &VOTER (v, i)->place;
     g_autofree char *why = NULL;
@@ -65,10 +66,23 @@ rescue_announce (const char *from, const char *name)
     changes[i] =
       (struct change){ log_at (at),
                        g_strdup (g_hash_table_lookup (at->replica->notes, NOTE_RESCUED) ?: "") };
-    if (machine_note (changes[i].spec, NOTE_RESCUED, text, SHARED_TIMEOUT, &why))
+    if (machine_note (changes[i].spec, NOTE_RESCUE_DONE, "", SHARED_TIMEOUT, &why) &&
+        machine_note (changes[i].spec, NOTE_RESCUED, announced, SHARED_TIMEOUT, &why))
       die_add_undo (take_back, &changes[i]);
     else
       note ("%s; so take care that '%s' is not started when its machines are back", why, v->name);
+  }
+}
+
+void
+rescue_complete (void)
+{
+  for (const struct change *c = changes; c < changes + G_N_ELEMENTS (changes); c++) {
+    g_autofree char *why = NULL;
+
+    if (c->spec != NULL &&
+        !machine_note (c->spec, NOTE_RESCUE_DONE, announced, SHARED_TIMEOUT, &why))
+      note ("%s; so 'dmioctl destroy --data' will not delete the old volume there", why);
   }
 }
 

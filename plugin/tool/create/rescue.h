@@ -15,6 +15,8 @@
 
 /* The SPEC FROM is about to be copied to the new volume NAME.  die takes the notes back. */
 extern void rescue_announce (const char *from, const char *name);
+/* The copy is complete, so the old volume may be destroyed without a majority. */
+extern void rescue_complete (void);
 
 /* For 'start --ignore-rescue': remove the notes from the machines that answer. */
 extern void rescue_withdraw (const struct mirror *mirror);

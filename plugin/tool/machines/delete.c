@@ -280,17 +280,20 @@ refuse_unnamed (const struct inventory *all, const struct inventory_volume *v)
   }
 }
 
+/* A tombstone with the note shows that an earlier command has found the rescue complete. */
 static void
 refuse_unfinished_rescue (const struct inventory *all, const struct inventory_volume *v)
 {
-  for (unsigned int i = 0; i < all->volumes->len; i++) {
-    const struct inventory_volume *new = all->volumes->pdata[i];
+  g_autofree char *done = tombstone_rescued (all->surveys, v->uuid);
 
-    if (strcmp (new->name, v->rescued_as) == 0 &&
-        record_has (new->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
-      die ("the rescue of '%s' as '%s' has not finished; run that 'dmioctl create' again", v->name,
-           new->name);
-  }
+  for (unsigned int i = 0; i < v->voters->len && done == NULL; i++)
+    if (MEMBER (v->voters, i)->is_found)
+      done = rescue_name (
+        g_hash_table_lookup (MEMBER (v->voters, i)->place.replica->notes, NOTE_RESCUE_DONE),
+        v->uuid);
+  if (done == NULL)
+    die ("the rescue of '%s' as '%s' has not finished; run that 'dmioctl create' again", v->name,
+         v->rescued_as);
 }
 
 /* The volume UUID, if it can be destroyed; NULL if it is already.  With IS_HERE, this host may

@@ -16,6 +16,7 @@
 #include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine-keys.h"
+#include "config/config-file.h"
 #include "config/record.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
@@ -92,60 +93,90 @@ add_machine (struct ring *r, const struct inventory_machine *m)
     }
 }
 
-/* TEXT is a machine, or the leg or backup on one, or something else. */
+/* The machines that use the key file at PATH, apart from those that the host knows. */
+struct users {
+  const char *path;
+  GPtrArray *addresses;
+};
+
+/* TEXT is a machine or a SPEC.  Any other NBD server with this key would be locked out. */
 static void
-add_address (GPtrArray *addresses, const char *text)
+add_address (struct users *u, const char *text)
 {
   AUTO_MACHINE m;
-  char *address =
-    machine_parse (&m, text) ? g_strdup (m.address) : machine_address_of (text, REPLICA_LEG);
+  char *address = machine_parse (&m, text)               ? g_strdup (m.address) :
+                  machine_address_of (text, REPLICA_LEG) ?:
+                                                           machine_address_of (text, REPLICA_LOG);
+  AUTO_SPEC *spec = address == NULL && nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
+  g_autofree char *file = spec != NULL ? nbdev_key_file (spec->absolute) : NULL;
 
   if (address != NULL)
-    g_ptr_array_add (addresses, address);
+    g_ptr_array_add (u->addresses, address);
+  else if (g_strcmp0 (file, u->path) == 0)
+    die ("%s uses %s, but is no machine and cannot get a new key; give it a key file of its own "
+         "with ?tls-psk-file=FILE",
+         text, u->path);
 }
 
 static void
-add_addresses_in (GPtrArray *addresses, GVariant *status, const char *list, const char *key)
+add_addresses_in (struct users *u, GVariant *status, const char *list, const char *key)
 {
   g_autoptr (GPtrArray) items = value_get_list (status, list);
 
   for (unsigned int i = 0; i < items->len; i++)
-    add_address (addresses, value_get_string (items->pdata[i], key));
+    add_address (u, value_get_string (items->pdata[i], key));
+}
+
+static void
+add_configured (struct users *u, const struct mirror *mirror, const char *key)
+{
+  g_auto (GStrv) values = config_file_values (mirror->config, key);
+
+  for (char **value = values; *value != NULL; value++)
+    add_address (u, *value);
 }
 
 /* Spares and backups are no members, and a mirror of this host may have a leg on a machine. */
 static struct inventory *
-find_machines (void)
+find_machines (const char *path)
 {
   g_autoptr (Inventory) members = known_inventory (NULL, TIMEOUT);
   g_autoptr (GPtrArray) more = g_ptr_array_new_null_terminated (1, g_free, TRUE);
   g_autoptr (GPtrArray) mirrors = mirrors_list ();
   g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", TIMEOUT);
+  struct users u = { path, more };
 
   for (unsigned int i = 0; i < members->volumes->len; i++) {
     const char *record = ((const struct inventory_volume *)members->volumes->pdata[i])->log->record;
     g_auto (GStrv) spares = record_spares (record), backups = record_backups (record);
 
     for (char **spare = spares; *spare != NULL; spare++)
-      add_address (more, *spare);
+      add_address (&u, *spare);
     for (char **backup = backups; *backup != NULL; backup++) {
       g_auto (GStrv) words = g_strsplit (*backup, " ", 3); /* see backup-targets.c */
 
       if (g_strv_length (words) == 3)
-        add_address (more, words[2]);
+        add_address (&u, words[2]);
     }
   }
   for (unsigned int i = 0; i < answers->len; i++) {
     const struct answer *a = answers->pdata[i];
 
     if (a->result != NULL) {
-      add_addresses_in (more, a->result, "legs", "spec");
-      add_addresses_in (more, a->result, "backups", "target");
+      g_autoptr (GVariant) log = value_get_object (a->result, "log");
+
+      add_addresses_in (&u, a->result, "legs", "spec");
+      add_addresses_in (&u, a->result, "backups", "target");
+      if (log != NULL)
+        add_addresses_in (&u, log, "places", "place");
     }
-    else if (!mirror_is_shared (a->mirror))
-      note (
-        "mirror %s %s; if it has a leg or backup on another machine, 'dmioctl machine add' that",
-        a->mirror->name, a->error);
+    else if (!mirror_is_shared (a->mirror)) {
+      add_configured (&u, a->mirror, "region");
+      add_configured (&u, a->mirror, "log");
+      note ("mirror %s %s; if it has a later leg or a backup on another machine, 'dmioctl machine "
+            "add' that",
+            a->mirror->name, a->error);
+    }
   }
   return known_inventory ((const char *const *)more->pdata, TIMEOUT);
 }
@@ -156,7 +187,7 @@ ring_read (const char *file)
   struct ring r = { file != NULL ? path_absolute (file, NULL) : nbdev_default_key (),
                     g_ptr_array_new_with_free_func (g_free),
                     .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
-  g_autoptr (Inventory) all = find_machines ();
+  g_autoptr (Inventory) all = find_machines (r.path);
 
   for (unsigned int i = 0; i < all->machines->len; i++)
     add_machine (&r, all->machines->pdata[i]);
@@ -267,7 +298,9 @@ command_key_fetch (char **arguments)
 void
 command_key_retire (char **arguments)
 {
-  static const char warning[] = "a host that has not run 'dmioctl key fetch' will be locked out";
+  static const char warning[] =
+    "a host that has not run 'dmioctl key fetch' will be locked out, and so "
+    "will a machine with this key that 'dmioctl machine list' does not show";
   AUTO_RING r = ring_read (arguments[0]);
 
   check_all_have_newest (&r);

@@ -115,6 +115,18 @@ is_own_copy (const struct files *f, const struct membership *log)
   return f->log != NULL && log != NULL && log_description_knows_no_more (&log->log, &f->log->log);
 }
 
+/* A file keeps its identity when it is reused, as for a backup or another mirror.  So it must not
+ * have been written since this mirror may have written it (S4).
+ */
+static bool
+is_untouched (const struct inspection *leg, const struct log_leg_description *known, bool has_copy)
+{
+  if (!known->stamp.valid)
+    return has_copy || inspection_mtime (leg) <= known->until;
+  return inspection_mtime (leg) >= known->stamp.mtime &&
+         inspection_mtime (leg) <= MAX (known->stamp.mtime, known->until);
+}
+
 static bool
 is_own_leg (struct files *f, const struct inspection *leg)
 {
@@ -123,7 +135,8 @@ is_own_leg (struct files *f, const struct inspection *leg)
 
   return inspection_is (leg, LOCATION_FILE) && slots != 0 &&
          !f->log->log.super.legs[__builtin_ctzl (slots)].foreign &&
-         (own == NULL || is_own_copy (f, own));
+         (own == NULL || is_own_copy (f, own)) &&
+         is_untouched (leg, &f->log->log.legs[__builtin_ctzl (slots)], own != NULL);
 }
 
 static void
@@ -200,7 +213,8 @@ delete_files (const struct mirror *mirror, const char *uuid)
       is_all &= inspection_exists (inspect (f.seen, leg->own_log)); /* else its disk may be away */
       continue;
     }
-    note ("%s stays, as the log does not know that file as a leg", spec->absolute);
+    note ("%s stays, as the log does not know that file as a leg, or others have written it",
+          spec->absolute);
     is_all = false;
     for (unsigned int k = copies->len; k-- > 0 && leg->own_log != NULL;)
       if (spec_is_same_path (copies->pdata[k], leg->own_log))
