@@ -215,9 +215,6 @@ plugin_tests = \
 	names/test-create-killed.sh \
 	names/test-plans.sh \
 	names/test-create-disks.sh \
-	names/test-create-from-disk.sh \
-	names/test-hung-kill-state.sh \
-	names/test-hung-log-disk.sh \
 	names/test-many.sh \
 	names/test-named.sh \
 	names/test-user.sh \
@@ -406,6 +403,14 @@ long_tests += \
 	names/test-drain.sh \
 	names/test-clones.sh \
 	names/test-create-disks.sh \
+	names/test-create-from-disk.sh \
+	names/test-hung-kill-state.sh \
+	names/test-hung-log-disk.sh \
+	names/test-drain-restart.sh \
+	names/test-drain-gives-way.sh \
+	names/test-heal-own-files.sh \
+	nbd/test-state-export.sh \
+	plugin/test-overwrite-hung.sh \
 	names/test-many.sh \
 	nbd/test-late-write.sh \
 	nbd/test-nbd-servers.sh \

@@ -728,8 +728,8 @@ open_members (struct volume *v, struct findings *found, char **error)
 }
 
 /* After a power cut, the connections of this host's last server seem open for a while.  And
- * maintenance ends by itself.  The next try of systemd would lack takeover=if-dead, and so take from
- * a server that only restarts.
+ * maintenance ends by itself.  The next try of systemd would lack takeover=if-dead, and so take
+ * from a server that only restarts.
  */
 static bool
 may_start_later (struct volume *v)
