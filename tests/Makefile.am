@@ -190,6 +190,7 @@ plugin_tests = \
 	names/test-heal.sh \
 	names/test-drain-restart.sh \
 	names/test-drain-gives-way.sh \
+	names/test-heal-loss.sh \
 	names/test-heal-own-files.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \
@@ -408,6 +409,7 @@ long_tests += \
 	names/test-hung-log-disk.sh \
 	names/test-drain-restart.sh \
 	names/test-drain-gives-way.sh \
+	names/test-heal-loss.sh \
 	names/test-heal-own-files.sh \
 	nbd/test-state-export.sh \
 	plugin/test-overwrite-hung.sh \

@@ -441,6 +441,10 @@ extern uint64_t dm_log_last_sign (const struct dm_log *log);
 extern uint64_t dm_log_loss (struct dm_log *log);
 extern void dm_log_set_loss (struct dm_log *log, uint64_t date);
 
+/* As such a date: no client could connect since the loss.  dm_log_date_loss replaces it by DATE. */
+#define DM_LOG_LOSS_PENDING ((uint64_t) INT64_MAX)
+extern void dm_log_date_loss (struct dm_log *log, uint64_t date);
+
 /*----------------------------------------------------------------------
  * Writes
  */

@@ -77,6 +77,17 @@ dm_log_loss (struct dm_log *log)
 }
 
 void
+dm_log_date_loss (struct dm_log *log, uint64_t date)
+{
+  pthread_mutex_lock (&log->lock);
+  if (log->loss == DM_LOG_LOSS_PENDING) {
+    log->loss = date;
+    log->super_wanted++;
+  }
+  pthread_mutex_unlock (&log->lock);
+}
+
+void
 dm_log_set_loss (struct dm_log *log, uint64_t date)
 {
   pthread_mutex_lock (&log->lock);

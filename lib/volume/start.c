@@ -549,6 +549,7 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
       v->log != NULL && dm_log_progress (v->log).epoch == found->members.given.state.progress.epoch,
     .larger = p->grow,
     .read_only = p->readonly,
+    .has_no_clients = p->maintenance,
     .quorum = p->quorum,
     .resync_rate = p->resync_rate,
     .reconnect_window = p->has_reconnect_window ? p->reconnect_window : RECONNECT_WINDOW_NSEC,

@@ -77,9 +77,15 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
     return;
   if (is_new)
     dm_log_set_loss (m->log, dm_log_last_sign (m->log));
+  dm_log_date_loss (m->log, clock_date ());
 
   const uint64_t date = dm_log_loss (m->log), now = clock_date ();
   const uint64_t window = m->options.reconnect_window;
+  if (m->options.has_no_clients) {
+    if (is_new || (date != 0 && now < date + window))
+      dm_log_set_loss (m->log, DM_LOG_LOSS_PENDING);
+    return;
+  }
   if (date == 0 || window == 0 || now >= date + window)
     return;
 
