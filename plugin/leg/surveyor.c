@@ -104,6 +104,19 @@ free_look (struct look *l)
   g_free (l);
 }
 
+/* Called with the lock. */
+static void
+end_look (struct look *l)
+{
+  g_queue_unlink (&l->surveyor->running, &l->link);
+  l->has_ended = true;
+  if (l->batch != NULL) {
+    l->batch->running--;
+    l->batch->ended++;
+  }
+  pthread_cond_broadcast (&l->surveyor->ended);
+}
+
 static void
 run_look (struct work *work)
 {
@@ -112,15 +125,9 @@ run_look (struct work *work)
 
   l->run (l);
   pthread_mutex_lock (&s->lock);
-  g_queue_unlink (&s->running, &l->link);
-  l->has_ended = true;
-  if (l->batch != NULL) {
-    l->batch->running--;
-    l->batch->ended++;
-  }
-  else
+  end_look (l);
+  if (l->batch == NULL)
     free_look (l);
-  pthread_cond_broadcast (&s->ended);
   pthread_mutex_unlock (&s->lock);
 }
 
@@ -151,9 +158,13 @@ begin_look (struct look *l, struct batch *batch)
   batch->running++;
   g_queue_push_tail_link (&s->running, &l->link);
   pthread_mutex_unlock (&s->lock);
-  if (!io_thread_start (&l->work))
-    run_look (&l->work);
+
+  const bool has_thread = io_thread_start (&l->work);
+  if (!has_thread)
+    l->run (l);
   pthread_mutex_lock (&s->lock);
+  if (!has_thread)
+    end_look (l);
 }
 
 /* Called with the lock.  False if no look of the batch ends in time. */
@@ -269,7 +280,7 @@ surveyor_look (struct surveyor *s, const char *except)
     g_ptr_array_remove_index (names, at);
 
   const unsigned int n = names->len;
-  g_autofree struct look **looks = g_new (struct look *, n + 1);
+  struct look **looks = g_new (struct look *, n + 1);
   for (unsigned int i = 0; i < n; i++)
     looks[i] = new_look (s, names->pdata[i], look_at_replica);
   run_looks (s, looks, n);
@@ -280,6 +291,7 @@ surveyor_look (struct surveyor *s, const char *except)
       g_key_file_set_boolean (keys, names->pdata[i], SURVEY_HANGS, true);
     free_look (looks[i]);
   }
+  g_free ((void *)looks);
   return keys;
 }
 

@@ -29,6 +29,7 @@ uri=$(dmioctl uri m)
 dmioctl wait
 
 hang
+# shellcheck disable=SC2016
 wait_for eval '! grep -h ^State: "/proc/${to_hang[-1]}"/task/*/status | grep -qv stopped'
 # This read finds nothing in the cache.
 dd if="$leg" of=/dev/null bs=4k skip=20000 count=1 &

@@ -52,6 +52,7 @@ dmioctl stop vol
 dmioctl start vol
 printf XXXX | dd of=s/vol/leg.img bs=1 seek=8192 conv=notrunc status=none
 exits 2 . scrub start --wait
+# shellcheck disable=SC2016
 wait_for eval '! dmioctl machine check "$(at n)"'
 objects n 'vol needed'
 (on two && dmioctl import "$(at n)" && exits 1 'legs that differ' status --check)

@@ -94,7 +94,7 @@ MAY_CALL = {
     "plugin/tool/machines/known.c": "open",
     "plugin/tool/create/machines.c": "open unlink",
     "plugin/tool/machines/known.c": "open",
-    "plugin/tool/names.c": "g_file_set_contents open unlink",
+    "plugin/tool/names.c": "open rename unlink",
     "plugin/tool/service/register.c": "open unlink",
     "plugin/tool/service/service.c": "g_file_set_contents unlink",
 }

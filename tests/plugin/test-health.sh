@@ -153,6 +153,7 @@ listener=$!
 servers+=("$listener")
 wait_for eval "(: < /dev/tcp/127.0.0.1/$port) 2> /dev/null"
 dmioctl fail 1
+# shellcheck disable=SC2016
 wait_for eval '[ "$(status ".legs[1].room")" = null ]' # it is closed, so its series end
 shows leg-not-in-sync log-copy-unused
 bounded "$python" "$srcdir/plugin/check-metrics.py" formats "${moments[-1]}" "$port"

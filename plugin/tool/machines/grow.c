@@ -14,6 +14,7 @@
 #include "tool/machines/call.h"
 #include "tool/machines/grow.h"
 #include "tool/machines/known.h"
+#include "tool/machines/resync.h"
 #include "tool/rpc-client.h"
 #include "tool/task.h"
 
@@ -32,6 +33,14 @@ report (GVariant *status, const char *why)
       note ("%s", g_variant_get_string (remarks->pdata[i], NULL));
 }
 
+static bool
+is_filled (GVariant *status)
+{
+  g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
+
+  return !value_get_bool (status, "reconciling") && value_get_number (integrity, "to_fill") == 0;
+}
+
 static GVariant *
 grow_elsewhere (const struct mirror *mirror, GVariant *params)
 {
@@ -47,7 +56,11 @@ grow_elsewhere (const struct mirror *mirror, GVariant *params)
   g_autoptr (Callee) callee = callee_open (v, &why);
   GVariant *status = callee != NULL ? callee_call (callee, "enlarge", params, &why) : NULL;
   report (status, why);
-  if (!callee_is_own (callee) && v->server != NULL)
+  if (callee_is_own (callee)) { /* no other server would finish the new part */
+    if (!resync_await (callee, is_filled, &why))
+      note ("the new part is compared at the next start: %s", why);
+  }
+  else if (v->server != NULL)
     note ("if it is attached on host %s, 'dmioctl attach %s' there enlarges the device",
           term_host (v->server), v->name);
   return status;
