@@ -4,7 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # Another host drains machines until none is left that the serving host's configuration names.  That
-# host still starts its volume; and without its file of voters, it is told how.
+# host still starts its volume; and without its file of voters, it is told how.  A standby finds the
+# volume by its list of machines.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -25,6 +26,10 @@ ask vol "write 0 65536 1" flush
 voters=$DMIO_ROOT/var/lib/dmio/vol.voters
 [ ! -e "$voters" ]
 
+on standby
+dmioctl import "$(at n)"
+dmioctl machine add "$(at e)" "$(at x)"
+
 on two
 dmioctl machine add "$(at w)"
 dmioctl machine drain "$(at n)" --to "$(at e)"
@@ -39,6 +44,12 @@ dmioctl restart vol
 ask vol "read 0 65536 1"
 dmioctl stop vol
 
+on standby
+dmioctl start --all --takeover-if-dead
+ask vol "read 0 65536 1"
+dmioctl stop vol
+
+on one
 mv "$voters" voters
 exits 1 "'dmioctl machine add ADDRESS'" start vol
 dmioctl machine add "$(at e)"

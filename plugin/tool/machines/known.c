@@ -97,7 +97,7 @@ known_mirrors (void)
 }
 
 /* The list is replaced as a whole, so the lock is on its directory. */
-void
+int
 known_lock (void)
 {
   g_autofree char *path = list_path (), *directory = mirrors_directory ();
@@ -107,6 +107,7 @@ known_lock (void)
   const int fd = open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd == -1 || flock (fd, LOCK_EX) == -1)
     die ("%s: cannot be locked: %m", directory);
+  return fd;
 }
 
 void

@@ -25,9 +25,9 @@ extern void known_append (GPtrArray *list, const char *address, const char *id);
 extern void known_write (const GPtrArray *list);
 
 /* Call this before known_read to change the list.  It keeps others from that until the process
- * ends.
+ * ends, or closes the descriptor that is returned.
  */
-extern void known_lock (void);
+extern int known_lock (void);
 
 /* The addresses of all known machines, each once, to be freed with g_strfreev. */
 extern char **known_addresses (void);

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/escape.h"
 #include "config/record.h"
@@ -24,6 +25,8 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/delete.h"
+#include "tool/machines/follow.h"
+#include "tool/machines/known.h"
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/rpc-client.h"
@@ -75,13 +78,26 @@ wanted_takeover (void)
                                     TAKEOVER_NO;
 }
 
+/* A configuration may name only machines that other hosts have drained. */
+static void
+follow_machines (void)
+{
+  g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
+
+  inventory_ask_recorded (all, SHARED_TIMEOUT);
+
+  const int lock = known_lock ();
+  follow_all (all);
+  close (lock); /* the other starts of --all need it, too */
+}
+
 /* False if it was running already. */
 static bool
 serve (const struct mirror *mirror, enum takeover takeover)
 {
   supervisor_remove_dead_links (NULL);
 
-  const bool has_started = service_start (mirror, takeover);
+  const bool has_started = service_start_or_follow (mirror, takeover, follow_machines);
 
   if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
     service_enable (mirror);

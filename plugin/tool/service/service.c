@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "block-device/term.h"
 #include "cluster/predecessor.h"
 #include "config/account.h"
 #include "tool/die.h"
@@ -30,6 +31,9 @@
 #define END_USEC G_USEC_PER_SEC
 /* Tenths of a second for a server that was killed during a hang to close its sockets. */
 #define CLOSE_TRIES 25
+/* For a start that meets that of a server for maintenance, and the pause between them. */
+#define START_TRIES 5
+#define RETRY_USEC (G_USEC_PER_SEC / 5)
 
 enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
 
@@ -276,20 +280,64 @@ serves (const struct mirror *mirror)
   return false;
 }
 
+/* A server for maintenance gives way only to a start that has seen its term.  One that begins at
+ * the same moment may win, and then the next try sees it.
+ */
+static bool
+launch (const struct mirror *mirror, enum takeover takeover, char **said)
+{
+  for (unsigned int tries = 1;; tries++) {
+    g_clear_pointer (said, g_free);
+    if ((mirrors_use_systemd () ? start_units : daemon_start) (mirror, takeover, said))
+      return true;
+    if (tries == START_TRIES || (strstr (*said, TERM_MAINTENANCE) == NULL &&
+                                 strstr (*said, "is using it for maintenance") == NULL))
+      return false;
+    g_usleep (RETRY_USEC);
+  }
+}
+
+static bool
+is_left (enum takeover takeover, const char *said)
+{
+  return takeover == TAKEOVER_IF_DEAD && strstr (said, PREDECESSOR_LIVES) != NULL;
+}
+
+/* Another process may have changed it, too. */
+static bool
+config_differs (const struct mirror *mirror, const char *before)
+{
+  g_autofree char *now = NULL;
+
+  return g_file_get_contents (mirror->config, &now, NULL, NULL) && strcmp (before, now) != 0;
+}
+
 bool
-service_start (const struct mirror *mirror, enum takeover takeover)
+service_start_or_follow (const struct mirror *mirror, enum takeover takeover, void (*follow) (void))
 {
   const bool systemd = mirrors_use_systemd ();
-  g_autofree char *said = NULL, *owner = systemd ? NULL : owner_of_socket (mirror);
+  g_autofree char *said = NULL, *config = NULL, *owner = systemd ? NULL : owner_of_socket (mirror);
   bool started;
 
   if (serves (mirror))
     return false;
   if (!systemd)
     check_no_server (mirror);
-  started = (systemd ? start_units : daemon_start) (mirror, takeover, &said);
+  if (follow != NULL)
+    g_file_get_contents (mirror->config, &config, NULL, NULL);
+  started = launch (mirror, takeover, &said);
   pass_on (said);
-  if (!started && takeover == TAKEOVER_IF_DEAD && strstr (said, PREDECESSOR_LIVES) != NULL)
+
+  const bool follows = follow != NULL && !started && config != NULL && !is_left (takeover, said) &&
+                       mirror_is_shared (mirror);
+  if (follows)
+    follow ();
+  if (follows && config_differs (mirror, config)) {
+    note ("mirror '%s' is started again, with its present machines", mirror->name);
+    started = launch (mirror, takeover, &said);
+    pass_on (said);
+  }
+  if (!started && is_left (takeover, said))
     exit (SERVICE_EXIT_NOT_DEAD);
   if (!started)
     die ("mirror '%s' has not started", mirror->name);
@@ -298,6 +346,12 @@ service_start (const struct mirror *mirror, enum takeover takeover)
          systemd ? "the journal" : mirror->messages);
   owner_keep (mirror, owner);
   return true;
+}
+
+bool
+service_start (const struct mirror *mirror, enum takeover takeover)
+{
+  return service_start_or_follow (mirror, takeover, NULL);
 }
 
 /* A server from before the units were installed is not systemd's. */

@@ -20,6 +20,12 @@
  */
 extern bool service_start (const struct mirror *mirror, enum takeover takeover);
 
+/* Likewise, but if a mirror on machines is refused, call FOLLOW, and try once more if its
+ * configuration has changed.
+ */
+extern bool service_start_or_follow (const struct mirror *mirror, enum takeover takeover,
+                                     void (*follow) (void));
+
 /* Returns when the server has ended; false if none was running. */
 extern bool service_stop (const struct mirror *mirror);
 
