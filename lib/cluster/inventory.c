@@ -288,8 +288,9 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
     const struct inventory_place at = PLACE (named, i);
 
     if ((m->slot < 0 ? is_voter (v, copy, at.replica) : is_leg (v, m, at)) &&
-        (!m->is_found || (at.machine == recorded && (v->clones == NULL || recorded->is_given ||
-                                                     !m->place.machine->is_given)))) {
+        (!m->is_found ||
+         (recorded != NULL && at.machine == recorded &&
+          (v->clones == NULL || at.machine->is_given || !m->place.machine->is_given)))) {
       m->place = at;
       m->is_found = true;
     }

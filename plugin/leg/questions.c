@@ -447,15 +447,17 @@ note (const struct question *q)
 {
   const size_t n = strspn (q->argument, G_CSET_a_2_z G_CSET_DIGITS "-");
   g_autofree char *key = g_strndup (q->argument, n), *why = NULL;
-  g_autofree char *value = n > 0 && q->argument[n] == '.' ? decode (q->argument + n + 1) : NULL;
   g_autofree char *replica = g_path_get_dirname (q->path);
+  char *value = n > 0 && q->argument[n] == '.' ? decode (q->argument + n + 1) : NULL;
 
   if (value == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "a note is a key, a dot, and a text in hexadecimal");
-  if (directory_size (q->directory, q->export) == 0)
-    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
-  if (!notes_set (replica, key, value, &why))
-    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+
+  const bool exists = directory_size (q->directory, q->export) > 0;
+  const bool ok = exists && notes_set (replica, key, value, &why);
+  g_free (value);
+  if (!ok)
+    return ANSWER (REPLICA_REFUSED, "%s\n", exists ? why : "there is no such replica");
   return ANSWER (REPLICA_DONE, "%s\n", key);
 }
 

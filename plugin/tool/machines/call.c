@@ -113,14 +113,17 @@ start_or_find_server (struct callee *c, char **error)
 struct callee *
 callee_open (const struct inventory_volume *v, char **error)
 {
-  g_autoptr (Callee) c = g_new0 (struct callee, 1);
-
   if (v->clones != NULL) {
     refuse (error, "the volume %s", v->clones);
     return NULL;
   }
+
+  struct callee *c = g_new0 (struct callee, 1);
   c->v = v;
-  return find_server (c) || start_or_find_server (c, error) ? g_steal_pointer (&c) : NULL;
+  if (find_server (c) || start_or_find_server (c, error))
+    return c;
+  callee_close (c);
+  return NULL;
 }
 
 void

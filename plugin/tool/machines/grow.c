@@ -38,7 +38,8 @@ is_filled (GVariant *status)
 {
   g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
 
-  return !value_get_bool (status, "reconciling") && value_get_number (integrity, "to_fill") == 0;
+  return value_get_number (status, "to_reconcile") == 0 &&
+         value_get_number (integrity, "to_fill") == 0;
 }
 
 static GVariant *

@@ -21,7 +21,6 @@
 #include "base/path.h"
 #include "block-device/file/timeout/closer.h"
 #include "block-device/file/timeout/probe.h"
-#include "block-device/nbd/nbd-uri.h"
 
 /* A path that has answered is not probed again for so long. */
 #define FRESH_NSEC (NSEC_PER_SEC / 2)
@@ -252,7 +251,7 @@ probe_path_hangs (const char *path)
   struct settings s = own_settings;
 
   if (__atomic_load_n (&shuns_paths, __ATOMIC_RELAXED))
-    return !nbdev_is_uri (path);
+    return strstr (path, "://") == NULL;
   if (s.seconds == 0)
     __atomic_load (&last_settings, &s, __ATOMIC_RELAXED);
   if (s.seconds == 0 || strstr (path, "://") != NULL)
