@@ -263,7 +263,10 @@ check_leftovers ()
   sed -n 's,^\.tombstones/,,p' files.after > tombstones
   diff uuids <(uniq tombstones) || die "the tombstones are not those of the deleted volumes"
   diff uuids <(uniq -d tombstones) || die "only one machine has the tombstone"
-  diff <(grep -vF "${names[@]/#/-e}" files.before) <(files_of_hub) || die "files are left over on the hub"
+  # A volume that has moved keeps its present voters in a file.
+  printf 'var/lib/dmio/%s.voters\n' "${volumes[@]}" > voters
+  diff <(grep -vF "${names[@]/#/-e}" files.before) <(files_of_hub | grep -vxFf voters) ||
+    die "files are left over on the hub"
   ! grep -E '10\.2\.0\.[1-4]\b' "$DMIO_ROOT"/etc/dmio/* || die "the hub still names an old machine"
   diff <(sort "$DMIO_ROOT"/run/dmio/*/pid) <(servers_of_hub) || die "servers are left over"
 }
