@@ -185,6 +185,12 @@ timeout_watchdog_end (struct start_watchdog *w)
 }
 
 void
+probe_shun_paths (void)
+{
+  sim_fail ("maintenance=yes is not simulated");
+}
+
+void
 probe_set_timeout (unsigned int seconds, bool will_write)
 {
 }
