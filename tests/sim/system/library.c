@@ -18,6 +18,7 @@
 #include <blkid.h>
 #include <libudev.h>
 
+#include "base/io-thread.h"
 #include "base/mempool.h"
 #include "base/worker.h"
 #include "block-device/file/timeout/closer.h"
@@ -181,6 +182,30 @@ timeout_watchdog_begin (unsigned int timeout)
 
 void
 timeout_watchdog_end (struct start_watchdog *w)
+{
+}
+
+extern bool __wrap_io_thread_start (struct work *work);
+extern void __wrap_io_threads_quiesce (uint64_t timeout);
+
+static void *
+run_io_work (void *work)
+{
+  ((struct work *)work)->run (work);
+  return NULL;
+}
+
+/* The real pool is global, so it would pass its idle threads from one process to another. */
+bool
+__wrap_io_thread_start (struct work *work)
+{
+  pthread_t thread;
+
+  return create_thread (&thread, run_io_work, work) == 0 && pthread_detach (thread) == 0;
+}
+
+void
+__wrap_io_threads_quiesce (uint64_t timeout)
 {
 }
 
