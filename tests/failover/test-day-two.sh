@@ -227,8 +227,9 @@ files_of_hub ()
 
 is_whole ()
 {
-  [ "$(status "$1" '[.health.complete, (.legs | map(select(.state == "in sync")), . | length),
-                     .log.copies, .log.all] | join(" ")')" = "true 3 3 3 3" ]
+  dmioctl -m "$1" status --json > last-status.json
+  [ "$(jq -r '[.health.complete, (.legs | map(select(.state == "in sync")), . | length),
+               .log.copies, .log.all] | join(" ")' last-status.json)" = "true 3 3 3 3" ]
 }
 
 servers_of_hub ()
@@ -277,7 +278,8 @@ check_data ()
   local leg
   is_stopped "$1" || dmioctl stop "$1" > /dev/null
   uri=$(dmioctl start "$1")
-  is_whole "$1" || die "$1 is not whole"
+  is_whole "$1" ||
+    die "$1 is not whole: $(jq -c '[.health, .to_reconcile, .log.places, (.legs | map([.spec, .state]))]' last-status.json)"
   [ "$(bounded nbdinfo --size "$uri")" -eq $(( mebibytes[$1] << 20 )) ] || die "$1 has the wrong size"
   if has_client "$1"; then
     bounded "$crash_load" --check -c 1 "$1.blocks" "$uri"
