@@ -189,6 +189,7 @@ plugin_tests = \
 	names/test-drain.sh \
 	names/test-heal.sh \
 	names/test-drain-restart.sh \
+	names/test-drain-return.sh \
 	names/test-drain-gives-way.sh \
 	names/test-heal-loss.sh \
 	names/test-heal-own-files.sh \
@@ -408,6 +409,7 @@ long_tests += \
 	names/test-hung-kill-state.sh \
 	names/test-hung-log-disk.sh \
 	names/test-drain-restart.sh \
+	names/test-drain-return.sh \
 	names/test-drain-gives-way.sh \
 	names/test-heal-loss.sh \
 	names/test-heal-own-files.sh \

@@ -32,6 +32,9 @@
 /* A volume needs at most these: cancel a replace, move a leg, move a vote, forget a spare. */
 #define MAX_STEPS 4
 
+/* Between two inventories, while a voter returns. */
+#define POLL_USEC 500000
+
 struct drain {
   char **named; /* the addresses of --to, and then that of the machine, if it was named by one */
   unsigned int num_targets;
@@ -189,6 +192,46 @@ change (struct step *s, const char *method, const char *key, const char *value, 
   return result != NULL;
 }
 
+/* True if the voters of V apart from that on M are a majority only with one whose machine answers,
+ * and which no server uses yet.
+ */
+static bool
+needs_returning_voter (const struct inventory_volume *v, const struct inventory_machine *m)
+{
+  const unsigned int majority = v->log->voters / 2 + 1;
+  unsigned int used = 0, answering = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *voter = MEMBER (v->voters, i);
+    const struct inventory_machine *at = voter->place.machine;
+
+    if (at != NULL && at != m && at->survey != NULL) {
+      used += voter->is_used;
+      answering++;
+    }
+  }
+  return used < majority && answering >= majority;
+}
+
+/* A vote moves only while a majority of the others is in use (Q4).  The machines know sooner than
+ * the server that they have lost its connection.  If the voter stays away, the server refuses.
+ */
+static void
+await_voters (const struct step *s)
+{
+  const int64_t end = g_get_monotonic_time () + RESYNC_STALL_USEC;
+
+  if (s->v->server != NULL && !needs_returning_voter (s->v, s->drain->machine))
+    return;
+  for (; g_get_monotonic_time () < end; g_usleep (POLL_USEC)) {
+    g_autoptr (Inventory) now = inventory_take_again (s->drain->all, SHARED_TIMEOUT);
+    const struct inventory_volume *v = inventory_volume (now, s->v->uuid);
+
+    if (v == NULL || !needs_returning_voter (v, inventory_machine (now, s->drain->address)))
+      return;
+  }
+}
+
 static bool
 change_member (struct step *s, const char *method, const struct inventory_member *m, const char *to,
                char **error)
@@ -198,6 +241,7 @@ change_member (struct step *s, const char *method, const struct inventory_member
                    m->spec);
   if (!open_callee (s, error))
     return false;
+  await_voters (s);
 
   g_autofree char *address =
     spec_quote (callee_is_own (s->callee) ? own_server_address (m) : m->address, "");

@@ -17,8 +17,6 @@
 #include "tool/options.h"
 #include "tool/progress.h"
 
-/* Longer than a machine that is back needs to get a new replica, and to be opened. */
-#define STALL_USEC (INT64_C (60) * G_USEC_PER_SEC)
 #define POLL_USEC 200000
 
 /* The bytes that the legs lack which are being resynced, and that have no checksums yet. */
@@ -71,7 +69,8 @@ resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error
 
     if (is_copying || left < before)
       moved_at = g_get_monotonic_time ();
-    if (status == NULL || is_done (status) || g_get_monotonic_time () - moved_at > STALL_USEC) {
+    if (status == NULL || is_done (status) ||
+        g_get_monotonic_time () - moved_at > RESYNC_STALL_USEC) {
       progress_clear (&bar);
       return status != NULL && (is_done (status) || refuse_stall (status, error));
     }

@@ -10,6 +10,9 @@
 
 #include "tool/machines/call.h"
 
+/* Longer than a machine that is back needs to get a new replica, and to be opened. */
+#define RESYNC_STALL_USEC (INT64_C (60) * G_USEC_PER_SEC)
+
 /* Wait until IS_DONE accepts the status of C.  False with *ERROR if its server does not answer, or
  * has copied nothing for a while.
  */
