@@ -142,6 +142,19 @@ volume_spoil (struct volume *v, sector_t sector)
          !volume_io_read (v, block, sector, count, &outcome);
 }
 
+/* A server for maintenance may be the last for a long time, and nothing outside it shows that a
+ * voter which has just joined lacks its copy of the checksums.
+ */
+static void
+finish_maintenance (struct volume *v)
+{
+  const bool has_run = v->health != NULL;
+
+  if (v->params.maintenance && has_run && v->sums != NULL)
+    while (!claim_is_lost (v->claim) && dm_sum_maintain (v->sums))
+      continue;
+}
+
 void
 volume_free (struct volume *v)
 {
@@ -153,6 +166,7 @@ volume_free (struct volume *v)
   trackers_free (v->trackers);
   spares_stop (v->spares);
   returns_stop (v->returns);
+  finish_maintenance (v);
   cluster_stop (v->cluster);
   reach_stop (v->reach);
   closing_stop (v->closing);

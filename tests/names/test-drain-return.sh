@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # A drain needs a majority of the other voters.  It waits for one whose machine has just come back,
-# and is refused while that machine is down.
+# and is refused while that machine is down.  When it ends, the new machine has the checksums, too.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -37,7 +37,8 @@ boot w
 dmioctl machine drain "$(at n)"
 kill_named n
 dmioctl start stopped
-for name in served stopped; do
+for name in stopped served; do
+  [ "$(status $name .integrity.copies)" = 3 ]
   wait_for has $name 3 3
   ask $name "read 0 65536 1"
   dmioctl stop $name

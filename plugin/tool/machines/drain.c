@@ -262,21 +262,22 @@ replace (struct step *s, const struct inventory_member *m, char **error)
   return change_member (s, "replace", m, to, error);
 }
 
+/* A voter gets its copy of the checksums after its vote. */
 static bool
-has_no_replace (GVariant *status)
+has_moved (GVariant *status)
 {
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
 
   for (unsigned int i = 0; i < legs->len; i++)
     if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
       return false;
-  return true;
+  return !resync_lacks_sums (status);
 }
 
 static bool
 await_replace (struct step *s, char **error)
 {
-  return open_callee (s, error) && resync_await (s->callee, has_no_replace, error);
+  return open_callee (s, error) && resync_await (s->callee, has_moved, error);
 }
 
 /* A replace that has begun goes on, unless its new leg is on this machine or on a silent one. */
@@ -315,7 +316,7 @@ move_vote (struct step *s, const struct inventory_member *voter, char **error)
   if (n % 2 == 0 && n > DM_LOG_LEAST_VOTERS &&
       inventory_count (s->v, s->v->voters, s->drain->machine) == n - 1)
     return change_member (s, "remove", voter, NULL, error);
-  return replace (s, voter, error);
+  return replace (s, voter, error) && await_replace (s, error);
 }
 
 static bool

@@ -19,6 +19,26 @@
 
 #define POLL_USEC 200000
 
+/* The checksums of so many bytes of a volume are copied in a second, even on a slow network. */
+#define SUMMED_PER_SECOND (UINT64_C (2) << 30)
+
+bool
+resync_lacks_sums (GVariant *status)
+{
+  g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
+
+  return value_get_number (integrity, "copies") < value_get_number (integrity, "all");
+}
+
+/* The status shows no progress while a copy of the checksums is made. */
+static int64_t
+patience (GVariant *status)
+{
+  const uint64_t size = resync_lacks_sums (status) ? value_get_number (status, "size") : 0;
+
+  return RESYNC_STALL_USEC + (int64_t)(size / SUMMED_PER_SECOND) * G_USEC_PER_SEC;
+}
+
 /* The bytes that the legs lack which are being resynced, and that have no checksums yet. */
 static uint64_t
 count_left (GVariant *status, bool *is_copying)
@@ -70,7 +90,7 @@ resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error
     if (is_copying || left < before)
       moved_at = g_get_monotonic_time ();
     if (status == NULL || is_done (status) ||
-        g_get_monotonic_time () - moved_at > RESYNC_STALL_USEC) {
+        g_get_monotonic_time () - moved_at > patience (status)) {
       progress_clear (&bar);
       return status != NULL && (is_done (status) || refuse_stall (status, error));
     }

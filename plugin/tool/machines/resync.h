@@ -18,6 +18,9 @@
  */
 extern bool resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error);
 
+/* True if a copy of the log in use has no copy of the checksums that is up to date. */
+extern bool resync_lacks_sums (GVariant *status);
+
 /* False with *ERROR if no job can be done on V. */
 extern bool resync_is_possible (const struct inventory_volume *v, char **error);
 
