@@ -313,6 +313,7 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 
 # What the leg server needs, too.  It can do without libblkid.
 libdmio_util_la_SOURCES = \
+	cluster/room.h \
 	cluster/survey-format.c \
 	cluster/survey-format.h \
 	config/refuse.c \

@@ -80,6 +80,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/keys.h \
 	leg/mailbox.c \
 	leg/mailbox.h \
+	leg/metrics.c \
+	leg/metrics.h \
 	leg/notes.c \
 	leg/notes.h \
 	leg/options.c \
@@ -90,8 +92,11 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/surveyor.c \
 	leg/surveyor.h \
 	leg/written-sums.c \
-	leg/written-sums.h
-nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS)
+	leg/written-sums.h \
+	text/exporter.c \
+	text/exporter.h
+nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS) \
+	$(MICROHTTPD_LIBS)
 nbdkit_dmio_leg_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_leg_plugin_la_DEPENDENCIES = plugin.map
 
@@ -108,6 +113,7 @@ dmioctl_SOURCES = \
 	control/backup-wire.c \
 	control/frame.c \
 	control/message.c \
+	text/exporter.c \
 	tool/confirm.c \
 	tool/confirm.h \
 	tool/die.c \

@@ -182,6 +182,7 @@ plugin_tests = \
 	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
+	names/test-machine-metrics.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
 	names/test-cluster-dead.sh \
@@ -400,6 +401,7 @@ long_tests += \
 	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-list.sh \
+	names/test-machine-metrics.sh \
 	nbd/test-far-compare.sh \
 	names/test-calls.sh \
 	names/test-drain.sh \

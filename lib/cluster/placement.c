@@ -8,19 +8,7 @@
 #include <string.h>
 
 #include "cluster/placement.h"
-
-uint64_t
-placement_promised (const struct survey *s)
-{
-  uint64_t promised = 0;
-
-  for (unsigned int i = 0; i < s->replicas->len; i++) {
-    const struct survey_replica *r = s->replicas->pdata[i];
-
-    promised += r->leg.size - MIN (r->leg.used, r->leg.size);
-  }
-  return promised;
-}
+#include "cluster/room.h"
 
 const char *
 placement_obstacle (const struct inventory_machine *m, const struct placement_wish *wish)
@@ -56,7 +44,14 @@ is_candidate (const struct inventory_machine *m, const struct placement_wish *wi
 static double
 room_of (const struct survey *s)
 {
-  return s->capacity != 0 ? (double)s->free - (double)placement_promised (s) : -G_MAXDOUBLE;
+  struct room room = { .promised = 0 };
+
+  for (unsigned int i = 0; i < s->replicas->len; i++) {
+    const struct survey_replica *r = s->replicas->pdata[i];
+
+    room_add_replica (&room, &r->leg, &r->log, r->hangs);
+  }
+  return s->capacity != 0 ? (double)s->free - (double)room.promised : -G_MAXDOUBLE;
 }
 
 static int

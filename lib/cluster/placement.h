@@ -17,9 +17,6 @@ struct placement_wish {
   const GPtrArray *without; /* struct inventory_machine that are left out; or NULL */
 };
 
-/* The bytes that writes to the legs of a machine can still take. */
-extern uint64_t placement_promised (const struct survey *s);
-
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */
 extern const char *placement_obstacle (const struct inventory_machine *m,
                                        const struct placement_wish *wish);

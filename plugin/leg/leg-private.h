@@ -126,12 +126,15 @@ struct directory_options {
   "trusted-network=yes\n"                                                                          \
   "               With dir=: serve on TCP without TLS.\n"                                          \
   "key-file=FILE  With dir=: let 'dmioctl key' change the file of --tls-psk.\n"                    \
+  "metrics=[IP:]PORT\n"                                                                            \
+  "               With dir=: serve metrics for Prometheus over HTTP.\n"                            \
   "max-replicas=N With dir=: make no more replicas (default 1000),\n"                              \
   "max-size=SIZE  and no larger ones (default 64T)."
 
 /* All zero before the first parameter.  Paths are absolute. */
 struct options {
   char *file, *terms, *key_file;
+  char *metrics;                /* the address */
   struct directory_options dir; /* its direct holds for the file, too */
   bool is_trusted;
   char *only_for_dir; /* the first parameter that needs dir=, or NULL */

@@ -26,6 +26,7 @@
 #include "cluster/machine-keys.h"
 #include "cluster/survey-format.h"
 #include "leg/keys.h"
+#include "leg/metrics.h"
 #include "leg/questions.h"
 #include "request/listener.h"
 #include "request/reply.h"
@@ -60,6 +61,7 @@ static struct {
   struct export *export;        /* without dir= */
   struct directory *directory;  /* with it */
   struct surveyor *surveyor;
+  struct exporter *exporter;    /* with metrics= */
   struct ratelimit *failures;
 
   /* .unload frees the clients that were still connected: nbdkit does not call .close for them. */
@@ -98,6 +100,7 @@ leg_cleanup (void)
 {
   if (leg.export != NULL)
     export_seal (leg.export);
+  g_clear_pointer (&leg.exporter, exporter_free);
   g_clear_pointer (&leg.surveyor, surveyor_free);
   directory_seal (leg.directory);
 }
@@ -107,6 +110,7 @@ leg_unload (void)
 {
   g_clear_pointer (&leg.failures, ratelimit_free);
   export_close (leg.export);
+  exporter_free (leg.exporter);
   surveyor_free (leg.surveyor);
   directory_close (leg.directory);
   unaligned_end ();
@@ -143,6 +147,8 @@ leg_get_ready (void)
   const struct options *o = &leg.options;
 
   leg.failures = failure_log_new ();
+  if (o->metrics != NULL && (leg.exporter = metrics_listen (o->metrics)) == NULL)
+    return -1;
   if (o->dir.path != NULL) {
     allow_many_files ();
     leg.directory = directory_open (&o->dir);
@@ -161,7 +167,7 @@ static int
 leg_after_fork (void)
 {
   listener_keep_alive ();
-  return 0;
+  return leg.exporter == NULL || metrics_serve (leg.exporter, leg.surveyor) ? 0 : -1;
 }
 
 /*----------------------------------------------------------------------

@@ -44,7 +44,7 @@ set_terms (struct options *o, const char *value)
   return false;
 }
 
-/* The next three return what is wrong with VALUE, or NULL. */
+/* The next functions return what is wrong with VALUE, or NULL. */
 static const char *
 set_direct (struct options *o, const char *value)
 {
@@ -88,6 +88,15 @@ set_key_file (struct options *o, const char *value)
   return NULL;
 }
 
+static const char *
+set_metrics (struct options *o, const char *value)
+{
+  if (o->metrics != NULL)
+    return "give only one address";
+  o->metrics = g_strdup (value);
+  return NULL;
+}
+
 bool
 options_set (struct options *o, const char *key, const char *value)
 {
@@ -106,15 +115,17 @@ options_set (struct options *o, const char *key, const char *value)
     why = value_parse_bool (value, &o->is_trusted);
   else if (value_is (key, "key-file"))
     why = set_key_file (o, value);
+  else if (value_is (key, "metrics"))
+    why = set_metrics (o, value);
   else if (value_is (key, "max-replicas"))
     why = set_max_replicas (o, value);
   else if (value_is (key, "max-size"))
     why = set_max_size (o, value);
   else {
-    report_error (
-      "unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
-      "dir=DIRECTORY, key-file=FILE, trusted-network=yes, max-replicas=N and max-size=SIZE",
-      key);
+    report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
+                  "dir=DIRECTORY, key-file=FILE, trusted-network=yes, metrics=[IP:]PORT, "
+                  "max-replicas=N and max-size=SIZE",
+                  key);
     return false;
   }
   if (o->only_for_dir == NULL && !value_is (key, "direct"))
@@ -154,6 +165,7 @@ options_clear (struct options *o)
 {
   g_free (o->file);
   g_free (o->terms);
+  g_free (o->metrics);
   g_free (o->key_file);
   g_free (o->dir.path);
   g_free (o->only_for_dir);

@@ -6,7 +6,6 @@
 #include <config.h>
 
 #include "cluster/leftovers.h"
-#include "cluster/placement.h"
 #include "dm-mirror/monitor/low-space.h"
 #include "tool/machines/room.h"
 
@@ -19,16 +18,13 @@ room_of (const struct inventory *all, const struct inventory_machine *m)
     .has_sizes = s->capacity > 0,
     .capacity = s->capacity,
     .free = s->free,
-    .promised = placement_promised (s),
-    .replicas = s->replicas->len,
     .leftovers = leftovers->len,
   };
 
   for (unsigned int i = 0; i < s->replicas->len; i++) {
     const struct survey_replica *r = s->replicas->pdata[i];
 
-    room.used += r->leg.used + r->log.used;
-    room.hanging += r->hangs;
+    room_add_replica (&room, &r->leg, &r->log, r->hangs);
   }
   return room;
 }

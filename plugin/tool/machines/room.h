@@ -9,14 +9,7 @@
 #define DMIO_TOOL_MACHINES_ROOM_H
 
 #include "cluster/inventory.h"
-
-struct room {
-  bool has_sizes; /* an earlier leg server tells none */
-  /* In bytes.  Its replicas have USED so much, and writes to them can still take what is PROMISED.
-   */
-  uint64_t capacity, free, used, promised;
-  uint64_t replicas, hanging, leftovers;
-};
+#include "cluster/room.h"
 
 /* M must have answered. */
 extern struct room room_of (const struct inventory *all, const struct inventory_machine *m);

@@ -5,20 +5,17 @@
 
 /* 'dmioctl metrics': prints the metrics of one server or of all, or serves them to Prometheus.
  *
- * Threads: libmicrohttpd answers requests in one thread of its own.  The first thread only waits.
+ * Threads: the exporter answers requests in one thread of its own.  The first thread only waits.
  */
 
 #include <config.h>
 
-#include <errno.h>
 #include <inttypes.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include <microhttpd.h>
-
+#include "text/exporter.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
@@ -93,12 +90,8 @@ add_gauge (struct families *all, const char *name, const char *help, const char 
   bool is_new;
   GString *family = find_family (all, type, &is_new);
 
-  if (is_new) {
-    g_string_append_printf (family, "%s\n", type);
-    if (g_str_has_suffix (name, "_bytes"))
-      g_string_append_printf (family, "# UNIT %s bytes\n", name);
-    g_string_append_printf (family, "# HELP %s %s\n", name, help);
-  }
+  if (is_new)
+    exporter_begin_gauge (family, name, help);
   g_string_append_printf (family, "%s{%s} %" PRIu64 "\n", name, labels, value);
 }
 
@@ -134,18 +127,12 @@ add_machine (struct families *all, const struct inventory *inventory,
     return;
 
   const struct room room = room_of (inventory, m);
-  add_gauge (all, "dmio_machine_replicas", "Its replicas.", labels, room.replicas);
-  add_gauge (all, "dmio_machine_hanging", "Its replicas that hang.", labels, room.hanging);
+  struct gauge gauges[ROOM_GAUGES];
+
+  for (unsigned int i = 0, n = exporter_room_gauges (&room, gauges); i < n; i++)
+    add_gauge (all, gauges[i].name, gauges[i].help, labels, gauges[i].value);
   add_gauge (all, "dmio_machine_leftovers", "Its replicas that no volume needs.", labels,
              room.leftovers);
-  if (!room.has_sizes)
-    return;
-  add_gauge (all, "dmio_machine_capacity_bytes", "The size of its file system.", labels,
-             room.capacity);
-  add_gauge (all, "dmio_machine_free_bytes", "What is free there.", labels, room.free);
-  add_gauge (all, "dmio_machine_used_bytes", "What its replicas use.", labels, room.used);
-  add_gauge (all, "dmio_machine_promised_bytes", "What writes to its legs can still take.", labels,
-             room.promised);
 }
 
 static void
@@ -199,65 +186,6 @@ merge (GPtrArray *mirrors, char **error)
 }
 
 /*----------------------------------------------------------------------
- * The classic text format of Prometheus, version 0.0.4.  It differs only in its comments: it names
- * a counter like its samples, and has no units, no end marker and fewer types.
- */
-
-static char *
-classic_from_openmetrics (const char *text)
-{
-  g_auto (GStrv) lines = g_strsplit (text, "\n", 0);
-  GString *const classic = g_string_new (NULL);
-  const char *suffix = "";
-
-  for (char *const *line = lines; *line != NULL; line++) {
-    g_auto (GStrv) words = g_strsplit (*line, " ", 4); /* #, keyword, family, rest */
-    const char *rest;
-
-    if (**line != '#' && **line != '\0')
-      g_string_append_printf (classic, "%s\n", *line);
-    if (**line != '#' || g_strv_length (words) < 4 || strcmp (words[1], "UNIT") == 0)
-      continue;
-    rest = words[3];
-    if (strcmp (words[1], "TYPE") == 0) {
-      suffix = strcmp (rest, "counter") == 0 ? "_total" : "";
-      rest = strcmp (rest, "stateset") == 0 ? "gauge" : rest; /* of older servers */
-    }
-    g_string_append_printf (classic, "# %s %s%s %s\n", words[1], words[2], suffix, rest);
-  }
-  return g_string_free (classic, FALSE);
-}
-
-/* The highest weight that ACCEPT gives to TYPE by its name; 0 if it does not name it. */
-static double
-weight_of (const char *accept, const char *type)
-{
-  g_auto (GStrv) ranges = g_strsplit (accept, ",", 0);
-  double best = 0;
-
-  for (char *const *range = ranges; *range != NULL; range++) {
-    g_auto (GStrv) parts = g_strsplit (*range, ";", 0);
-    double weight = 1;
-
-    if (parts[0] == NULL || g_ascii_strcasecmp (g_strstrip (parts[0]), type) != 0)
-      continue;
-    for (char *const *part = parts + 1; *part != NULL; part++)
-      if (g_ascii_strncasecmp (g_strstrip (*part), "q=", 2) == 0)
-        weight = g_ascii_strtod (*part + 2, NULL);
-    best = MAX (best, weight);
-  }
-  return best;
-}
-
-/* ACCEPT is the header of a client, or NULL. */
-static bool
-classic_is_preferred (const char *accept)
-{
-  return accept != NULL && MAX (weight_of (accept, "text/plain"), weight_of (accept, "text/*")) >
-                             weight_of (accept, "application/openmetrics-text");
-}
-
-/*----------------------------------------------------------------------
  * The command
  */
 
@@ -277,94 +205,23 @@ get_of_server (char **error)
 
 /* The same for the server that is named, or else for all mirrors. */
 static char *
-get_metrics (bool classic, char **error)
+get_metrics (void *unused, char **error)
 {
-  g_autoptr (GPtrArray) mirrors = server_is_named () ? NULL : mirrors_try_to_list (error);
-  g_autofree char *text = server_is_named () ? get_of_server (error) :
-                          mirrors != NULL    ? merge (mirrors, error) :
-                                               NULL;
+  if (server_is_named ())
+    return get_of_server (error);
 
-  return text != NULL && classic ? classic_from_openmetrics (text) : g_steal_pointer (&text);
-}
-
-static enum MHD_Result
-respond (struct MHD_Connection *connection, unsigned int status, const char *type, const char *text)
-{
-  struct MHD_Response *response =
-    MHD_create_response_from_buffer (strlen (text), (void *)text, MHD_RESPMEM_MUST_COPY);
-  enum MHD_Result result;
-
-  if (response == NULL)
-    return MHD_NO;
-  MHD_add_response_header (response, MHD_HTTP_HEADER_CONTENT_TYPE, type);
-  result = MHD_queue_response (connection, status, response);
-  MHD_destroy_response (response);
-  return result;
-}
-
-static enum MHD_Result
-on_request (void *context, struct MHD_Connection *connection, const char *url, const char *method,
-            const char *version, const char *data, size_t *size, void **request)
-{
-  const bool classic = classic_is_preferred (
-    MHD_lookup_connection_value (connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_ACCEPT));
-  g_autofree char *error = NULL, *text = NULL;
-
-  if (strcmp (method, MHD_HTTP_METHOD_GET) != 0 && strcmp (method, MHD_HTTP_METHOD_HEAD) != 0)
-    return respond (connection, MHD_HTTP_METHOD_NOT_ALLOWED, "text/plain",
-                    "only GET is possible\n");
-  if (strcmp (url, "/metrics") != 0)
-    return respond (connection, MHD_HTTP_NOT_FOUND, "text/plain", "the metrics are at /metrics\n");
-  text = get_metrics (classic, &error);
-  if (text == NULL)
-    return respond (connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain; charset=utf-8", error);
-  return respond (connection, MHD_HTTP_OK,
-                  classic ? "text/plain; version=0.0.4; charset=utf-8" :
-                            "application/openmetrics-text; version=1.0.0; charset=utf-8",
-                  text);
-}
-
-/* Parse "PORT" or "ADDRESS:PORT"; an address with colons is in brackets.  To be freed with
- * freeaddrinfo. */
-static struct addrinfo *
-parse_address (const char *text)
-{
-  const struct addrinfo hints = {
-    .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV | AI_PASSIVE,
-    .ai_socktype = SOCK_STREAM,
-  };
-  const char *colon = strrchr (text, ':'), *port = colon != NULL ? colon + 1 : text;
-  g_autofree char *host = colon != NULL ? g_strndup (text, colon - text) : g_strdup ("127.0.0.1");
-  size_t length = strlen (host);
-  struct addrinfo *address;
-  int r;
-
-  if (length > 2 && host[0] == '[' && host[length - 1] == ']') {
-    host[length - 1] = '\0';
-    memmove (host, host + 1, length - 1);
-  }
-  r = g_ascii_string_to_unsigned (port, 10, 1, UINT16_MAX, NULL, NULL) ?
-        getaddrinfo (host, port, &hints, &address) :
-        EAI_SERVICE;
-  if (r != 0)
-    die (
-      "--listen=%s: give a port, or an IP address, a colon and a port, such as 127.0.0.1:9728: %s",
-      text, gai_strerror (r));
-  return address;
+  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (error);
+  return mirrors != NULL ? merge (mirrors, error) : NULL;
 }
 
 /* Serve the metrics over HTTP until the process is ended. */
 static void
-serve (struct addrinfo *address)
+serve (struct exporter *exporter)
 {
-  unsigned int flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_ERROR_LOG |
-                       (address->ai_family == AF_INET6 ? MHD_USE_IPv6 : 0);
+  g_autofree char *error = NULL;
 
-  if (MHD_start_daemon (flags, 0, NULL, NULL, on_request, NULL, MHD_OPTION_SOCK_ADDR,
-                        address->ai_addr, MHD_OPTION_CONNECTION_TIMEOUT, SERVER_SECONDS,
-                        MHD_OPTION_END) == NULL)
-    die ("--listen=%s: cannot listen there: %s", options.listen, g_strerror (errno));
-  freeaddrinfo (address);
+  if (!exporter_start (exporter, get_metrics, NULL, &error))
+    die ("--listen=%s: %s", options.listen, error);
   for (;;)
     pause ();
 }
@@ -372,18 +229,24 @@ serve (struct addrinfo *address)
 void
 command_metrics (char **unused)
 {
-  struct addrinfo *address = options.listen != NULL ? parse_address (options.listen) : NULL;
-  g_autofree char *error = NULL, *text = NULL;
+  g_autofree char *error = NULL;
+  struct exporter *exporter = options.listen != NULL ? exporter_new (options.listen, &error) : NULL;
+
+  if (error != NULL)
+    die ("--listen=%s: %s", options.listen, error);
 
   /* Exit now if the command line means no mirror. */
   if (server_is_named ())
     choose_server ();
   else
     g_ptr_array_unref (known_mirrors ());
-  if (address != NULL)
-    serve (address);
-  text = get_metrics (options.classic, &error);
+  if (exporter != NULL)
+    serve (exporter);
+
+  g_autofree char *text = get_metrics (NULL, &error);
   if (text == NULL)
     die ("%s", error);
-  printf ("%s", text);
+
+  g_autofree char *classic = options.classic ? exporter_classic (text) : NULL;
+  printf ("%s", classic ?: text);
 }
