@@ -316,8 +316,12 @@ libdmio_util_la_SOURCES = \
 	cluster/room.h \
 	cluster/survey-format.c \
 	cluster/survey-format.h \
+	config/config-file.c \
+	config/config-file.h \
 	config/refuse.c \
 	config/refuse.h \
+	config/tag-kinds.c \
+	config/tag-private.h \
 	base/escape.c \
 	base/escape.h \
 	base/value.c \
@@ -368,8 +372,6 @@ libdmio_volume_la_SOURCES = \
 	cluster/tombstone.h \
 	config/account.c \
 	config/account.h \
-	config/config-file.c \
-	config/config-file.h \
 	config/disk-list.c \
 	config/disk-list.h \
 	config/owner.c \

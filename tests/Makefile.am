@@ -181,6 +181,7 @@ plugin_tests = \
 	names/test-machine-check.sh \
 	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
+	names/test-machine-keys.sh \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
 	names/test-cluster-swaps.sh \
@@ -400,6 +401,7 @@ long_tests += \
 	names/test-cluster-quorum.sh \
 	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
+	names/test-machine-keys.sh \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
 	nbd/test-far-compare.sh \

@@ -45,14 +45,17 @@ give_order (struct block_device *bdev, const char *order, const char *key, char 
 }
 
 static GPtrArray *
-parse_keys (const char *text)
+parse_keys (const char *text, uint32_t *token)
 {
   g_auto (GStrv) lines = g_strsplit (text, "\n", -1);
   GPtrArray *keys = g_ptr_array_new_with_free_func (g_free);
 
+  *token = 0;
   for (char **line = lines; *line != NULL; line++)
-    if (g_str_has_prefix (*line, REPLICA_DONE) &&
-        key_generation (*line + strlen (REPLICA_DONE)) != 0)
+    if (g_str_has_prefix (*line, KEYS_TOKEN))
+      *token = (uint32_t)g_ascii_strtoull (*line + strlen (KEYS_TOKEN), NULL, 10);
+    else if (g_str_has_prefix (*line, REPLICA_DONE) &&
+             key_generation (*line + strlen (REPLICA_DONE)) != 0)
       g_ptr_array_add (keys, g_strdup (*line + strlen (REPLICA_DONE)));
   return keys;
 }
@@ -60,7 +63,7 @@ parse_keys (const char *text)
 /* The answer is read first, so that a key is sent only to a leg server that expects it. */
 GPtrArray *
 machine_keys (const char *address, const char *order, const char *key, unsigned int timeout,
-              char **error)
+              uint32_t *token, char **error)
 {
   g_autofree char *export = nbdev_uri_with_suffix (address, KEYS_EXPORT);
   char text[KEYS_BYTES + 1] = "";
@@ -81,5 +84,5 @@ machine_keys (const char *address, const char *order, const char *key, unsigned 
   dm_bdev_close (bdev);
   if (!ok)
     refuse (error, "%s: %s", address, *error);
-  return ok ? parse_keys (text) : NULL;
+  return ok ? parse_keys (text, token) : NULL;
 }

@@ -12,6 +12,12 @@
 
 #include <glib.h>
 
+/* In the directory of a host: after the name of a mirror; and its list of machines, whose lines
+ * begin with an address.
+ */
+#define CONFIG_SUFFIX ".conf"
+#define CONFIG_MACHINES "machines"
+
 struct config_entry {
   char *key;         /* in lower case; "region" for a line without one, and for a tag */
   char *value;       /* without quotes and comment */

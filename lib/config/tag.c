@@ -22,36 +22,8 @@
 #include "base/value.h"
 #include "block-device/file/timeout/timeout.h"
 #include "config/disk-list.h"
+#include "config/tag-private.h"
 #include "config/tag.h"
-
-static const struct kind {
-  const char *prefix;
-  const char *probed;   /* what libblkid calls it */
-  const char *recorded; /* what udev calls it */
-  const char *links;    /* udev's directory */
-  bool is_uuid;         /* letter case does not matter in the value */
-  bool of_partition;    /* it is not among the bytes that a mirror copies */
-} kinds[] = {
-  { "UUID=", "UUID", "ID_FS_UUID_ENC", "by-uuid", true, false },
-  { "LABEL=", "LABEL", "ID_FS_LABEL_ENC", "by-label", false, false },
-  { "PARTUUID=", "PART_ENTRY_UUID", "ID_PART_ENTRY_UUID", "by-partuuid", true, true },
-  { "PARTLABEL=", "PART_ENTRY_NAME", "ID_PART_ENTRY_NAME", "by-partlabel", false, true },
-};
-
-static const struct kind *
-find_kind (const char *text)
-{
-  for (size_t i = 0; i < G_N_ELEMENTS (kinds); i++)
-    if (g_ascii_strncasecmp (text, kinds[i].prefix, strlen (kinds[i].prefix)) == 0)
-      return &kinds[i];
-  return NULL;
-}
-
-bool
-tag_is_tag (const char *text)
-{
-  return find_kind (text) != NULL;
-}
 
 /* Returns VALUE as udev writes it in properties and links, in which form values are compared. */
 static char *
@@ -66,7 +38,7 @@ encode (const char *value)
 
 /* Returns the encoded value in TEXT, without the quotes that blkid(8) prints. */
 static char *
-wanted_value (const struct kind *kind, const char *text)
+wanted_value (const struct tag_kind *kind, const char *text)
 {
   const char *value = text + strlen (kind->prefix);
   size_t n = strlen (value);
@@ -84,7 +56,7 @@ wanted_value (const struct kind *kind, const char *text)
  * one that is starting.
  */
 static char *
-value_of (const struct kind *kind, struct udev_device *device)
+value_of (const struct tag_kind *kind, struct udev_device *device)
 {
   const char *node = udev_device_get_devnode (device), *value = NULL;
   blkid_probe probe = g_str_has_prefix (node, "/dev/nbd") || timeout_path_hangs (node, NULL) ?
@@ -105,7 +77,7 @@ value_of (const struct kind *kind, struct udev_device *device)
 }
 
 struct tag {
-  const struct kind *kind;
+  const struct tag_kind *kind;
   const char *value;
 };
 
@@ -124,7 +96,7 @@ has_tag (struct udev_device *device, const void *context)
 /* The link of a partition outlasts a reboot.  The link of a file system may then lead to another
  * leg. */
 static char *
-best_path (const struct kind *kind, const char *node, const char *link)
+best_path (const struct tag_kind *kind, const char *node, const char *link)
 {
   g_autofree char *target = kind->of_partition ? realpath (link, NULL) : NULL;
 
@@ -134,7 +106,7 @@ best_path (const struct kind *kind, const char *node, const char *link)
 char *
 tag_find (const char *text, bool *absent, char **error)
 {
-  const struct kind *kind = find_kind (text);
+  const struct tag_kind *kind = tag_kind_of (text);
   g_autofree char *wanted = wanted_value (kind, text), *list = NULL;
   g_autofree char *link = g_strdup_printf ("/dev/disk/%s/%s", kind->links, wanted);
   g_auto (GStrv) nodes = NULL;

@@ -61,6 +61,7 @@ static struct {
   struct export *export;        /* without dir= */
   struct directory *directory;  /* with it */
   struct surveyor *surveyor;
+  struct keys *keys;            /* with key-file= */
   struct exporter *exporter;    /* with metrics= */
   struct ratelimit *failures;
 
@@ -113,6 +114,7 @@ leg_unload (void)
   exporter_free (leg.exporter);
   surveyor_free (leg.surveyor);
   directory_close (leg.directory);
+  keys_close (leg.keys);
   unaligned_end ();
   g_hash_table_destroy (leg.clients);
   options_clear (&leg.options);
@@ -147,6 +149,8 @@ leg_get_ready (void)
   const struct options *o = &leg.options;
 
   leg.failures = failure_log_new ();
+  if (o->key_file != NULL && (leg.keys = keys_open (o->key_file)) == NULL)
+    return -1;
   if (o->metrics != NULL && (leg.exporter = metrics_listen (o->metrics)) == NULL)
     return -1;
   if (o->dir.path != NULL) {
@@ -285,8 +289,10 @@ answer_question (struct client *client, const char *name, bool readonly)
     return NULL;
   if (strcmp (name, KEYS_EXPORT) == 0) {
     client->is_keys = true;
-    return keys_answer (leg.options.key_file, NULL, nbdkit_is_tls () == 1, !readonly);
+    return keys_answer (leg.keys, NULL, nbdkit_is_tls () == 1, !readonly);
   }
+  if (strcmp (name, KEYS_USES) == 0)
+    return keys_list_uses (leg.keys, nbdkit_is_tls () == 1);
   if (strcmp (name, SURVEY_EXPORT) != 0)
     return questions_answer (leg.directory, leg.surveyor, name, !readonly);
   keys = surveyor_survey (leg.surveyor);
@@ -551,7 +557,7 @@ static int
 take_order (struct client *client, const void *buf, uint32_t count)
 {
   g_autofree char *order = g_strndup (buf, MIN (count, DM_IO_SECTOR_SIZE));
-  char *answer = keys_answer (leg.options.key_file, order, nbdkit_is_tls () == 1, true);
+  char *answer = keys_answer (leg.keys, order, nbdkit_is_tls () == 1, true);
 
   g_bytes_unref (client->answer);
   client->answer = g_bytes_new_take (answer, strlen (answer));

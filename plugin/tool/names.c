@@ -23,7 +23,6 @@
 #include "tool/die.h"
 #include "tool/names.h"
 
-#define CONFIG_SUFFIX ".conf"
 #define SOCKET_SUFFIX ".sock"
 
 char *mirror_option;

@@ -90,6 +90,7 @@ MAY_CALL = {
     "plugin/tool/attach/state.c": "open unlink",
     "plugin/tool/backup/spool.c": "g_mkstemp unlink",
     "plugin/tool/service/daemon.c": "open rename unlink",
+    "plugin/tool/machines/keys.c": "open",
     "plugin/tool/machines/own-server.c": "unlink",
     "plugin/tool/machines/known.c": "open",
     "plugin/tool/create/machines.c": "open unlink",

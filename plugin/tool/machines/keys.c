@@ -3,14 +3,17 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A host uses a key, and a machine drops one, only when all machines have the newest.  The keys of
- * the machines are the only state, so each command can be killed and repeated, on any host.
+/* A host uses a key only when all machines have it, and a machine drops one only when the hosts of
+ * all machines use the newest.  The keys of the machines are the only state, so each command can be
+ * killed and repeated, on any host.
  */
 
 #include <config.h>
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/path.h"
 #include "block-device/nbd/key-file.h"
@@ -35,8 +38,12 @@ struct ring {
   char *path;
   GPtrArray *addresses;
   GPtrArray *keys; /* of each of these, an array */
+  GArray *tokens;  /* of each, a uint32_t: see KEYS_TOKEN */
   char *newest;
+  struct inventory *all;
 };
+
+#define TOKEN(r, i) g_array_index ((r)->tokens, uint32_t, i)
 
 static void
 ring_clear (struct ring *r)
@@ -44,16 +51,18 @@ ring_clear (struct ring *r)
   g_free (r->path);
   g_ptr_array_unref (r->addresses);
   g_ptr_array_unref (r->keys);
+  g_array_unref (r->tokens);
   g_free (r->newest);
+  inventory_free (r->all);
 }
 
 #define AUTO_RING __attribute__ ((cleanup (ring_clear))) struct ring
 
 static GPtrArray *
-ask (const char *address, const char *order, const char *key)
+ask (const char *address, const char *order, const char *key, uint32_t *token)
 {
   g_autofree char *why = NULL;
-  GPtrArray *keys = machine_keys (address, order, key, TIMEOUT, &why);
+  GPtrArray *keys = machine_keys (address, order, key, TIMEOUT, token, &why);
 
   if (keys == NULL)
     die ("%s" NEEDS_ALL, why);
@@ -82,8 +91,10 @@ add_machine (struct ring *r, const struct inventory_machine *m)
     die ("%s" NEEDS_ALL ": bring it back, or remove it as a member, spare or backup",
          m->error.text);
 
-  GPtrArray *keys = ask (m->address, NULL, NULL);
+  uint32_t token;
+  GPtrArray *keys = ask (m->address, NULL, NULL, &token);
 
+  g_array_append_val (r->tokens, token);
   g_ptr_array_add (r->addresses, g_strdup (m->address));
   g_ptr_array_add (r->keys, keys);
   for (unsigned int i = 0; i < keys->len; i++)
@@ -99,14 +110,22 @@ struct users {
   GPtrArray *addresses;
 };
 
-/* TEXT is a machine or a SPEC.  Any other NBD server with this key would be locked out. */
+/* TEXT is a machine or a SPEC.  NULL if it is on no machine. */
+static char *
+address_of (const char *text)
+{
+  AUTO_MACHINE m;
+
+  if (machine_parse (&m, text))
+    return g_strdup (m.address);
+  return machine_address_of (text, REPLICA_LEG) ?: machine_address_of (text, REPLICA_LOG);
+}
+
+/* Any other NBD server with this key would be locked out. */
 static void
 add_address (struct users *u, const char *text)
 {
-  AUTO_MACHINE m;
-  char *address = machine_parse (&m, text)               ? g_strdup (m.address) :
-                  machine_address_of (text, REPLICA_LEG) ?:
-                                                           machine_address_of (text, REPLICA_LOG);
+  char *address = address_of (text);
   AUTO_SPEC *spec = address == NULL && nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
   g_autofree char *file = spec != NULL ? nbdev_key_file (spec->absolute) : NULL;
 
@@ -187,16 +206,131 @@ ring_read (const char *file)
   struct ring r = { file != NULL ? path_absolute (file, NULL) : nbdev_default_key (),
                     g_ptr_array_new_with_free_func (g_free),
                     .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
-  g_autoptr (Inventory) all = find_machines (r.path);
 
-  for (unsigned int i = 0; i < all->machines->len; i++)
-    add_machine (&r, all->machines->pdata[i]);
+  r.tokens = g_array_new (FALSE, FALSE, sizeof (uint32_t));
+  r.all = find_machines (r.path);
+  for (unsigned int i = 0; i < r.all->machines->len; i++)
+    add_machine (&r, r.all->machines->pdata[i]);
   if (r.addresses->len == 0)
     die ("this host knows no machine that uses %s; use 'dmioctl import ADDRESS' first", r.path);
   if (r.newest == NULL)
     die ("the machines have no key of 'dmioctl keygen'; change theirs by hand");
   return r;
 }
+
+/*----------------------------------------------------------------------
+ * Hosts that are machines, and have one key file for both
+ */
+
+/* Hosts that this one does not know may use the leg server here. */
+static void
+check_own_machine (const struct ring *r)
+{
+  g_autofree char *directory = g_path_get_dirname (r->path);
+  const int64_t first = keys_lock_offset (r->path, 0);
+  const int fd = open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  struct flock lock = { F_WRLCK, SEEK_SET, first, .l_len = (int64_t)UINT32_MAX + 1 };
+
+  if (fd == -1 || fcntl (fd, F_OFD_GETLK, &lock) == -1)
+    die ("%s: %m", directory);
+  close (fd);
+  for (unsigned int i = 0; i < r->tokens->len; i++)
+    if (lock.l_start == first + TOKEN (r, i))
+      return;
+  if (lock.l_type != F_UNLCK)
+    die ("the leg server of this host uses %s too, but is not among the known machines" NEEDS_ALL
+         ": 'dmioctl machine add' its address, or stop it",
+         r->path);
+}
+
+/* The volume is seen with all its present members, or has been destroyed. */
+static bool
+is_accounted_for (const struct inventory *all, const char *uuid)
+{
+  for (unsigned int i = 0; i < all->surveys->len; i++)
+    if (g_hash_table_contains (((const struct survey *)all->surveys->pdata[i])->tombstones, uuid))
+      return true;
+  return inventory_volume (all, uuid) != NULL;
+}
+
+/* URI names no key file. */
+static struct survey *
+survey_with_key (const struct ring *r, const char *uri)
+{
+  g_autofree char *path = g_uri_escape_string (r->path, "/", FALSE);
+  g_autofree char *address =
+    g_strconcat (uri, strchr (uri, '?') != NULL ? "&" : "?", "tls-psk-file=", path, NULL);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  return survey_take (address, TIMEOUT, &why);
+}
+
+/* LINE is of the answer of MACHINE to KEYS_USES.  The list of a host may be out of date, so a
+ * machine that is only there counts unless it is gone or drained.  HARMLESS has what was tried.
+ */
+static void
+check_use (const struct ring *r, const char *machine, const char *line, GHashTable *harmless)
+{
+  enum { DONE, MIRROR, UUID, URI, WORDS };
+  g_auto (GStrv) words = g_strsplit (line, " ", WORDS);
+
+  if (g_strv_length (words) != WORDS)
+    return;
+
+  const bool is_listed = strcmp (words[MIRROR], KEYS_NONE) == 0;
+  g_autofree char *address = address_of (words[URI]);
+  if (address == NULL)
+    die ("%s is also a host, whose mirror '%s' uses this key for %s, which is no machine and "
+         "cannot get a new one; give it a key file of its own there with ?tls-psk-file=FILE",
+         machine, words[MIRROR], words[URI]);
+  if (is_accounted_for (r->all, words[UUID]) || inventory_machine (r->all, address) != NULL ||
+      (is_listed && !g_hash_table_add (harmless, g_strdup (address))))
+    return;
+
+  g_autoptr (Survey) s = survey_with_key (r, address);
+  if (s != NULL && s->id != NULL && inventory_machine (r->all, s->id) != NULL)
+    return;
+  if (!is_listed || (s != NULL && !s->is_drained))
+    die ("%s is also a host, and uses %s, which is not known here" NEEDS_ALL
+         ": 'dmioctl machine add' that here; or, if it is gone for good, 'dmioctl %s %s' there",
+         machine, address, is_listed ? "machine remove" : "destroy",
+         is_listed ? address : words[MIRROR]);
+  note ("%s, which the host of %s lists, is left out, as it %s", address, machine,
+        s == NULL ? "does not answer" : "is drained");
+}
+
+/* The key of such a host changes with that of its machine. */
+static void
+check_hosts (const struct ring *r)
+{
+  g_autoptr (GHashTable) harmless = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
+
+  check_own_machine (r);
+  for (unsigned int i = 0; i < r->addresses->len; i++) {
+    const char *machine = r->addresses->pdata[i];
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+    if (TOKEN (r, i) == 0) {
+      note ("the leg server of %s is too old to speak for its host; run 'dmioctl key rotate' "
+            "there too before 'dmioctl key retire', or upgrade and restart it",
+            machine);
+      continue;
+    }
+
+    g_autofree char *answer = machine_ask_uri (machine, KEYS_USES, TIMEOUT, &why);
+    if (answer == NULL)
+      die ("%s" NEEDS_ALL, why.text);
+
+    g_auto (GStrv) lines = g_strsplit (answer, "\n", -1);
+    for (char **line = lines; *line != NULL; line++)
+      if (g_str_has_prefix (*line, REPLICA_DONE))
+        check_use (r, machine, *line, harmless);
+  }
+}
+
+/*----------------------------------------------------------------------
+ * The commands
+ */
 
 static bool
 has_newest (const struct ring *r, unsigned int machine)
@@ -227,12 +361,18 @@ check_all_have_newest (const struct ring *r)
 }
 
 static void
+order_one (struct ring *r, unsigned int machine, const char *order)
+{
+  g_ptr_array_unref (r->keys->pdata[machine]);
+  r->keys->pdata[machine] =
+    ask (r->addresses->pdata[machine], order, r->newest, &TOKEN (r, machine));
+}
+
+static void
 order_all (struct ring *r, const char *order)
 {
-  for (unsigned int i = 0; i < r->addresses->len; i++) {
-    g_ptr_array_unref (r->keys->pdata[i]);
-    r->keys->pdata[i] = ask (r->addresses->pdata[i], order, r->newest);
-  }
+  for (unsigned int i = 0; i < r->addresses->len; i++)
+    order_one (r, i, order);
 }
 
 static void
@@ -242,6 +382,20 @@ change_here (const struct ring *r, key_file_edit *edit)
 
   if (!key_file_change (r->path, edit, r->newest, &why))
     die ("%s", why);
+}
+
+/* This host, and those of the machines, use the newest key from now on. */
+static void
+prefer_newest (struct ring *r)
+{
+  check_all_have_newest (r);
+  change_here (r, key_file_prefer);
+  for (unsigned int i = 0; i < r->addresses->len; i++) {
+    const GPtrArray *keys = r->keys->pdata[i];
+
+    if (TOKEN (r, i) != 0 && strcmp (keys->pdata[0], r->newest) != 0)
+      order_one (r, i, KEYS_PREFER);
+  }
 }
 
 /* NEXT is what the user has to do while the machines have an older key. */
@@ -272,6 +426,7 @@ command_key_rotate (char **arguments)
 {
   AUTO_RING r = ring_read (arguments[0]);
 
+  check_hosts (&r);
   if (!has_older (&r)) {
     g_autofree char *old = r.newest;
 
@@ -281,8 +436,9 @@ command_key_rotate (char **arguments)
   }
   change_here (&r, key_file_append);
   order_all (&r, KEYS_ADD);
-  change_here (&r, key_file_prefer);
-  report (&r, "now run 'dmioctl key fetch' on each other host, and then 'dmioctl key retire'");
+  prefer_newest (&r);
+  report (&r, "now run 'dmioctl key fetch' on each host that is not among these, and then 'dmioctl "
+              "key retire'");
 }
 
 void
@@ -299,14 +455,14 @@ void
 command_key_retire (char **arguments)
 {
   static const char warning[] =
-    "a host that has not run 'dmioctl key fetch' will be locked out, and so "
-    "will a machine with this key that 'dmioctl machine list' does not show";
+    "a host that is none of the machines is locked out unless it has run 'dmioctl key fetch'";
   AUTO_RING r = ring_read (arguments[0]);
 
+  check_hosts (&r);
   check_all_have_newest (&r);
   if (has_older (&r) && !options.yes && !confirm (warning, "Retire the older keys?"))
     die ("%s; say --yes if all have", warning);
-  change_here (&r, key_file_prefer);
+  prefer_newest (&r);
   order_all (&r, KEYS_KEEP);
   change_here (&r, key_file_keep_only);
   report (&r, "a machine has got another key meanwhile; run 'dmioctl key rotate'");

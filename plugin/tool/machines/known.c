@@ -27,7 +27,7 @@ list_path (void)
 {
   g_autofree char *directory = mirrors_directory ();
 
-  return g_build_filename (directory, "machines", NULL);
+  return g_build_filename (directory, CONFIG_MACHINES, NULL);
 }
 
 static void
