@@ -82,6 +82,7 @@ libdmio_core_la_SOURCES = \
 	block-device/file/file-watch.c \
 	block-device/file/known-data.c \
 	block-device/file/known-data.h \
+	block-device/file/open-file-allocate.c \
 	block-device/file/open-file.c \
 	block-device/file/open-file.h \
 	block-device/file/page-cache.c \

@@ -166,6 +166,7 @@ plugin_tests = \
 	space/test-xfs.sh \
 	space/test-files.sh \
 	space/test-machines.sh \
+	space/test-thick.sh \
 	space/test-upgrade.sh \
 	succession/test-restored.sh \
 	succession/test-suspend.sh \
@@ -392,6 +393,7 @@ long_tests += \
 	crash/test-life.sh \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
+	space/test-thick.sh \
 	space/test-xfs.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \

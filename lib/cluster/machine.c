@@ -22,7 +22,6 @@
 #define LEAST_ROOM (UINT64_C (64) << 30)
 
 #define MAX_ANSWER (UINT64_C (256) << 20)
-#define ALLOCATE_SECONDS 600
 
 #define NO_MACHINE "it is no leg server with dir=; start 'nbdkit dmio-leg dir=DIRECTORY' there"
 #define TOO_OLD                                                                                    \
@@ -282,11 +281,13 @@ machine_enlarge (const char *text, const char *uuid, uint64_t least, uint64_t si
 }
 
 bool
-machine_allocate (const char *text, const char *uuid, char **error)
+machine_allocate (const char *text, const char *uuid, unsigned int timeout,
+                  struct machine_error *error)
 {
   g_autofree char *question = g_strconcat (REPLICA_ALLOCATE, uuid, NULL);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
 
-  return order (text, question, ALLOCATE_SECONDS, error);
+  return answer != NULL;
 }
 
 static void

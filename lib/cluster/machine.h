@@ -103,8 +103,12 @@ extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsign
 extern bool machine_enlarge (const char *text, const char *uuid, uint64_t least, uint64_t size,
                              unsigned int timeout, struct machine_error *error);
 
-/* Have the file system reserve room for all of such an export. */
-extern bool machine_allocate (const char *text, const char *uuid, char **error);
+/* Have the file system reserve room for all of such an export.  That can take
+ * MACHINE_ALLOCATE_SECONDS; the leg server goes on with it after a shorter TIMEOUT.
+ */
+#define MACHINE_ALLOCATE_SECONDS 600
+extern bool machine_allocate (const char *text, const char *uuid, unsigned int timeout,
+                              struct machine_error *error);
 
 /* Delete the export if it still has the replica label and the term that were SEEN, and no server
  * (L7).  Then the machine stores the TOMBSTONE for the volume of that label, unless it is empty.

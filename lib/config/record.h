@@ -29,6 +29,8 @@
 /* Only legs on leg servers count for the quorum (Q10). */
 #define RECORD_COUNTED "counted"
 #define RECORD_COUNTED_SERVERS "leg-servers"
+/* From 'dmioctl create --thick': legs are allocated when they are added or grow. */
+#define RECORD_THICK "thick"
 /* From 'dmioctl create' until the first start: so the volume has never been served. */
 #define RECORD_CREATE "create"
 #define RECORD_CREATE_BEGUN "begun"

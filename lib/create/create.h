@@ -38,6 +38,7 @@ struct creation {
   const char *size_text;            /* --size, or NULL */
   uint64_t wanted;                  /* its value, or 0 */
   bool overwrite, no_integrity;
+  bool is_thick;       /* that is recorded; the caller allocates the legs */
   bool has_named_logs; /* --log */
   bool is_shared;      /* the locations are on machines */
   struct source_image image;

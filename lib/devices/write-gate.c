@@ -295,7 +295,7 @@ enlarge (const struct change *c)
   if (fstat (fd, &now) == -1 || now.st_dev != c->seen.st_dev || now.st_ino != c->seen.st_ino)
     err = EXDEV;
   else if ((now.st_size < size && ftruncate (fd, size) == -1) ||
-           (c->what == ALLOCATE && fallocate (fd, 0, 0, size) == -1) || fsync (fd) == -1)
+           (c->what == ALLOCATE && open_file_allocate (fd, size) == -1) || fsync (fd) == -1)
     err = errno;
   close (fd);
   return err;

@@ -147,6 +147,7 @@ struct dm_mirror_options {
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
   bool keeps_replaced;
+  bool is_thick;                /* a resync or repair makes no hole in any leg */
   bool has_no_clients;          /* so reconnect_window is left to the next server */
   unsigned int block_size;      /* at least, in bytes, whichever legs are there (L10) */
   unsigned int quorum;

@@ -565,7 +565,8 @@ volume_enlarge (struct volume *v, struct volume_change *c, char **error)
                    "the log has room for a volume of %" PRIu64 " bytes; name a smaller size, or "
                    "copy the volume with 'dmioctl create --from'",
                    dm_log_largest (v->log) * DM_IO_SECTOR_SIZE);
-  return volume_end_change (v, cluster_prepare_growth (v->cluster, wanted, error) &&
+  return volume_end_change (v, legs_may_grow (v->legs, wanted, error) &&
+                                 cluster_prepare_growth (v->cluster, wanted, error) &&
                                  grow (v, wanted, &c->cmd, error));
 }
 

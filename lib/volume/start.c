@@ -569,6 +569,7 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
       v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
     quorum_follow_record (v);
     options.labelled = find_labelled (v);
+    options.is_thick = legs_are_thick (v->log);
     options.block_size = registry_note_members (v->registry);
     options.integrity = (p->integrity == INTEGRITY_ON && !p->readonly) ||
                         (p->integrity != INTEGRITY_OFF && dm_log_sums (v->log) != 0);

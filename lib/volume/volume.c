@@ -112,7 +112,7 @@ volume_start_jobs (struct volume *v, char **error)
 
 /* The disks come first: 'dmioctl create' may reuse a disk that is marked as unfinished. */
 bool
-volume_filled (struct volume *v, char **error)
+volume_filled (struct volume *v, bool is_thick, char **error)
 {
   if (!labels_write_scrub (v->labels, ""))
     return refuse (error, "the label of a disk cannot be written; name another disk");
@@ -123,6 +123,8 @@ volume_filled (struct volume *v, char **error)
     record_remove (&record, RECORD_CREATE, NULL);
     record_add (&record, RECORD_CREATE, RECORD_CREATE_DONE);
   }
+  if (is_thick)
+    record_add (&record, RECORD_THICK, "yes");
   return registry_end (v->registry, record, error);
 }
 

@@ -302,18 +302,12 @@ enlarge (const struct question *q)
   return answer;
 }
 
-static int
-reserve (int fd, off_t size)
-{
-  return fallocate (fd, FALLOC_FL_KEEP_SIZE, 0, size);
-}
-
 static char *
 allocate (const struct question *q)
 {
   if (find_of_volume (q, q->argument) == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica of that volume");
-  return change_file (q, reserve, directory_size (q->directory, q->export), "allocated");
+  return change_file (q, open_file_allocate, directory_size (q->directory, q->export), "allocated");
 }
 
 /* Grow a file from OLD to SIZE bytes by copying its last TAIL bytes to the new end.  The write

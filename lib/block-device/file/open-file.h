@@ -103,4 +103,9 @@ extern int open_file_sync_directory (const char *path);
  */
 extern int open_file_create (const char *path, uint64_t size, const struct stat *like);
 
+/* Reserve room for the first SIZE bytes of the file FD, and keep its size.  If too little is free,
+ * nothing is reserved.  Returns as fallocate does.
+ */
+extern int open_file_allocate (int fd, off_t size);
+
 #endif /* DMIO_OPEN_FILE_H */

@@ -37,13 +37,18 @@ repair_io_free (struct repair_io *repair_io)
   g_free (repair_io);
 }
 
+static bool
+is_thick (struct dm_mirror *m, unsigned int leg)
+{
+  return m->options.is_thick || bdev_is_thick (members_bdev (m, leg));
+}
+
 /* A fully allocated file stays so, unless the source has a hole there. */
 static bool
 keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
 {
-  return bdev_is_thick (members_bdev (m, leg)) &&
-         (bdev_is_thick (members_bdev (m, f->source)) ||
-          leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0);
+  return is_thick (m, leg) && (is_thick (m, f->source) ||
+                               leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0);
 }
 
 /* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
@@ -94,9 +99,8 @@ has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sec
   const sector_t chunk = dm_log_chunk (m->log), first = sector - sector % chunk;
   const sector_t count = MIN (chunk, mirror_sectors (m) - first);
 
-  return !bdev_is_thick (members_bdev (m, leg)) ||
-         (members_get (m, leg).to_copy < mirror_chunks (m) &&
-          leg_io_count_zero (m, 1UL << source, first, count) == count);
+  return !is_thick (m, leg) || (members_get (m, leg).to_copy < mirror_chunks (m) &&
+                                leg_io_count_zero (m, 1UL << source, first, count) == count);
 }
 
 /* SOURCE has a hole in these whole blocks. */
@@ -121,7 +125,7 @@ repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t secto
   unsigned long able = 0;
   int result = 0;
 
-  FOR_EACH_LEG (i, bdev_is_thick (members_bdev (m, source)) ? 0 : targets) {
+  FOR_EACH_LEG (i, is_thick (m, source) ? 0 : targets) {
     struct block_device *bdev = members_bdev (m, i);
 
     if ((bdev_shows_changes (bdev) || bdev->leg_server != NULL) && leg_io_can_punch (m, i))

@@ -63,20 +63,47 @@ create (struct cluster *c, const char *text, unsigned int timeout, uint64_t *siz
  * Machines that are back without their replica
  */
 
+/* False unless the machine of the leg TEXT has that leg, or room to allocate SIZE bytes for it. */
+static bool
+has_room (const struct cluster *c, const char *text, uint64_t size, struct machine_error *error)
+{
+  g_autofree char *address = machine_address_of (text, REPLICA_LEG);
+  g_autoptr (Survey) survey = survey_take (address, JOB_TIMEOUT, error);
+
+  if (survey == NULL)
+    return false;
+
+  const struct survey_replica *r = survey_find (survey, c->name);
+  if ((r != NULL && r->leg.size > 0) || survey->capacity == 0 || survey->free >= size)
+    return true;
+  error->code = MACHINE_REFUSES;
+  return refuse (&error->text,
+                 "%s: has too little free space for the leg of a thick volume; make room there, or "
+                 "use 'dmioctl replace'",
+                 address);
+}
+
 /* A new replica has no replica label, so it cannot pass for a leg or a voter (Q1, Q4).  The mirror
  * reports a machine that cannot be reached.
  */
 static void
 renew (struct cluster *c, const char *text, const char *role, uint64_t size)
 {
+  const bool is_thick = strcmp (role, REPLICA_LEG) == 0 && legs_are_thick (c->v->log);
   g_autofree char *name = machine_volume_of (text, role);
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   uint32_t token;
 
   if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
     return;
-  if (create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0)
+  if ((!is_thick || has_room (c, text, size, &why)) &&
+      create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0) {
     owner_message (&c->v->owner, "%s: did not exist any more, and is made anew", text);
+    if (is_thick && !machine_allocate (text, dm_log_uuid (c->v->log), CALL_TIMEOUT, &why) &&
+        why.code != MACHINE_REFUSES)
+      owner_error (&c->v->owner, "%s; 'dmioctl grow --size' with the present size allocates it",
+                   why.text);
+  }
   if (why.code == MACHINE_REFUSES && g_strcmp0 (why.text, c->last_refusal) != 0) {
     owner_error (&c->v->owner, "%s", why.text);
     g_free (c->last_refusal);
@@ -341,7 +368,9 @@ cluster_vote_of (const struct cluster *c, const char *id)
 bool
 cluster_may_take_leg (struct cluster *c, const char *text, char **error)
 {
-  const struct placement_wish wish = { c->name, .size = size_of_volume (c) };
+  const struct placement_wish wish = { c->name, size_of_volume (c),
+                                       .needed =
+                                         legs_are_thick (c->v->log) ? size_of_volume (c) : 0 };
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   AUTO_MACHINE m;
 

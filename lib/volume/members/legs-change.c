@@ -519,6 +519,20 @@ give_to_mirror (const struct adding *s, const struct dm_mirror_leg *leg, bool is
   return slot;
 }
 
+/* A leg that returns with its data has its room, and has to keep its mtime. */
+static bool
+allocate (const struct adding *s, const struct dm_mirror_leg *leg, char **error)
+{
+  const struct inspection *seen =
+    s->row->dev.spec->is_uri ? NULL : inspect (s->all, s->row->dev.spec);
+  const struct stat *file =
+    seen != NULL && inspection_is (seen, LOCATION_FILE) ? &seen->medium->st : NULL;
+  const bool is_empty = file != NULL && file->st_blocks == 0;
+
+  return is_used (s) || (s->slot >= 0 && leg->add == DM_MIRROR_ADD && !is_empty) ||
+         legs_allocate (s->legs, &s->row->dev, file, error);
+}
+
 static int
 add_here (const struct adding *s, char **error)
 {
@@ -547,7 +561,7 @@ add_here (const struct adding *s, char **error)
                                                                                 s->a->add;
   leg.replaces = s->a->replaces;
   if ((s->slot < 0 && !dm_mirror_may_add (legs->mirror, &leg, error)) ||
-      (!s->was_open && !legs_claim_row (legs, row, forced, error)))
+      (!s->was_open && !legs_claim_row (legs, row, forced, error)) || !allocate (s, &leg, error))
     return -1;
   if (!s->was_open)
     legs_identify (legs, row, s->all);

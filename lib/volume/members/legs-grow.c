@@ -3,7 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A larger volume.  A machine that is away meanwhile enlarges its leg when it returns. */
+/* A larger volume, and the room of thick legs.  A machine that is away during a growth enlarges its
+ * leg when it returns.
+ */
 
 #include <config.h>
 
@@ -30,6 +32,73 @@ is_on_machine (const char *id)
   g_autofree char *name = machine_volume_of (id, REPLICA_LEG);
 
   return name != NULL;
+}
+
+static bool
+can_be_enlarged (const struct device *d)
+{
+  return !d->spec->has_count && !d->spec->has_sector &&
+         (device_is_file (d) || is_on_machine (d->id));
+}
+
+/*----------------------------------------------------------------------
+ * Thick legs
+ */
+
+#define MAKE_ROOM "; the volume is thick, so make room there, or use another place"
+
+bool
+legs_are_thick (struct dm_log *log)
+{
+  g_autofree char *record = dm_log_record (log);
+
+  return record_has (record, RECORD_THICK, NULL);
+}
+
+static bool
+allocate_replica (struct legs *legs, const struct device *d, unsigned int timeout, char **error)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  return machine_allocate (d->id, dm_log_uuid (legs->log), timeout, &why) ||
+         refuse (error, "%s%s", why.text, why.code == MACHINE_REFUSES ? MAKE_ROOM : "");
+}
+
+static bool
+allocate_file (const struct device *d, const struct stat *seen, uint64_t size, char **error)
+{
+  const int err = write_gate_enlarge (d->spec->absolute, seen, size, true);
+
+  return err == 0 ||
+         spec_refuse (error, d->spec, "cannot be allocated: %s" MAKE_ROOM, g_strerror (err));
+}
+
+bool
+legs_allocate (struct legs *legs, const struct device *d, const struct stat *file, char **error)
+{
+  if (!legs_are_thick (legs->log) || d->spec->has_count || d->spec->has_sector)
+    return true;
+  if (file != NULL)
+    return allocate_file (d, file, file->st_size, error);
+  return !is_on_machine (d->id) || allocate_replica (legs, d, MACHINE_ALLOCATE_SECONDS, error);
+}
+
+/* False if D cannot be allocated with SECTORS.  *TAKEN has the bytes that other legs need of its
+ * file system, and gets those of D too.
+ */
+static bool
+has_room (const struct device *d, sector_t sectors, uint64_t *taken, char **error)
+{
+  const struct bdev_space space = bdev_space (d->region.bdev);
+  const uint64_t size = d->region.count * DM_IO_SECTOR_SIZE, wanted = sectors * DM_IO_SECTOR_SIZE;
+  const uint64_t allocated = space.used ?: size - MIN (space.wanted, size);
+
+  *taken += wanted - MIN (allocated, wanted);
+  return space.size == 0 || *taken <= space.free ||
+         spec_refuse (error, d->spec,
+                      "%" PRIu64 " bytes are needed on its file system, and %" PRIu64
+                      " are free" MAKE_ROOM,
+                      *taken, space.free);
 }
 
 /*----------------------------------------------------------------------
@@ -70,11 +139,15 @@ static bool
 enlarge_short (struct legs *legs, const struct device *d, char **error)
 {
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  const sector_t volume = dm_log_volume (legs->log);
+  uint64_t taken = 0;
 
-  return machine_enlarge (d->id, dm_log_uuid (legs->log), d->region.count * DM_IO_SECTOR_SIZE,
-                          dm_log_volume (legs->log) * DM_IO_SECTOR_SIZE, legs->params->timeout,
-                          &why) ||
-         refuse (error, "the volume has grown without %s", why.text);
+  if (legs_are_thick (legs->log) && !has_room (d, volume, &taken, error))
+    return false;
+  if (!machine_enlarge (d->id, dm_log_uuid (legs->log), d->region.count * DM_IO_SECTOR_SIZE,
+                        volume * DM_IO_SECTOR_SIZE, legs->params->timeout, &why))
+    return refuse (error, "the volume has grown without %s", why.text);
+  return !legs_are_thick (legs->log) || allocate_replica (legs, d, legs->params->timeout, error);
 }
 
 bool
@@ -131,13 +204,6 @@ may_be_away (const struct growth *g, unsigned int slot)
          is_on_machine (dm_mirror_leg_id (g->legs->mirror, slot));
 }
 
-static bool
-can_be_enlarged (const struct device *d)
-{
-  return !d->spec->has_count && !d->spec->has_sector &&
-         (device_is_file (d) || is_on_machine (d->id));
-}
-
 /* Nothing is enlarged yet, so a refusal changes nothing. */
 static bool
 find_legs (struct growth *g, char **error)
@@ -169,6 +235,39 @@ find_legs (struct growth *g, char **error)
                      "machine; make it larger first, or replace it",
                      d->spec->text, legs_usable_sectors (d) * DM_IO_SECTOR_SIZE);
     g->devices[i] = d;
+  }
+  return true;
+}
+
+static bool
+share_file_system (const struct device *a, const struct device *b)
+{
+  return a == b || (b != NULL && device_is_file (a) && device_is_file (b) &&
+                    a->region.bdev->file->st.st_dev == b->region.bdev->file->st.st_dev);
+}
+
+bool
+legs_may_grow (struct legs *legs, sector_t wanted, char **error)
+{
+  if (!legs_are_thick (legs->log))
+    return true;
+
+  LOCK_CHANGES (legs);
+  struct growth g = { legs, wanted, .away = 0 };
+  uint64_t taken[DM_IO_MAX_REGIONS] = { 0 }; /* by the first slot on a file system */
+
+  if (!find_legs (&g, error))
+    return false;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    const struct device *d = g.devices[i];
+    unsigned int first = 0;
+
+    if (d == NULL || !can_be_enlarged (d))
+      continue;
+    while (!share_file_system (d, g.devices[first]))
+      first++;
+    if (!has_room (d, MAX (wanted, d->region.count), &taken[first], error))
+      return false;
   }
   return true;
 }
@@ -217,12 +316,27 @@ has_quorum (const struct growth *g, char **error)
 }
 
 static bool
+allocate_all (const struct growth *g, char **error)
+{
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    const struct device *d = g->devices[i];
+
+    if (d != NULL && can_be_enlarged (d) &&
+        !(device_is_file (d) ? allocate_file (d, &d->region.bdev->file->st,
+                                              d->region.count * DM_IO_SECTOR_SIZE, error) :
+                               allocate_replica (g->legs, d, MACHINE_ALLOCATE_SECONDS, error)))
+      return false;
+  }
+  return true;
+}
+
+static bool
 enlarge_all (struct growth *g, char **error)
 {
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (g->devices[i] != NULL && g->devices[i]->region.count < g->wanted && !enlarge (g, i, error))
       return false;
-  return has_quorum (g, error);
+  return has_quorum (g, error) && (!legs_are_thick (g->legs->log) || allocate_all (g, error));
 }
 
 static const struct device *

@@ -92,6 +92,12 @@ extern bool legs_open_row (struct legs *legs, struct leg_row *row,
                            const struct block_device *instead, char **error);
 extern bool legs_claim_row (struct legs *legs, struct leg_row *row, bool overwrite, char **error);
 
+/* If the legs are thick, allocate the new leg D.  Only whole files and replicas can be.  FILE
+ * describes the file at its path, which D need not have open yet; NULL if there is none.
+ */
+extern bool legs_allocate (struct legs *legs, const struct device *d, const struct stat *file,
+                           char **error);
+
 /* Inspect SPEC.  For an export, BDEV is the open connection, or NULL. */
 extern const struct inspection *legs_inspect (struct inspections *all, const struct spec *spec,
                                               struct block_device *bdev);

@@ -189,6 +189,13 @@ extern sector_t legs_usable_sectors (const struct device *leg);
 /* In the record, while legs on machines may have missed a growth: "LEAST WANTED", in bytes. */
 #define RECORD_SHORT "short"
 
+/* See RECORD_THICK. */
+extern bool legs_are_thick (struct dm_log *log);
+
+/* False if the legs are thick, and one lacks the room to grow to WANTED sectors.  Changes nothing.
+ */
+extern bool legs_may_grow (struct legs *legs, sector_t wanted, char **error);
+
 /* True if the open leg D is such a leg, going by the RECORD of a log for a VOLUME of that size. */
 extern bool legs_is_short (const struct device *d, const char *record, sector_t volume);
 /* If the leg with this ID is such a leg, have its machine enlarge it.  It must be open. */

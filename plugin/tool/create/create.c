@@ -142,6 +142,7 @@ new_creation (const struct mirror *mirror, const struct registration *r)
     options.size,
     .overwrite = options.overwrite,
     .no_integrity = options.no_integrity,
+    .is_thick = options.thick,
     .has_named_logs = options.logs != NULL,
     .image = { &tool_task, .salvage = options.salvage },
     .legs = r->legs,
@@ -172,10 +173,10 @@ static void
 allocate_replicas (const struct registration *r)
 {
   for (unsigned int i = 0; i < r->legs->len; i++) {
-    g_autofree char *why = NULL;
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
-    if (!machine_allocate (r->legs->pdata[i], r->uuid, &why))
-      die ("%s; make room, or leave out --thick", why);
+    if (!machine_allocate (r->legs->pdata[i], r->uuid, MACHINE_ALLOCATE_SECONDS, &why))
+      die ("%s; make room, or leave out --thick", why.text);
     die_if_interrupted ();
   }
 }

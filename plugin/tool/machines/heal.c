@@ -87,6 +87,26 @@ refuse_other (const struct lack *lack, char **error)
                  lack->other);
 }
 
+/* A server would wait for that room. */
+static bool
+check_room (const struct inventory_volume *v, char **error)
+{
+  for (unsigned int i = 0; i < v->legs->len; i++) {
+    const struct inventory_place *p = &g_array_index (v->legs, struct inventory_member, i).place;
+    const struct survey *s = p->machine != NULL ? p->machine->survey : NULL;
+    const uint64_t has = p->replica != NULL ? p->replica->leg.size : 0;
+    const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+
+    if (s != NULL && s->capacity != 0 && has + s->free < size &&
+        (p->replica == NULL || !p->replica->hangs))
+      return refuse (error,
+                     "it is thick, and %s has too little free space for its leg; make room there, "
+                     "or use 'dmioctl machine drain'",
+                     p->machine->address);
+  }
+  return true;
+}
+
 static bool
 heal (const struct inventory_volume *v, char **error)
 {
@@ -94,7 +114,8 @@ heal (const struct inventory_volume *v, char **error)
 
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
-  if (!resync_is_possible (v, error))
+  if (!resync_is_possible (v, error) ||
+      (record_has (v->log->record, RECORD_THICK, NULL) && !check_room (v, error)))
     return false;
   if (lack.silent != NULL && !lack.can_resync)
     return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",

@@ -1,0 +1,107 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A volume of 'create --thick' stays allocated when it grows and when it gets new legs.  Without room
+# for that, a command is refused and changes nothing.
+
+# shellcheck source=space/space.sh
+. "$(dirname "$0")/space.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+# are_thick MIB FILE...
+are_thick ()
+{
+  local file
+  for file in "${@:2}"; do
+    [ "$(stat -c %s "$file")" -eq $(( $1 << 20 )) ] || die "$file has another size"
+    [ "$(stat -c %b "$file")" -ge $(( $1 << 11 )) ] || die "$file is not allocated"
+  done
+}
+
+small tight 12
+for m in n s w e tight; do
+  boot $m
+done
+on one
+dmioctl machine add "$(at n)" "$(at s)" "$(at w)" "$(at e)" "$(at tight)"
+dmioctl create vol --size 4M --thick "$(at n)" "$(at s)" "$(at tight)"
+ask vol "write 0 4096 1" flush
+
+exits 1 'tight.*make room' grow vol --size 16M
+are_thick 4 {n,s,tight}/vol/leg.img
+dmioctl grow vol --size 8M
+are_thick 8 {n,s,tight}/vol/leg.img
+
+# A machine misses a growth.  What is in the page cache passes for data, which a resync could punch.
+dmioctl -m vol replace "$(at tight)" "$(at w)"
+dmioctl -m vol wait --timeout 60
+wait_for has vol 3 3
+dmioctl machine prune --yes
+kill_named w
+dmioctl grow vol --size 16M
+cat w/vol/leg.img > /dev/null
+boot w
+wait_for has vol 3 3
+are_thick 16 {n,s,w}/vol/leg.img
+
+exits 1 'make room' -m vol replace "$(at w)" "$(at tight)"
+[ ! -e tight/vol ]
+exits 1 'too little free space' -m vol spare add "$(at tight)"
+dmioctl stop vol
+exits 1 'too little free space' machine drain "$(at w)" --to "$(at tight)"
+dmioctl machine drain "$(at w)" --to "$(at e)"
+are_thick 16 e/vol/leg.img
+
+# A machine is back without its replica: first on a disk that is too small.
+kill_named e
+mv e/.machine id
+rm -r e
+small e 32
+fallocate -l 20M e/.more
+cp id e/.machine
+boot e
+exits 1 'make room' heal
+[ ! -e e/vol ]
+rm e/.more
+dmioctl heal
+are_thick 16 e/vol/leg.img
+dmioctl start vol
+ask vol "read 0 4096 1"
+dmioctl stop vol
+
+# Files.  Two of them share a file system.
+small both 24
+dmioctl create files --size 4M --thick both/{a,b}.img
+ask files "write 0 4096 1" flush
+exits 1 'make room' grow files --size 16M
+are_thick 4 both/{a,b}.img
+dmioctl grow files --size 8M
+are_thick 8 both/{a,b}.img
+exits 1 'make room' -m files add --create both/c.img
+[ ! -e both/c.img ]
+truncate -s 8M c.img
+cat c.img > /dev/null
+dmioctl -m files add c.img
+dmioctl -m files wait --timeout 60
+are_thick 8 c.img
+dmioctl -m files fail "$tmp/c.img"
+rm c.img
+dmioctl -m files add --create c.img
+dmioctl -m files wait --timeout 60
+are_thick 8 c.img
+dmioctl restart files
+is_healthy files
+ask files "read 0 4096 1"
+dmioctl stop files
+
+dmioctl create thin --size 4M legs/{a,b}.img
+dmioctl grow thin --size 8M
+[ "$(stat -c %b legs/a.img)" -lt 2048 ]
+dmioctl stop thin
+stop_named n s w e tight
