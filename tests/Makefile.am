@@ -180,11 +180,13 @@ plugin_tests = \
 	names/test-destroy-doubts.sh \
 	names/test-room.sh \
 	names/test-machine-check.sh \
+	names/test-machine-codes.sh \
 	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-keys.sh \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
+	names/test-machine-waits.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
 	names/test-cluster-dead.sh \
@@ -401,11 +403,13 @@ long_tests += \
 	names/test-destroy-doubts.sh \
 	names/test-cluster-many.sh \
 	names/test-cluster-quorum.sh \
+	names/test-machine-codes.sh \
 	names/test-machine-doubts.sh \
 	names/test-machine-hangs.sh \
 	names/test-machine-keys.sh \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
+	names/test-machine-waits.sh \
 	nbd/test-far-compare.sh \
 	names/test-calls.sh \
 	names/test-drain.sh \

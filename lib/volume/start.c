@@ -39,6 +39,7 @@ struct findings {
   struct application members;
   const struct dm_log_outlook *outlook;
   bool loaded;                   /* the log was there before */
+  bool is_left_alone;            /* by takeover=if-dead */
   bool ends_maintenance;         /* see may_end_maintenance */
   char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
 };
@@ -114,14 +115,14 @@ fence_if_dead (const struct volume *v, const struct findings *found, const struc
 }
 
 static bool
-take_term (struct volume *v, const struct findings *found, char **error)
+take_term (struct volume *v, struct findings *found, char **error)
 {
   struct claim_devices devices;
 
   get_devices (v, &devices);
-  if ((v->params.only_if_dead && !found->ends_maintenance &&
-       !fence_if_dead (v, found, &devices, error)) ||
-      !claim_take (v->claim, &devices, error))
+  found->is_left_alone = v->params.only_if_dead && !found->ends_maintenance &&
+                         !fence_if_dead (v, found, &devices, error);
+  if (found->is_left_alone || !claim_take (v->claim, &devices, error))
     return false;
   v->claimed_at = clock_read (CLOCK_BOOTTIME);
   apply_close_unclaimed (&found->members, v);
@@ -731,16 +732,18 @@ open_members (struct volume *v, struct findings *found, char **error)
 
 /* After a power cut, the connections of this host's last server seem open for a while.  And
  * maintenance ends by itself.  The next try of systemd would lack takeover=if-dead, and so take
- * from a server that only restarts.
+ * from a server that only restarts; that of dmioctl, for maintenance, has it.
  */
 static bool
-may_start_later (struct volume *v)
+may_start_later (struct volume *v, const struct findings *found)
 {
   struct claim_devices d;
   bool is_held_up = false;
 
-  if (v->files == NULL || !v->params.retry || v->params.only_if_dead)
+  if (v->files == NULL || !v->params.retry)
     return false;
+  if (v->params.only_if_dead)
+    return v->params.maintenance && found->is_left_alone;
   get_devices (v, &d);
   for (unsigned int i = 0; i < d.num_copies; i++) {
     const struct term_report *server = d.copies[i].region.bdev->leg_server;
@@ -765,7 +768,7 @@ volume_assemble (struct volume *v, char **error)
   if (ok)
     finish (v, &found);
   else
-    v->may_start_later = may_start_later (v);
+    v->may_start_later = may_start_later (v, &found);
   apply_end (&found.members, v, ok);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "cluster/calls.h"
-#include "cluster/predecessor.h"
 #include "config/refuse.h"
 #include "offline/offline.h"
 #include "tool/die.h"
@@ -78,6 +78,21 @@ find_server_again (struct callee *c)
   return find_server (c);
 }
 
+/* True if no majority can tell who is dead without leg servers of 0.4.0 or earlier. */
+static bool
+has_old_voters (const struct inventory_volume *v)
+{
+  unsigned int old = 0, others = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
+
+    if (m->is_found)
+      *(m->place.machine->survey->version == NULL ? &old : &others) += 1;
+  }
+  return old > 0 && others <= v->log->voters / 2;
+}
+
 /* A server without connections may be restarting, or cut off.  So only the voters can tell that the
  * volume is free (Q12).
  */
@@ -88,11 +103,12 @@ start_or_find_server (struct callee *c, char **error)
 
   for (bool is_first = true;; is_first = false) {
     g_autofree char *why = NULL;
+    bool is_for_now;
 
-    if ((c->own = own_server_start (c->v, &why)) != NULL)
+    if ((c->own = own_server_start (c->v, &is_for_now, &why)) != NULL)
       return true;
 
-    const bool may_live = strstr (why, PREDECESSOR_LIVES) != NULL;
+    const bool may_live = is_for_now && !has_old_voters (c->v);
     if (may_live && is_first)
       note ("volume '%s': waiting until its last server returns, or counts as dead", c->v->name);
     if (may_live)
@@ -101,11 +117,9 @@ start_or_find_server (struct callee *c, char **error)
       return true;
     if (!may_live)
       return refuse (error, "%s%s", why,
-                     strstr (why, "takeover=") != NULL ?
-                       "; or start the volume, and run this command again" :
-                       "");
+                     is_for_now ? "; or start the volume, and run this command again" : "");
     if (g_get_monotonic_time () > end)
-      return refuse (error, "its last server " PREDECESSOR_LIVES " (dead-after=); start the "
+      return refuse (error, "its last server is not known to be dead (dead-after=); start the "
                             "volume, or run this command again later");
   }
 }
@@ -175,11 +189,12 @@ parse_reply (const char *text, char **error)
   g_autoptr (GVariant) reply = parsed != NULL ? g_variant_take_ref (parsed) : NULL;
   const bool is_object = reply != NULL && g_variant_is_of_type (reply, G_VARIANT_TYPE_VARDICT);
   g_autoptr (GVariant) refusal = is_object ? value_get_object (reply, "error") : NULL;
-  g_autofree char *message = value_get_line (refusal, "message");
+  g_autofree char *said = rpc_client_refusal (refusal);
+  g_autofree char *message = escape_line (said ?: "its server has given a wrong answer");
   GVariant *result = is_object ? value_get_object (reply, "result") : NULL;
 
   if (result == NULL)
-    refuse (error, "%s", refusal != NULL ? message : "its server has given a wrong answer");
+    refuse (error, "%s", message);
   return result;
 }
 

@@ -5,8 +5,6 @@
 
 #include <config.h>
 
-#include <string.h>
-
 #include "control/message.h"
 #include "tool/create/create.h"
 #include "tool/dmioctl-server.h"
@@ -22,8 +20,6 @@
 static void
 report (GVariant *status, const char *why)
 {
-  if (status == NULL && strstr (why, "there is no method") != NULL)
-    die ("the server is of an earlier release, which knows no --size; use 'dmioctl restart' first");
   if (status == NULL)
     die ("%s", why);
 

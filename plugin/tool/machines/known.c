@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
@@ -19,6 +20,9 @@
 /* A leg server takes a second to find that a replica hangs, and Nagios waits for ten in all. */
 #define LEAST_SECONDS 2
 #define LOOK_SECONDS 4
+
+#define LOCK_SECONDS 120
+#define POLL_USEC 10000
 
 #define HEADER "# The machines that this host knows: an address, and the id that it last had.\n"
 
@@ -105,8 +109,17 @@ known_lock (void)
   mirror_make_directory_of (path);
 
   const int fd = open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd == -1 || flock (fd, LOCK_EX) == -1)
-    die ("%s: cannot be locked: %m", directory);
+  const int64_t end = g_get_monotonic_time () + LOCK_SECONDS * G_TIME_SPAN_SECOND;
+
+  while (fd == -1 || flock (fd, LOCK_EX | LOCK_NB) == -1) {
+    if (errno != EWOULDBLOCK)
+      die ("%s: cannot be locked: %m", directory);
+    if (g_get_monotonic_time () > end)
+      die ("%s: another process has kept it locked for %d s; 'lslocks' shows which: let that "
+           "finish or end it, and run this command again",
+           directory, LOCK_SECONDS);
+    g_usleep (POLL_USEC);
+  }
   return fd;
 }
 

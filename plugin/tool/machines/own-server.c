@@ -6,11 +6,13 @@
 #include <config.h>
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "config/refuse.h"
@@ -20,11 +22,13 @@
 #include "tool/service/daemon.h"
 
 /* Then it is killed, which loses nothing. */
+#define START_SECONDS 120
 #define END_USEC (INT64_C (30) * G_USEC_PER_SEC)
 #define POLL_USEC 10000
 
 struct own_server {
   GPid pid;       /* 0: it has ended */
+  int status;     /* then as waitpid has it */
   int connection; /* the other end of its standard input and output */
   int messages;   /* its standard error: a file in memory */
   char *control;
@@ -72,8 +76,8 @@ command_line (const struct inventory_volume *v, const char *control)
   static const char *const always[] = {
     "maintenance=yes",
     "takeover=if-dead",
+    "retry=yes",
     "log-quorum=majority",
-    "timeout=" G_STRINGIFY (SHARED_TIMEOUT),
   };
   GPtrArray *argv = g_ptr_array_new_null_terminated (16, g_free, TRUE);
 
@@ -83,6 +87,7 @@ command_line (const struct inventory_volume *v, const char *control)
   g_ptr_array_add (argv, daemon_find_plugin ());
   for (size_t i = 0; i < G_N_ELEMENTS (always); i++)
     g_ptr_array_add (argv, g_strdup (always[i]));
+  add_parameter (argv, "timeout", G_STRINGIFY (SHARED_TIMEOUT), NULL);
   add_parameter (argv, "volume", v->uuid, NULL);
   add_parameter (argv, "control", control, NULL);
   add_members (argv, v, v->legs);
@@ -93,7 +98,7 @@ command_line (const struct inventory_volume *v, const char *control)
 static bool
 has_ended (struct own_server *s)
 {
-  if (s->pid != 0 && waitpid (s->pid, NULL, WNOHANG) != 0)
+  if (s->pid != 0 && waitpid (s->pid, &s->status, WNOHANG) != 0)
     s->pid = 0;
   return s->pid == 0;
 }
@@ -138,9 +143,23 @@ spawn (struct own_server *s, const struct inventory_volume *v)
   s->connection = pair[0];
 }
 
-/* The greeting of NBD shows that the server is ready.  A start takes as long as timeout= allows. */
+static void
+end_within (struct own_server *s, int64_t usec)
+{
+  const int64_t end = g_get_monotonic_time () + usec;
+
+  while (!has_ended (s) && g_get_monotonic_time () < end)
+    g_usleep (POLL_USEC);
+  if (has_ended (s))
+    return;
+  kill (s->pid, SIGKILL);
+  TEMP_FAILURE_RETRY (waitpid (s->pid, &s->status, 0));
+  s->pid = 0;
+}
+
+/* The greeting of NBD shows that the server is ready. */
 struct own_server *
-own_server_start (const struct inventory_volume *v, char **error)
+own_server_start (const struct inventory_volume *v, bool *is_for_now, char **error)
 {
   g_autoptr (Mirror) any = mirror_new ("any");
   g_autofree char *runtime = g_path_get_dirname (any->runtime);
@@ -150,11 +169,24 @@ own_server_start (const struct inventory_volume *v, char **error)
   s->control = g_strdup_printf ("%s/.%08x", runtime, g_random_int ());
   mirror_make_directory_of (s->control);
   spawn (s, v);
-  if (TEMP_FAILURE_RETRY (recv (s->connection, &byte, 1, 0)) == 1)
+
+  struct pollfd greeting = { s->connection, .events = POLLIN };
+  const bool is_late = TEMP_FAILURE_RETRY (poll (&greeting, 1, START_SECONDS * 1000)) == 0;
+  if (!is_late && recv (s->connection, &byte, 1, MSG_DONTWAIT) == 1)
     return s;
+  end_within (s, is_late ? 0 : END_USEC);
+  *is_for_now = WIFEXITED (s->status) && WEXITSTATUS (s->status) == EX_TEMPFAIL;
 
   g_autofree char *why = last_error (s);
-  refuse (error, "%s", why);
+  if (is_late)
+    refuse (
+      error,
+      "the server that was started for it has not got ready within %d s; see whether 'dmioctl "
+      "machine list' shows a replica that hangs, or start the volume, and run this command "
+      "again",
+      START_SECONDS);
+  else
+    refuse (error, "%s", why);
   own_server_stop (s);
   return NULL;
 }
@@ -162,17 +194,10 @@ own_server_start (const struct inventory_volume *v, char **error)
 void
 own_server_stop (struct own_server *s)
 {
-  const int64_t end = g_get_monotonic_time () + END_USEC;
-
   if (s == NULL)
     return;
   close (s->connection);
-  while (!has_ended (s) && g_get_monotonic_time () < end)
-    g_usleep (POLL_USEC);
-  if (!has_ended (s)) {
-    kill (s->pid, SIGKILL);
-    waitpid (s->pid, NULL, 0);
-  }
+  end_within (s, END_USEC);
   unlink (s->control);
   close (s->messages);
   g_free (s->control);

@@ -15,8 +15,11 @@
 
 struct own_server;
 
-/* NULL with the reason in *ERROR, as when the last server is not known to be dead (Q12). */
-extern struct own_server *own_server_start (const struct inventory_volume *v, char **error);
+/* NULL with the reason in *ERROR.  It *IS_FOR_NOW if the last server is not known to be dead (Q12),
+ * or another is just starting.
+ */
+extern struct own_server *own_server_start (const struct inventory_volume *v, bool *is_for_now,
+                                            char **error);
 /* Returns when it has ended.  S may be NULL. */
 extern void own_server_stop (struct own_server *s);
 
