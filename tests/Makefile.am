@@ -186,6 +186,7 @@ plugin_tests = \
 	names/test-machine-keys.sh \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
+	names/test-machine-spares.sh \
 	names/test-machine-waits.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
@@ -409,6 +410,7 @@ long_tests += \
 	names/test-machine-keys.sh \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
+	names/test-machine-spares.sh \
 	names/test-machine-waits.sh \
 	nbd/test-far-compare.sh \
 	names/test-calls.sh \

@@ -163,6 +163,7 @@ record_disinherit (char **record, const char *name)
   record_remove (record, RECORD_COPY, NULL);
   record_forget_identities (record, RECORD_COPY);
   record_forget_identities (record, RECORD_DISK);
+  record_forget_identities (record, RECORD_MACHINE);
 }
 
 bool

@@ -14,6 +14,8 @@
 #include <stdbool.h>
 
 #define RECORD_SPARE "spare"
+/* For record_identity: the id of the machine of a spare. */
+#define RECORD_MACHINE "machine"
 #define RECORD_BACKUP "backup"
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
@@ -61,7 +63,7 @@ extern void record_remove (char **record, const char *key, const char *value);
 extern void record_add_location (char **record, const char *id);
 extern void record_remove_location (char **record, const char *id);
 /* The identity that is recorded for the copy of the log or the spare at LOCATION, or NULL; and set
- * it, or with NULL forget it.  KIND is RECORD_COPY, RECORD_SPARE or RECORD_REMOVED.
+ * it, or with NULL forget it.  KIND is RECORD_COPY, RECORD_SPARE, RECORD_MACHINE or RECORD_REMOVED.
  */
 extern char *record_identity (const char *record, const char *kind, const char *location);
 extern void record_set_identity (char **record, const char *kind, const char *location,

@@ -575,11 +575,11 @@ volume_enlarge (struct volume *v, struct volume_change *c, char **error)
  */
 
 bool
-volume_use_spare (struct volume *v, unsigned int number, const struct spec *spare,
+volume_use_spare (struct volume *v, const char *what, const char *spare,
                   const struct identity *recorded, char **error)
 {
-  g_autofree char *leg = g_strdup_printf ("%u", number), *text = spec_absolute_text (spare);
-  struct volume_change change = { .what = leg, .to = text, .cmd.ask = true, .recorded = recorded };
+  g_autofree char *member = g_strdup (what), *to = g_strdup (spare);
+  struct volume_change change = { .what = member, .to = to, .cmd.ask = true, .recorded = recorded };
 
   return volume_leg_replace (v, &change, error);
 }

@@ -642,12 +642,19 @@ log_has_changed (void *context)
   closing_wake (v->closing);
 }
 
+/* An idle log does not change when it loses a witness. */
+static void
+wake_spares (struct volume *v)
+{
+  spares_wake (v->spares);
+}
+
 static void
 follow_log (struct volume *v)
 {
   v->spares = spares_new (v, volume_use_spare);
   v->returns = returns_new (v, volume_remove_replaced);
-  v->cluster = cluster_new (v);
+  v->cluster = cluster_new (v, wake_spares);
   dm_log_listen (v->log, log_has_changed, v);
   registry_report_to (v->registry, v->mirror);
   registry_update (v->registry);

@@ -74,7 +74,7 @@ extern int volume_find_leg (struct volume *v, const char *text, char **error);
 extern int volume_open_copies (struct volume *v, const char *id, char **error);
 
 /* The callbacks of spares_new and returns_new. */
-extern bool volume_use_spare (struct volume *v, unsigned int number, const struct spec *spare,
+extern bool volume_use_spare (struct volume *v, const char *what, const char *spare,
                               const struct identity *recorded, char **error);
 extern bool volume_remove_replaced (struct volume *v, unsigned int slot, char **error);
 

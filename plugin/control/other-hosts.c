@@ -28,7 +28,7 @@
 #define MAX_REPLY (256 << 10)
 
 static const char *const methods[] = {
-  "status", "replace", "remove", "spare_remove", "enlarge", NULL,
+  "status", "replace", "remove", "spare_add", "spare_remove", "enlarge", NULL,
 };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 

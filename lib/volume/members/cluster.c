@@ -27,6 +27,7 @@
 struct cluster {
   struct volume *v;
   char *name; /* of the volume on the machines */
+  void (*misses_voter) (struct volume *v);
   struct job *job;
   pthread_mutex_t asking; /* held during a request to a machine; no lock is taken under it */
   bool stopping;          /* atomic */
@@ -228,6 +229,7 @@ renew_job (void *context)
       ask_about_rescue (c, *location);
     else {
       g_hash_table_add (c->absent, g_strdup (*location));
+      c->misses_voter (c->v);
       renew (c, *location, REPLICA_LOG, machine_log_size (size));
     }
   dm_mirror_status_clear (status);
@@ -279,7 +281,7 @@ cluster_answer_calls (struct volume *v, call_handler *handler, void *context)
  */
 
 struct cluster *
-cluster_new (struct volume *v)
+cluster_new (struct volume *v, void (*misses_voter) (struct volume *v))
 {
   g_auto (GStrv) locations = dm_log_voter_places (v->log);
   char *name = NULL;
@@ -290,7 +292,7 @@ cluster_new (struct volume *v)
     return NULL;
 
   struct cluster *c = g_new (struct cluster, 1);
-  *c = (struct cluster){ v, name, .job = job_new (v->scheduler, renew_job, c) };
+  *c = (struct cluster){ v, name, misses_voter, .job = job_new (v->scheduler, renew_job, c) };
   pthread_mutex_init (&c->asking, NULL);
   c->absent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY)
@@ -365,8 +367,36 @@ cluster_vote_of (const struct cluster *c, const char *id)
   return location != NULL && cluster_has_vote (c, location) ? g_steal_pointer (&location) : NULL;
 }
 
+static bool
+is_lost_witness (const struct cluster *c, const struct dm_mirror_status *status,
+                 const char *location)
+{
+  for (unsigned int i = 0; i < status->log_copies_all; i++)
+    if (g_strcmp0 (status->copies[i].place, location) == 0 && status->copies[i].reachable)
+      return false;
+  for (unsigned int i = 0; i < status->num_legs; i++) {
+    g_autofree char *vote = machine_log_of (dm_mirror_leg_id (c->v->mirror, status->legs[i].slot));
+
+    if (g_strcmp0 (vote, location) == 0)
+      return false;
+  }
+  return true;
+}
+
+char *
+cluster_lost_witness (const struct cluster *c, const struct dm_mirror_status *status)
+{
+  g_auto (GStrv) locations = c != NULL ? dm_log_voter_places (c->v->log) : NULL;
+  char *address = NULL;
+
+  for (char **location = locations; c != NULL && *location != NULL && address == NULL; location++)
+    if (is_lost_witness (c, status, *location))
+      address = machine_address_of (*location, REPLICA_LOG);
+  return address;
+}
+
 bool
-cluster_may_take_leg (struct cluster *c, const char *text, char **error)
+cluster_may_take_leg (struct cluster *c, const char *text, char **id, char **error)
 {
   const struct placement_wish wish = { c->name, size_of_volume (c),
                                        .needed =
@@ -380,6 +410,8 @@ cluster_may_take_leg (struct cluster *c, const char *text, char **error)
   g_autoptr (Survey) survey = survey_take (m.address, c->v->params.timeout, &why);
   if (survey == NULL)
     return refuse (error, "%s", why.text);
+  if (id != NULL)
+    *id = g_strdup (survey->id);
 
   const char *obstacle =
     placement_obstacle (&(struct inventory_machine){ .survey = survey }, &wish);

@@ -17,12 +17,14 @@
 #define CLUSTER_VOTERS_MARK "dmio voters\n"
 
 struct cluster;
+struct dm_mirror_status;
 struct volume;
 
 /* NULL unless the log commits by majority, and has a copy on a machine.  C may be NULL in
  * cluster_stop, cluster_parse, cluster_vote_of and cluster_pass_vote.
+ * A job calls MISSES_VOTER in each round in which a voter does not work.
  */
-extern struct cluster *cluster_new (struct volume *v);
+extern struct cluster *cluster_new (struct volume *v, void (*misses_voter) (struct volume *v));
 extern void cluster_stop (struct cluster *c);
 extern void cluster_free (struct cluster *c);
 
@@ -48,8 +50,12 @@ extern bool cluster_has_vote (const struct cluster *c, const char *location);
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);
 
-/* True if the machine TEXT could get a new leg now.  It is asked, and not changed. */
-extern bool cluster_may_take_leg (struct cluster *c, const char *text, char **error);
+/* True if the machine TEXT could get a new leg now.  It is asked, and not changed.  Unless ID is
+ * NULL, *ID gets its id, or NULL. */
+extern bool cluster_may_take_leg (struct cluster *c, const char *text, char **id, char **error);
+
+/* The address of a witness that does not answer, by STATUS; or NULL.  C may be NULL. */
+extern char *cluster_lost_witness (const struct cluster *c, const struct dm_mirror_status *status);
 
 /* MEMBER is to join, replacing the voter at the location INSTEAD unless that is NULL.  Check that
  * MEMBER can get a vote, and create its missing exports. cluster_abandon removes those again.

@@ -34,6 +34,8 @@ struct spares {
 
   /* The job's. */
   uint64_t down_since[DM_IO_MAX_REGIONS]; /* by number of the leg; 0: it is in sync */
+  char *lost_witness;                     /* the address of one that does not answer, or NULL */
+  uint64_t lost_since;
   uint64_t not_before;
   GHashTable *reported; /* why spares could not be used */
 };
@@ -133,12 +135,12 @@ is_machine (const struct spares *s, const struct spec *spec)
   return machine.leg != NULL;
 }
 
-/* With s->opening. */
+/* With s->opening.  ID is as for cluster_may_take_leg. */
 static bool
-is_fit (const struct spares *s, struct spec *spec, struct permit permit, char **error)
+is_fit (const struct spares *s, struct spec *spec, struct permit permit, char **id, char **error)
 {
   if (is_machine (s, spec))
-    return cluster_may_take_leg (s->v->cluster, spec->text, error);
+    return cluster_may_take_leg (s->v->cluster, spec->text, id, error);
 
   struct device *d = devices_try (s->v->devices, spec, permit, error);
   struct command_context cmd = { .ask = true, .needs_empty = true };
@@ -166,11 +168,21 @@ is_leg (const struct spares *s, const struct spec *spec)
   return dm_mirror_find_leg (s->v->mirror, id) >= 0 && legs_find_displaced (s->v->legs, spec) < 0;
 }
 
+static bool
+is_member (const struct spares *s, const struct spec *spec)
+{
+  AUTO_MEMBER machine;
+
+  cluster_parse (s->v->cluster, spec->text, &machine);
+  return is_leg (s, spec) || (machine.log != NULL && cluster_has_vote (s->v->cluster, machine.log));
+}
+
 static void
 remove_from (char **record, const char *spare)
 {
   record_remove (record, RECORD_SPARE, spare);
   record_set_identity (record, RECORD_SPARE, spare, NULL);
+  record_set_identity (record, RECORD_MACHINE, spare, NULL);
 }
 
 static bool
@@ -183,7 +195,7 @@ forget (struct spares *s, const char *spare, char **error)
   return registry_end (s->v->registry, record, error);
 }
 
-/* Check all spares, and forget any that the user has made a leg.  Returns when the next check is
+/* Check all spares, and forget any that the user has made a member.  Returns when the next check is
  * due: soon if a spare is unfit, as its disk may be plugged in again.
  */
 static uint64_t
@@ -202,9 +214,10 @@ check (struct spares *s, struct command_context *cmd)
     g_autofree char *why = NULL;
     AUTO_SPEC *spec = locate (all, record, *spare, &why);
 
-    if (spec != NULL && is_leg (s, spec) ?
+    if (spec != NULL && is_member (s, spec) ?
           !forget (s, *spare, &why) :
-          spec == NULL || !is_fit (s, spec, permit_of_log (&known, inspect (all, spec)), &why))
+          spec == NULL ||
+            !is_fit (s, spec, permit_of_log (&known, inspect (all, spec)), NULL, &why))
       g_string_append_printf (text, "%sa spare cannot be used: %s", text->len > 0 ? "; " : "", why);
   }
 
@@ -244,13 +257,13 @@ spares_add (struct spares *s, struct spec *spec, char **error)
 {
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, spec);
-  g_autofree char *text = spec_absolute_text (spec), *same = NULL;
+  g_autofree char *text = spec_absolute_text (spec), *same = NULL, *id = NULL;
   char *record;
 
   if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
   pthread_mutex_lock (&s->opening);
-  is_fit (s, spec, permit_of_user (seen), error);
+  is_fit (s, spec, permit_of_user (seen), &id, error);
   pthread_mutex_unlock (&s->opening);
   if (*error != NULL)
     return false;
@@ -262,6 +275,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   record_add (&record, RECORD_SPARE, text);
   if (!is_machine (s, spec)) /* its replica is made when it is used, so none is overwritten (L7) */
     record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
+  record_set_identity (&record, RECORD_MACHINE, text, id);
   if (seen->identity.kind == IDENTITY_LABEL)
     record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
   if (!registry_end (s->v->registry, record, error))
@@ -303,40 +317,75 @@ spares_allow_log (struct spares *s, const char *text, char **error)
  * The job
  */
 
+/* What a spare is to replace. */
+struct vacancy {
+  int leg;             /* its number, or -1 */
+  const char *witness; /* then its address */
+};
+
+/* Takes TEXT. */
 static void
-report_once (struct spares *s, const char *spare, unsigned int number, char *why)
+report_once (struct spares *s, const char *spare, int leg, char *text)
 {
-  if (g_hash_table_add (s->reported, why))
-    notice (&s->v->owner.notices, NOTICE_LEG_STUCK, (int)number, spare,
-            "spare '%s' cannot replace region %u: %s", spare, number, why);
+  if (!g_hash_table_add (s->reported, text))
+    return;
+  if (leg < 0)
+    owner_error (&s->v->owner, "%s", text);
+  else
+    notice (&s->v->owner.notices, NOTICE_LEG_STUCK, leg, spare, "%s", text);
 }
 
-/* If the server dies before the spare is forgotten, it is found to be a leg when it is needed. */
+/* With s->opening. */
+static void
+fill (struct spares *s, const struct vacancy *due, const struct spec *spec,
+      const struct identity *known, char **error)
+{
+  AUTO_MACHINE m;
+
+  machine_parse (&m, spec->text);
+
+  g_autofree char *what =
+    due->leg < 0 ? spec_quote (due->witness, "") : g_strdup_printf ("%d", due->leg);
+  g_autofree char *with =
+    due->leg < 0 ? spec_quote (m.address, MACHINE_WITNESS) : spec_absolute_text (spec);
+
+  if (!is_machine (s, spec) || cluster_may_take_leg (s->v->cluster, spec->text, NULL, error))
+    s->replace (s->v, what, with, known, error);
+}
+
+/* If the server dies before the spare is forgotten, it is found to be a member when it is needed.
+ */
 static bool
-use_spare (struct spares *s, const char *record, const char *spare, unsigned int number)
+use_spare (struct spares *s, const char *record, const char *spare, const struct vacancy *due)
 {
   g_autoptr (Inspections) all = inspections_new ();
   const struct identity known = recorded_identity (record, spare);
   g_autofree char *why = NULL;
   AUTO_SPEC *spec = locate (all, record, spare, &why);
-  const bool was_leg = spec != NULL && is_leg (s, spec);
+
+  if (due->leg < 0 && (spec == NULL || !is_machine (s, spec)))
+    return false;
+
+  const bool was_member = spec != NULL && is_member (s, spec);
+  g_autofree char *whom = due->leg < 0 ? g_strdup_printf ("the witness %s", due->witness) :
+                                         g_strdup_printf ("region %d", due->leg);
 
   pthread_mutex_lock (&s->opening);
-  if (spec != NULL && !was_leg &&
-      (!is_machine (s, spec) || cluster_may_take_leg (s->v->cluster, spec->text, &why)))
-    s->replace (s->v, number, spec, &known, &why);
+  if (spec != NULL && !was_member)
+    fill (s, due, spec, &known, &why);
   pthread_mutex_unlock (&s->opening);
   if (why != NULL) {
     job_schedule (s->check, JOB_NOW);
-    report_once (s, spare, number, g_steal_pointer (&why));
+    report_once (s, spare, due->leg,
+                 g_strdup_printf ("spare '%s' cannot replace %s: %s", spare, whom, why));
     return false;
   }
-  if (!was_leg)
-    notice (&s->v->owner.notices, NOTICE_SPARE_USED, (int)number, spec->text,
-            "spare '%s' replaces region %u, which has stayed failed", spec->text, number);
+  if (!was_member)
+    notice (&s->v->owner.notices, NOTICE_SPARE_USED, due->leg, spec->text,
+            "spare '%s' replaces %s, which has stayed failed", spec->text, whom);
   if (!forget (s, spare, &why))
-    owner_error (&s->v->owner, "spare '%s' is a leg now, but is still listed: %s", spare, why);
-  return !was_leg;
+    owner_error (&s->v->owner, "spare '%s' is a member now, but is still listed: %s", spare, why);
+  return !was_member;
 }
 
 /* No spare replaces a leg that the user has failed, or one with writes of its own (L8).  If a spare
@@ -359,13 +408,11 @@ needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_s
  * when the user gives those up.
  */
 static int
-find_due (struct spares *s, bool *is_degraded)
+find_due_leg (struct spares *s, const struct dm_mirror_status *status)
 {
-  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
   uint64_t since[DM_IO_MAX_REGIONS] = { 0 };
   int due = -1;
 
-  dm_mirror_get_status (s->v->mirror, status);
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++) {
     const bool is_down = needs_spare (status, leg);
@@ -379,7 +426,28 @@ find_due (struct spares *s, bool *is_degraded)
       due = (int)leg->number;
   }
   memcpy (s->down_since, since, sizeof since);
-  *is_degraded = status->in_sync < status->num_legs;
+  return due;
+}
+
+/* A witness is due only while all legs are in sync, since a leg needs the spare more. */
+static struct vacancy
+find_due (struct spares *s, bool *is_degraded)
+{
+  struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+
+  dm_mirror_get_status (s->v->mirror, status);
+
+  struct vacancy due = { .leg = find_due_leg (s, status) };
+  const bool has_legs = status->in_sync == status->num_legs;
+  char *lost = cluster_lost_witness (s->v->cluster, status);
+
+  if (g_strcmp0 (lost, s->lost_witness) != 0)
+    s->lost_since = clock_now ();
+  g_free (s->lost_witness);
+  s->lost_witness = lost;
+  if (has_legs && clock_now () - s->lost_since >= s->delay)
+    due.witness = lost;
+  *is_degraded = !has_legs || lost != NULL;
   dm_mirror_status_clear (status);
   g_free (status);
   return due;
@@ -392,15 +460,17 @@ spares_job (void *context)
   g_autofree char *record = dm_log_record (s->v->log);
   g_auto (GStrv) spares = record_spares (record);
   bool is_degraded, used = false;
-  const int due = find_due (s, &is_degraded);
+  const struct vacancy due = find_due (s, &is_degraded);
 
   if (__atomic_exchange_n (&s->fresh, false, __ATOMIC_RELAXED))
     s->not_before = 0;
-  if (due >= 0 && clock_now () >= s->not_before) {
+  if ((due.leg >= 0 || due.witness != NULL) && clock_now () >= s->not_before) {
     for (char **spare = spares; *spare != NULL && !used; spare++)
-      used = use_spare (s, record, *spare, due);
+      used = use_spare (s, record, *spare, &due);
     s->not_before = used ? 0 : clock_now () + MIN (RETRY_NSEC, MAX (s->delay, ROUND_NSEC));
   }
+  if (spares[0] == NULL) /* nobody will see the witness return */
+    g_clear_pointer (&s->lost_witness, g_free);
   return is_degraded && spares[0] != NULL ? clock_now () + ROUND_NSEC : JOB_NEVER;
 }
 
@@ -447,5 +517,6 @@ spares_free (struct spares *s)
   job_free (s->check);
   pthread_mutex_destroy (&s->opening);
   g_hash_table_destroy (s->reported);
+  g_free (s->lost_witness);
   g_free (s);
 }

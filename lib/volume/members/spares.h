@@ -5,8 +5,8 @@
 
 /* Spares wait to replace a leg that stays failed.  The volume's record lists them with their
  * identities; they are not kept open.  A spare that is a machine gets its replica only when it is
- * used, and then takes the vote, too.  Any thread can call these functions, except for spares_new,
- * spares_stop and spares_free.
+ * used, and then takes the vote, too; it also replaces a witness that is lost.  Any thread can call
+ * these functions, except for spares_new, spares_stop and spares_free.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_SPARES_H
@@ -18,13 +18,13 @@
 struct spares;
 struct volume;
 
-/* Called by a job: does 'dmioctl replace' for the leg with this NUMBER, without asking anybody. */
-typedef bool spares_replace (struct volume *v, unsigned int number, const struct spec *spare,
+/* Called by a job: does 'dmioctl replace WHAT SPARE', without asking anybody. */
+typedef bool spares_replace (struct volume *v, const char *what, const char *spare,
                              const struct identity *recorded, char **error);
 
 extern struct spares *spares_new (struct volume *v, spares_replace *replace);
 
-/* A leg may have failed.  Never waits. */
+/* A leg or a witness may have failed.  Never waits. */
 extern void spares_wake (struct spares *s);
 
 /* Adding and removing are durable on success.  A spare must hold no recognisable data. */

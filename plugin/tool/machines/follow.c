@@ -8,7 +8,11 @@
 #include <string.h>
 
 #include "config/config-file.h"
+#include "config/record.h"
+#include "control/message.h"
+#include "offline/offline.h"
 #include "tool/die.h"
+#include "tool/machines/call.h"
 #include "tool/machines/follow.h"
 #include "tool/machines/known.h"
 #include "tool/rpc-client.h"
@@ -270,4 +274,75 @@ follow_all (const struct inventory *all)
   /* The id of a clone that is down would lead to its original. */
   if (g_hash_table_size (all->clones) == 0)
     follow_list (all);
+}
+
+/*----------------------------------------------------------------------
+ * Spares
+ */
+
+/* The id of the machine that answers at ADDRESS, or NULL.  IDS has those that were asked. */
+static const char *
+id_at (const struct inventory *all, GHashTable *ids, const char *address)
+{
+  const struct inventory_machine *m = inventory_machine (all, address);
+
+  if (m != NULL)
+    return m->survey != NULL ? m->survey->id : NULL;
+  if (!g_hash_table_contains (ids, address)) {
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
+    g_autoptr (Survey) s = survey_take (address, SHARED_TIMEOUT, &why);
+
+    g_hash_table_insert (ids, g_strdup (address), s != NULL ? g_strdup (s->id) : NULL);
+  }
+  return g_hash_table_lookup (ids, address);
+}
+
+static bool
+change_spare (struct callee *c, const char *method, const char *spec, char **error)
+{
+  GVariantBuilder params = MESSAGE_OBJECT;
+
+  message_put (&params, "spec", message_name (spec));
+
+  g_autoptr (GVariant) result = callee_call (c, method, g_variant_builder_end (&params), error);
+  return result != NULL;
+}
+
+/* The old entry goes last, so this can be repeated. */
+static bool
+follow_spare (const struct inventory *all, GHashTable *ids, const struct inventory_volume *v,
+              const char *spare)
+{
+  g_autofree char *id = record_identity (v->log->record, RECORD_MACHINE, spare), *why = NULL;
+  const struct inventory_machine *now = id != NULL ? inventory_machine (all, id) : NULL;
+  AUTO_MACHINE was = { .address = NULL };
+
+  if (now == NULL || !machine_parse (&was, spare) ||
+      g_strcmp0 (id_at (all, ids, was.address), id) == 0)
+    return true;
+
+  g_autofree char *spec = spec_quote (now->address, was.options);
+  g_autoptr (Callee) c = callee_open (v, &why);
+  if (c != NULL && change_spare (c, "spare_add", spec, &why) &&
+      change_spare (c, "spare_remove", spare, &why))
+    note ("the spare of volume '%s' is at %s now", v->name, now->address);
+  else
+    note ("the spare of volume '%s' keeps the address %s: %s", v->name, was.address, why);
+  return why == NULL;
+}
+
+bool
+follow_spares (const struct inventory *all)
+{
+  g_autoptr (GHashTable) ids = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
+  bool ok = true;
+
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+    g_auto (GStrv) spares = record_spares (v->log->record);
+
+    for (char **spare = spares; *spare != NULL && inventory_is_certain (v); spare++)
+      ok &= follow_spare (all, ids, v, *spare);
+  }
+  return ok;
 }

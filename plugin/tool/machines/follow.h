@@ -26,4 +26,9 @@ extern void follow_all (const struct inventory *all);
 /* Why the members of V are not known, as a constant or a part of V; NULL if they are. */
 extern const char *follow_obstacle (const struct inventory_volume *v);
 
+/* Give the spares of the volumes of ALL the present addresses of their machines.  These are in the
+ * logs, so this calls servers.  False after a message.
+ */
+extern bool follow_spares (const struct inventory *all);
+
 #endif /* DMIO_TOOL_MACHINES_FOLLOW_H */

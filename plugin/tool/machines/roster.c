@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "control/message.h"
 #include "tool/dmioctl-text.h"
@@ -214,7 +215,8 @@ command_machine_add (char **arguments)
   g_autoptr (GPtrArray) added = g_ptr_array_new ();
 
   inventory_ask_recorded (all, SHARED_TIMEOUT);
-  known_lock ();
+
+  const int lock = known_lock ();
   follow_all (all);
 
   g_autoptr (GPtrArray) list = known_read ();
@@ -225,6 +227,9 @@ command_machine_add (char **arguments)
       options.exit_status = EXIT_FAILURE;
   if (added->len > 0)
     known_write (list);
+  close (lock);
+  if (!follow_spares (all))
+    options.exit_status = EXIT_FAILURE;
   if (options.as_json)
     print_array (all, added);
   for (unsigned int i = 0; !options.as_json && i < added->len; i++)
