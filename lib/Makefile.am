@@ -369,6 +369,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/placement.h \
 	cluster/survey.c \
 	cluster/survey.h \
+	cluster/switch-off.c \
+	cluster/switch-off.h \
 	cluster/tombstone.c \
 	cluster/tombstone.h \
 	config/account.c \
