@@ -14,6 +14,7 @@
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/remote-compare.h"
 #include "dm-mirror/repair/scrub.h"
 
 int
@@ -293,9 +294,11 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
     r = members_grow (m, volume, sectors);
   if (extends_block)
     range_unlock (m->ranges, &range);
-  if (r == 0)
-    touch_after_growth (m);
-  return r;
+  if (r != 0)
+    return r;
+  remote_compare_disconnect (m); /* those connections have the old size */
+  touch_after_growth (m);
+  return 0;
 }
 
 int

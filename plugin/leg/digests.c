@@ -87,10 +87,10 @@ digest_some (struct block_device *bdev, uint64_t unit, uint64_t bits, bool of_me
 }
 
 int
-digests_read (struct block_device *bdev, struct recent_writes *only, void *data, uint32_t count,
-              uint64_t offset)
+digests_read (struct block_device *bdev, uint64_t size, struct recent_writes *only, void *data,
+              uint32_t count, uint64_t offset)
 {
-  const uint64_t half = count_units (bdev), first = offset / DM_IO_SECTOR_SIZE;
+  const uint64_t half = size / DM_IO_SECTOR_SIZE / 2, first = offset / DM_IO_SECTOR_SIZE;
   const uint64_t end = first + count / DM_IO_SECTOR_SIZE;
 
   if (count > DIGESTS_MAX_REQUEST)

@@ -157,11 +157,12 @@ extern bool options_admit (const struct options *o);
 /* The size in bytes of that export for BDEV. */
 extern uint64_t digests_size (const struct block_device *bdev);
 
-/* Read from that export.  If ONLY is given, blocks that are not recent get 0.  COUNT and OFFSET are
- * multiples of a sector.  Returns 0 or an errno.
+/* Read from that export, which has SIZE bytes for this client: that tells where its second half
+ * begins.  If ONLY is given, blocks that are not recent get 0.  COUNT and OFFSET are multiples of a
+ * sector.  Returns 0 or an errno.
  */
-extern int digests_read (struct block_device *bdev, struct recent_writes *only, void *data,
-                         uint32_t count, uint64_t offset);
+extern int digests_read (struct block_device *bdev, uint64_t size, struct recent_writes *only,
+                         void *data, uint32_t count, uint64_t offset);
 
 /* The same for REPLICA_WRITTEN. */
 extern int digests_read_written (struct written_sums *written, void *data, uint32_t count,

@@ -53,6 +53,7 @@ struct client {
   bool knows_labels;
   bool is_log;                  /* so nobody will ask what it has written */
   bool is_digests, is_recent, is_written, is_mark; /* see replica.h */
+  uint64_t digests_size;        /* as the client was told; the leg may have been enlarged since */
   fence_pass pass;
 };
 
@@ -375,7 +376,7 @@ block_size_of (const struct client *client)
 static int64_t
 leg_get_size (void *handle)
 {
-  const struct client *client = handle;
+  struct client *client = handle;
 
   if (client->is_keys)
     return KEYS_BYTES;
@@ -383,8 +384,10 @@ leg_get_size (void *handle)
     return (g_strv_length (client->surveyed) + 1) * SURVEY_STRIDE;
   if (client->answer != NULL)
     return (g_bytes_get_size (client->answer) / DM_IO_SECTOR_SIZE + 1) * DM_IO_SECTOR_SIZE;
+  if (client->is_digests && client->digests_size == 0)
+    client->digests_size = digests_size (client->bdev);
   if (client->is_digests)
-    return digests_size (client->bdev);
+    return client->digests_size;
   return bdev_size (client->bdev) - bdev_size (client->bdev) % client->bdev->block_size;
 }
 
@@ -546,7 +549,8 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
   if (client->is_written)
     err = digests_read_written (export_written (client->export), buf, count, offset);
   else
-    err = digests_read (client->bdev, client->is_recent ? export_recent (client->export) : NULL, buf, count, offset);
+    err = digests_read (client->bdev, client->digests_size, client->is_recent ? export_recent (client->export) : NULL,
+                        buf, count, offset);
   if (err != 0)
     nbdkit_set_error (err);
   return err != 0 ? -1 : 0;
