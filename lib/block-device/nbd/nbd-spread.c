@@ -138,7 +138,7 @@ do_without (struct nbdev *nbd, const char *why)
 static bool
 may_join (const struct nbdev_connections *own, const struct nbdev_connections *more)
 {
-  return more->n == nbdev_first_connections (&own->export) &&
+  return more->n == (own->export.can.multi_conn ? nbdev_first_connections (&own->export) : 1) &&
          nbdev_same_export (&own->export, &more->export) &&
          more->export.report.cache == own->export.report.cache &&
          term_judge (&own->export.report.term, &more->export.report.term) == TERM_SERVE;
