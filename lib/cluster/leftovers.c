@@ -24,6 +24,13 @@ is_idle (const struct survey_export *e, bool is_log, const char *uuid)
                           !e->report.in_use);
 }
 
+bool
+leftover_has_blank_log (const struct survey_replica *r)
+{
+  return r->leg.size > 0 && r->log.size > 0 && r->log.used == 0 && r->description == NULL &&
+         r->log.report.replica.id == 0 && r->log.report.term.number == 0 && !r->log.report.in_use;
+}
+
 /* A clone of a leg counts as that leg.  One that is recorded without its label, and was not found,
  * can be anywhere.
  */
@@ -97,7 +104,7 @@ is_retired (const struct inventory *all, const struct inventory_volume *v,
       v->log->super.seats == 0 ||
       MAX (r->leg.report.term.number, r->log.report.term.number) > v->log->term.number)
     return false;
-  if (own != NULL && (own->copy < 0 || v->log->super.seats >> own->copy & 1 || is_split (v, r)))
+  if (own != NULL && ((own->copy >= 0 && v->log->super.seats >> own->copy & 1) || is_split (v, r)))
     return false;
   return !may_be_leg (v, r) && !is_spare (all, v, at) && is_committed (v);
 }
@@ -117,7 +124,8 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
   const struct survey_replica *r = at.replica;
   const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
 
-  if (uuid == NULL || !is_idle (&r->leg, false, uuid) || !is_idle (&r->log, true, uuid))
+  if (uuid == NULL || !is_idle (&r->leg, false, uuid) ||
+      !(is_idle (&r->log, true, uuid) || leftover_has_blank_log (r)))
     return LEFTOVER_NONE;
 
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, r->description);

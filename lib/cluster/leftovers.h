@@ -24,6 +24,11 @@ enum leftover_kind {
 
 extern enum leftover_kind leftover_kind (const struct inventory *all, struct inventory_place at);
 
+/* True if R has a leg, and a copy of the log that nobody has ever used, as a replace leaves it that
+ * did not get to the vote.  The leg server deletes that with the leg.
+ */
+extern bool leftover_has_blank_log (const struct survey_replica *r);
+
 /* Why a replica that has left a known volume is no leftover, with advice.  NULL if it is one, or if
  * the reason is neither a split brain nor the state of the volume.
  */

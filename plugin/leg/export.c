@@ -339,6 +339,19 @@ export_condemn (struct export *e, const struct replica *label, uint64_t number)
   return ok;
 }
 
+bool
+export_condemn_unused (struct export *e)
+{
+  struct term_report report;
+
+  pthread_mutex_lock (&e->lock);
+  fence_report (e->fence, &report);
+  const bool ok = e->file.label.id == 0 && report.term.number == 0 && !report.in_use;
+  e->is_condemned |= ok;
+  pthread_mutex_unlock (&e->lock);
+  return ok;
+}
+
 void
 export_contest (struct export *e)
 {

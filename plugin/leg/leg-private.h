@@ -93,6 +93,8 @@ extern void export_report (struct export *e, struct term_report *report);
  * this LABEL, obeys the term with this NUMBER, and is not in use.
  */
 extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number);
+/* The same, unless it has ever had a label or a term. */
+extern bool export_condemn_unused (struct export *e);
 
 /* Somebody besides its maker wants it.  The terms of two hosts show that, too. */
 extern void export_contest (struct export *e);

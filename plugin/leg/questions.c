@@ -214,6 +214,21 @@ parse_number (const char *text, uint64_t *number)
   return g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, number, NULL);
 }
 
+/* A copy of the log that nobody has used has no label by which it could be named. */
+static bool
+remove_blank_log (const struct question *q, char **error)
+{
+  g_autofree char *name =
+    g_strdup_printf ("%.*s" REPLICA_LOG, (int)replica_name_length (q->export), q->export);
+  g_autofree char *path = directory_path (q->directory, name);
+  struct export *log =
+    g_str_has_suffix (q->export, REPLICA_LEG) ? directory_find (q->held, name) : NULL;
+  struct stat st;
+
+  return log == NULL || stat (path, &st) == -1 || st.st_blocks != 0 ||
+         !export_condemn_unused (log) || directory_remove (q->held, name, error);
+}
+
 /* A tombstone says that the export is gone, so it is written last. */
 static char *
 delete_export (const struct question *q)
@@ -236,7 +251,7 @@ delete_export (const struct question *q)
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   if (!export_condemn (export, &label, term))
     return ANSWER (REPLICA_REFUSED, "%s\n", "it is in use, or has another label or term by now");
-  if (!remove_export (q, &why) ||
+  if (!remove_blank_log (q, &why) || !remove_export (q, &why) ||
       (*tombstone != '\0' && !notes_set_tombstone (directory, words[0], tombstone, &why)))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   g_message ("%s: is deleted", q->path);

@@ -71,6 +71,8 @@ delete_leftover (const struct inventory *all, struct inventory_place at)
   g_autofree char *tombstone = leftover_kind (all, at) == LEFTOVER_RETIRED && v != NULL ?
                                  tombstone_of_retired (v->uuid, places) :
                                  g_strdup ("");
+  if (leftover_has_blank_log (at.replica))
+    return delete_export (at, false, tombstone);
   return delete_export (at, false, "") && delete_export (at, true, tombstone);
 }
 
