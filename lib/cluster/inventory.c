@@ -369,6 +369,22 @@ default_quorum (const struct log_description *log)
   return n >= 3 ? n / 2 + 1 : 1;
 }
 
+/* A commit does not wait for the places, so a copy on a full machine may lack one.  Or NULL. */
+static const char *
+place_of (const struct inventory_volume *v, const GArray *named, int copy)
+{
+  const char *place = v->log->places[copy];
+
+  for (unsigned int i = 0; i < named->len && place == NULL; i++) {
+    const struct log_description *d = PLACE (named, i).replica->description;
+
+    if (d != NULL && strcmp (d->uuid, v->uuid) == 0 && d->super.seats == v->log->super.seats &&
+        !log_descriptions_conflict (d, v->log))
+      place = d->places[copy];
+  }
+  return place;
+}
+
 static void
 find_members (const struct inventory *all, struct inventory_volume *v, const GArray *named)
 {
@@ -377,7 +393,7 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
 
   for (int i = 0; i < (int)DM_IO_MAX_REGIONS; i++)
     if (seats >> i & 1)
-      locate (all, v, named, add_member (v->voters, log->places[i], -1), i);
+      locate (all, v, named, add_member (v->voters, place_of (v, named, i), -1), i);
   for (int i = 0; i < (int)log->num_legs; i++)
     if (log->legs[i].state != DM_LOG_VACANT)
       locate (all, v, named, add_member (v->legs, log->legs[i].names.id, i), -1);
