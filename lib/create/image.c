@@ -237,12 +237,12 @@ get (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
   const struct io_region *region = &c->image->region;
   const uint64_t whole = MAX (MIN (region->count * DM_IO_SECTOR_SIZE, offset + length), offset);
   const uint64_t tail = MIN (c->image->size, offset + length) - whole;
-  bool ok;
+  const enum contents_read read = contents_read (region, offset / DM_IO_SECTOR_SIZE,
+                                                 (whole - offset) / DM_IO_SECTOR_SIZE, buffer);
+  const uint64_t filled = read == CONTENTS_DATA ? whole - offset : 0;
+  bool ok = read != CONTENTS_UNREADABLE;
 
-  memset (buffer + (whole - offset), 0, length - (whole - offset));
-  ok = whole == offset ||
-       contents_read (region, offset / DM_IO_SECTOR_SIZE, (whole - offset) / DM_IO_SECTOR_SIZE,
-                      buffer) != CONTENTS_UNREADABLE;
+  memset (buffer + filled, 0, length - filled);
   if (ok && tail > 0)
     ok = region->bdev->file != NULL && pread (region->bdev->file->fd, buffer + (whole - offset),
                                               tail, (off_t)whole) == (ssize_t)tail;

@@ -81,6 +81,7 @@ enum contents_read
 contents_read (const struct io_region *region, sector_t at, sector_t count, void *buffer)
 {
   struct io_region part = { .bdev = region->bdev };
+  char *filled = buffer;
 
   for (sector_t done = 0; done < count; done += part.count) {
     char *data = (char *)buffer + done * DM_IO_SECTOR_SIZE;
@@ -88,11 +89,18 @@ contents_read (const struct io_region *region, sector_t at, sector_t count, void
     part.sector = region->sector + at + done;
     part.count = MIN (count - done, MIB);
     if (zero_extent (region, at + done, part.count) == part.count)
-      memset (data, 0, part.count * DM_IO_SECTOR_SIZE);
-    else if (dm_io_sync_vm (1, &part, READ, data, NULL) != 0)
+      continue;
+    if (dm_io_sync_vm (1, &part, READ, data, NULL) != 0)
       return CONTENTS_UNREADABLE;
+    if (memory_is_zero (data, part.count * DM_IO_SECTOR_SIZE))
+      continue;
+    memset (filled, 0, data - filled);
+    filled = data + part.count * DM_IO_SECTOR_SIZE;
   }
-  return memory_is_zero (buffer, count * DM_IO_SECTOR_SIZE) ? CONTENTS_ZERO : CONTENTS_DATA;
+  if (filled == buffer)
+    return CONTENTS_ZERO;
+  memset (filled, 0, (char *)buffer + count * DM_IO_SECTOR_SIZE - filled);
+  return CONTENTS_DATA;
 }
 
 /* The analyser does not know g_autofree.  NOLINTBEGIN(clang-analyzer-unix.Malloc) */

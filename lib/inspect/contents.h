@@ -36,7 +36,7 @@ extern const char *contents_image_format (struct block_device *bdev, sector_t se
 /* True if the region reads as zero.  Of more than 64 MiB that are not holes, samples are read. */
 extern bool contents_are_blank (const struct io_region *region);
 
-/* Read COUNT sectors from sector AT of the region on. */
+/* Read COUNT sectors from sector AT of the region on.  BUFFER is valid only after CONTENTS_DATA. */
 enum contents_read { CONTENTS_ZERO, CONTENTS_DATA, CONTENTS_UNREADABLE };
 extern enum contents_read contents_read (const struct io_region *region, sector_t at,
                                          sector_t count, void *buffer);

@@ -148,7 +148,7 @@ bool
 labels_write_scrub (struct labels *l, const char *text)
 {
   g_autoptr (GPtrArray) disks = hold_disks (l);
-  g_autofree char *fitting = g_strndup (text, SCRUB_BYTES - 1);
+  g_autofree char *fitting = g_strndup (text, strnlen (text, SCRUB_BYTES - 1));
   bool ok = true;
 
   for (guint i = 0; i < disks->len; i++)
