@@ -16,6 +16,7 @@
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
+#include "cluster/machine.h"
 #include "cluster/predecessor.h"
 
 #define MEMBER(i) (&world.members[i])
@@ -1907,6 +1908,185 @@ answering_server_gives_its_lease (void)
   history_finish ();
 }
 
+static void
+expect_exit (int status)
+{
+  const char *said;
+
+  if (dmioctl_await (&said) != status)
+    sim_fail ("dmioctl does not exit with %d: %s", status, said);
+}
+
+static void
+lose_machine (struct member *m)
+{
+  member_pull (m);
+  write_and_flush (OLD);
+}
+
+/* With one of three machines gone there is a takeover, and with two there is none. */
+static void
+takeover_is_promised_truly (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  lose_machine (MEMBER (0));
+  machines_try_takeover ();
+  member_pull (MEMBER (1));
+  machines_try_takeover ();
+  history_finish ();
+}
+
+static void
+needed_machine_stays_on (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  machines_try_switch_off (MEMBER (2));
+  faults_end ();
+  wait_until_whole ();
+  lose_machine (MEMBER (0));
+  machines_try_switch_off (MEMBER (1));
+  stop ();
+  machines_try_switch_off (MEMBER (1));
+  history_finish ();
+}
+
+static void
+serving_machine_stays_on (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  machines_try_switch_off (MEMBER (0));
+  history_finish ();
+}
+
+/* The simulated leg servers offer only one connection. */
+static void
+machines_grow_with_one_connection (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  machines_begin_grow (MEMBER (0)->machine);
+  expect_exit (0);
+  write_and_flush (world.blocks - 1);
+  history_finish ();
+}
+
+static void
+run_slow_down (struct server *s, void *unused)
+{
+  g_autofree char *error = NULL;
+
+  volume_resync_rate (s->volume, 4 * BLOCK, &error);
+}
+
+static void
+run_enlarge_leg (struct server *s, void *member)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  if (!machine_enlarge (member_spec (member, "/v/leg"), world.uuid, 0, 2 * world.blocks * BLOCK,
+                        world.timeout, &why))
+    sim_fail ("the leg is not enlarged: %s", why.text);
+}
+
+/* A growth has got so far while a resync has a connection for digests. */
+static void
+enlarged_leg_gives_right_digests (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 64 });
+  lose_machine (MEMBER (0));
+  order ((struct client_order){ 50, 1, .trims = true, .flushes = true });
+  server_call (server, run_slow_down, NULL);
+
+  const struct sim_medium *leg = member_leg (MEMBER (0));
+  const uint64_t before = leg->bytes_written;
+
+  member_plug (MEMBER (0));
+  while (leg->bytes_written == before)
+    sim_sleep (MSEC);
+  server_call (server, run_enlarge_leg, MEMBER (0));
+  wait_until_whole ();
+  if (leg->bytes_written - before > 2 * BLOCK)
+    sim_fail ("bytes: %u are written for two blocks", (unsigned int)(leg->bytes_written - before));
+  history_finish ();
+}
+
+static void
+stopped_volume_is_drained (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  stop ();
+  for (unsigned int i = 1; i <= 2; i++) {
+    machines_begin_drain (world.host, MEMBER (i));
+    expect_exit (0);
+  }
+  history_finish ();
+}
+
+static void
+run_replace_machine (struct server *s, void *unused)
+{
+  user_replace (s, MEMBER (0), false);
+}
+
+/* The replace cannot end without a third voter, so its new machine never gets a vote. */
+static void
+cancelled_replace_is_pruned (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  lose_machine (MEMBER (1));
+  server_call (server, run_replace_machine, NULL);
+  sim_sleep (5 * SECOND);
+  machines_begin_drain (world.host, MEMBER (3));
+  expect_exit (0);
+  history_finish ();
+}
+
+/* A write that has failed leaves its copy of the log without the block with its number. */
+static void
+failing_machine_is_pruned (void)
+{
+  uint64_t offset;
+
+  begin (SETUP_MACHINES, 3, 0);
+  lose_machine (MEMBER (0));
+  medium_poke (member_log (MEMBER (0), &offset), 2 * BLOCK, BLOCK, NULL);
+  server_call (server, run_replace_machine, NULL);
+  wait_until_whole ();
+  history_finish ();
+}
+
+/* The other voters have no room to record its address. */
+static void
+witness_of_full_machines_is_found (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  server_call (server, run_replace_machine, NULL); /* later voters get blocks that are holes */
+  wait_until_whole ();
+  FOR_EACH_MEMBER (m)
+    fault_fill (m, sim_now + SECOND);
+  server_call (server, run_add_copy, NULL);
+  stop ();
+  sim_sleep (2 * SECOND);
+  machines_begin_drain (world.host, MEMBER (1));
+  expect_exit (0);
+  history_finish ();
+}
+
+static void
+strike_not (void)
+{
+}
+
+static void
+destroyed_volume_stays_away (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  member_pull (MEMBER (0));
+  machines_destroy (strike_not);
+}
+
 /* The files of a machine's replica, or a disk, are overwritten with those of IMAGE while in use. */
 static void
 roll_back (struct member *m, struct sim_drive *image)
@@ -2188,6 +2368,16 @@ const struct scripted_case scripted_cases[] = {
   CASE (stopped_server_is_dead_without_a_device),
   CASE (one_of_two_hosts_takes_over),
   CASE (answering_server_gives_its_lease),
+  CASE (takeover_is_promised_truly),
+  CASE (needed_machine_stays_on),
+  CASE (serving_machine_stays_on),
+  CASE (machines_grow_with_one_connection),
+  CASE (enlarged_leg_gives_right_digests),
+  CASE (stopped_volume_is_drained),
+  CASE (cancelled_replace_is_pruned),
+  CASE (failing_machine_is_pruned),
+  CASE (witness_of_full_machines_is_found),
+  CASE (destroyed_volume_stays_away),
   CASE (disk_is_rolled_back_in_use),
   CASE (machine_is_rolled_back_in_use),
   CASE (machine_is_rolled_back_before_a_stop),

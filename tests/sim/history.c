@@ -189,12 +189,19 @@ cut_all_power (void)
  * Work
  */
 
+static bool
+takes_clients (const struct server *s)
+{
+  return s != NULL && s->process->is_alive && s->volume != NULL && !s->is_stopping &&
+         !s->start.is_maintenance;
+}
+
 /* On servers that have been taken over, too. */
 static void
 start_clients (void)
 {
   FOR_EACH_SERVER (s)
-    if (s->process->is_alive && s->volume != NULL && !s->is_stopping && s->users < 5)
+    if (takes_clients (s) && s->users < 5)
       for (unsigned int n = pick (1, 3); n > 0; n--)
         server_spawn (s, client_run, NULL, "client");
 }
@@ -202,7 +209,7 @@ start_clients (void)
 static void
 read_all (void)
 {
-  if (server_current () != NULL)
+  if (takes_clients (server_current ()))
     server_spawn (server_current (), client_read_all, NULL, "client");
 }
 
@@ -306,14 +313,12 @@ static const struct act basic_acts[] = {
 };
 
 static void
-act (void)
+act_from (const struct act *const *lists, size_t n)
 {
-  const struct act *const lists[] = { basic_acts, fault_acts, user_acts, operator_acts,
-                                      stranger_acts };
   const struct act *chosen = NULL;
   unsigned int sum = 0;
 
-  for (size_t i = 0; i < G_N_ELEMENTS (lists); i++)
+  for (size_t i = 0; i < n; i++)
     for (const struct act *a = lists[i]; a->run != NULL; a++) {
       const unsigned int weight = (a->faults & ~world.faults) == 0 ? a->weights[world.setup] : 0;
 
@@ -323,6 +328,21 @@ act (void)
     }
   if (chosen != NULL)
     chosen->run ();
+}
+
+static void
+act (void)
+{
+  const struct act *const lists[] = { basic_acts,    fault_acts,    user_acts,
+                                      operator_acts, stranger_acts, machine_acts };
+
+  act_from (lists, G_N_ELEMENTS (lists));
+}
+
+static void
+strike (void)
+{
+  act_from ((const struct act *const[]){ fault_acts }, 1);
 }
 
 static void
@@ -346,7 +366,7 @@ work (void)
   for (unsigned int n = pick (2, 14); n > 0 && !world.is_over; n--) {
     if (limits_rollback () != LIMIT_NONE && server_current () != NULL)
       return;
-    if (server_alive () == NULL && chance (60)) {
+    if ((server_alive () == NULL || server_alive ()->start.is_maintenance) && chance (60)) {
       sim_sleep (chance (50) ? 10 * MSEC : pick (1, 20) * SECOND);
 
       const struct server *s = start ();
@@ -391,7 +411,8 @@ start_at_last (void)
 
   for (unsigned int tries = 0; tries < 4; tries++) {
     FOR_EACH_SERVER (other)
-      if (other != server_current () || other->is_contested || has_lost_its_last (other)) {
+      if (other != server_current () || other->is_contested || other->start.is_maintenance ||
+          has_lost_its_last (other)) {
         server_stop (other);
         if (other->volume == NULL && !other->is_stopping)
           server_kill (other);
@@ -432,10 +453,12 @@ lose_a_member (void)
     server_call (s, client_read_all, NULL);
 }
 
-void
-history_finish (void)
+/* False if a limit keeps the mirror from becoming whole. */
+static bool
+make_whole (void)
 {
   sim_trace ("---- nothing goes wrong any more");
+  dmioctl_kill (NULL);
   world.is_ending = true;
   faults_end ();
 
@@ -445,20 +468,33 @@ history_finish (void)
   do {
     s = world.is_over ? NULL : start_at_last ();
     if (s == NULL)
-      return;
+      return false;
     server_await_idle (s);
     if (limits_rollback () != LIMIT_NONE) {
       server_call (s, client_read_all, NULL);
       sim_sleep (30 * SECOND);
-      return;
+      return false;
     }
     is_done = true;
-    is_done = server_call (s, user_mend, &is_done) && is_done;
+    is_done = server_call (s, user_mend, &is_done) && is_done && machines_finish (s);
     server_stop (s);
     server_await_end (s);
   } while (!is_done);
+  return true;
+}
+
+void
+history_finish (void)
+{
+  if (!make_whole ())
+    return;
+
+  const bool is_whole = status_is_whole ();
+
   if (chance (25))
     lose_a_member ();
+  if (world.setup == SETUP_MACHINES && world.faults & FAULTS_CHANGES && is_whole && chance (30))
+    machines_destroy (strike);
 }
 
 /*----------------------------------------------------------------------

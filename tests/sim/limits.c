@@ -525,6 +525,15 @@ find_rollback_of_machines (void)
   return restored > 0 && restored + others > 1 ? LIMIT_RESTORED : LIMIT_NONE;
 }
 
+void
+oracle_note_restore (void)
+{
+  FOR_EACH_SERVER (s)
+    if (world.setup == SETUP_MACHINES && s->process->is_alive && s->serving != 0 &&
+        server_is_superseded (s) && limits.rollback == LIMIT_NONE)
+      limits.rollback = find_rollback_of_machines ();
+}
+
 /* No copy of the log that is there is the newest, and the best of them goes with old data. */
 static enum limit
 find_rollback (const struct server *s)
@@ -550,9 +559,9 @@ find_rollback (const struct server *s)
     return LIMIT_NONE;
   if (s->start.degraded)
     return LIMIT_DEGRADED;
-  if (is_restored && (!server_is_named (s) || limits.has_crashed))
+  if (is_restored && (!server_has_state (s) || limits.has_crashed))
     return LIMIT_RESTORED;
-  return server_is_named (s) && limits.state_lags ? LIMIT_STATE_LAGS : LIMIT_NONE;
+  return server_has_state (s) && limits.state_lags ? LIMIT_STATE_LAGS : LIMIT_NONE;
 }
 
 static bool
@@ -639,7 +648,7 @@ limits_start (const struct server *s)
   oracle_note_logs ();
   note_dirty_chunks ();
   note_older_sums ();
-  if ((s->start.degraded || (server_is_named (s) && limits.state_lags)) && lacks_newest_log ()) {
+  if ((s->start.degraded || (server_has_state (s) && limits.state_lags)) && lacks_newest_log ()) {
     limits.has_forked |= s->start.degraded;
     FOR_EACH_MEMBER (m)
       m->was_left_behind |= !member_is_present (m);

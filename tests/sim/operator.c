@@ -97,6 +97,8 @@ static void
 note_restored (struct member *m, bool has_old_log)
 {
   m->is_restored |= has_old_log;
+  if (has_old_log)
+    oracle_note_restore ();
   FOR_EACH_MEMBER (other)
     if (has_old_log && !other->belongs)
       world_forbid (other->drive, NULL);
@@ -387,6 +389,7 @@ replace_drive (struct member *m, const struct sim_drive *image)
              image != NULL ? "is restored from its image" : "gets a blank disk");
   member_pull (m);
   begin_meddling (m);
+  m->was_replaced = true;
   drive_copy (m->drive, image != NULL ? image : drive_new_file_system (m->machine, "/sim/blank"));
   note_restored (m, image != NULL);
   if (image != NULL && m->has_log)

@@ -333,7 +333,7 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   blocks[b].written = tick ();
   blocks[b].written_at = sim_now;
   oracle.has_written_leg |= !network_serves_the_dead (sim_process ());
-  if (m == NULL || !m->belongs || world.uuid[0] == '\0')
+  if (m == NULL || !m->belongs || world.uuid[0] == '\0' || world.is_doomed)
     return true;
   if (!is_new && length == BLOCK && !memory_is_zero (data, BLOCK))
     check_need (m, leg, b);
@@ -764,6 +764,15 @@ has_undecided_block (void)
   return false;
 }
 
+bool
+oracle_excuses_difference (const char *error)
+{
+  if (!has_undecided_block () || strstr (error, "differ") == NULL)
+    return false;
+  limit_use (LIMIT_NO_START);
+  return true;
+}
+
 /* Every machine has been listening for dead-after=, and no server has run in that time (Q12). */
 static bool
 are_others_dead (const struct server *s)
@@ -809,13 +818,11 @@ judge_refusal (const struct server *s, const char *error)
   if (s->start.is_source && !oracle.logs[s->start.seed - world.members].is_valid)
     return; /* the user has named nothing that leads to the mirror */
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
-                                      is_missing && !server_is_named (s) && !s->start.degraded)
+                                      is_missing && !server_has_state (s) && !s->start.degraded)
     return;
   if (!status_suffices (s, s->begun) || (!world.is_named && !server_line_has_log ()))
     limit_use (LIMIT_TOO_FEW);
-  else if (has_undecided_block () && strstr (error, "differ") != NULL)
-    limit_use (LIMIT_NO_START);
-  else
+  else if (!oracle_excuses_difference (error))
     sim_fail ("it does not start: %s", error);
 }
 

@@ -50,6 +50,9 @@ extern void oracle_started (struct server *s, const char *error);
 
 /* All members are there and work, and a start is refused all the same. */
 extern bool oracle_may_stay_refused (const char *error);
+
+/* It is refused because legs differ, and nothing shows which is right. */
+extern bool oracle_excuses_difference (const char *error);
 extern void oracle_taken_over (const struct server *s);
 extern void oracle_end (const struct server *s, bool in_order);
 extern void oracle_power_cut (const struct sim_machine *machine);
@@ -89,6 +92,9 @@ extern void oracle_drop_sums (void);
 
 /* Call this before the operator changes a copy of the log. */
 extern void oracle_note_logs (void);
+
+/* A member has got an older log.  A server that has missed its takeover may find a majority. */
+extern void oracle_note_restore (void);
 
 /* Has a leg lied, or been edited, in this history? */
 extern bool oracle_has_lies (void);

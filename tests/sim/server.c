@@ -27,7 +27,7 @@ struct user {
  */
 
 bool
-server_is_named (const struct server *s)
+server_has_state (const struct server *s)
 {
   return world.is_named && !s->start.is_source;
 }
@@ -183,14 +183,15 @@ server_line_has_log (void)
 static void
 say_members (GPtrArray *line, const struct start *start, bool is_new)
 {
-  const unsigned int n = world.line->len, first = is_new || world.is_named ? 0 : pick (0, n - 1);
+  const GPtrArray *members = start->line != NULL ? start->line : world.line;
+  const unsigned int n = members->len, first = is_new || world.is_named ? 0 : pick (0, n - 1);
 
   if (start->copy != NULL)
     SAY (line, "region=%s,sector=%u", start->copy, world.file_offset / SECTOR);
   if (start->seed != NULL)
     say_leg (line, start->seed);
   for (unsigned int i = 0; i < n && start->copy == NULL && start->seed == NULL; i++)
-    g_ptr_array_add (line, world.line->pdata[(first + i) % n]);
+    g_ptr_array_add (line, members->pdata[(first + i) % n]);
   if (start->is_source && world.setup == SETUP_MACHINES)
     SAY (line, "log=%s", member_spec (start->seed, "/v/log"));
   if (start->is_source)
@@ -209,10 +210,12 @@ say_settings (GPtrArray *line, const struct start *start)
 {
   const bool is_named = world.is_named && start->copy == NULL && !start->is_source;
 
-  if (is_named) {
+  if (is_named)
     SAY (line, "volume=%s", world.uuid);
+  if (start->is_maintenance)
+    SAY (line, "maintenance=yes");
+  else if (is_named)
     SAY (line, "journal=/run/v@journal");
-  }
   if (is_named && world.setup != SETUP_MACHINES) {
     SAY (line, "state=/sim/state/v");
     if (!start->degraded)
@@ -228,7 +231,7 @@ say_settings (GPtrArray *line, const struct start *start)
     SAY (line, "grow=yes");
   if (start->readonly)
     SAY (line, "readonly=yes");
-  if (start->readonly || world.is_ending)
+  if (start->readonly || start->is_maintenance || world.is_ending)
     return;
   if (chance (70)) /* only then a scrub continues by itself */
     SAY (line, "control=/sim/state/control");
@@ -250,7 +253,8 @@ static void
 on_takeover (void *server, const char *text)
 {
   sim_trace ("log: %s", text);
-  oracle_taken_over (server);
+  if (!world.is_doomed)
+    oracle_taken_over (server);
   server_kill (server);
   sim_yield ();
 }
@@ -322,7 +326,8 @@ run_start (void *server)
   sim_trace ("server %u %s", s->number, volume != NULL ? "serves" : error);
   if (volume != NULL && !strangers_end_start (s))
     sim_yield ();
-  oracle_started (s, error);
+  if (!world.is_doomed)
+    oracle_started (s, error);
   if (volume == NULL) {
     check_closed (s);
     s->refusal = g_steal_pointer (&error);
@@ -340,10 +345,14 @@ run_start (void *server)
   s->inherited = world.setup == SETUP_MACHINES ? s->losses : 0;
   inside_tune (volume, world.is_wide);
   inside_watch (volume);
-  s->users++;
-  status_look (s);
-  s->users--;
-  server_spawn (s, status_watch, NULL, "watcher");
+  if (!s->start.readonly)
+    dmioctl_listen (s);
+  if (!world.is_doomed) {
+    s->users++;
+    status_look (s);
+    s->users--;
+    server_spawn (s, status_watch, NULL, "watcher");
+  }
   sim_wake (s, true);
   return NULL;
 }
@@ -373,7 +382,8 @@ new_server (struct start start)
   *s =
     (struct server){ world.num_servers, .start = start, .ended = UINT32_MAX, .begun_at = sim_now };
   s->process = sim_process_new (g_strdup_printf ("server %u", s->number), start.host);
-  s->is_harmless = start.if_dead && is_heard_by_all (server_current ());
+  s->is_harmless = start.if_dead && is_heard_by_all (server_current ()) &&
+                   (start.is_maintenance || !server_current ()->start.is_maintenance);
   if (!s->is_harmless)
     server_doubt_hearing ();
   FOR_EACH_SERVER (other)

@@ -95,7 +95,7 @@ status_notice (void *server, const struct notice *notice)
   struct server *s = server;
 
   sim_trace ("event %s: %s", notice_name (notice->kind), notice->message);
-  if (s->start.copy != NULL)
+  if (s->start.copy != NULL || world.is_doomed)
     return;
   oracle_notice (s, notice);
   if (server_is_superseded (s) || s->start.readonly)
@@ -335,8 +335,9 @@ status_describe (struct server *s)
   return health_describe (&health, true);
 }
 
-bool
-status_rules_out_takeover (struct server *s)
+/* With OR_CRITICAL, any critical problem counts, too. */
+static bool
+has_problem (struct server *s, enum health_cause cause, bool or_critical)
 {
   struct dm_mirror_status status;
   struct health health;
@@ -345,10 +346,23 @@ status_rules_out_takeover (struct server *s)
   dm_mirror_get_status (volume_mirror (s->volume), &status);
   health_assess (&status, &health);
   for (unsigned int i = 0; i < health.problems->len; i++)
-    does |= health_problem (&health, i)->cause == HEALTH_NO_TAKEOVER;
+    does |= health_problem (&health, i)->cause == cause;
+  does |= or_critical && health.level == HEALTH_CRITICAL;
   health_clear (&health);
   dm_mirror_status_clear (&status);
   return does;
+}
+
+bool
+status_rules_out_takeover (struct server *s)
+{
+  return has_problem (s, HEALTH_NO_TAKEOVER, false);
+}
+
+bool
+status_allows_takeover (struct server *s)
+{
+  return !has_problem (s, HEALTH_NO_TAKEOVER, true);
 }
 
 int

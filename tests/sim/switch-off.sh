@@ -8,7 +8,8 @@
 #   bash tests/sim/switch-off.sh [RULE...]
 #
 # In a copy of the source, one function at a time returns at once.  A scripted case has to pass
-# before, and then to find wrong data, a lost copy or too many bytes.  A hang does not count.
+# before, and then to find wrong data, a lost copy, too many bytes or a broken promise.  A hang
+# does not count.
 
 set -e -u -o pipefail
 
@@ -23,6 +24,11 @@ E9 dm-mirror/repair/recent-set.c recent_skip takeover_costs_little return 0;
 E9 dm-mirror/repair/remote-compare.c remote_compare_run dead_machine_costs_little return false;
 E10 dm-mirror/io/undo.c undo_write full_files_keep_their_data return true;
 E10 dm-mirror/io/write.c find_needed_full full_machines_keep_their_data return 0;
+H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return true;
+H4 cluster/inventory.c inventory_can_serve dead_server_is_taken_over return false;
+H4 cluster/inventory.c inventory_goes_on needed_machine_stays_on return true;
+H4 cluster/inventory.c inventory_goes_on dead_server_is_taken_over return false;
+H4 cluster/switch-off.c check_server serving_machine_stays_on return;
 L7 devices/write-gate.c permit_of_log stranger_comes_during_a_start return permit_of_user (NULL);
 L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
 L8 assemble/plan-history.c is_wrong_disk start_leaves_a_clone_alone return false;
@@ -78,7 +84,7 @@ while read -r rule file function case instead; do
     found="FAILED, as $case finds this anyway: $before"
   elif cmp -s "lib/$file" "$scratch/saved"; then
     found="FAILED, as lib/$file has no such function"
-  elif ! [[ $found =~ ^(wrong data|lost copy|bytes) ]]; then
+  elif ! [[ $found =~ ^(wrong data|lost copy|bytes|promise) ]]; then
     found="FAILED, as $case finds ${found:-nothing}"
   fi
   [[ $found != FAILED* ]] || status=1

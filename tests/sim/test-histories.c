@@ -84,8 +84,8 @@ sim_trace_line (const char *fmt, ...)
 {
   va_list args;
 
-  printf ("# %11.6f %-8s ", (double)sim_now / 1e9,
-          sim_process () != NULL ? sim_process ()->name : "");
+  fprintf (stdout, "# %11.6f %-8s ", (double)sim_now / 1e9,
+           sim_process () != NULL ? sim_process ()->name : "");
   va_start (args, fmt);
   vprintf (fmt, args);
   va_end (args);

@@ -91,6 +91,7 @@ static bool
 end_change (struct server *s, struct member *m, bool ok)
 {
   m->is_changing = false;
+  m->last_command = tick ();
   status_look (s);
   return ok;
 }
@@ -114,6 +115,7 @@ add_again (struct server *s, struct member *m, bool full, bool overwrite)
 
   if (overwrite)
     world_forbid (m->drive, NULL);
+  m->is_out = NULL;
   begin_change (m);
   return end_change (s, m,
                      COMMAND (s, volume_leg_add, .what = by_number ? number_of (m) : spec_of (m),
@@ -168,13 +170,11 @@ static struct member *
 new_leg (void)
 {
   static const enum member_kind kinds[] = { MEMBER_FILE, MEMBER_DISK, MEMBER_MACHINE };
-  struct member *m = NULL;
+  struct member *m = member_new (world.setup != SETUP_MACHINES && world.timeout != 0 &&
+                                     !world.is_named && chance (20) ?
+                                   MEMBER_EXPORT :
+                                   kinds[world.setup]);
 
-  if (world.blocks != world.most_blocks || world.setup != SETUP_MACHINES)
-    m = member_new (world.setup != SETUP_MACHINES && world.timeout != 0 && !world.is_named &&
-                        chance (20) ?
-                      MEMBER_EXPORT :
-                      kinds[world.setup]);
   if (m != NULL) {
     m->belongs = true;
     begin_change (m);
@@ -454,6 +454,7 @@ give_command (struct server *s, void *unused)
 
   PICK_FROM (commands) (s);
   s->has_command = false;
+  sim_wake (s, true);
 }
 
 void
@@ -461,10 +462,77 @@ user_begin_command (void)
 {
   struct server *s = server_current ();
 
-  if (s == NULL || s->has_command || s->is_contested || s->start.readonly)
+  if (s == NULL || s->has_command || s->is_contested || s->start.readonly ||
+      s->start.is_maintenance)
     return;
   s->has_command = true;
   server_spawn (s, give_command, NULL, "dmioctl");
+}
+
+static struct member *
+find_machine (const char *address)
+{
+  FOR_EACH_MEMBER (m) {
+    g_autofree char *spec = member_spec (m, "");
+
+    if (address != NULL && g_str_has_prefix (address, spec))
+      return m;
+  }
+  return NULL;
+}
+
+/* The machine M is to take the place of OLD.  TO tells whether with a leg. */
+static void
+expect_successor (struct member *old, struct member *m, const char *to)
+{
+  if (!m->belongs) {
+    m->has_leg = !g_str_has_suffix (to, ",witness");
+    m->kind = m->has_leg ? MEMBER_MACHINE : MEMBER_WITNESS;
+  }
+  m->belongs = m->has_log = true;
+  m->is_out = NULL;
+  begin_change (m);
+  old->is_leaving = old->belongs && old->has_leg;
+}
+
+bool
+user_obey (struct server *s, const char *method, const char *what, const char *to, char **error)
+{
+  struct member *old = find_machine (what), *m = find_machine (to);
+  struct volume_change change = { .what = g_strdup (what), .to = g_strdup (to) };
+  volume_command *command = strcmp (method, "replace") == 0 ? volume_leg_replace :
+                            strcmp (method, "remove") == 0  ? volume_leg_remove :
+                            strcmp (method, "enlarge") == 0 ? volume_enlarge :
+                                                              volume_spare_remove;
+
+  while (s->has_command)
+    sim_block (s, SIM_NEVER, "a command");
+  s->has_command = true;
+  if (command == volume_enlarge) {
+    world_grow ();
+    change.what = g_strdup_printf ("%u", world.blocks * BLOCK);
+  }
+  if (old != NULL) {
+    begin_change (old);
+    old->is_removed |= command == volume_leg_remove;
+  }
+  if (old != NULL && m != NULL)
+    expect_successor (old, m, to);
+  sim_trace ("$ %s %s %s", method, change.what, to != NULL ? to : "");
+
+  const bool ok = command (s->volume, &change, error);
+
+  sim_trace ("%s: %s", method, ok ? "done" : *error);
+  if (old != NULL) {
+    old->belongs &= old->has_leg || !ok;
+    old->is_changing = false;
+  }
+  if (m != NULL)
+    m->is_changing = false;
+  status_look (s);
+  s->has_command = false;
+  sim_wake (s, true);
+  return ok;
 }
 
 /* After a crash during a command, a refusal tells what has come of it. */

@@ -62,6 +62,14 @@ world_new_leg (struct sim_drive *drive)
   return medium_new (drive, world.file_offset + (uint64_t)world.blocks * BLOCK);
 }
 
+void
+world_grow (void)
+{
+  if (world.blocks < world.most_blocks)
+    world.grown_from = world.blocks;
+  world.blocks = world.most_blocks;
+}
+
 /* Servers tell a new size only to new connections, so this is for local legs. */
 bool
 world_enlarge_legs (void)
@@ -85,9 +93,7 @@ world_enlarge_legs (void)
       member_leg (m)->size += (uint64_t)more * BLOCK;
       medium_touch (member_leg (m));
     }
-  if (more > 0)
-    world.grown_from = world.blocks;
-  world.blocks = world.most_blocks;
+  world_grow ();
   return true;
 }
 
@@ -279,6 +285,8 @@ machine_cut_power (struct sim_machine *machine)
   machine->is_off = true;
   machine->asleep_until = 0;
   machine->memory = NULL;
+  world.promise = NULL;
+  dmioctl_kill (machine);
   FOR_EACH_MEMBER (m)
     if (m->machine == machine) {
       m->has_lost_cache = true;
@@ -521,6 +529,7 @@ world_create (const struct plan *plan)
   status_reset ();
   operator_reset ();
   strangers_reset ();
+  machines_reset ();
   make_members (plan);
   sim_sleep (MSEC);
   server_create (plan);

@@ -87,9 +87,12 @@ struct member {
   bool has_had_errors;     /* ever */
   bool may_be_foreign;     /* ever: the mirror may want the user's word for it (L3) */
   uint64_t full_until;
-  bool was_full;    /* its file system, since the mirror was last whole */
-  bool is_moved;    /* to another path, since the mirror was last whole */
-  bool is_changing; /* a command is under way for it */
+  bool was_full;         /* its file system, since the mirror was last whole */
+  bool is_moved;         /* to another path, since the mirror was last whole */
+  bool is_changing;      /* a command is under way for it */
+  uint32_t last_command; /* tick at which the last command of the user for it has ended */
+  bool was_replaced;     /* its drive, by a blank one or an image; ever */
+  const char *is_out;    /* NULL, or why it cannot be a member until a command names it */
 
   /* What the status has said of it. */
   bool belongs;           /* to the mirror, perhaps */
@@ -110,9 +113,11 @@ struct member {
 struct start {
   struct sim_machine *host;
   bool takeover, degraded, readonly, grows;
-  bool if_dead;    /* with takeover */
-  bool has_device; /* it is still attached when the server stops */
-  bool is_source;  /* of 'create --from': it has no state file, whatever the configuration */
+  bool if_dead;          /* with takeover */
+  bool has_device;       /* it is still attached when the server stops */
+  bool is_source;        /* of 'create --from': it has no state file, whatever the configuration */
+  bool is_maintenance;   /* dmioctl has started it, and it has no clients */
+  const GPtrArray *line; /* NULL, or the members that it names instead of the configuration's */
   const struct member *seed; /* NULL, or the only one that it names */
   const char *copy;          /* NULL, or the only leg that it names, in a copy of the mirror */
 };
@@ -152,6 +157,7 @@ struct world {
   bool is_paused;       /* the user has last asked for that */
   bool is_reconciling;  /* as the status has last said; a pause stops that, too */
   uint32_t grown_from;  /* blocks before the legs were enlarged, or 0 */
+  bool has_grown;       /* dmioctl has said so */
   bool has_twins;       /* the file systems of the first legs are clones */
   bool has_aliases;     /* disks are named by links; else their names change */
   bool is_wide;         /* a few commits are enough for wide marks */
@@ -174,6 +180,8 @@ struct world {
   bool has_wrong_clock;   /* somebody has set that of the host */
   bool is_ending;         /* nothing goes wrong any more */
   bool is_over;           /* nothing more is promised */
+  bool is_doomed;         /* the user has begun to destroy the volume */
+  const char *promise;    /* NULL, or why the volume has to serve now; a power cut ends that */
 };
 
 extern struct world world;
@@ -225,6 +233,9 @@ extern struct sim_medium *world_new_leg (struct sim_drive *drive);
 /* Make all legs larger, unless they cannot be or are already. */
 extern bool world_enlarge_legs (void);
 
+/* The volume is about to get its largest size. */
+extern void world_grow (void);
+
 /* What the user says for it, to be freed with g_free; or for one of its exports. */
 extern char *member_spec (const struct member *m, const char *export);
 
@@ -264,7 +275,7 @@ extern uint32_t world_pick_block (void);
  */
 
 /* It has state= and degraded=auto. */
-extern bool server_is_named (const struct server *s);
+extern bool server_has_state (const struct server *s);
 
 /* These return at once.  A start is left out, and NULL returned, if there have been too many. */
 extern struct server *server_start (struct start start);
@@ -339,6 +350,7 @@ extern bool status_look (struct server *s);
 /* Likewise: why it would not; and whether a leg waits for the user. */
 extern char *status_describe (struct server *s);
 extern bool status_rules_out_takeover (struct server *s);
+extern bool status_allows_takeover (struct server *s); /* and reports nothing critical */
 extern bool status_has_leg_to_add (struct server *s);
 extern bool status_waits_for_user (struct server *s, const struct member *m);
 
@@ -372,7 +384,7 @@ struct act {
 };
 
 /* Each list ends with an empty act. */
-extern const struct act fault_acts[], user_acts[], operator_acts[], stranger_acts[];
+extern const struct act fault_acts[], user_acts[], operator_acts[], stranger_acts[], machine_acts[];
 
 /* faults.c */
 extern void fault_rot (struct member *m, uint32_t block, uint32_t value);
@@ -392,6 +404,10 @@ extern void user_add_copy (struct server *s);
 extern void user_add_spare (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
 extern void user_replace_in_vain (struct server *s, const struct member *old, const char *path);
+
+/* Carry out a call of dmioctl.  WHAT and TO are addresses of machines, or NULL. */
+extern bool user_obey (struct server *s, const char *method, const char *what, const char *to,
+                       char **error);
 
 /* 'dmioctl wait', for at most so many seconds. */
 extern bool user_wait (struct server *s, unsigned int seconds);
@@ -423,6 +439,52 @@ extern bool operator_has_ended_whole (void);
 
 /* Nothing goes wrong any more. */
 extern void operator_end (void);
+
+/*----------------------------------------------------------------------
+ * dmioctl.c
+ */
+
+#define DMIOCTL_KILLED (-1)
+
+extern void dmioctl_reset (void);
+
+/* Returns at once.  ARGUMENT and TO, for --to, are machines, or NULL. */
+extern void dmioctl_start (struct sim_machine *host, void (*command) (char **arguments),
+                           const struct member *argument, const struct member *to);
+extern bool dmioctl_runs (void);
+
+/* Only if it runs on that MACHINE, unless that is NULL. */
+extern void dmioctl_kill (const struct sim_machine *machine);
+
+/* Returns its exit status, and sets *SAID to its last message. */
+extern int dmioctl_await (const char **said);
+
+/* The members of V, for a command line. */
+struct inventory_volume;
+extern GPtrArray *dmioctl_import (const struct inventory_volume *v);
+
+/* In a fiber of the server: take calls from other hosts (Q14). */
+extern void dmioctl_listen (struct server *s);
+
+/*----------------------------------------------------------------------
+ * machines.c
+ */
+
+extern void machines_reset (void);
+
+/* Once all is calm: if dmioctl says that this is safe, do it, and expect the volume to serve. */
+extern void machines_try_takeover (void);
+extern void machines_try_switch_off (const struct member *m);
+
+/* These return at once.  False if there can be no machine to take the place of M. */
+extern bool machines_begin_drain (struct sim_machine *host, struct member *m);
+extern void machines_begin_grow (struct sim_machine *host);
+
+/* The mirror is whole.  False if it has to be made whole again, as a command was repeated. */
+extern bool machines_finish (struct server *s);
+
+/* After the end: destroy the volume, while faults STRIKE. */
+extern void machines_destroy (void (*strike) (void));
 
 /*----------------------------------------------------------------------
  * strangers.c

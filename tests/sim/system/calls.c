@@ -34,6 +34,7 @@ WRAP (fsync);
 WRAP (ftruncate);
 WRAP (lstat);
 WRAP (mkdir);
+WRAP (mknod);
 WRAP (open);
 WRAP (pread);
 WRAP (pwrite);
@@ -126,7 +127,8 @@ __wrap_fstatfs (int fd, struct statfs *st)
 {
   const struct sim_drive *drive = sim_fd (fd)->node.drive;
 
-  *st = (struct statfs){ .f_type = EXT4_SUPER_MAGIC };
+  *st = (struct statfs){ .f_type = EXT4_SUPER_MAGIC, .f_frsize = BLOCK, .f_blocks = SIM_ROOMY };
+  st->f_bfree = st->f_bavail = CLAMP (drive->free, 0, SIM_ROOMY);
   memcpy (&st->f_fsid, &drive->uuid, sizeof drive->uuid);
   return 0;
 }
@@ -278,6 +280,12 @@ __wrap_mkdir (const char *path, mode_t mode)
   if (sim_self () == NULL)
     return __real_mkdir (path, mode);
   return result (make (path, (struct sim_node){ .type = NODE_DIRECTORY }));
+}
+
+int
+__wrap_mknod (const char *path, mode_t mode, dev_t device)
+{
+  return result (make (path, (struct sim_node){ .type = NODE_MEDIUM }));
 }
 
 int

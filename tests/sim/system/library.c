@@ -10,6 +10,8 @@
 #include <config.h>
 
 #include <errno.h>
+#include <malloc.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -209,10 +211,10 @@ __wrap_io_threads_quiesce (uint64_t timeout)
 {
 }
 
+/* A volume on machines has only machines here. */
 void
 probe_shun_paths (void)
 {
-  sim_fail ("maintenance=yes is not simulated");
 }
 
 void
@@ -278,6 +280,66 @@ blkid_probe
 __wrap_blkid_new_probe_from_filename (const char *path)
 {
   return NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Only for speed: there are no signals, memory is kept, and each pattern is compiled once
+ */
+
+WRAP (malloc_trim);
+WRAP (pthread_sigmask);
+WRAP (g_regex_new);
+WRAP (g_regex_match_simple);
+
+int
+__wrap_malloc_trim (size_t pad)
+{
+  return 0;
+}
+
+int
+__wrap_pthread_sigmask (int how, const sigset_t *new, sigset_t *old)
+{
+  return old != NULL ? sigemptyset (old) : 0;
+}
+
+/* The product's patterns are constants. */
+GRegex *
+__wrap_g_regex_new (const char *pattern, GRegexCompileFlags flags, GRegexMatchFlags match,
+                    GError **error)
+{
+  static struct compiled {
+    const char *pattern;
+    GRegex *regex;
+  } all[8];
+  struct compiled *c = all;
+
+  for (; c->pattern != NULL && c->pattern != pattern; c++)
+    g_assert (c + 1 < all + G_N_ELEMENTS (all));
+  if (c->pattern == NULL)
+    *c = (struct compiled){ pattern, __real_g_regex_new (pattern, flags, match, error) };
+  g_assert (strcmp (g_regex_get_pattern (c->regex), pattern) == 0);
+  return g_regex_ref (c->regex);
+}
+
+gboolean
+__wrap_g_regex_match_simple (const char *pattern, const char *text, GRegexCompileFlags flags,
+                             GRegexMatchFlags match)
+{
+  static struct {
+    const char *pattern;
+    char text[16];
+    gboolean matches;
+  } last;
+
+  if (pattern != last.pattern || strcmp (text, last.text) != 0) {
+    g_autoptr (GRegex) regex = __wrap_g_regex_new (pattern, flags, 0, NULL);
+
+    last.pattern =
+      g_strlcpy (last.text, text, sizeof last.text) < sizeof last.text ? pattern : NULL;
+    last.matches = g_regex_match (regex, text, match, NULL);
+  }
+  return last.matches;
 }
 
 /*----------------------------------------------------------------------

@@ -284,9 +284,8 @@ names_set (const char *path, struct sim_node node)
 
   if (e->now.medium != NULL)
     medium_check_limits (e->now.medium, "removed");
-  if (e->now.medium != NULL && e->now.medium->leg != NULL && sim_process () != NULL &&
-      medium_count_allocated (e->now.medium) > 0)
-    sim_fail ("lost copy: the leg %s is removed", path);
+  if (e->now.medium != NULL && sim_process () != NULL)
+    sim_on_removal (e->now.medium);
   if (sim_names_off_limits != NULL && sim_process () != NULL &&
       g_str_has_prefix (path, sim_names_off_limits))
     sim_fail ("the name %s is changed, although %s", path, sim_names_why);

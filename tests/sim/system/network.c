@@ -278,6 +278,15 @@ network_serves_the_dead (const struct sim_process *server)
   return false;
 }
 
+bool
+network_has_dead_client (void)
+{
+  for (const struct connection *c = connections; c != NULL; c = c->next)
+    if (!c->client->is_alive)
+      return true;
+  return false;
+}
+
 void
 network_reset_connections (const struct sim_process *server)
 {

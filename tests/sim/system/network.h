@@ -43,6 +43,9 @@ extern bool network_is_cut (const struct sim_machine *a, const struct sim_machin
 /* True while the server carries out a request of a process that has ended (S5). */
 extern bool network_serves_the_dead (const struct sim_process *server);
 
+/* True while a server has a connection to a process that has ended.  That lasts up to a minute. */
+extern bool network_has_dead_client (void);
+
 /* The clients of the server find their connections reset; it may not know for a while. */
 extern void network_reset_connections (const struct sim_process *server);
 

@@ -91,6 +91,9 @@ extern void sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t lengt
 extern void sim_on_name (struct sim_medium *m);
 extern void sim_on_failed_flush (const struct sim_medium *medium);
 
+/* Before the product takes the name from a file. */
+extern void sim_on_removal (const struct sim_medium *medium);
+
 /* And before the product changes one that is off limits.  That is a finding unless this is true. */
 extern bool sim_on_forbidden (const struct sim_medium *medium);
 

@@ -54,6 +54,7 @@ WRAP (getpid);
 WRAP (g_random_int);
 WRAP (g_uuid_string_random);
 WRAP (g_get_host_name);
+WRAP (g_get_monotonic_time);
 WRAP (g_log);
 
 /*----------------------------------------------------------------------
@@ -80,6 +81,12 @@ __wrap_clock_gettime (clockid_t clock, struct timespec *t)
 {
   *t = clock_timespec (read_clock (clock));
   return 0;
+}
+
+gint64
+__wrap_g_get_monotonic_time (void)
+{
+  return (gint64)(sim_monotonic () / USEC);
 }
 
 void

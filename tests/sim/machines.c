@@ -1,0 +1,644 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The jobs of docs/failover.md, and what dmioctl promises there: that another host could take over
+ * (H4), that a machine can be switched off, and that only leftovers are deleted (Q13).
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "cluster/switch-off.h"
+#include "control/message.h"
+#include "oracle.h"
+#include "tool/die.h"
+#include "tool/machines/call.h"
+#include "tool/machines/delete.h"
+#include "tool/machines/known.h"
+#include "tool/names.h"
+#include "tool/options.h"
+#include "tool/tool-private.h"
+
+static struct jobs {
+  struct member *drained, *target; /* of a drain that has not succeeded yet; or NULL */
+  uint32_t drain_begun;            /* tick */
+  bool is_growing;                 /* likewise */
+  bool has_pruned;
+  uint32_t destroyed; /* tick at which dmioctl has said so, or has deleted a leg for that */
+} jobs;
+
+void
+machines_reset (void)
+{
+  jobs = (struct jobs){ .drained = NULL };
+  dmioctl_reset ();
+}
+
+/* One that is on, and is not WITHOUT. */
+static struct sim_machine *
+pick_host (const struct sim_machine *without)
+{
+  struct sim_machine *chosen = NULL;
+
+  for (unsigned int i = 0, n = 0; i < world.num_machines; i++)
+    if (!world.machines[i].is_off && &world.machines[i] != without && pick (0, n++) == 0)
+      chosen = &world.machines[i];
+  return chosen;
+}
+
+static bool
+is_member (const struct member *m)
+{
+  return m->belongs || m->is_listed;
+}
+
+static bool
+has_replica (const struct member *m)
+{
+  return names_on_drive (m->drive, "/v/leg.img") != NULL ||
+         names_on_drive (m->drive, "/v/log.img") != NULL;
+}
+
+/*----------------------------------------------------------------------
+ * What 'list' and 'machine check' say
+ */
+
+struct view {
+  bool can_take_over, is_served, has_damage;
+  const char *objections[MAX_MEMBERS]; /* the first against each machine, or NULL */
+  GPtrArray *line;                     /* as 'import' would write it; or NULL */
+};
+
+static unsigned int
+no_quorum (const struct inventory_volume *v)
+{
+  return 0;
+}
+
+static void *
+run_look (void *arg)
+{
+  struct view *view = arg;
+  g_autoptr (Inventory) all = known_inventory (NULL, world.timeout);
+  const struct inventory_volume *v = inventory_volume (all, world.uuid);
+
+  if (v != NULL)
+    *view = (struct view){ inventory_can_serve (v, NULL), v->server != NULL,
+                           inventory_damage (v) != 0, .line = dmioctl_import (v) };
+  FOR_EACH_MEMBER (m) {
+    g_autofree char *address = member_spec (m, "");
+    g_autoptr (GPtrArray) against =
+      switch_off_check (all, inventory_machine (all, address), no_quorum);
+
+    if (against->len > 0)
+      view->objections[m - world.members] =
+        g_strdup (((const struct objection *)against->pdata[0])->text);
+  }
+  return NULL;
+}
+
+static struct view
+look (struct sim_machine *host)
+{
+  struct sim_process *process = sim_process_new ("dmioctl", host);
+  struct view view = { .line = NULL };
+
+  sim_trace ("$ dmioctl list, and machine check, on %s", host->name);
+  sim_join (sim_spawn (process, run_look, &view, "dmioctl"));
+  sim_kill (process);
+  return view;
+}
+
+/* Wait until no fault is in effect or unnoticed; members that are away may stay so.  False if that
+ * is not to be had, or somebody else is at work on the volume.
+ */
+static bool
+await_calm (void)
+{
+  for (;;) {
+    uint64_t until = 0;
+
+    FOR_EACH_MEMBER (m) {
+      if (m->is_restored)
+        return false; /* nothing need show that (limit 8) */
+      until = MAX (until, MAX (m->troubled_until, m->full_until));
+    }
+    FOR_EACH_SERVER (s)
+      if (s->process->is_alive &&
+          (s != server_current () || s->has_command || s->start.is_maintenance))
+        return false;
+      else if (!s->process->is_alive && server_current () != NULL &&
+               server_current ()->is_contested)
+        until = MAX (until, s->ended_at + 3 * world.timeout * SECOND); /* it may be fenced */
+    if (dmioctl_runs () || limits_rollback () != LIMIT_NONE || world.is_over)
+      return false;
+    if (until < sim_now)
+      return pick_host (NULL) != NULL;
+    sim_sleep (until - sim_now + USEC);
+  }
+}
+
+static void
+break_promise (const char *how, const char *why)
+{
+  if (world.promise != NULL && limits_rollback () == LIMIT_NONE)
+    sim_fail ("promise: %s, and %s%s", world.promise, how, why);
+}
+
+/* A client that is told of a loss writes again. */
+static void
+expect_service (struct server *s)
+{
+  struct client_order order = { world.hot[0], 1, .flushes = true };
+  unsigned int losses;
+
+  do {
+    losses = s->losses;
+    if (!s->process->is_alive || !server_call (s, client_write, &order)) {
+      break_promise ("the server ends", "");
+      return;
+    }
+  } while (!order.ok && s->losses != losses);
+  if (!order.ok)
+    break_promise ("a block cannot be written", "");
+}
+
+static void
+expect_start (struct start how)
+{
+  struct server *s = server_start (how);
+
+  if (s == NULL)
+    return;
+  if (server_await_start (s))
+    expect_service (s);
+  else if (s->refusal == NULL || !oracle_excuses_difference (s->refusal))
+    break_promise ("it does not start: ", s->refusal != NULL ? s->refusal : "it has ended");
+}
+
+static void
+ask_health (struct server *s, void *allows)
+{
+  *(bool *)allows = status_allows_takeover (s);
+}
+
+void
+machines_try_takeover (void)
+{
+  if (!await_calm ())
+    return;
+
+  struct server *old = server_current ();
+  struct sim_machine *host = pick_host (old != NULL ? old->start.host : NULL);
+  bool allows = false;
+
+  if (host == NULL)
+    return;
+  world.promise = "health says that another host could take over";
+
+  const struct view view = look (host);
+
+  if (old != NULL && old->process->is_alive)
+    server_call (old, ask_health, &allows);
+  if (view.can_take_over || allows) {
+    sim_count ("judged: health allows a takeover, and one is made");
+    if (!status_is_whole ())
+      sim_count ("judged: the same, of a volume that may not be whole");
+    if (old != NULL && chance (40))
+      server_kill (old);
+    expect_start ((struct start){ host, .takeover = true, .line = view.line });
+  }
+  else
+    sim_count ("health rules out a takeover");
+  world.promise = NULL;
+}
+
+void
+machines_try_switch_off (const struct member *m)
+{
+  static const char promise[] = "'machine check' says yes";
+
+  if (!await_calm ())
+    return;
+  world.promise = promise;
+
+  struct server *s = server_current ();
+  const struct view view = look (pick_host (NULL));
+  const bool has_held = world.promise != NULL && (s == NULL || s->process->is_alive);
+
+  world.promise = NULL;
+  if (view.objections[m - world.members] != NULL)
+    sim_count ("'machine check' says no");
+  if (!has_held || view.objections[m - world.members] != NULL || view.line == NULL ||
+      (!is_member (m) && !view.can_take_over))
+    return;
+  if (!status_is_whole ())
+    sim_count ("judged: a machine is switched off whose volume may not be whole");
+  machine_boot (world.host);
+  machine_cut_power (m->machine);
+  world.promise = promise;
+  if (s != NULL) {
+    sim_count ("judged: 'machine check' says yes, and the volume goes on");
+    expect_service (s);
+  }
+  else {
+    sim_count ("judged: 'machine check' says yes, and the volume starts");
+    expect_start (
+      (struct start){ pick_host (NULL), .takeover = view.is_served, .line = view.line });
+  }
+  world.promise = NULL;
+  if (chance (70) || !(world.faults & FAULTS_ABSENCE))
+    machine_boot (m->machine);
+}
+
+static void
+switch_off_any (void)
+{
+  machines_try_switch_off (member_pick ());
+}
+
+/* S is NULL if the volume is stopped.  Damage may leave a leg with the only good copy of a block.
+ */
+static const char *
+find_wrong_no (const struct server *s)
+{
+  const struct view view = look (pick_host (NULL));
+  unsigned int legs = 0;
+
+  if (!view.can_take_over)
+    return "'list' says that no other host could take over (H4)";
+  FOR_EACH_MEMBER (m)
+    legs += m->belongs && m->has_leg;
+  FOR_EACH_MEMBER (m)
+    if (view.objections[m - world.members] != NULL && (s == NULL || s->start.host != m->machine) &&
+        !(m->belongs && m->has_leg && (legs <= world.quorum || view.has_damage)))
+      return g_strdup_printf ("%s cannot be switched off: %s", m->machine->name,
+                              view.objections[m - world.members]);
+  return NULL;
+}
+
+/* Until then a leg server cannot tell that a host has died, and takes its replica for used. */
+static void
+await_end_of_dead_connections (void)
+{
+  for (unsigned int n = 0; n < 20 && network_has_dead_client (); n++)
+    sim_sleep (n == 0 ? 10 * MSEC : 5 * SECOND);
+}
+
+static void
+expect_yes (const struct server *s)
+{
+  const char *wrong = find_wrong_no (s);
+
+  if (wrong != NULL && network_has_dead_client ()) {
+    await_end_of_dead_connections ();
+    wrong = find_wrong_no (s);
+  }
+  sim_count ("judged: all is whole, and both say yes");
+  if (wrong != NULL)
+    sim_fail ("promise: all is whole, and %s", wrong);
+}
+
+/*----------------------------------------------------------------------
+ * Commands
+ */
+
+static void
+run_drain (char **arguments)
+{
+  command_machine_drain (arguments);
+  if (options.exit_status != 0)
+    return;
+  sim_count ("dmioctl machine drain");
+  /* Unless the user is adding it at the same time. */
+  if (jobs.drained->was_in_use && !jobs.drained->is_changing &&
+      jobs.drained->last_command < jobs.drain_begun)
+    jobs.drained->is_out = "it was drained";
+  jobs.drained = NULL;
+}
+
+/* One that has not succeeded is given again.  A target that has become a member cannot take more.
+ */
+bool
+machines_begin_drain (struct sim_machine *host, struct member *m)
+{
+  if (jobs.drained == NULL || jobs.target->was_in_use) {
+    struct member *target = member_new (MEMBER_MACHINE);
+
+    if (target == NULL)
+      return false;
+    jobs.target = target;
+    sim_sleep (MSEC);
+  }
+  if (host->is_off)
+    return false;
+  jobs.drain_begun = tick ();
+  if (jobs.drained == NULL)
+    jobs.drained = m;
+  else
+    sim_count ("a drain is given again");
+  sim_trace ("$ dmioctl machine drain %s --to %s", jobs.drained->machine->name,
+             jobs.target->machine->name);
+  dmioctl_start (host, run_drain, jobs.drained, jobs.target);
+  return true;
+}
+
+static void
+begin_drain (struct sim_machine *host)
+{
+  machines_begin_drain (host, member_pick ());
+}
+
+static void
+run_heal (char **arguments)
+{
+  command_heal (arguments);
+  if (options.exit_status == 0)
+    sim_count ("dmioctl heal");
+}
+
+static void
+begin_heal (struct sim_machine *host)
+{
+  sim_trace ("$ dmioctl heal");
+  dmioctl_start (host, run_heal, NULL, NULL);
+}
+
+/* The server is told the size by user_obey. */
+static void
+run_grow (char **arguments)
+{
+  g_autoptr (Inventory) all = known_inventory (NULL, world.timeout);
+  const struct inventory_volume *v = inventory_volume (all, world.uuid);
+  g_autofree char *why = NULL;
+  g_autoptr (Callee) callee = v != NULL ? callee_open (v, &why) : NULL;
+  g_autoptr (GVariant) status =
+    callee != NULL ? callee_call (callee, "enlarge", g_variant_new ("a{sv}", NULL), &why) : NULL;
+
+  if (status == NULL)
+    die ("%s", why != NULL ? why : "there is no such volume");
+  sim_count ("dmioctl grow --size");
+  world.has_grown = true;
+  jobs.is_growing = false;
+}
+
+void
+machines_begin_grow (struct sim_machine *host)
+{
+  sim_trace ("$ dmioctl grow --size");
+  jobs.is_growing = true;
+  dmioctl_start (host, run_grow, NULL, NULL);
+}
+
+static void
+begin_prune (struct sim_machine *host)
+{
+  sim_trace ("$ dmioctl machine prune");
+  jobs.has_pruned = true;
+  dmioctl_start (host, command_machine_prune, NULL, NULL);
+}
+
+static void
+run_destroy (char **arguments)
+{
+  delete_volume (&(struct mirror){ .name = (char *)"v", .config = (char *)"/etc/dmio/v.conf" });
+  sim_count ("dmioctl destroy --data");
+  if (jobs.destroyed == 0)
+    jobs.destroyed = tick ();
+}
+
+static void
+begin_destroy (struct sim_machine *host)
+{
+  sim_trace ("$ dmioctl destroy --data");
+  dmioctl_start (host, run_destroy, NULL, NULL);
+}
+
+void
+sim_on_removal (const struct sim_medium *medium)
+{
+  struct member *m = world.members;
+
+  while (m < world.members + world.num_members && m->drive != medium->drive)
+    m++;
+  if (medium_count_allocated (medium) == 0)
+    return;
+  if (m == world.members + world.num_members || !(jobs.has_pruned || world.is_doomed)) {
+    if (medium->leg != NULL)
+      sim_fail ("lost copy: the leg %s is removed", medium->name);
+  }
+  else if (world.is_doomed) {
+    if (medium->leg != NULL && m->belongs && jobs.destroyed == 0)
+      jobs.destroyed = tick ();
+  }
+  else if (medium->leg != NULL || medium == names_on_drive (m->drive, "/v/log.img")) {
+    sim_count ("judged: a file of a leftover is deleted");
+    if (m->leg_since != 0 && !m->is_leaving && limits_rollback () == LIMIT_NONE)
+      sim_fail ("lost copy: %s is deleted, which the volume needs (Q13)", medium->name);
+    m->is_out = "its replica was deleted as a leftover (Q13)";
+  }
+}
+
+/* The command is killed at some step, ends, or goes on beside the next acts. */
+static void
+give (void (*begin) (struct sim_machine *host))
+{
+  const unsigned int fate = pick (0, 9);
+  const char *said;
+
+  if (dmioctl_runs () || pick_host (NULL) == NULL)
+    return;
+  begin (pick_host (NULL));
+  if (fate < 4) {
+    sim_await_steps (pick (1, 1U << pick (9, 14)), sim_now + 10 * SECOND);
+    if (dmioctl_runs ())
+      sim_count ("dmioctl is killed");
+    dmioctl_kill (NULL);
+  }
+  else if (fate < 7)
+    dmioctl_await (&said);
+}
+
+static void
+give_perhaps_stopped (void (*begin) (struct sim_machine *host), unsigned int percent)
+{
+  struct server *s = server_current ();
+
+  if (s != NULL && !dmioctl_runs () && chance (percent)) {
+    server_stop (s);
+    server_await_end (s);
+  }
+  give (begin);
+}
+
+static void
+drain (void)
+{
+  give_perhaps_stopped (begin_drain, 30);
+}
+
+static void
+heal (void)
+{
+  give_perhaps_stopped (begin_heal, 70);
+}
+
+static void
+grow (void)
+{
+  give_perhaps_stopped (machines_begin_grow, 30);
+}
+
+static void
+prune (void)
+{
+  give (begin_prune);
+}
+
+const struct act machine_acts[] = {
+  { machines_try_takeover, 0, { 0, 0, 5 } },
+  { switch_off_any, 0, { 0, 0, 6 } },
+  { drain, FAULTS_CHANGES, { 0, 0, 10 } },
+  { heal, FAULTS_CHANGES, { 0, 0, 4 } },
+  { grow, FAULTS_CHANGES, { 0, 0, 4 } },
+  { prune, FAULTS_CHANGES, { 0, 0, 5 } },
+  { .run = NULL },
+};
+
+/*----------------------------------------------------------------------
+ * The end
+ */
+
+static void
+expect_success (const char *command)
+{
+  const char *said;
+
+  if (dmioctl_await (&said) != 0)
+    sim_fail ("nothing goes wrong any more, and '%s' fails: %s", command, said);
+}
+
+/* Replicas without a label are no leftovers, and neither are restored ones that may know more. */
+static void
+prune_at_last (void)
+{
+  bool has_any = false;
+
+  FOR_EACH_MEMBER (m)
+    has_any |= !is_member (m) && has_replica (m);
+  if (!has_any)
+    return;
+  await_end_of_dead_connections ();
+  begin_prune (pick_host (NULL));
+  expect_success ("machine prune");
+  sim_count ("judged: nothing is left over after a prune");
+  FOR_EACH_MEMBER (m)
+    if (!is_member (m) && has_replica (m) && m->was_in_use && !m->is_spare && !m->was_replaced)
+      sim_fail ("after a prune a replica is left over on %s", m->machine->name);
+}
+
+static void
+check_size (struct server *s, void *unused)
+{
+  if (dm_mirror_sectors (volume_mirror (s->volume)) != world.blocks * BLOCK_SECTORS)
+    sim_fail ("wrong data: the volume has not the size to which it has grown");
+}
+
+bool
+machines_finish (struct server *s)
+{
+  if (world.setup != SETUP_MACHINES || !status_is_whole () || limits_rollback () != LIMIT_NONE)
+    return true;
+  FOR_EACH_MEMBER (m)
+    if (m->is_out != NULL && is_member (m))
+      sim_fail ("lost copy: %s is a member, although %s", m->machine->name, m->is_out);
+  if (world.has_grown)
+    server_call (s, check_size, NULL);
+  if (chance (30)) {
+    server_stop (s);
+    server_await_end (s);
+    sim_sleep (10 * MSEC);
+  }
+  expect_yes (s->process->is_alive ? s : NULL);
+  prune_at_last ();
+  if (jobs.is_growing || jobs.drained != NULL)
+    await_end_of_dead_connections ();
+  if (jobs.is_growing) {
+    machines_begin_grow (pick_host (NULL));
+    expect_success ("grow --size");
+    return false;
+  }
+  if (jobs.drained == NULL || !machines_begin_drain (pick_host (NULL), NULL))
+    return true;
+  expect_success ("machine drain");
+  return false;
+}
+
+/*----------------------------------------------------------------------
+ * After the end
+ */
+
+static void
+kill_servers (void)
+{
+  FOR_EACH_SERVER (s)
+    server_kill (s);
+}
+
+/* Until a majority has recorded the destruction, the volume has only lost votes. */
+static void
+start_doomed (void)
+{
+  struct sim_machine *host = pick_host (NULL);
+  const bool is_destroyed = jobs.destroyed != 0;
+  struct server *s = host != NULL ? server_start ((struct start){ host, .takeover = true }) : NULL;
+
+  if (s == NULL)
+    return;
+  if (is_destroyed)
+    sim_count ("judged: a destroyed volume does not start");
+  if (!server_await_start (s))
+    return;
+  if (is_destroyed)
+    sim_fail ("wrong data: a destroyed volume is served (Q13)");
+  sim_sleep (pick (0, 5000) * MSEC);
+  if (chance (50))
+    server_kill (s);
+  server_stop (s);
+  server_await_end (s);
+}
+
+void
+machines_destroy (void (*strike) (void))
+{
+  const char *said;
+
+  sim_trace ("---- the volume is to be destroyed");
+  kill_servers ();
+  world.is_doomed = world.is_over = true;
+  world.is_ending = false;
+  server_update_line ();
+  for (unsigned int n = pick (1, 4); n > 0; n--) {
+    if (chance (50))
+      strike ();
+    give (begin_destroy);
+    if (chance (30))
+      strike ();
+    if (chance (50))
+      start_doomed ();
+  }
+  dmioctl_kill (NULL);
+  world.is_ending = true;
+  faults_end ();
+  sim_sleep (100 * SECOND); /* hangs end, and so do the connections of hosts that have died */
+  begin_destroy (world.host);
+  dmioctl_await (&said);
+  sim_count ("judged: nothing is left over after a destruction");
+  FOR_EACH_MEMBER (m)
+    if (is_member (m) && has_replica (m))
+      sim_fail ("after 'destroy --data' a replica is left over on %s: %s", m->machine->name, said);
+  start_doomed ();
+}
