@@ -337,6 +337,28 @@ do_step (const struct drain *d, const struct inventory_volume *v, char **to, cha
   return ok;
 }
 
+/* A number that changes when V gets or loses a leg or a vote. */
+static unsigned int
+shape_of (const struct drain *d, const struct inventory_volume *v)
+{
+  return v->legs->len << 16 | v->voters->len << 8 | (member_on (v->legs, d->machine) != NULL) << 1 |
+         (member_on (v->voters, d->machine) != NULL);
+}
+
+/* The call of a command that was killed may still run, and do the step first.  WAS is as below. */
+static void
+try_step (struct drain *d, const struct inventory_volume *was, char **to, char **error)
+{
+  const struct inventory_volume *v = inventory_volume (d->all, was->uuid);
+  const unsigned int shape = shape_of (d, v);
+  const bool ok = do_step (d, v, to, error);
+
+  take_inventory (d);
+  v = inventory_volume (d->all, was->uuid);
+  if (!ok && v != NULL && shape_of (d, v) != shape)
+    g_clear_pointer (error, g_free);
+}
+
 /* WAS is of an earlier inventory. */
 static void
 drain_volume (struct drain *d, const struct inventory_volume *was, GVariantBuilder *list)
@@ -352,8 +374,8 @@ drain_volume (struct drain *d, const struct inventory_volume *was, GVariantBuild
       break;
     else if (steps == MAX_STEPS)
       refuse (&why, "it is still there; see its status, and run this command again");
-    else if (do_step (d, v, &to, &why))
-      take_inventory (d);
+    else
+      try_step (d, was, &to, &why);
   }
   resync_report (list, was, to != NULL ? "has moved" : "has left", why == NULL ? to : NULL, why);
 }
