@@ -168,6 +168,7 @@ plugin_tests = \
 	space/test-machines.sh \
 	space/test-thick.sh \
 	space/test-upgrade.sh \
+	succession/test-dead-claimant.sh \
 	succession/test-restored.sh \
 	succession/test-suspend.sh \
 	names/test-by-hand.sh \
@@ -423,6 +424,7 @@ long_tests += \
 	names/test-drain-restart.sh \
 	names/test-drain-return.sh \
 	names/test-drain-gives-way.sh \
+	succession/test-dead-claimant.sh \
 	names/test-heal-loss.sh \
 	names/test-heal-own-files.sh \
 	nbd/test-state-export.sh \

@@ -13,6 +13,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "cluster/claim.h"
@@ -46,7 +47,10 @@ struct claim {
   uint64_t ask_after;       /* that job's: nsec until it asks again */
   pthread_mutex_t yielding; /* owns the next field; held over I/O, and no other lock before it */
   bool has_yielded;
-  bool is_draw; /* of defend_job */
+  /* Of defend_job. */
+  bool is_draw;
+  uint64_t fenced_since; /* 0, or when it began to wait for a claimant, */
+  uint64_t heard_at;     /* and when a voter last showed that this is starting */
 };
 
 void
@@ -75,6 +79,12 @@ meet_rival (struct claim *c, const char *name, const struct term *term, bool is_
 {
   const bool is_defended = __atomic_load_n (&c->log, __ATOMIC_ACQUIRE) != NULL;
 
+  /* await_claimant has claimed it: this server has to reach that number, and need not pass it. */
+  if (is_defended && strcmp (term->owner, claim_term (c)->owner) == 0) {
+    log_rivals_note (&c->rivals, term->number - 1, false);
+    job_schedule (c->job, JOB_NOW);
+    return;
+  }
   if (!c->has_majority || (is_voter && !is_defended))
     lose_to (c, name, term);
   if (is_voter) {
@@ -114,14 +124,14 @@ yield_lease (struct claim *c)
 }
 
 static void
-give_way (struct claim *c)
+give_way (struct claim *c, bool is_decided)
 {
   pthread_mutex_lock (&c->lock);
   g_autofree char *voter = g_strdup (c->voter);
   const struct term rival = c->rival;
   pthread_mutex_unlock (&c->lock);
-  __atomic_store_n (&c->is_undecided, !log_rivals_have_won (&c->rivals, c->log), __ATOMIC_RELAXED);
-  if (!claim_is_undecided (c))
+  __atomic_store_n (&c->is_undecided, !is_decided, __ATOMIC_RELAXED);
+  if (is_decided)
     yield_lease (c);
   lose_to (c, voter, &rival);
 }
@@ -142,6 +152,72 @@ report_voter (struct claim *c)
             voter, term_host (&rival));
 }
 
+static void
+go_on (struct claim *c)
+{
+  __atomic_store_n (&c->of_copies.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
+  __atomic_store_n (&c->of_legs.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
+  owner_message (c->owner, "nobody has taken over: this server goes on with term %" PRIu64,
+                 claim_number (c));
+}
+
+/* Only a server whose clients can wait has a reason to outlast a claimant. */
+static bool
+may_wait (const struct claim *c)
+{
+  return c->owner->pause != NULL && !c->is_maintenance;
+}
+
+static void
+report_wait (struct claim *c)
+{
+  pthread_mutex_lock (&c->lock);
+  const struct term rival = c->rival;
+  pthread_mutex_unlock (&c->lock);
+  owner_message (c->owner,
+                 "host %s has claimed the volume: requests wait until it serves, or is gone",
+                 term_host (&rival));
+}
+
+/* Q11.  Devices name the new term only when the voters have been read, so until then nothing of
+ * this server reaches what a claimant has fenced.  The lease is given up only at the end, as that
+ * is for good; a claimant needs it no sooner than it commits.  Returns when to look again.
+ */
+static uint64_t
+await_claimant (struct claim *c)
+{
+  const bool is_fenced = log_rivals_have_won (&c->rivals, c->log), is_first = c->fenced_since == 0;
+  struct term term = *claim_term (c);
+  g_autofree char *why = NULL;
+
+  term.number = log_rivals_highest (&c->rivals, c->log);
+  if (is_first)
+    c->fenced_since = c->heard_at = clock_now ();
+  switch (predecessor_reclaim (c->log, &term, c->timeout / NSEC_PER_SEC, &why)) {
+  case CLAIMANT_SERVES:
+    give_way (c, true);
+    return JOB_NEVER;
+  case CLAIMANT_GONE:
+    log_rivals_resume (&c->rivals, c->log, term.number);
+    c->fenced_since = 0;
+    go_on (c);
+    return JOB_NOW;
+  case CLAIMANT_STARTS:
+    c->heard_at = clock_now ();
+    break;
+  case CLAIMANT_UNKNOWN:
+    if (is_fenced && clock_now () - c->heard_at < c->timeout)
+      break;
+    if (why != NULL)
+      owner_error (c->owner, "%s", why);
+    give_way (c, is_fenced);
+    return JOB_NEVER;
+  }
+  if (is_first)
+    report_wait (c);
+  return clock_now () + CLAMP ((clock_now () - c->fenced_since) / 4, FIRST_ASK_NSEC, ROUND_NSEC);
+}
+
 static uint64_t
 defend_job (void *context)
 {
@@ -149,20 +225,24 @@ defend_job (void *context)
 
   if (claim_is_lost (c))
     return JOB_NEVER;
-  switch (log_rivals_settle (&c->rivals, c->log, c->timeout)) {
+
+  const enum log_contest contest = log_rivals_settle (&c->rivals, c->log, c->timeout);
+
+  if (contest != LOG_CONTEST_LOST)
+    c->fenced_since = 0;
+  switch (contest) {
   case LOG_CONTEST_NONE:
     return JOB_NEVER;
   case LOG_CONTEST_OPEN:
     break;
   case LOG_CONTEST_WON:
     report_voter (c);
-    __atomic_store_n (&c->of_copies.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
-    __atomic_store_n (&c->of_legs.raised, dm_log_last_term (c->log), __ATOMIC_RELEASE);
-    owner_message (c->owner, "nobody has taken over: this server goes on with term %" PRIu64,
-                   claim_number (c));
+    go_on (c);
     break;
   case LOG_CONTEST_LOST:
-    give_way (c);
+    if (may_wait (c))
+      return await_claimant (c);
+    give_way (c, log_rivals_have_won (&c->rivals, c->log));
     break;
   case LOG_CONTEST_DRAW:
     if (!c->is_draw) {
@@ -204,8 +284,11 @@ claim_defend (struct claim *c, struct dm_log *log, unsigned int timeout,
 void
 claim_review (struct claim *c)
 {
-  if (c->log != NULL && log_rivals_have_won (&c->rivals, c->log))
-    give_way (c);
+  while (c->log != NULL && !claim_is_lost (c) && log_rivals_have_won (&c->rivals, c->log))
+    if (!may_wait (c))
+      give_way (c, true);
+    else if (!c->owner->pause (c->owner->context))
+      return;
 }
 
 void
@@ -312,6 +395,17 @@ claim_set_mirror (struct claim *c, const char *uuid)
     return;
   replica_set_use (c->of_copies.use, true, uuid);
   replica_set_use (c->of_legs.use, false, uuid);
+}
+
+bool
+claim_if_dead (struct claim *c, const struct predecessor_rule *rule, const struct claim_devices *d,
+               char **error)
+{
+  const bool ok =
+    predecessor_fence_if_dead (rule, &c->outlook.term, d->num_copies, d->copies, error);
+
+  c->of_copies.term = c->of_legs.term = c->outlook.term;
+  return ok;
 }
 
 static bool

@@ -14,6 +14,7 @@
 #include "config/spec.h"
 
 struct claim;
+struct predecessor_rule;
 
 /* To be freed after all devices that it has claimed are closed, and before the scheduler. */
 extern struct claim *claim_new (const struct volume_owner *owner);
@@ -37,6 +38,9 @@ struct claim_devices {
 extern const struct dm_log_outlook *claim_look (struct claim *claim,
                                                 const struct dm_log_rules *rules,
                                                 const struct claim_devices *devices, char **error);
+/* With takeover=if-dead, before claim_take: see predecessor_fence_if_dead. */
+extern bool claim_if_dead (struct claim *claim, const struct predecessor_rule *rule,
+                           const struct claim_devices *devices, char **error);
 /* To be called before anything is written: see dm_log_claim.  A new mirror also takes replicas that
  * other mirrors have used.
  */
@@ -66,7 +70,9 @@ extern bool claim_device (struct claim *claim, const struct spec *spec, struct b
 /* Another server has taken over: notify the owner with TEXT, once. */
 extern void claim_lose (struct claim *claim, const char *text);
 
-/* A request has failed: if a takeover was the cause, notify the owner first.  Hold no lock. */
+/* A request has failed: if a takeover was the cause, notify the owner first.  So this waits while a
+ * claimant has a majority and has not committed (Q11).  Hold no lock.
+ */
 extern void claim_review (struct claim *claim);
 
 /* True if another server has taken over.  Then it waits until the owner has been notified. */

@@ -6,6 +6,10 @@
 /* The voters are first asked, and then claimed under the same condition.  All hosts claim them in
  * the same order, and stop at the first that has heard somebody meanwhile.  So of two hosts that
  * try at once, one leaves the rest to the other.
+ *
+ * But a server for maintenance has to lose every race with any other (Q14).  So that other takes
+ * the voters of maintenance as those of a server that has stopped, and raises its term as far as
+ * they need.  It also skips one number, which maintenance may have chosen at the same time.
  */
 
 #include <config.h>
@@ -15,11 +19,13 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
 #include "config/refuse.h"
 #include "dm-log/log-rivals.h"
+#include "inspect/inspect.h"
 
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
 #define DEAD_AFTER_NSEC (HEARD_DEAD_AFTER * NSEC_PER_SEC)
@@ -28,12 +34,28 @@
 #define ASK_SECONDS 5U
 #define LEASE_SECONDS 1
 
+/* How often a voter is claimed again.  Each time, another server for maintenance has come between.
+ */
+#define MAINTENANCE_TRIES 16
+
+/* An export can be open only once under each name, and leg servers ignore what they do not know. */
+#define READ_SUFFIX "@read"
+
+#define TOO_OLD "its leg server is of a release that cannot tell whether a server is dead"
+
 enum { SILENCE, OWNER, YIELDED, FIELDS };
 
-struct vote {
+/* See HEARD_CLAIM. */
+struct condition {
   uint64_t msec;
   const char *stopped;
-  unsigned int timeout, voters;
+  unsigned int timeout; /* seconds for each question */
+};
+
+struct vote {
+  struct condition how;
+  bool ends_maintenance;
+  unsigned int voters;
   const struct term *last; /* the highest that a voter obeys */
   const struct dm_log_copy *silent[DM_IO_MAX_REGIONS];
   unsigned int num_silent;
@@ -64,12 +86,25 @@ ask_heard (const char *place, unsigned int timeout, struct machine_error *error)
   return g_strv_length (fields) >= FIELDS ? g_steal_pointer (&fields) : NULL;
 }
 
+static bool
+is_met (const struct condition *how, char *const *heard)
+{
+  return strtoull (heard[SILENCE], NULL, 10) >= how->msec ||
+         (*how->stopped != '\0' && strcmp (heard[OWNER], how->stopped) == 0);
+}
+
+static bool
+gives_way (const struct vote *v, char *const *heard)
+{
+  return heard != NULL && v->ends_maintenance && g_str_has_suffix (heard[OWNER], TERM_MAINTENANCE);
+}
+
 static void
 poll_voter (struct vote *v, const struct dm_log_copy *copy)
 {
   const struct term *obeyed = &copy->region.bdev->leg_server->term;
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_auto (GStrv) heard = ask_heard (copy->place, v->timeout, &why);
+  g_auto (GStrv) heard = ask_heard (copy->place, v->how.timeout, &why);
 
   if (v->last == NULL || obeyed->number > v->last->number)
     v->last = obeyed;
@@ -77,10 +112,9 @@ poll_voter (struct vote *v, const struct dm_log_copy *copy)
     v->old = copy->name;
     v->num_old++;
   }
-  if (heard != NULL && strcmp (heard[OWNER], obeyed->owner) != 0)
+  if (heard != NULL && strcmp (heard[OWNER], obeyed->owner) != 0 && !gives_way (v, heard))
     v->claimed = copy->name;
-  if (heard != NULL && (strtoull (heard[SILENCE], NULL, 10) >= v->msec ||
-                        (*v->stopped != '\0' && strcmp (heard[OWNER], v->stopped) == 0)))
+  if (heard != NULL && (is_met (&v->how, heard) || gives_way (v, heard)))
     v->silent[v->num_silent++] = copy;
 }
 
@@ -96,16 +130,42 @@ by_replica (const void *a, const void *b)
 
 /* NULL if there is no answer. */
 static char *
-claim_voter (const struct vote *v, const struct dm_log_copy *copy, const struct term *term,
-             struct machine_error *error)
+claim_voter (const struct condition *how, const char *place, const struct block_device *bdev,
+             const struct term *term, struct machine_error *error)
 {
-  const struct replica_wish wish = { .replica = copy->region.bdev->leg_server->replica };
+  const struct replica_wish wish = { .replica = bdev->leg_server->replica };
   g_autofree char *text = term_format (term);
   g_autofree char *label = wish.replica.id != 0 ? replica_format (&wish) : g_strdup ("");
-  g_autofree char *msec = g_strdup_printf (HEARD_CLAIM "%" PRIu64, v->msec);
-  g_autofree char *question = g_strjoin (HEARD_SEPARATOR, msec, v->stopped, text, label, NULL);
+  g_autofree char *msec = g_strdup_printf (HEARD_CLAIM "%" PRIu64, how->msec);
+  g_autofree char *question = g_strjoin (HEARD_SEPARATOR, msec, how->stopped, text, label, NULL);
 
-  return ask (copy->place, question, v->timeout, error);
+  return ask (place, question, how->timeout, error);
+}
+
+/* As claim_voter.  Voters that have taken a lower number get the last one with the other members.
+ */
+static char *
+claim_or_outbid (const struct vote *v, const struct dm_log_copy *copy, struct term *term,
+                 struct machine_error *error)
+{
+  struct condition how = v->how;
+  g_autofree char *owner = NULL;
+
+  for (unsigned int tries = 0;; tries++) {
+    g_autofree char *answer = claim_voter (&how, copy->place, copy->region.bdev, term, error);
+
+    if (answer == NULL || g_str_has_prefix (answer, REPLICA_DONE) || !v->ends_maintenance ||
+        tries == MAINTENANCE_TRIES || term->number == TERM_MAX)
+      return g_steal_pointer (&answer);
+
+    g_auto (GStrv) heard = ask_heard (copy->place, how.timeout, error);
+
+    if (!gives_way (v, heard))
+      return heard != NULL ? g_steal_pointer (&answer) : NULL;
+    term->number += strcmp (heard[OWNER], how.stopped) == 0;
+    g_free (owner);
+    how.stopped = owner = g_strdup (heard[OWNER]);
+  }
 }
 
 static bool
@@ -118,15 +178,16 @@ refuse_as_heard (const char *voter, char **error)
 }
 
 static bool
-claim_majority (struct vote *v, const struct term *term, char **error)
+claim_majority (struct vote *v, struct term *term, char **error)
 {
   g_autofree char *failure = NULL;
   unsigned int taken = 0;
 
+  term->number += v->ends_maintenance && term->number < TERM_MAX;
   qsort ((void *)v->silent, v->num_silent, sizeof (const struct dm_log_copy *), by_replica);
   for (unsigned int i = 0; i < v->num_silent && taken <= v->voters / 2; i++) {
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
-    g_autofree char *answer = claim_voter (v, v->silent[i], term, &why);
+    g_autofree char *answer = claim_or_outbid (v, v->silent[i], term, &why);
 
     if (answer != NULL && !g_str_has_prefix (answer, REPLICA_DONE))
       return refuse_as_heard (v->silent[i]->name, error);
@@ -140,13 +201,14 @@ claim_majority (struct vote *v, const struct term *term, char **error)
 }
 
 bool
-predecessor_fence_if_dead (const struct predecessor_rule *rule, const struct term *term,
-                           unsigned int n, const struct dm_log_copy *copies, char **error)
+predecessor_fence_if_dead (const struct predecessor_rule *rule, struct term *term, unsigned int n,
+                           const struct dm_log_copy *copies, char **error)
 {
   struct vote v = {
-    .msec = (rule->dead_after != 0 ? rule->dead_after : DEAD_AFTER_NSEC) / NSEC_PER_MSEC,
-    .stopped = rule->stopped != NULL ? rule->stopped : "",
-    .timeout = rule->timeout != 0 ? MIN (rule->timeout, ASK_SECONDS) : ASK_SECONDS,
+    .how.msec = (rule->dead_after != 0 ? rule->dead_after : DEAD_AFTER_NSEC) / NSEC_PER_MSEC,
+    .how.stopped = rule->stopped != NULL ? rule->stopped : "",
+    .how.timeout = rule->timeout != 0 ? MIN (rule->timeout, ASK_SECONDS) : ASK_SECONDS,
+    .ends_maintenance = !term_is_maintenance (term),
   };
   const unsigned long seated = log_rivals_find_voters (n, copies, &v.voters);
 
@@ -158,17 +220,155 @@ predecessor_fence_if_dead (const struct predecessor_rule *rule, const struct ter
   if (v.num_silent > v.voters / 2)
     return claim_majority (&v, term, error);
   if (v.num_silent + v.num_old > v.voters / 2)
-    return refuse (error,
-                   "takeover=if-dead: %s: its leg server is of a release that cannot tell whether "
-                   "a server is dead; upgrade that, or say takeover=yes",
+    return refuse (error, "takeover=if-dead: %s: " TOO_OLD "; upgrade that, or say takeover=yes",
                    v.old);
   return refuse (error,
                  "takeover=if-dead: the server on host %s " PREDECESSOR_LIVES ": only %u of the %u "
                  "voters have listened for %g s (dead-after=) without hearing it; try again "
                  "later, or say takeover=yes",
                  v.last != NULL ? term_host (v.last) : "?", v.num_silent, v.voters,
-                 (double)v.msec / 1000);
+                 (double)v.how.msec / 1000);
 }
+
+/*----------------------------------------------------------------------
+ * Getting the volume back
+ */
+
+struct reclaim {
+  struct dm_log *log;
+  struct condition how;
+  struct term *term;
+  char **places;
+  struct block_device *bdevs[DM_IO_MAX_REGIONS]; /* by place; NULL, or open without a term */
+  unsigned long silent;                          /* places */
+  unsigned long votes;                           /* copies */
+  char **why;
+};
+
+static struct block_device *
+open_voter (const char *place, unsigned int timeout)
+{
+  g_autofree char *error = NULL;
+  AUTO_SPEC *spec = spec_parse_region (place, &error);
+  g_autofree char *uri = spec != NULL ? nbdev_uri_with_suffix (spec->absolute, READ_SUFFIX) : NULL;
+  const struct dm_bdev_options options = { .timeout = timeout };
+  char *why = NULL;
+  struct block_device *bdev = uri != NULL ? inspect_open_with (uri, options, &why) : NULL;
+
+  free (why);
+  if (bdev != NULL && bdev->leg_server == NULL)
+    g_clear_pointer (&bdev, dm_bdev_close);
+  return bdev;
+}
+
+/* CLAIMANT_GONE means only that this voter says so. */
+static enum claimant
+look_at_voter (struct reclaim *r, unsigned int i)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  struct block_device *bdev = r->bdevs[i] = open_voter (r->places[i], r->how.timeout);
+
+  if (bdev == NULL)
+    return CLAIMANT_UNKNOWN;
+  if (log_rivals_have_written (r->log, r->places[i], bdev, NULL))
+    return CLAIMANT_SERVES;
+
+  g_auto (GStrv) heard = ask_heard (r->places[i], r->how.timeout, &why);
+
+  if (why.code == MACHINE_REFUSES)
+    refuse (r->why, "%s: " TOO_OLD "; upgrade that", r->places[i]);
+  if (heard == NULL || bdev->leg_server->term.number >= TERM_MAX - 1)
+    return CLAIMANT_UNKNOWN;
+  if (!is_met (&r->how, heard))
+    return CLAIMANT_STARTS;
+  r->term->number = MAX (r->term->number, bdev->leg_server->term.number);
+  r->silent |= 1UL << i;
+  return CLAIMANT_GONE;
+}
+
+/* Read those of the VOTERS that are silent, and count their votes. */
+static enum claimant
+count_votes (struct reclaim *r, unsigned long voters)
+{
+  for (voters &= r->silent; voters != 0; voters &= voters - 1) {
+    const unsigned int i = __builtin_ctzl (voters);
+
+    if (log_rivals_have_written (r->log, r->places[i], r->bdevs[i], &r->votes))
+      return CLAIMANT_SERVES;
+  }
+  return log_rivals_are_majority (r->log, r->votes) ? CLAIMANT_GONE : CLAIMANT_UNKNOWN;
+}
+
+/* The voters that are outbid have just answered, and one of them has any commit that half of all
+ * are outbid for.  The others may hang, so they are asked only as far as a majority needs them.
+ */
+static enum claimant
+look_for_claimant (struct reclaim *r, unsigned int num_outbid)
+{
+  bool is_heard = false;
+  unsigned int i;
+
+  for (i = 0; i < num_outbid; i++) {
+    const enum claimant seen = look_at_voter (r, i);
+
+    if (seen == CLAIMANT_SERVES)
+      return seen;
+    is_heard |= seen == CLAIMANT_STARTS;
+  }
+
+  enum claimant verdict = is_heard ? CLAIMANT_STARTS : count_votes (r, r->silent);
+
+  for (; verdict == CLAIMANT_UNKNOWN && r->places[i] != NULL; i++) {
+    verdict = look_at_voter (r, i);
+    if (verdict == CLAIMANT_GONE)
+      verdict = count_votes (r, 1UL << i);
+  }
+  return verdict;
+}
+
+/* Only what a voter shows after it has taken the term is final. */
+static enum claimant
+claim_back (struct reclaim *r)
+{
+  r->term->number++;
+  for (unsigned long left = r->silent; left != 0; left &= left - 1) {
+    const unsigned int i = __builtin_ctzl (left);
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
+    g_autofree char *answer = claim_voter (&r->how, r->places[i], r->bdevs[i], r->term, &why);
+
+    if (answer == NULL)
+      r->silent &= ~(1UL << i);
+    else if (!g_str_has_prefix (answer, REPLICA_DONE))
+      return CLAIMANT_STARTS;
+  }
+  r->votes = 0;
+  return count_votes (r, r->silent);
+}
+
+enum claimant
+predecessor_reclaim (struct dm_log *log, struct term *term, unsigned int timeout, char **why)
+{
+  unsigned int num_outbid;
+  g_auto (GStrv) places = log_rivals_voters (log, &num_outbid);
+  struct reclaim r = {
+    .log = log,
+    .how = { timeout * (NSEC_PER_SEC / NSEC_PER_MSEC), term->owner, MIN (timeout, ASK_SECONDS) },
+    .term = term,
+    .places = places,
+    .why = why,
+  };
+  enum claimant verdict = look_for_claimant (&r, num_outbid);
+
+  if (verdict == CLAIMANT_GONE)
+    verdict = term->number < TERM_MAX - 1 ? claim_back (&r) : CLAIMANT_UNKNOWN;
+  for (unsigned int i = 0; places[i] != NULL; i++)
+    dm_bdev_close (r.bdevs[i]);
+  return verdict;
+}
+
+/*----------------------------------------------------------------------
+ * The read lease
+ */
 
 /* If nobody hears of it, the next server waits until the lease has run out. */
 void

@@ -4,7 +4,8 @@
  */
 
 /* What leg servers know of the server that had the volume before: whether it is dead (Q12), and
- * whether it has given up its read lease (Q6).  These functions wait for leg servers.
+ * whether it has given up its read lease (Q6).  A server that has been fenced asks the same about
+ * its claimant (Q11).  These functions wait for leg servers.
  */
 
 #ifndef DMIO_CLUSTER_PREDECESSOR_H
@@ -23,10 +24,25 @@ struct predecessor_rule {
 
 /* Have a majority of the voters among the N COPIES obey TERM, if the server that they obey is dead.
  * Else false, with *ERROR.  No term is raised unless a majority has just said that it is dead.
+ * Maintenance counts as dead unless *TERM is for maintenance, too.  The number in *TERM may grow.
  */
-extern bool predecessor_fence_if_dead (const struct predecessor_rule *rule, const struct term *term,
+extern bool predecessor_fence_if_dead (const struct predecessor_rule *rule, struct term *term,
                                        unsigned int n, const struct dm_log_copy *copies,
                                        char **error);
+
+enum claimant {
+  CLAIMANT_SERVES,  /* it has begun to commit */
+  CLAIMANT_STARTS,  /* it has not, but a voter has heard it */
+  CLAIMANT_UNKNOWN, /* no majority tells */
+  CLAIMANT_GONE,    /* a majority obeys the new term, and has no commit of another */
+};
+
+/* The server with *TERM has lost the majority of its LOG.  If no voter has heard the claimant for
+ * TIMEOUT seconds, this raises *TERM above all that they obey, and claims a majority with it.
+ * With CLAIMANT_UNKNOWN, *WHY may be set.
+ */
+extern enum claimant predecessor_reclaim (struct dm_log *log, struct term *term,
+                                          unsigned int timeout, char **why);
 
 /* The server with the term OWN has lost its LOG: it gives up its lease, and tells a voter so. */
 extern void predecessor_yield (struct dm_log *log, const struct term *own);

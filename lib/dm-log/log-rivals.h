@@ -13,6 +13,11 @@
  *
  * Superblocks keep the term of the start.  A higher term there would let a commit that has reached
  * only a minority rule over the commits of the rival.
+ *
+ * A server that has lost its majority can get it back only as a start would (Q11): a majority obeys
+ * its new term, and then shows no superblock of a rival.  So it knows all commits of lower terms,
+ * and its superblocks have the new term from then on.  They have to, as a rival's first superblock
+ * may be on another voter, and must not rule over them.
  */
 
 #ifndef DMIO_LOG_RIVALS_H
@@ -40,7 +45,7 @@ enum log_contest {
   LOG_CONTEST_NONE, /* there is no rival */
   LOG_CONTEST_OPEN, /* call again soon */
   LOG_CONTEST_WON,  /* dm_log_last_term has grown: name it to leg servers from now on */
-  LOG_CONTEST_LOST, /* this server has to end (T3) */
+  LOG_CONTEST_LOST, /* this server has to end (T3), or else to call log_rivals_resume */
   LOG_CONTEST_DRAW, /* the rival's number is too high to reserve: only a start gets above it */
 };
 
@@ -61,6 +66,26 @@ extern unsigned long log_rivals_find_voters (unsigned int n, const struct dm_log
  * reaches; to be freed with g_strfreev.
  */
 extern char **log_rivals_places (struct dm_log *log, bool are_outbid);
+
+/* The places of all copies on leg servers, those that are outbid first; as above. */
+extern char **log_rivals_voters (struct dm_log *log, unsigned int *num_outbid);
+
+/* Read the copy at PLACE through BDEV, which is open without a term.  True if it shows that a rival
+ * has begun to commit.  Else the copy is added to the set *VOTES, if it has its vote and
+ * VOTES is not NULL.  These and the next two are for the thread that calls log_rivals_settle.
+ */
+extern bool log_rivals_have_written (struct dm_log *log, const char *place,
+                                     struct block_device *bdev, unsigned long *votes);
+extern bool log_rivals_are_majority (struct dm_log *log, unsigned long votes);
+
+/* The highest number of a term that this server has had or heard of. */
+extern uint64_t log_rivals_highest (const struct log_rivals *r, const struct dm_log *log);
+
+/* A majority has taken the term with this NUMBER, and has given its votes after that.  All copies
+ * go out of use, and are written again from memory, since a rival may have changed their other
+ * blocks.
+ */
+extern void log_rivals_resume (struct log_rivals *r, struct dm_log *log, uint64_t number);
 
 /* Give up the read lease for good (Q6).  False if the lease of an earlier server has not run out.
  */

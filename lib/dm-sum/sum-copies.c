@@ -377,14 +377,12 @@ fill_copy (struct dm_sum *s, unsigned int copy)
  * Maintenance
  */
 
-/* Set *HASH to that of the header on the medium, or to 0 if that is a bad sector.  False if the
- * copy cannot be read at all.
+/* Read the header on the medium into PAGE, and set *HASH to its hash, or to 0 if that is a bad
+ * sector.  False if the copy cannot be read at all.
  */
 static bool
-hash_header (struct dm_sum *s, unsigned int copy, uint64_t *hash)
+hash_header (struct dm_sum *s, unsigned int copy, unsigned char *page, uint64_t *hash)
 {
-  unsigned char page[SUM_PAGE];
-
   sum_drop_cache (s, copy, SUM_HEADER, 1);
   for (unsigned int tries = 0; tries < 2; tries++) { /* a passing error may end between the reads */
     if (sum_io (s, copy, DM_IO_READ, SUM_HEADER, 1, page) == 0) {
@@ -399,6 +397,24 @@ hash_header (struct dm_sum *s, unsigned int copy, uint64_t *hash)
   return true;
 }
 
+/* True if the header in PAGE is of a start that found the copy up to date, and has not committed
+ * (Q11).  That start has stored only what the journal had, and what is in doubt after a crash, so
+ * the changes in memory still apply.  Later records have to rule over those of its run.
+ */
+static bool
+follow_claimant (struct dm_sum *s, const unsigned char *page)
+{
+  struct sum_header h;
+
+  if (!sum_decode_header (page, dm_log_uuid (s->log), &h) || h.version != SUM_VERSION ||
+      h.id != s->id || h.run <= s->header.run ||
+      (h.before != s->token && h.before != s->token_before))
+    return false;
+  s->run = MAX (s->run, sum_next_run (h.run, false));
+  sum_directory_renew (s, false);
+  return true;
+}
+
 /* Open a copy that has failed.  True if it can be used again.  With its last header it has the
  * tables of the last sync, and all later changes are still in memory.  Without that header nothing
  * in it is believed: it is dropped, or if it is the only one, written again from memory.
@@ -407,6 +423,7 @@ static bool
 take_back (struct dm_sum *s, unsigned int copy)
 {
   struct sum_copy *c = &s->copies[copy];
+  unsigned char page[SUM_PAGE];
   uint64_t header;
 
   c->unproven = true;
@@ -414,9 +431,10 @@ take_back (struct dm_sum *s, unsigned int copy)
     sum_io (s, copy, DM_IO_FLUSH, 0, 0, NULL);
   const bool is_prepared = prepare (s, copy);
 
-  if (!(s->current & 1UL << copy) || !hash_header (s, copy, &header))
+  if (!(s->current & 1UL << copy) || !hash_header (s, copy, page, &header))
     return false;
-  c->unproven = header != c->known_header && header != c->sent_header;
+  c->unproven = header != c->known_header && header != c->sent_header &&
+                (header == 0 || !follow_claimant (s, page));
   if (!is_prepared)
     return false;
   if (c->unproven && s->current != 1UL << copy) {

@@ -167,15 +167,6 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
   return kept;
 }
 
-/* A start that was cut short has left records of a run that no header names.  So a start whose
- * checksums have LAPSED has a number of its own, above that of one that trusts them.
- */
-static uint64_t
-next_run (uint64_t last, bool lapsed)
-{
-  return (last / 3 + 1) * 3 + (lapsed ? 2 : 0);
-}
-
 /* A copy that has failed during the last sync, as when a takeover fenced it, can still have the
  * token.  It gets the pages that it lacks before its directory lists them.
  */
@@ -199,7 +190,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   const unsigned long kept = take_copies (s, f, copies, header);
 
   s->id = header->id;
-  s->run = next_run (header->run, past->lapsed);
+  s->run = sum_next_run (header->run, past->lapsed);
   s->filled = MIN (header->filled, s->blocks);
   s->weak_below = header->weak_below;
   s->earlier_below = header->earlier_below;

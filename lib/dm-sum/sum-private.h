@@ -250,6 +250,15 @@ sum_end_use (struct dm_sum *s, struct sum_copy *c)
   c->users--;
 }
 
+/* A start that was cut short has left records of a run that no header names.  So a start whose
+ * checksums have LAPSED has a number of its own, above that of one that trusts them.
+ */
+static inline uint64_t
+sum_next_run (uint64_t last, bool lapsed)
+{
+  return (last / 3 + 1) * 3 + (lapsed ? 2 : 0);
+}
+
 /* How many of N blocks from FIRST on are in the same page. */
 static inline unsigned int
 sum_in_page (uint64_t first, uint64_t n)

@@ -40,7 +40,6 @@ struct findings {
   const struct dm_log_outlook *outlook;
   bool loaded;                   /* the log was there before */
   bool is_left_alone;            /* by takeover=if-dead */
-  bool ends_maintenance;         /* see may_end_maintenance */
   char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
 };
 
@@ -95,8 +94,7 @@ choose_term (struct volume *v, struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
-  found->ends_maintenance = may_end_maintenance (v, &devices);
-  rules.takeover |= found->ends_maintenance;
+  rules.takeover |= may_end_maintenance (v, &devices);
   if (v->params.maintenance)
     claim_for_maintenance (v->claim);
   found->outlook = claim_look (v->claim, &rules, &devices, error);
@@ -111,7 +109,7 @@ fence_if_dead (const struct volume *v, const struct findings *found, const struc
   g_autofree char *stopped = last != NULL ? run_stopped_owner (last->log.record) : NULL;
   const struct predecessor_rule rule = { v->params.dead_after, stopped, v->params.timeout };
 
-  return predecessor_fence_if_dead (&rule, claim_term (v->claim), d->num_copies, d->copies, error);
+  return claim_if_dead (v->claim, &rule, d, error);
 }
 
 static bool
@@ -120,8 +118,7 @@ take_term (struct volume *v, struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
-  found->is_left_alone = v->params.only_if_dead && !found->ends_maintenance &&
-                         !fence_if_dead (v, found, &devices, error);
+  found->is_left_alone = v->params.only_if_dead && !fence_if_dead (v, found, &devices, error);
   if (found->is_left_alone || !claim_take (v->claim, &devices, error))
     return false;
   v->claimed_at = clock_read (CLOCK_BOOTTIME);

@@ -333,6 +333,21 @@ end (struct volume *v, bool ok, enum dm_io_op op, sector_t count,
   return !claim_is_lost (v->claim) && ok;
 }
 
+/* Like the write itself, this waits for a majority (Q6). */
+static bool
+use_run (struct volume *v)
+{
+  for (bool had_majority = false; !run_use (v->run);) {
+    const bool has_majority = dm_log_may_read (v->log, 0, 0);
+
+    if ((had_majority && has_majority) || claim_is_lost (v->claim) || v->owner.pause == NULL ||
+        (!has_majority && !v->owner.pause (v->owner.context)))
+      return false;
+    had_majority = has_majority;
+  }
+  return true;
+}
+
 bool
 volume_io_read (struct volume *v, void *data, sector_t sector, sector_t count,
                 struct volume_outcome *outcome)
@@ -349,7 +364,7 @@ volume_io_write (struct volume *v, enum dm_io_op op, unsigned int flags, const v
 {
   outcome->num_legs = 0;
 
-  const bool ok = run_use (v->run) && begin (v, outcome) &&
+  const bool ok = use_run (v) && begin (v, outcome) &&
                   dm_mirror_write (v->mirror, op, flags, data, sector, count, outcome->results);
 
   return end (v, ok, op, count, outcome);

@@ -62,6 +62,21 @@ new_cluster ()
 }
 block=$((1237 * 4096))
 
+# claim TERM NAME...: what a start on the host $claimant does to these leg servers.
+claim ()
+{
+  local name label
+  for name in "${@:2}"; do
+    label=$(bounded nbdinfo "$(uri_of "$name" @replica)" | grep -o 'replica=[^ ]*')
+    bounded nbdinfo --size "$(uri_of "$name" "@$label@$1.0-${claimant:-rival}.1")"
+  done
+}
+
+has_term ()
+{
+  [ "$(status .term)" = "$1" ]
+}
+
 # Data in all other blocks: then no sample hits that one.
 fill ()
 {

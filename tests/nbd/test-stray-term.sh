@@ -16,21 +16,6 @@
 . "$srcdir/lib/machines.sh"
 set -x
 
-# claim TERM NAME...: what a start does to these leg servers.
-claim ()
-{
-  local name label
-  for name in "${@:2}"; do
-    label=$(bounded nbdinfo "$(uri_of "$name" @replica)" | grep -o 'replica=[^ ]*')
-    bounded nbdinfo --size "$(uri_of "$name" "@$label@$1.0-rival.1")"
-  done
-}
-
-has_term ()
-{
-  [ "$(status .term)" = "$1" ]
-}
-
 new_disk n s w
 boot n s w
 line_of n s w
@@ -75,11 +60,12 @@ wait_in_sync 60
 has 0x44 w.img
 
 # Without a majority it cannot be told from a takeover.  The server asks to be started again.
-power_off w
+power_off s w
 claim 20 nlog
 logged 'host rival may have taken over the volume, with term 20'
 named_pid[old]=$server_pid
 reap_named old 75
+boot s
 start_mirror "${line[@]}"
 serves 0x44
 stop_server

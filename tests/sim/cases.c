@@ -18,6 +18,7 @@
 #include "oracle.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
+#include "volume/events.h"
 
 #define MEMBER(i) (&world.members[i])
 
@@ -1887,6 +1888,162 @@ one_of_two_hosts_takes_over (void)
   history_finish ();
 }
 
+/* Either begins first, by any number of steps.  The one for maintenance may be killed meanwhile. */
+static void
+maintenance_loses_each_race (void)
+{
+  const struct start starts[] = {
+    { &world.machines[1], .takeover = true, .if_dead = true },
+    { &world.machines[2], .takeover = true, .if_dead = true, .is_maintenance = true },
+  };
+  struct server *racers[2];
+
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (OLD);
+  stop ();
+
+  const unsigned int first = pick (0, 1);
+
+  racers[first] = server_start (starts[first]);
+  sim_await_steps (pick (1, chance (80) ? 300 : 3000), sim_now + 100 * MSEC);
+  racers[!first] = server_start (starts[!first]);
+  if (chance (20)) {
+    sim_await_steps (pick (1, 1000), sim_now + 100 * MSEC);
+    server_kill (racers[1]);
+  }
+  server = racers[0];
+  server_await_start (server);
+  sim_sleep (5 * SECOND);
+  if (!server->process->is_alive || racers[1]->process->is_alive)
+    sim_fail ("a start loses to maintenance: %s", server->refusal ?: "");
+  write_and_flush (OLD);
+  history_finish ();
+}
+
+/* The first superblock of the claimant has reached one machine, which is away when the old server
+ * has the volume back, and is there for the next start.
+ */
+static void
+lone_superblock_of_a_claimant_never_rules (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (OLD);
+
+  const uint64_t term = volume_term (server->volume);
+  struct server *claimant = server_start ((struct start){ MEMBER (0)->machine, .takeover = true });
+  struct member *first = NULL;
+
+  while (!logs_have_term_above (term) && claimant->process->is_alive)
+    sim_sleep (USEC);
+  server_kill (claimant);
+  FOR_EACH_MEMBER (m)
+    first = logs_read (m, false).term > term ? m : first;
+  FOR_EACH_MEMBER (m)
+    if (m != first)
+      restart_leg_server (m);
+  network_cut (world.host, first->machine, sim_now + 100 * SECOND);
+  status_doubt (first, sim_now + 100 * SECOND);
+  server->is_waited_for = true;
+  if (order ((struct client_order){ FAR, 1, .flushes = true })) {
+    server_kill (server);
+    machine_cut_power (MEMBER (first == MEMBER (0))->machine);
+    start_on (first->machine);
+    read_all ();
+  }
+  history_finish ();
+}
+
+/* Returns a claimant at any step of its start.  A first takeover shows how many there are. */
+static struct server *
+begin_to_claim (uint32_t blocks_of_volume)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = blocks_of_volume });
+
+  const uint64_t before = sim_steps;
+
+  start_on (MEMBER (0)->machine);
+
+  const uint64_t steps = sim_steps - before;
+
+  sim_sleep (5 * SECOND);
+  wait_until_whole ();
+  write_and_flush (OLD);
+  order ((struct client_order){ FAR, .count = 1 });
+  for (unsigned int n = pick (0, 2); n > 0; n--)
+    server_spawn (server, client_run, NULL, "client");
+
+  struct server *claimant = server_start ((struct start){ world.host, .takeover = true });
+
+  sim_await_steps (pick (1, steps), sim_now + SECOND);
+  return claimant;
+}
+
+/* Unless the claimant has begun to commit, a client only waits, and the mirror becomes whole. */
+static bool
+expect_server_back (uint64_t term)
+{
+  if (logs_have_term_above (term))
+    return false;
+  server->is_waited_for = true;
+  if (!order ((struct client_order){ NEIGHBOUR, 1, .flushes = true })) {
+    if (server->process->is_alive || !logs_have_term_above (term))
+      sim_fail ("a client has an error for a claimant that has committed nothing");
+    return false; /* its superblock was on the way */
+  }
+  sim_sleep (60 * SECOND);
+  if (server->losses != 0 || events_count (volume_events (server->volume), NOTICE_SUMS_LOST) != 0)
+    sim_fail ("a claimant that has committed nothing costs a loss");
+  server->is_contested = false;
+  wait_until_whole ();
+  read_all ();
+  return true;
+}
+
+/* The old server does not have all checksums in memory. */
+static void
+killed_claimant_costs_only_time (void)
+{
+  server_kill (begin_to_claim (1024));
+  expect_server_back (volume_term (server->volume));
+  history_finish ();
+}
+
+static void
+suspended_claimant_fails (void)
+{
+  const struct server *claimant = begin_to_claim (32);
+
+  fault_suspend (world.host, pick (1, 3 * world.timeout) * SECOND);
+  order ((struct client_order){ NEIGHBOUR, 1, .flushes = true });
+  server_await_start (claimant);
+  sim_sleep (60 * SECOND);
+  if (claimant->process->is_alive == server->process->is_alive)
+    sim_fail ("not just one of two servers is left: %s", claimant->refusal ?: "");
+  history_finish ();
+}
+
+/* The next server cannot fence the leg that the old one reads, nor can that hear of it. */
+static void
+server_that_is_back_keeps_its_lease (void)
+{
+  server_kill (begin_to_claim (32));
+
+  struct server *old = server;
+
+  if (expect_server_back (volume_term (old->volume))) {
+    const uint64_t until = sim_now + 60 * SECOND;
+
+    for (unsigned int i = 1; i <= 2; i++)
+      network_cut (MEMBER (0)->machine, MEMBER (i)->machine, until);
+    FOR_EACH_MEMBER (m)
+      status_doubt (m, until);
+    start_on (MEMBER (1)->machine);
+    write_and_flush (OLD);
+    server_call (old, client_read, &(struct client_order){ OLD, .count = 1 });
+  }
+  history_finish ();
+}
+
 /* The new server cannot fence the leg on the third machine, which the old one still reads. */
 static void
 answering_server_gives_its_lease (void)
@@ -2367,6 +2524,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (dead_server_is_taken_over),
   CASE (stopped_server_is_dead_without_a_device),
   CASE (one_of_two_hosts_takes_over),
+  CASE (maintenance_loses_each_race),
   CASE (answering_server_gives_its_lease),
   CASE (takeover_is_promised_truly),
   CASE (needed_machine_stays_on),
@@ -2378,6 +2536,10 @@ const struct scripted_case scripted_cases[] = {
   CASE (failing_machine_is_pruned),
   CASE (witness_of_full_machines_is_found),
   CASE (destroyed_volume_stays_away),
+  CASE (killed_claimant_costs_only_time),
+  CASE (suspended_claimant_fails),
+  CASE (lone_superblock_of_a_claimant_never_rules),
+  CASE (server_that_is_back_keeps_its_lease),
   CASE (disk_is_rolled_back_in_use),
   CASE (machine_is_rolled_back_in_use),
   CASE (machine_is_rolled_back_before_a_stop),

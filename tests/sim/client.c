@@ -41,9 +41,9 @@ client_pause (void *server)
   sim_sleep (SECOND / 4);
   if (r == NULL)
     return !s->is_stopping;
-  r->is_given_up =
-    sim_now > r->begun_at + PATIENCE ||
-    (!status_suffices (s, r->begun) && (s->is_stopping || (world.promise == NULL && chance (5))));
+  r->is_given_up = sim_now > r->begun_at + PATIENCE ||
+                   (!status_suffices (s, r->begun) &&
+                    (s->is_stopping || (world.promise == NULL && !s->is_waited_for && chance (5))));
   return !r->is_given_up;
 }
 

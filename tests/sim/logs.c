@@ -50,7 +50,7 @@ decode (const struct sim_medium *log, uint64_t offset, bool stable)
     return (struct log_view){ .is_valid = false };
 
   g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
-  struct log_view view = { true, super.generation, super.sequence, { 0 } };
+  struct log_view view = { true, super.generation, super.sequence, super.term.number, { 0 } };
 
   if (log_decode_map (block_of (log, offset, LOG_DIRTY_AT, stable), super.uuid,
                       (struct log_place){ .type = LOG_DIRTY }, words, &sequence,
@@ -85,6 +85,15 @@ logs_read (const struct member *m, bool stable)
   if (log != last->log || log->version != last->version)
     *last = (struct remembered){ log, log->version, decode (log, offset, stable) };
   return last->view;
+}
+
+bool
+logs_have_term_above (uint64_t term)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->has_log && logs_read (m, false).term > term)
+      return true;
+  return false;
 }
 
 bool

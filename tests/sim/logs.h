@@ -14,7 +14,7 @@
 
 struct log_view {
   bool is_valid; /* it is one of this mirror */
-  uint64_t generation, sequence;
+  uint64_t generation, sequence, term;
   uint64_t dirty[MAX_BLOCKS / 16 / 64]; /* chunks; all, if the bitmap is damaged */
 };
 
@@ -25,6 +25,9 @@ extern struct log_view logs_read (const struct member *m, bool stable);
 
 /* The copy of M has recorded changes of the legs that the copy of OTHER has not (S2). */
 extern bool logs_knows_more (const struct member *m, const struct member *other);
+
+/* Some copy has a superblock with a higher term. */
+extern bool logs_have_term_above (uint64_t term);
 
 static inline bool
 logs_is_dirty (const struct log_view *view, uint32_t block)

@@ -935,12 +935,44 @@ oracle_started (struct server *s, const char *error)
     protect_newest_copies (s);
 }
 
+/* Q11: nobody else has begun to commit, and nothing has lately kept the voters from saying so. */
+static bool
+may_have_it_back (const struct server *s)
+{
+  const uint64_t lately = 4 * SECOND * world.timeout;
+  unsigned int troubled = 0, voters = 0;
+
+  if (s->volume == NULL || logs_have_term_above (volume_term (s->volume)))
+    return false;
+  FOR_EACH_SERVER (other)
+    if (other != s && other->serving > s->serving)
+      return false;
+  FOR_EACH_MEMBER (m) {
+    voters += m->belongs && m->has_log;
+    troubled += m->has_log && (m->is_meddled || m->is_changing || m->is_added || m->is_removed ||
+                               !member_is_present (m) || m->troubled_until + lately > sim_now);
+  }
+  return 2 * troubled < voters;
+}
+
+/* Q11: its start has taken so long that an older server may have the volume back. */
+static bool
+is_too_slow (const struct server *s)
+{
+  FOR_EACH_SERVER (other)
+    if (s->serving == 0 && other->serving != 0 && other->ended > s->begun)
+      return sim_now >= s->begun_at + world.timeout * SECOND;
+  return false;
+}
+
 void
 oracle_taken_over (const struct server *s)
 {
   sim_count ("a server ends for a higher term");
-  if (!s->is_contested && !world.has_dead_claimant)
+  if (!s->is_contested && !world.has_dead_claimant && !is_too_slow (s))
     sim_fail ("server %u ends for a takeover, and there was none", s->number);
+  if (may_have_it_back (s))
+    sim_fail ("server %u ends for a claimant that has committed nothing", s->number);
 }
 
 /* On machines the next server has to announce a loss.  Elsewhere the clients go with the server. */

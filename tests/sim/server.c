@@ -371,7 +371,8 @@ server_doubt_hearing (void)
 static bool
 is_heard_by_all (const struct server *s)
 {
-  return s != NULL && !s->is_contested && !s->start.readonly && status_is_whole ();
+  return s != NULL && !s->is_contested && !s->start.readonly && !s->start.is_maintenance &&
+         status_is_whole ();
 }
 
 static struct server *

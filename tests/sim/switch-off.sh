@@ -37,6 +37,8 @@ L8 assemble/judge.c judge_is_clone clone_of_spare_is_left_alone return false;
 L9 devices/devices.c devices_are_read_only source_is_read_as_a_volume return false;
 L9 devices/sum-files.c open_sums_to_read source_is_read_as_a_volume return -ENOTSUP;
 L10 volume/members/labels.c labels_verify damaged_label_is_mended return;
+Q11 cluster/claim.c may_wait killed_claimant_costs_only_time return false;
+Q14 cluster/predecessor.c gives_way maintenance_loses_each_race return false;
 Q7 dm-log/log-epochs.c has_lost_commit newest_copy_is_left_alone return false;
 '
 

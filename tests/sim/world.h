@@ -134,6 +134,7 @@ struct server {
   bool is_stopping;
   bool is_contested;      /* another may have claimed the volume */
   bool is_harmless;       /* it starts with takeover=if-dead, and all machines hear the others */
+  bool is_waited_for;     /* its clients do not give up early */
   bool has_written;       /* for a client */
   unsigned int users;     /* fibers of clients and commands */
   bool has_met_command;   /* of an older server, during its start */

@@ -18,6 +18,7 @@
 #include "block-device/file/timeout/timeout-private.h"
 #include "nbdkit-server.h"
 #include "test-files.h"
+#include "dm-log/log-format.h"
 #include "volume/events.h"
 #include "volume/stats.h"
 #include "volume/volume.h"
@@ -202,14 +203,35 @@ test_same_file (struct files *f, gconstpointer unused)
  * T3
  */
 
-/* What another host does to each leg server: it connects with a higher term. */
+#define OTHER_TERM "2.0123456789abcdef-other.1"
+
+/* Both superblocks get the other term. */
 static void
-take_over (const struct nbdkit_server *server)
+commit (struct nbd_handle *nbd)
+{
+  g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
+  g_autofree struct log_super *super = g_new (struct log_super, 1);
+  unsigned char block[LOG_BLOCK];
+
+  for (uint64_t at = LOG_SUPER_AT; at < LOG_SUPER_AT + 2; at++) {
+    g_assert_cmpint (nbd_pread (nbd, block, sizeof block, at * LOG_BLOCK, 0), ==, 0);
+    g_assert_cmpint (log_decode_super (block, super, checksum), ==, LOG_VALID);
+    g_assert_true (term_parse (OTHER_TERM, &super->term));
+    log_encode_super (block, super, checksum);
+    g_assert_cmpint (nbd_pwrite (nbd, block, sizeof block, at * LOG_BLOCK, 0), ==, 0);
+  }
+}
+
+/* What another host does to each leg server: it connects with a higher term, and commits. */
+static void
+take_over (const struct nbdkit_server *server, bool is_log)
 {
   struct nbd_handle *nbd = nbd_create ();
 
-  g_assert_cmpint (nbd_set_export_name (nbd, "@2.0123456789abcdef-other.1"), ==, 0);
+  g_assert_cmpint (nbd_set_export_name (nbd, "@" OTHER_TERM), ==, 0);
   g_assert_cmpint (nbd_connect_unix (nbd, server->socket), ==, 0);
+  if (is_log)
+    commit (nbd);
   nbd_shutdown (nbd, 0);
   nbd_close (nbd);
 }
@@ -232,7 +254,7 @@ test_takeover (struct files *f, gconstpointer unused)
   g_assert_true (write_page (&old, 1) && flush (&old) && write_page (&other, 2));
 
   for (unsigned int i = 0; i < 4; i++)
-    take_over (&servers[i]);
+    take_over (&servers[i], i > 0);
   g_assert_false (write_page (&old, 3));
   g_assert_cmpuint (g_atomic_int_get (&old.takeovers), ==, 1);
   g_assert_cmpint (read_page (&old), ==, -1);
