@@ -121,6 +121,7 @@ UNIT
   system=second inside sh -e -c "
     systemctl disable ${units[*]:0:3}
     apt-get install -y --no-install-recommends cryptsetup dma e2fsprogs kmod lvm2 xfsprogs
+    apt-get install -y --no-install-recommends libjsonrpc-glib-1.0-1    # for the old packages
     apt-get install -y systemd-cryptsetup || :" > second.log 2>&1       # Debian 12 has that in systemd
   build_old_packages 43df8f5 second/old-packages
   prepare_reboots second
