@@ -186,7 +186,7 @@ extern void dm_sum_doubt (struct dm_sum *sums);
 extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
 /* Grows whenever a copy fails, or the other copies have made up for that.  SUMS may be NULL. */
 extern uint64_t dm_sum_version (struct dm_sum *sums);
-/* True if the start has found a journal with every write of the last server.  SUMS may be NULL. */
+/* True if the start has found a journal with every write that a leg may have.  SUMS may be NULL. */
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */
 extern bool dm_sum_is_exact (struct dm_sum *sums);

@@ -440,6 +440,7 @@ sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned 
   for (uint64_t i = header->tail / STRIDE; i < end; i++)
     complete = replay_record (s, &r.records[i % r.size], bounds, complete, apply) && complete;
   g_free (r.records);
-  s->was_kept = is_kept && complete;
+  /* The last server may have inherited writes that its journal lacks.  Then that is not certain. */
+  s->was_kept = is_kept && complete && flags & FLAG_CERTAIN;
   return !complete ? DM_SUM_WEAK : flags & FLAG_CERTAIN ? DM_SUM_SURE : DM_SUM_EARLIER;
 }

@@ -2186,6 +2186,35 @@ run_replace_machine (struct server *s, void *unused)
   user_replace (s, MEMBER (0), false);
 }
 
+/* The lead loses the journal of a write that only the second machine keeps.  The next server dies
+ * before it has compared the legs, and leaves a journal that has all of its own writes.
+ */
+static void
+lost_journal_outlasts_a_start (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  stop ();
+  start_on (MEMBER (0)->machine);
+  write_and_flush (OLD);
+  order ((struct client_order){ OLD, .count = 1 });
+
+  const uint64_t term = volume_term (server->volume);
+
+  for (unsigned int i = 0; i <= 2; i += 2) {
+    machine_cut_power (MEMBER (i)->machine);
+    machine_boot (MEMBER (i)->machine);
+  }
+  sim_sleep (10 * SECOND);
+  server = server_start ((struct start){ world.host, .takeover = true });
+  while (!logs_have_term_above (term) && server->process->is_alive)
+    sim_sleep (USEC);
+  server_kill (server);
+  start ();
+  wait_until_whole ();
+  read_all ();
+  history_finish ();
+}
+
 /* The replace cannot end without a third voter, so its new machine never gets a vote. */
 static void
 cancelled_replace_is_pruned (void)
@@ -2532,6 +2561,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (machines_grow_with_one_connection),
   CASE (enlarged_leg_gives_right_digests),
   CASE (stopped_volume_is_drained),
+  CASE (lost_journal_outlasts_a_start),
   CASE (cancelled_replace_is_pruned),
   CASE (failing_machine_is_pruned),
   CASE (witness_of_full_machines_is_found),
