@@ -118,14 +118,33 @@ is_stray (const struct inventory *all, const struct survey_replica *r)
   return false;
 }
 
-enum leftover_kind
-leftover_kind (const struct inventory *all, struct inventory_place at)
+/* The UUID of the volume that the replica AT was of, if no volume counts or uses it; else NULL. */
+static const char *
+idle_stray_of (const struct inventory *all, struct inventory_place at)
 {
   const struct survey_replica *r = at.replica;
   const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
 
-  if (uuid == NULL || !is_idle (&r->leg, false, uuid) ||
-      !(is_idle (&r->log, true, uuid) || leftover_has_blank_log (r)))
+  return uuid != NULL && is_idle (&r->leg, false, uuid) &&
+             (is_idle (&r->log, true, uuid) || leftover_has_blank_log (r)) ?
+           uuid :
+           NULL;
+}
+
+/* True if R may have the only right copy of a block of V. */
+static bool
+may_mend (const struct inventory_volume *v, const struct survey_replica *r)
+{
+  return r->leg.size > 0 && inventory_damage (v) & ~(1U << DAMAGE_REPAIRABLE);
+}
+
+enum leftover_kind
+leftover_kind (const struct inventory *all, struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+  const char *uuid = idle_stray_of (all, at);
+
+  if (uuid == NULL)
     return LEFTOVER_NONE;
 
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, r->description);
@@ -133,8 +152,17 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
     return LEFTOVER_DESTROYED;
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
-  return v != NULL && is_retired (all, v, at) && inventory_is_whole (v) ? LEFTOVER_RETIRED :
-                                                                          LEFTOVER_NONE;
+  return v != NULL && is_retired (all, v, at) && inventory_is_whole (v) && !may_mend (v, r) ?
+           LEFTOVER_RETIRED :
+           LEFTOVER_NONE;
+}
+
+bool
+leftover_may_rejoin (const struct inventory *all, const struct inventory_volume *v,
+                     struct inventory_place at)
+{
+  return g_strcmp0 (idle_stray_of (all, at), v->uuid) == 0 && is_retired (all, v, at) &&
+         inventory_count (v, v->legs, NULL) > 0 && !may_mend (v, at.replica);
 }
 
 const char *
@@ -152,6 +180,10 @@ leftover_obstacle (const struct inventory *all, struct inventory_place at)
   if (is_retired (all, v, at) && !inventory_is_whole (v))
     return "it is retired, but its volume is not whole and may need its data; see 'dmioctl list', "
            "and bring back or replace what is missing";
+  if (is_retired (all, v, at) && may_mend (v, r))
+    return "it is retired, but may have the only right copy of blocks that its volume lists as "
+           "damaged; 'dmioctl create NEW --from' saves its data, and it is deleted when those "
+           "blocks have been written again";
   return NULL;
 }
 

@@ -24,6 +24,12 @@ enum leftover_kind {
 
 extern enum leftover_kind leftover_kind (const struct inventory *all, struct inventory_place at);
 
+/* True if the replica AT is a retired one of V, and a resync from the legs of V would lose nothing
+ * that V needs.  Unlike a deletion, that is allowed while V is not whole.
+ */
+extern bool leftover_may_rejoin (const struct inventory *all, const struct inventory_volume *v,
+                                 struct inventory_place at);
+
 /* True if R has a leg, and a copy of the log that nobody has ever used, as a replace leaves it that
  * did not get to the vote.  The leg server deletes that with the leg.
  */

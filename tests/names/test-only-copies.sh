@@ -68,6 +68,35 @@ exits 0 "'last' stays on .*n.sock.*not whole" machine prune --yes
 holds n/last/leg.img 0 4096 1
 dmioctl destroy --data --yes last
 
+# The last leg has a wrong block, and the machine with the right one was away when it was drained.
+dmioctl create rot --size 4M "$(at n)" "$(at s)" "$(at w),witness"
+ask rot "write 0 4096 1" flush
+dmioctl -m rot wait
+dmioctl stop rot
+kill_named s
+dd if=/dev/urandom of=n/rot/leg.img bs=4k count=1 conv=notrunc
+dmioctl start rot
+dmioctl machine drain "$(at s)" --to "$(at e)"
+boot s
+exits 0 "'rot' stays on .*s.sock.*only right copy" machine prune --yes
+holds s/rot/leg.img 0 4096 1
+ask rot "write 0 4096 2" flush
+dmioctl -m rot scrub start --wait
+dmioctl machine prune --yes
+[ ! -e s/rot ]
+dmioctl destroy --data --yes rot
+
+# While a volume is not whole, a drain can take the machine of its retired replica, which no prune frees.
+dmioctl create back --size 4M "$(at n)" "$(at s)" "$(at w)"
+dmioctl machine drain "$(at w)" --to "$(at e)"
+dmioctl machine add "$(at w)"
+kill_named s
+ask back "write 0 4096 3" flush
+dmioctl machine drain "$(at s)"
+holds w/back/leg.img 0 4096 3
+boot s
+dmioctl destroy --data --yes back
+
 # Only n has 2 in these volumes, which go on from an image of s.
 for name in drained replaced; do
   dmioctl create $name --size 4M "$(at n)" "$(at s)" "$(at w)"

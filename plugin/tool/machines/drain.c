@@ -50,6 +50,7 @@ struct step {
   const struct inventory_volume *v;
   struct callee *callee; /* NULL until it is needed */
   char **to;             /* is set to where the replica goes */
+  bool has_waited;       /* so its call has run */
 };
 
 static void
@@ -128,6 +129,25 @@ has_begun (const struct inventory_machine *m, const struct placement_wish *wish)
          survey_uuid (r) == NULL && r->leg.size == wish->size && r->leg.used == 0;
 }
 
+/* A machine with a retired replica of V that fits; or NULL.  No prune frees that machine while V is
+ * not whole.
+ */
+static const struct inventory_machine *
+find_retired (const struct inventory *all, const struct inventory_volume *v,
+              const struct placement_wish *wish)
+{
+  for (unsigned int i = 0; i < all->strays->len; i++) {
+    const struct inventory_place at = g_array_index (all->strays, struct inventory_place, i);
+    const struct survey *s = at.machine->survey;
+
+    if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
+        !s->is_drained && !s->is_read_only && at.replica->leg.size == wish->size &&
+        leftover_may_rejoin (all, v, at))
+      return at.machine;
+  }
+  return NULL;
+}
+
 static const struct inventory_machine *
 choose (const struct step *s, bool is_leg, char **error)
 {
@@ -155,8 +175,10 @@ choose (const struct step *s, bool is_leg, char **error)
   }
 
   g_autoptr (GPtrArray) chosen = placement_choose (all, &wish, 1);
-  if (chosen->len > 0)
-    return chosen->pdata[0];
+  const struct inventory_machine *target =
+    chosen->len > 0 ? chosen->pdata[0] : find_retired (all, s->v, &wish);
+  if (target != NULL)
+    return target;
 
   g_autofree char *obstacles = placement_explain (all, &wish);
   refuse (error,
@@ -279,6 +301,7 @@ has_moved (GVariant *status)
 static bool
 await_replace (struct step *s, char **error)
 {
+  s->has_waited = true;
   return open_callee (s, error) && resync_await (s->callee, has_moved, error);
 }
 
@@ -322,18 +345,17 @@ move_vote (struct step *s, const struct inventory_member *voter, char **error)
 }
 
 static bool
-do_step (const struct drain *d, const struct inventory_volume *v, char **to, char **error)
+do_step (struct step *s, char **error)
 {
-  const struct inventory_member *leg = member_on (v->legs, d->machine);
-  const struct inventory_member *voter = member_on (v->voters, d->machine);
-  g_autofree char *spare = spare_on (d, v);
-  struct step s = { d, v, .to = to };
-  const bool ok = resync_is_possible (v, error) &&
-                  (leg != NULL   ? move_leg (&s, leg, error) :
-                   voter != NULL ? move_vote (&s, voter, error) :
-                                   change (&s, "spare_remove", "spec", spare, NULL, error));
+  const struct inventory_member *leg = member_on (s->v->legs, s->drain->machine);
+  const struct inventory_member *voter = member_on (s->v->voters, s->drain->machine);
+  g_autofree char *spare = spare_on (s->drain, s->v);
+  const bool ok = resync_is_possible (s->v, error) &&
+                  (leg != NULL   ? move_leg (s, leg, error) :
+                   voter != NULL ? move_vote (s, voter, error) :
+                                   change (s, "spare_remove", "spec", spare, NULL, error));
 
-  callee_close (s.callee);
+  callee_close (s->callee);
   return ok;
 }
 
@@ -351,11 +373,12 @@ try_step (struct drain *d, const struct inventory_volume *was, char **to, char *
 {
   const struct inventory_volume *v = inventory_volume (d->all, was->uuid);
   const unsigned int shape = shape_of (d, v);
-  const bool ok = do_step (d, v, to, error);
+  struct step s = { d, v, .to = to };
+  const bool ok = do_step (&s, error);
 
   take_inventory (d);
   v = inventory_volume (d->all, was->uuid);
-  if (!ok && v != NULL && shape_of (d, v) != shape)
+  if (!ok && !s.has_waited && v != NULL && shape_of (d, v) != shape)
     g_clear_pointer (error, g_free);
 }
 
