@@ -997,8 +997,11 @@ oracle_end (const struct server *s, bool in_order)
     if (!in_order && blocks[b].was_misread && count_right (b, NULL) == 0)
       versions_lose (b); /* all legs have lost the write, as if with their caches */
   }
+  /* A server without clients leaves it to the next one to announce a loss. */
+  const bool may_hide_loss = s->start.is_maintenance && limits_has_crashed ();
+
   if (in_order && s->serving != 0 && !s->is_contested && status_suffices (s, s->stopped) &&
-      (s->losses == 0 || s->has_told)) {
+      (s->losses == 0 || s->has_told) && !may_hide_loss) {
     versions_flushed (s->stopped);
     limits_flushed (s->stopped);
   }

@@ -342,17 +342,17 @@ run_start (void *server)
   if (!volume_start_jobs (volume, &error))
     sim_fail ("its jobs do not start: %s", error);
   s->volume = volume;
+  s->users++;
   s->inherited = world.setup == SETUP_MACHINES ? s->losses : 0;
   inside_tune (volume, world.is_wide);
   inside_watch (volume);
   if (!s->start.readonly)
     dmioctl_listen (s);
   if (!world.is_doomed) {
-    s->users++;
     status_look (s);
-    s->users--;
     server_spawn (s, status_watch, NULL, "watcher");
   }
+  s->users--;
   sim_wake (s, true);
   return NULL;
 }
