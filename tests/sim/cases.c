@@ -2128,6 +2128,21 @@ machines_grow_with_one_connection (void)
   history_finish ();
 }
 
+/* After the error, the leg server names its cache anew, which the old connection does not know. */
+static void
+machine_grows_after_failed_flush (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  fail_requests (MEMBER (1), member_leg (MEMBER (1)), SIM_FLUSHES, 1);
+  write_and_flush (OLD);
+  sim_sleep (2 * SECOND);
+  wait_until_whole ();
+  machines_begin_grow (MEMBER (0)->machine);
+  expect_exit (0);
+  wait_until_whole ();
+  history_finish ();
+}
+
 static void
 run_slow_down (struct server *s, void *unused)
 {
@@ -2559,6 +2574,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (needed_machine_stays_on),
   CASE (serving_machine_stays_on),
   CASE (machines_grow_with_one_connection),
+  CASE (machine_grows_after_failed_flush),
   CASE (enlarged_leg_gives_right_digests),
   CASE (stopped_volume_is_drained),
   CASE (lost_journal_outlasts_a_start),

@@ -194,8 +194,15 @@ nbdev_spread_renew (struct nbdev *nbd)
     nbdev_connections_close (&nbd->connections);
     nbd->connections = *larger;
   }
-  else
+  else {
+    /* As after a failed flush.  Connecting again finds out what is lost, and learns the size. */
+    if (own.n > 0 && !nbd->broken && larger->export.report.cache != own.export.report.cache) {
+      nbd->broken = true;
+      g_free (nbd->why);
+      nbd->why = g_strdup ("the server has another cache by now");
+    }
     nbdev_connections_close (larger);
+  }
   nbd->spread.larger = NULL;
   pthread_cond_broadcast (&nbd->has_left);
 }
