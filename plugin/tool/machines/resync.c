@@ -39,12 +39,15 @@ patience (GVariant *status)
   return RESYNC_STALL_USEC + (int64_t)(size / SUMMED_PER_SECOND) * G_USEC_PER_SEC;
 }
 
-/* The bytes that the legs lack which are being resynced, and that have no checksums yet. */
+/* The bytes that the legs lack which are being resynced, and that have no checksums yet.  With
+ * critical health there may be nothing to copy from, so then only progress counts.
+ */
 static uint64_t
 count_left (GVariant *status, bool *is_copying)
 {
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
   g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
+  g_autoptr (GVariant) health = value_get_object (status, "health");
   uint64_t left = value_get_number (integrity, "to_fill");
 
   *is_copying = false;
@@ -53,7 +56,8 @@ count_left (GVariant *status, bool *is_copying)
       left += value_get_number (legs->pdata[i], "out_of_sync");
       *is_copying |= value_get_bool (legs->pdata[i], "reachable");
     }
-  *is_copying &= !value_get_bool (status, "paused");
+  *is_copying &= !value_get_bool (status, "paused") &&
+                 g_strcmp0 (value_get_string (health, "level"), "critical") != 0;
   return left;
 }
 
