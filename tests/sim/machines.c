@@ -521,7 +521,9 @@ expect_success (const char *command)
     sim_fail ("nothing goes wrong any more, and '%s' fails: %s", command, said);
 }
 
-/* Replicas without a label are no leftovers, and neither are restored ones that may know more. */
+/* Replicas without a label are no leftovers, and neither are restored ones that may know more,
+ * or legs that may have the only right copy of a block (Q13).
+ */
 static void
 prune_at_last (void)
 {
@@ -536,7 +538,8 @@ prune_at_last (void)
   expect_success ("machine prune");
   sim_count ("judged: nothing is left over after a prune");
   FOR_EACH_MEMBER (m)
-    if (!is_member (m) && has_replica (m) && m->was_in_use && !m->is_spare && !m->was_replaced)
+    if (!is_member (m) && has_replica (m) && m->was_in_use && !m->is_spare && !m->was_replaced &&
+        !(world.keeps_damage && member_leg (m) != NULL))
       sim_fail ("after a prune a replica is left over on %s", m->machine->name);
 }
 

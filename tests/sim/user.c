@@ -724,6 +724,7 @@ user_mend (struct server *s, void *is_done)
     sim_fail ("hang: the mirror is not whole after a scrub: %s", status_describe (s));
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   oracle_scrubbed (damage, dm_log_volume (volume_log (s->volume)) / BLOCK_SECTORS);
+  world.keeps_damage = damage->n > 0;
   oracle_sums_mended ();
   expect_takeover (s);
   status_look (s);
