@@ -935,14 +935,17 @@ oracle_started (struct server *s, const char *error)
     protect_newest_copies (s);
 }
 
-/* Q11: nobody else has begun to commit, and nothing has lately kept the voters from saying so. */
+/* Q11: nobody else has begun to commit, and nothing has lately kept the voters from saying so.
+ * Maintenance has no clients, and gives way at once (Q14).
+ */
 static bool
 may_have_it_back (const struct server *s)
 {
   const uint64_t lately = 4 * SECOND * world.timeout;
   unsigned int troubled = 0, voters = 0;
 
-  if (s->volume == NULL || logs_have_term_above (volume_term (s->volume)))
+  if (s->volume == NULL || s->start.is_maintenance ||
+      logs_have_term_above (volume_term (s->volume)))
     return false;
   FOR_EACH_SERVER (other)
     if (other != s && other->serving > s->serving)
