@@ -8,9 +8,8 @@
 #include <string.h>
 
 #include "base/io-thread.h"
-#include "base/value.h"
-#include "cluster/heard-format.h"
 #include "cluster/inventory.h"
+#include "cluster/predecessor.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
 #include "inspect/identity.h"
@@ -762,15 +761,12 @@ inventory_goes_on (const struct inventory_volume *v, const struct inventory_mach
 bool
 inventory_has_dead_server (const struct inventory_volume *v)
 {
-  g_autofree char *recorded = record_get (v->log->record, "dead-after");
-  uint64_t usec;
+  const uint64_t msec = predecessor_dead_after_msec (v->log->record);
   unsigned int silent = 0;
 
-  if (recorded == NULL || value_parse_duration (recorded, &usec) != NULL)
-    usec = (uint64_t)HEARD_DEAD_AFTER * G_USEC_PER_SEC;
   for (unsigned int i = 0; i < v->voters->len; i++)
-    silent += MEMBER (v->voters, i)->is_found &&
-              MEMBER (v->voters, i)->place.replica->log.silence >= usec / 1000;
+    silent +=
+      MEMBER (v->voters, i)->is_found && MEMBER (v->voters, i)->place.replica->log.silence >= msec;
   return v->server != NULL && silent > v->log->voters / 2;
 }
 

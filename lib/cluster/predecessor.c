@@ -19,10 +19,12 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/value.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
+#include "config/record.h"
 #include "config/refuse.h"
 #include "dm-log/log-rivals.h"
 #include "inspect/inspect.h"
@@ -37,6 +39,12 @@
 /* How often a voter is claimed again.  Each time, another server for maintenance has come between.
  */
 #define MAINTENANCE_TRIES 16
+
+/* For how many times timeout= a claimant may be silent while it is connected.  One of release 0.4.0
+ * says nothing while it waits for the copy of the log on a machine that hangs, and then for the
+ * leg.
+ */
+#define CONNECTED_TIMEOUTS 3
 
 /* An export can be open only once under each name, and leg servers ignore what they do not know. */
 #define READ_SUFFIX "@read"
@@ -63,6 +71,17 @@ struct vote {
   unsigned int num_old; /* voters whose leg servers do not know the question */
   const char *claimed;  /* a voter that has got another owner since this start chose its term */
 };
+
+uint64_t
+predecessor_dead_after_msec (const char *record)
+{
+  g_autofree char *recorded = record_get (record, "dead-after");
+  uint64_t usec;
+
+  if (recorded == NULL || value_parse_duration (recorded, &usec) != NULL)
+    return DEAD_AFTER_NSEC / NSEC_PER_MSEC;
+  return usec / 1000;
+}
 
 static char *
 ask (const char *place, const char *question, unsigned int timeout, struct machine_error *error)
@@ -237,6 +256,7 @@ predecessor_fence_if_dead (const struct predecessor_rule *rule, struct term *ter
 struct reclaim {
   struct dm_log *log;
   struct condition how;
+  uint64_t connected_msec; /* instead of how.msec, while the claimant has a connection */
   struct term *term;
   char **places;
   struct block_device *bdevs[DM_IO_MAX_REGIONS]; /* by place; NULL, or open without a term */
@@ -279,7 +299,10 @@ look_at_voter (struct reclaim *r, unsigned int i)
     refuse (r->why, "%s: " TOO_OLD "; upgrade that", r->places[i]);
   if (heard == NULL || bdev->leg_server->term.number >= TERM_MAX - 1)
     return CLAIMANT_UNKNOWN;
-  if (!is_met (&r->how, heard))
+
+  const struct condition connected = { .msec = r->connected_msec, .stopped = r->how.stopped };
+
+  if (!is_met (bdev->leg_server->in_use ? &connected : &r->how, heard))
     return CLAIMANT_STARTS;
   r->term->number = MAX (r->term->number, bdev->leg_server->term.number);
   r->silent |= 1UL << i;
@@ -350,9 +373,14 @@ predecessor_reclaim (struct dm_log *log, struct term *term, unsigned int timeout
 {
   unsigned int num_outbid;
   g_auto (GStrv) places = log_rivals_voters (log, &num_outbid);
+  g_autofree char *record = dm_log_record (log);
+  /* Nobody hears a server that waits, so it has to be back before other hosts take it for dead. */
+  const uint64_t most = predecessor_dead_after_msec (record) / 3 * 2;
+  const uint64_t msec = timeout * (NSEC_PER_SEC / NSEC_PER_MSEC);
   struct reclaim r = {
     .log = log,
-    .how = { timeout * (NSEC_PER_SEC / NSEC_PER_MSEC), term->owner, MIN (timeout, ASK_SECONDS) },
+    .how = { MIN (msec, most), term->owner, MIN (timeout, ASK_SECONDS) },
+    .connected_msec = MIN (CONNECTED_TIMEOUTS * msec, most),
     .term = term,
     .places = places,
     .why = why,

@@ -22,6 +22,9 @@ struct predecessor_rule {
   unsigned int timeout; /* seconds; 0: the default */
 };
 
+/* The dead-after= that the RECORD of a log has, or the default.  RECORD may be NULL. */
+extern uint64_t predecessor_dead_after_msec (const char *record);
+
 /* Have a majority of the voters among the N COPIES obey TERM, if the server that they obey is dead.
  * Else false, with *ERROR.  No term is raised unless a majority has just said that it is dead.
  * Maintenance counts as dead unless *TERM is for maintenance, too.  The number in *TERM may grow.
@@ -37,8 +40,8 @@ enum claimant {
   CLAIMANT_GONE,    /* a majority obeys the new term, and has no commit of another */
 };
 
-/* The server with *TERM has lost the majority of its LOG.  If no voter has heard the claimant for
- * TIMEOUT seconds, this raises *TERM above all that they obey, and claims a majority with it.
+/* The server with *TERM has lost the majority of its LOG.  If the claimant is gone, as Q11 defines
+ * with TIMEOUT in seconds, this raises *TERM above all that the voters obey, and claims a majority.
  * With CLAIMANT_UNKNOWN, *WHY may be set.
  */
 extern enum claimant predecessor_reclaim (struct dm_log *log, struct term *term,

@@ -2013,12 +2013,70 @@ suspended_claimant_fails (void)
 {
   const struct server *claimant = begin_to_claim (32);
 
-  fault_suspend (world.host, pick (1, 3 * world.timeout) * SECOND);
+  fault_suspend (world.host, pick (1, 5 * world.timeout) * SECOND);
   order ((struct client_order){ NEIGHBOUR, 1, .flushes = true });
   server_await_start (claimant);
   sim_sleep (60 * SECOND);
   if (claimant->process->is_alive == server->process->is_alive)
     sim_fail ("not just one of two servers is left: %s", claimant->refusal ?: "");
+  history_finish ();
+}
+
+/* The start waits for the copy of the log on that disk, and then for the leg. */
+static void
+waiting_claimant_is_not_dead (void)
+{
+  struct member *stuck = MEMBER (pick (0, 2));
+
+  begin (SETUP_MACHINES, 3, 0);
+  write_and_flush (OLD);
+  sim_sleep (5 * SECOND);
+  stuck->drive->fault.hangs_until = sim_now + 60 * SECOND;
+  stuck->may_be_rewritten = true;
+  status_doubt (stuck, sim_now + 61 * SECOND);
+  start_on (MEMBER (stuck == MEMBER (0))->machine);
+  write_and_flush (OLD);
+  history_finish ();
+}
+
+static void
+run_set (struct server *s, void *setting)
+{
+  g_autofree char *error = NULL;
+
+  if (!volume_set (s->volume, &(struct volume_change){ .what = setting }, &error))
+    sim_fail ("%s", error);
+}
+
+/* The claimant dies, and dead-after= is shorter than timeout=. */
+static void
+waiting_server_is_not_dead (void)
+{
+  g_autofree char *setting = g_strdup_printf ("dead-after=%u", DEAD_AFTER);
+
+  begin (SETUP_MACHINES, 3, 0);
+
+  const uint64_t before = sim_steps;
+
+  start ();
+
+  const uint64_t steps = sim_steps - before, term = volume_term (server->volume);
+
+  server_call (server, run_set, setting);
+
+  struct server *claimant = server_start ((struct start){ MEMBER (0)->machine, .takeover = true });
+
+  sim_await_steps (pick (1, steps), sim_now + SECOND);
+  server_kill (claimant);
+  sim_sleep (100 * MSEC);
+
+  const bool has_committed = logs_have_term_above (term);
+
+  sim_sleep (DEAD_AFTER * SECOND);
+  if (!has_committed &&
+      server_await_start (server_start ((struct start){ MEMBER (1)->machine, .takeover = true,
+                                                        .if_dead = true, .is_maintenance = true })))
+    sim_fail ("maintenance takes a server for dead that waits for a claimant");
   history_finish ();
 }
 
@@ -2584,6 +2642,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (destroyed_volume_stays_away),
   CASE (killed_claimant_costs_only_time),
   CASE (suspended_claimant_fails),
+  CASE (waiting_claimant_is_not_dead),
+  CASE (waiting_server_is_not_dead),
   CASE (lone_superblock_of_a_claimant_never_rules),
   CASE (server_that_is_back_keeps_its_lease),
   CASE (disk_is_rolled_back_in_use),

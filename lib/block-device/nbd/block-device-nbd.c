@@ -589,6 +589,12 @@ nbdev_claim (struct block_device *bdev, const struct term_claim *claim, char **e
   nbd->export = nbd->connections.export;
   nbd->broken = bdev->offline = bdev->read_only = false;
   nbdev_take_abilities (nbd);
+
+  /* The probes of the owner thread let a voter hear a start that waits for another member (Q11). */
+  pthread_mutex_lock (&nbd->lock);
+  if (claim->called != NULL)
+    start_thread (nbd);     /* if that fails, the next operation does it */
+  pthread_mutex_unlock (&nbd->lock);
   return 0;
 }
 
