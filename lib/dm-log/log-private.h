@@ -196,6 +196,9 @@ struct dm_log {
 
   /* Legs that the last commit has recorded as in sync; and legs that may lack more than dirty chunks. */
   unsigned long recorded, lacking;
+  /* See log_rivals_unconfirmed; and whether the commit of log_rivals_confirm is under way. */
+  uint64_t unconfirmed;
+  bool is_confirming;
 
   /* As in struct log_super; and the seats before a change that is not durable yet, or 0.  They are changed by a
    * thread that has set restoring and leading, or by the commit that it leads.  seats is atomic for others.

@@ -9,6 +9,9 @@
  * saying that it is in sync.  That is true.  No write is acknowledged without a leg before a commit
  * has recorded the leg as out of sync (W3), and no chunk becomes clean meanwhile.  So the leg has
  * all that was acknowledged, and differs from the others only in dirty chunks, as after a crash.
+ *
+ * A server that has got its volume back from a claimant (Q11) keeps every such leg at first.  The
+ * claimant may have fenced the healthy legs, and left only one whose machine is dead.
  */
 
 #include <config.h>
@@ -63,19 +66,31 @@ quorum_of (const struct dm_log *log)
   return count (log, proved) >= 3 ? count (log, counted (log, proved)) / 2 + 1 : 1;
 }
 
-bool
-log_is_short (const struct dm_log *log)
+static bool
+lacks_quorum (const struct dm_log *log)
 {
   return log->voters != 0 &&
          count (log, counted (log, with_state (log, DM_LOG_IN_SYNC))) < quorum_of (log);
 }
 
+static unsigned long
+find_keepable (const struct dm_log *log)
+{
+  return with_state (log, DM_LOG_OUT_OF_SYNC) & log->recorded & ~log->lacking;
+}
+
+bool
+log_is_short (const struct dm_log *log)
+{
+  return lacks_quorum (log) || (log->unconfirmed != 0 && find_keepable (log) != 0);
+}
+
 unsigned long
 log_kept (const struct dm_log *log)
 {
-  if (!log_is_short (log))
-    return 0;
-  return with_state (log, DM_LOG_OUT_OF_SYNC) & log->recorded & ~log->lacking;
+  const bool keeps = lacks_quorum (log) || (log->unconfirmed != 0 && !log->is_confirming);
+
+  return keeps ? find_keepable (log) : 0;
 }
 
 void

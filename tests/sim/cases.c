@@ -2039,6 +2039,32 @@ waiting_claimant_is_not_dead (void)
   history_finish ();
 }
 
+/* The claimant fences the first leg, and dies with the machine of the second. */
+static void
+fenced_leg_outlasts_a_dead_one (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+
+  const uint64_t before = sim_steps;
+
+  start ();
+
+  const uint64_t steps = sim_steps - before, term = volume_term (server->volume);
+
+  sim_sleep (5 * SECOND);
+  wait_until_whole ();
+  write_and_flush (OLD);
+  server_start ((struct start){ MEMBER (1)->machine, .takeover = true });
+  sim_await_steps (pick (1, steps), sim_now + SECOND);
+  machine_cut_power (MEMBER (1)->machine);
+  sim_sleep (100 * MSEC);
+  server->is_waited_for = true;
+  if (!logs_have_term_above (term) &&
+      !order ((struct client_order){ NEIGHBOUR, 1, .flushes = true }))
+    sim_fail ("hang: one machine of three is lost, and a block cannot be written");
+  history_finish ();
+}
+
 static void
 run_set (struct server *s, void *setting)
 {
@@ -2643,6 +2669,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (killed_claimant_costs_only_time),
   CASE (suspended_claimant_fails),
   CASE (waiting_claimant_is_not_dead),
+  CASE (fenced_leg_outlasts_a_dead_one),
   CASE (waiting_server_is_not_dead),
   CASE (lone_superblock_of_a_claimant_never_rules),
   CASE (server_that_is_back_keeps_its_lease),

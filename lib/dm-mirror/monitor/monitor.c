@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "dm-log/log-rivals.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
@@ -102,6 +103,23 @@ watch_legs (struct dm_mirror *m)
       members_resume_kept (m, i);
 }
 
+/* The server has got the volume back from a claimant (Q11).  The legs that this has fenced are
+ * recorded as out of sync only when the others have shown that they work.
+ */
+static void
+confirm_legs (struct dm_mirror *m)
+{
+  const uint64_t number = log_rivals_unconfirmed (m->log);
+
+  if (number == 0 || members_is_outage (m) || !dm_log_may_read (m->log, 0, 0))
+    return;
+
+  const unsigned long legs = members_in_sync (m) & ~members_unflushed (m);
+
+  if (legs != 0 && leg_io_flush (m, legs) == 0)
+    log_rivals_confirm (m->log, number);
+}
+
 #define ROLLED_BACK "was set back to an older state while it was in use, as its log copy was"
 
 /* The only leg in sync was set back.  The OTHERS may differ from it anywhere, and may have the only
@@ -177,6 +195,7 @@ monitor_watch_job (struct dm_mirror *m)
   if (m->log != NULL) {
     monitor_reject_rolled_back (m);
     watch_legs (m);
+    confirm_legs (m);
     watch_caches (m);
     watch_quality (m);
     unverified_report (m);
