@@ -361,6 +361,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
   message_put (&object, "backups", backups_as_variant (volume));
+  message_put (&object, "version", message_string (PACKAGE_VERSION));
   message_put (&object, "run_id", message_string (run_id (volume_run (volume))));
   message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));
   message_put (&object, "device", device_as_variant (volume, &relay));

@@ -91,6 +91,31 @@ user=$(dmioctl key rotate --json | jq -r .key)
 [ "$(DMIO_ROOT=$tmp/two dmioctl key fetch --json | jq -r .key)" = "$user" ]
 new=$(head -n 1 two/etc/dmio/key.psk)
 
+# A server that tells no version is of an earlier release, and would keep to the old key.
+mkdir -p two/run/dmio/past
+touch two/etc/dmio/past.conf
+"$python" - two/run/dmio/past/control "nbds+unix:///past/leg?socket=$tmp/n.sock" <<'END' &
+import json, socket, sys
+listener = socket.socket(socket.AF_UNIX)
+listener.settimeout(300)
+listener.bind(sys.argv[1])
+listener.listen()
+open("listens", "w").close()
+with listener.accept()[0].makefile("rw", newline="") as peer:
+    length = int(peer.readline().split(":")[1])
+    while peer.readline().strip():
+        pass
+    request = json.loads(peer.read(length))
+    status = {"legs": [{"spec": sys.argv[2]}]}
+    answer = json.dumps({"jsonrpc": "2.0", "id": request["id"], "result": status})
+    peer.write(f"Content-Length: {len(answer)}\r\n\r\n{answer}")
+END
+past=$!
+wait_for test -e listens
+DMIO_ROOT=$tmp/two exits 1 'mirror past runs an earlier release' key fetch
+wait $past
+rm -r two/run/dmio/past two/etc/dmio/past.conf
+
 exits 1 'say --yes' key retire
 mkdir w/etc/dmio/key.psk.dmnew
 exits 1 'cannot be written' key retire --yes

@@ -33,6 +33,11 @@
 
 #define NEEDS_ALL "; this needs all machines, so that none is locked out"
 
+/* Such a server has the user KEY_USER, which gets the new secret only from key_file_keep_only. */
+#define OLD_MIRROR                                                                                 \
+  "mirror %s runs an earlier release, which 'dmioctl key retire' on another host would lock out; " \
+  "'dmioctl restart' it before that"
+
 /* A key file of this host, and the machines that it is for. */
 struct ring {
   char *path;
@@ -41,6 +46,7 @@ struct ring {
   GArray *tokens;  /* of each, a uint32_t: see KEYS_TOKEN */
   char *newest;
   struct inventory *all;
+  char *old_mirror; /* one of this host that needs the file, and runs an earlier release; or NULL */
 };
 
 #define TOKEN(r, i) g_array_index ((r)->tokens, uint32_t, i)
@@ -54,6 +60,7 @@ ring_clear (struct ring *r)
   g_array_unref (r->tokens);
   g_free (r->newest);
   inventory_free (r->all);
+  g_free (r->old_mirror);
 }
 
 #define AUTO_RING __attribute__ ((cleanup (ring_clear))) struct ring
@@ -108,6 +115,7 @@ add_machine (struct ring *r, const struct inventory_machine *m)
 struct users {
   const char *path;
   GPtrArray *addresses;
+  bool is_needed; /* set by each address that uses PATH */
 };
 
 /* TEXT is a machine or a SPEC.  NULL if it is on no machine. */
@@ -129,8 +137,11 @@ add_address (struct users *u, const char *text)
   AUTO_SPEC *spec = address == NULL && nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
   g_autofree char *file = spec != NULL ? nbdev_key_file (spec->absolute) : NULL;
 
-  if (address != NULL)
+  if (address != NULL) {
+    file = nbdev_key_file (address);
+    u->is_needed |= g_strcmp0 (file, u->path) == 0;
     g_ptr_array_add (u->addresses, address);
+  }
   else if (g_strcmp0 (file, u->path) == 0)
     die ("%s uses %s, but is no machine and cannot get a new key; give it a key file of its own "
          "with ?tls-psk-file=FILE",
@@ -157,13 +168,13 @@ add_configured (struct users *u, const struct mirror *mirror, const char *key)
 
 /* Spares and backups are no members, and a mirror of this host may have a leg on a machine. */
 static struct inventory *
-find_machines (const char *path)
+find_machines (const char *path, char **old_mirror)
 {
   g_autoptr (Inventory) members = known_inventory (NULL, TIMEOUT);
   g_autoptr (GPtrArray) more = g_ptr_array_new_null_terminated (1, g_free, TRUE);
   g_autoptr (GPtrArray) mirrors = mirrors_list ();
   g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", TIMEOUT);
-  struct users u = { path, more };
+  struct users u = { path, .addresses = more };
 
   for (unsigned int i = 0; i < members->volumes->len; i++) {
     const char *record = ((const struct inventory_volume *)members->volumes->pdata[i])->log->record;
@@ -184,10 +195,13 @@ find_machines (const char *path)
     if (a->result != NULL) {
       g_autoptr (GVariant) log = value_get_object (a->result, "log");
 
+      u.is_needed = false;
       add_addresses_in (&u, a->result, "legs", "spec");
       add_addresses_in (&u, a->result, "backups", "target");
       if (log != NULL)
         add_addresses_in (&u, log, "places", "place");
+      if (u.is_needed && *old_mirror == NULL && value_get_string (a->result, "version") == NULL)
+        *old_mirror = g_strdup (a->mirror->name);
     }
     else if (!mirror_is_shared (a->mirror)) {
       add_configured (&u, a->mirror, "region");
@@ -208,7 +222,7 @@ ring_read (const char *file)
                     .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
 
   r.tokens = g_array_new (FALSE, FALSE, sizeof (uint32_t));
-  r.all = find_machines (r.path);
+  r.all = find_machines (r.path, &r.old_mirror);
   for (unsigned int i = 0; i < r.all->machines->len; i++)
     add_machine (&r, r.all->machines->pdata[i]);
   if (r.addresses->len == 0)
@@ -437,6 +451,8 @@ command_key_rotate (char **arguments)
   change_here (&r, key_file_append);
   order_all (&r, KEYS_ADD);
   prefer_newest (&r);
+  if (r.old_mirror != NULL)
+    note (OLD_MIRROR, r.old_mirror);
   report (&r, "now run 'dmioctl key fetch' on each host that is not among these, and then 'dmioctl "
               "key retire'");
 }
@@ -448,6 +464,8 @@ command_key_fetch (char **arguments)
 
   check_all_have_newest (&r);
   change_here (&r, key_file_prefer);
+  if (has_older (&r) && r.old_mirror != NULL)
+    die (OLD_MIRROR ", and run this again", r.old_mirror);
   report (&r, "when all hosts have it, run 'dmioctl key retire'");
 }
 
