@@ -116,6 +116,8 @@ DMIO_ROOT=$tmp/two exits 1 'mirror past runs an earlier release' key fetch
 wait $past
 rm -r two/run/dmio/past two/etc/dmio/past.conf
 
+exits 0 'makes no new key' key rotate
+exits 0 'accepts an older key' machine add "$(at n)"
 exits 1 'say --yes' key retire
 mkdir w/etc/dmio/key.psk.dmnew
 exits 1 'cannot be written' key retire --yes
@@ -130,6 +132,8 @@ exits 1 'not accept the key' list "$(at w)&tls-psk-file=$tmp/key.psk"
 printf '%s\ndmio:%s\n# ours\nalice:00ff\n' "$new" "${new#*:}" | cmp - w/etc/dmio/key.psk
 [ "$(stat -c %a w/etc/dmio/key.psk)" = 640 ]
 use two
+dmioctl key fetch
+cmp n/etc/dmio/key.psk two/etc/dmio/key.psk
 dmioctl start vol --takeover
 ask vol "read 0 4096 1"
 

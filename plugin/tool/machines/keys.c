@@ -236,9 +236,11 @@ ring_read (const char *file)
  * Hosts that are machines, and have one key file for both
  */
 
-/* Hosts that this one does not know may use the leg server here. */
-static void
-check_own_machine (const struct ring *r)
+/* True if the leg server here uses the file, and is not among the machines.  Hosts that this one
+ * does not know may need it.
+ */
+static bool
+is_unknown_machine (const struct ring *r)
 {
   g_autofree char *directory = g_path_get_dirname (r->path);
   const int64_t first = keys_lock_offset (r->path, 0);
@@ -250,11 +252,8 @@ check_own_machine (const struct ring *r)
   close (fd);
   for (unsigned int i = 0; i < r->tokens->len; i++)
     if (lock.l_start == first + TOKEN (r, i))
-      return;
-  if (lock.l_type != F_UNLCK)
-    die ("the leg server of this host uses %s too, but is not among the known machines" NEEDS_ALL
-         ": 'dmioctl machine add' its address, or stop it",
-         r->path);
+      return false;
+  return lock.l_type != F_UNLCK;
 }
 
 /* The volume is seen with all its present members, or has been destroyed. */
@@ -319,7 +318,10 @@ check_hosts (const struct ring *r)
 {
   g_autoptr (GHashTable) harmless = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
 
-  check_own_machine (r);
+  if (is_unknown_machine (r))
+    die ("the leg server of this host uses %s too, but is not among the known machines" NEEDS_ALL
+         ": 'dmioctl machine add' its address, or stop it",
+         r->path);
   for (unsigned int i = 0; i < r->addresses->len; i++) {
     const char *machine = r->addresses->pdata[i];
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
@@ -441,7 +443,10 @@ command_key_rotate (char **arguments)
   AUTO_RING r = ring_read (arguments[0]);
 
   check_hosts (&r);
-  if (!has_older (&r)) {
+  if (has_older (&r))
+    note ("the machines still have an older key, so this continues that change, and makes no new "
+          "key; for another one, run this again after 'dmioctl key retire'");
+  else {
     g_autofree char *old = r.newest;
 
     r.newest = key_new (key_generation (old) + 1);
@@ -457,6 +462,7 @@ command_key_rotate (char **arguments)
               "key retire'");
 }
 
+/* A retired key must not stay in the file, which may be copied to a new machine. */
 void
 command_key_fetch (char **arguments)
 {
@@ -466,6 +472,8 @@ command_key_fetch (char **arguments)
   change_here (&r, key_file_prefer);
   if (has_older (&r) && r.old_mirror != NULL)
     die (OLD_MIRROR ", and run this again", r.old_mirror);
+  if (!has_older (&r) && !is_unknown_machine (&r))
+    change_here (&r, key_file_keep_only);
   report (&r, "when all hosts have it, run 'dmioctl key retire'");
 }
 
@@ -484,4 +492,18 @@ command_key_retire (char **arguments)
   order_all (&r, KEYS_KEEP);
   change_here (&r, key_file_keep_only);
   report (&r, "a machine has got another key meanwhile; run 'dmioctl key rotate'");
+}
+
+void
+keys_note_older (const char *address)
+{
+  g_autofree char *why = NULL;
+  uint32_t token;
+  g_autoptr (GPtrArray) keys = machine_keys (address, NULL, NULL, TIMEOUT, &token, &why);
+
+  for (unsigned int i = 1; keys != NULL && i < keys->len; i++)
+    if (!key_has_same_secret (keys->pdata[i], keys->pdata[0])) {
+      note ("%s also accepts an older key; 'dmioctl key retire' removes that", address);
+      return;
+    }
 }

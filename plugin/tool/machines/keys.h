@@ -12,4 +12,7 @@ extern void command_key_rotate (char **arguments);
 extern void command_key_fetch (char **arguments);
 extern void command_key_retire (char **arguments);
 
+/* Warn if the machine at ADDRESS has several keys.  Its leg server need not tell them. */
+extern void keys_note_older (const char *address);
+
 #endif /* DMIO_TOOL_MACHINES_KEYS_H */

@@ -16,6 +16,7 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/follow.h"
+#include "tool/machines/keys.h"
 #include "tool/machines/known.h"
 #include "tool/machines/room.h"
 #include "tool/options.h"
@@ -228,6 +229,8 @@ command_machine_add (char **arguments)
   if (added->len > 0)
     known_write (list);
   close (lock);
+  for (unsigned int i = 0; i < added->len; i++)
+    keys_note_older (((const struct inventory_machine *)added->pdata[i])->address);
   if (!follow_spares (all))
     options.exit_status = EXIT_FAILURE;
   if (options.as_json)
