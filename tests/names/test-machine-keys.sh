@@ -16,7 +16,7 @@
 . "$srcdir/names/cluster.sh"
 set -x
 
-machines=(a b c d e)
+machines=(a b c d e f g h i)
 
 # as HOST COMMAND...
 as ()
@@ -79,5 +79,15 @@ all_connect
 rmdir b/etc/dmio/key.psk.dmnew
 dmioctl key retire --yes
 as b dmioctl start db
+
+# The spare of that volume has a member of another, which has a spare, too.
+for m in f g h i; do
+  cp b/etc/dmio/key.psk $m/etc/dmio
+done
+as b dmioctl -m db spare add "$(at f)"
+as f dmioctl create far --size 4M "$(at f)" "$(at g)" "$(at h)"
+as f dmioctl -m far spare add "$(at i)"
+[ "$(dmioctl key rotate --json | jq '.machines | length')" = 9 ]
+as f dmioctl stop far
 as b dmioctl stop db
 stop_named "${machines[@]}"

@@ -133,14 +133,15 @@ address_of (const char *text)
 static void
 add_address (struct users *u, const char *text)
 {
-  char *address = address_of (text);
+  g_autofree char *address = address_of (text);
   AUTO_SPEC *spec = address == NULL && nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
   g_autofree char *file = spec != NULL ? nbdev_key_file (spec->absolute) : NULL;
 
   if (address != NULL) {
     file = nbdev_key_file (address);
     u->is_needed |= g_strcmp0 (file, u->path) == 0;
-    g_ptr_array_add (u->addresses, address);
+    if (!g_ptr_array_find_with_equal_func (u->addresses, address, g_str_equal, NULL))
+      g_ptr_array_add (u->addresses, g_steal_pointer (&address));
   }
   else if (g_strcmp0 (file, u->path) == 0)
     die ("%s uses %s, but is no machine and cannot get a new key; give it a key file of its own "
@@ -166,29 +167,35 @@ add_configured (struct users *u, const struct mirror *mirror, const char *key)
     add_address (u, *value);
 }
 
-/* Spares and backups are no members, and a mirror of this host may have a leg on a machine. */
+static void
+add_spares_and_backups (struct users *u, const struct inventory *all)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const char *record = ((const struct inventory_volume *)all->volumes->pdata[i])->log->record;
+    g_auto (GStrv) spares = record_spares (record), backups = record_backups (record);
+
+    for (char **spare = spares; *spare != NULL; spare++)
+      add_address (u, *spare);
+    for (char **backup = backups; *backup != NULL; backup++) {
+      g_auto (GStrv) words = g_strsplit (*backup, " ", 3); /* see backup-targets.c */
+
+      if (g_strv_length (words) == 3)
+        add_address (u, words[2]);
+    }
+  }
+}
+
+/* A mirror of this host may have a leg on a machine.  Spares and backups are no members, and their
+ * machines may have further volumes, with spares and backups of their own.
+ */
 static struct inventory *
 find_machines (const char *path, char **old_mirror)
 {
-  g_autoptr (Inventory) members = known_inventory (NULL, TIMEOUT);
   g_autoptr (GPtrArray) more = g_ptr_array_new_null_terminated (1, g_free, TRUE);
   g_autoptr (GPtrArray) mirrors = mirrors_list ();
   g_autoptr (GPtrArray) answers = rpc_client_ask_all (mirrors, "status", TIMEOUT);
   struct users u = { path, .addresses = more };
 
-  for (unsigned int i = 0; i < members->volumes->len; i++) {
-    const char *record = ((const struct inventory_volume *)members->volumes->pdata[i])->log->record;
-    g_auto (GStrv) spares = record_spares (record), backups = record_backups (record);
-
-    for (char **spare = spares; *spare != NULL; spare++)
-      add_address (&u, *spare);
-    for (char **backup = backups; *backup != NULL; backup++) {
-      g_auto (GStrv) words = g_strsplit (*backup, " ", 3); /* see backup-targets.c */
-
-      if (g_strv_length (words) == 3)
-        add_address (&u, words[2]);
-    }
-  }
   for (unsigned int i = 0; i < answers->len; i++) {
     const struct answer *a = answers->pdata[i];
 
@@ -211,7 +218,14 @@ find_machines (const char *path, char **old_mirror)
             a->mirror->name, a->error);
     }
   }
-  return known_inventory ((const char *const *)more->pdata, TIMEOUT);
+  for (;;) {
+    g_autoptr (Inventory) all = known_inventory ((const char *const *)more->pdata, TIMEOUT);
+    const unsigned int asked = more->len;
+
+    add_spares_and_backups (&u, all);
+    if (more->len == asked)
+      return g_steal_pointer (&all);
+  }
 }
 
 static struct ring
