@@ -43,6 +43,19 @@ dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w),witness"
 ask vol "write 0 4096 1" flush
 dmioctl spare add "$(at e)"
 
+# Two spares get each other's address.
+boot d
+dmioctl spare add "$(at d)"
+stop_named d e
+swap d e
+boot d
+boot e
+dmioctl machine add "$(at d)" "$(at e)"
+[ "$(status vol '.spares | sort | join(" ")')" = "$(at d) $(at e)" ]
+dmioctl spare remove "$(at d)"
+dmioctl machine remove "$(at d)"
+stop_named d
+
 # While the volume is served here, served elsewhere, and stopped.
 move e f
 dmioctl machine add "$(at f)"

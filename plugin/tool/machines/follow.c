@@ -308,27 +308,60 @@ change_spare (struct callee *c, const char *method, const char *spec, char **err
   return result != NULL;
 }
 
-/* The old entry goes last, so this can be repeated. */
-static bool
-follow_spare (const struct inventory *all, GHashTable *ids, const struct inventory_volume *v,
-              const char *spare)
+/* The address that the machine of SPARE has moved to, a part of ALL; or NULL. */
+static const char *
+new_address (const struct inventory *all, GHashTable *ids, const char *record, const char *spare)
 {
-  g_autofree char *id = record_identity (v->log->record, RECORD_MACHINE, spare), *why = NULL;
+  g_autofree char *id = record_identity (record, RECORD_MACHINE, spare);
   const struct inventory_machine *now = id != NULL ? inventory_machine (all, id) : NULL;
   AUTO_MACHINE was = { .address = NULL };
 
   if (now == NULL || !machine_parse (&was, spare) ||
       g_strcmp0 (id_at (all, ids, was.address), id) == 0)
-    return true;
+    return NULL;
+  return now->address;
+}
 
-  g_autofree char *spec = spec_quote (now->address, was.options);
+/* The old entry goes last, so this can be repeated.  It stays if its address is among TAKEN, as it
+ * is then the entry of another spare.
+ */
+static bool
+follow_spare (const struct inventory_volume *v, const char *spare, const char *address,
+              GHashTable *taken)
+{
+  g_autofree char *why = NULL;
+  AUTO_MACHINE was;
+
+  machine_parse (&was, spare);
+
+  g_autofree char *spec = spec_quote (address, was.options);
   g_autoptr (Callee) c = callee_open (v, &why);
   if (c != NULL && change_spare (c, "spare_add", spec, &why) &&
-      change_spare (c, "spare_remove", spare, &why))
-    note ("the spare of volume '%s' is at %s now", v->name, now->address);
+      (g_hash_table_contains (taken, was.address) || change_spare (c, "spare_remove", spare, &why)))
+    note ("the spare of volume '%s' is at %s now", v->name, address);
   else
-    note ("the spare of volume '%s' keeps the address %s: %s", v->name, was.address, why);
+    note ("the spare of volume '%s' has not moved from %s to %s: %s", v->name, was.address, address,
+          why);
   return why == NULL;
+}
+
+static bool
+follow_spares_of (const struct inventory *all, GHashTable *ids, const struct inventory_volume *v)
+{
+  g_auto (GStrv) spares = record_spares (v->log->record);
+  g_autoptr (GPtrArray) addresses = g_ptr_array_new ();
+  g_autoptr (GHashTable) taken = g_hash_table_new (g_str_hash, g_str_equal);
+  bool ok = true;
+
+  for (unsigned int i = 0; spares[i] != NULL; i++) {
+    g_ptr_array_add (addresses, (void *)new_address (all, ids, v->log->record, spares[i]));
+    if (addresses->pdata[i] != NULL)
+      g_hash_table_add (taken, addresses->pdata[i]);
+  }
+  for (unsigned int i = 0; spares[i] != NULL; i++)
+    if (addresses->pdata[i] != NULL)
+      ok &= follow_spare (v, spares[i], addresses->pdata[i], taken);
+  return ok;
 }
 
 bool
@@ -337,12 +370,8 @@ follow_spares (const struct inventory *all)
   g_autoptr (GHashTable) ids = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
   bool ok = true;
 
-  for (unsigned int i = 0; i < all->volumes->len; i++) {
-    const struct inventory_volume *v = all->volumes->pdata[i];
-    g_auto (GStrv) spares = record_spares (v->log->record);
-
-    for (char **spare = spares; *spare != NULL && inventory_is_certain (v); spare++)
-      ok &= follow_spare (all, ids, v, *spare);
-  }
+  for (unsigned int i = 0; i < all->volumes->len; i++)
+    if (inventory_is_certain (all->volumes->pdata[i]))
+      ok &= follow_spares_of (all, ids, all->volumes->pdata[i]);
   return ok;
 }
