@@ -70,6 +70,13 @@ exits 1 'for good on .*/n.sock and .*/s.sock and .*/w.sock' destroy --data vol <
 dmioctl destroy --data --yes vol
 rm -r {n2,s2}/vol
 
+# The configuration has another name than the replicas.
+make_volume first
+mv "$DMIO_ROOT"/etc/dmio/{first,second}.conf
+exits 1 'for good on .*/n.sock' destroy --data second < /dev/null
+exits 0 'data is deleted' destroy --data --yes second
+[ -z "$(find n s w -name first)" ]
+
 # A split brain: s forgets what it has written with n, and goes on with w.
 make_volume split
 kill_named w

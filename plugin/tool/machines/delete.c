@@ -461,14 +461,27 @@ delete_replicas (const struct inventory *all, const char *name, const char *uuid
   return is_all;
 }
 
+/* The name of the replicas of the volume UUID.  A configuration may have another. */
+static char *
+name_on_machines (const struct inventory *all, const struct mirror *mirror, const char *uuid)
+{
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+  g_auto (GStrv) logs = is_known (mirror) ? config_file_values (mirror->config, "log") : NULL;
+  char *name = v != NULL ? g_strdup (v->name) : NULL;
+
+  for (char **log = logs; name == NULL && log != NULL && *log != NULL; log++)
+    name = machine_volume_of (*log, REPLICA_LOG);
+  return name != NULL ? name : g_strdup (mirror->name);
+}
+
 static bool
 delete_on_machines (const struct mirror *mirror, const char *configured)
 {
-  const char *name = mirror->name;
   g_auto (GStrv) addresses = known_addresses ();
   g_autoptr (Inventory) first =
     inventory_seek ((const char *const *)addresses, configured, SHARED_TIMEOUT);
   g_autofree char *uuid = configured != NULL ? g_strdup (configured) : find_uuid (first, mirror);
+  g_autofree char *name = name_on_machines (first, mirror, uuid);
 
   inventory_ask_recorded (first, SHARED_TIMEOUT);
   check_volume (first, name, uuid, configured != NULL && !rpc_client_is_stopped (mirror));
