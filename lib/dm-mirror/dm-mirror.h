@@ -509,6 +509,12 @@ extern int dm_mirror_find_replacement (struct dm_mirror *mirror, unsigned int le
 extern int dm_mirror_rename (struct dm_mirror *mirror, unsigned int leg,
                              const char *label, char **error);
 
+/* Call these around a change of the size or allocation of a leg's file, which would else pass for an outside write (S6).
+ * dm_mirror_grow has to follow.
+ */
+extern void dm_mirror_begin_enlarge (struct dm_mirror *mirror, unsigned int leg);
+extern void dm_mirror_end_enlarge (struct dm_mirror *mirror, unsigned int leg);
+
 /* The volume gets larger, or has its old size but regions have others: see dm_log_grow.  Requests may go
  * beyond the old end when it returns 0.
  */

@@ -83,6 +83,14 @@ exits 1 'make room' grow files --size 16M
 are_thick 4 both/{a,b}.img
 dmioctl grow files --size 8M
 are_thick 8 both/{a,b}.img
+# Neither the server nor the next one takes a growth for an outside write.
+dmioctl grow files --size 8M
+ask files "read 0 4096 1"
+dmioctl -m files wait --timeout 60
+dmioctl grow files --size 8M
+dmioctl restart files
+is_healthy files
+[ "$(grep -cE 'another program|somebody else' "$DMIO_ROOT/var/lib/dmio/files.messages")" = 0 ]
 exits 1 'make room' -m files add --create both/c.img
 [ ! -e both/c.img ]
 truncate -s 8M c.img

@@ -38,10 +38,11 @@ struct watched {
   unsigned int writing; /* atomic: own changes under way, */
   uint64_t written;     /* atomic: and clock_now when the last one ended */
 
-  pthread_mutex_t lock; /* owns the next three; held over a stat; taken before the leaf below */
+  pthread_mutex_t lock; /* owns the next four; held over a stat; taken before the leaf below */
   struct observation last;
   uint64_t tick; /* clock_tick before it */
   bool hidden;   /* a write of whoever has the file open may not have shown */
+  bool growing;  /* the mirror's owner has the file open, and changes its size and times */
 };
 
 struct outside_writes {
@@ -224,7 +225,7 @@ stat_leg (struct dm_mirror *m, unsigned int leg, uint64_t flushed)
   w->tick = clock_tick ();
   now.valid = bdev_look (members_bdev (m, leg), &now.look);
   now.settled = now.look.is_local || !w->last.valid ? now.at : MAX (flushed, w->last.settled);
-  const enum sign sign = now.valid && w->last.valid ? judge (w, &now) : NO_SIGN;
+  const enum sign sign = now.valid && w->last.valid && !w->growing ? judge (w, &now) : NO_SIGN;
 
   if (sign != NO_SIGN)
     note (m, leg, sign);
@@ -313,6 +314,34 @@ outside_writes_end_own (const struct dm_mirror *m, unsigned long legs)
       continue;
     __atomic_sub_fetch (&w->writing, 1, __ATOMIC_RELEASE);
   }
+}
+
+/* The stat judges what came before the change, or takes in what the change has done. */
+static void
+set_growing (struct dm_mirror *m, unsigned int leg, bool growing)
+{
+  struct watched *w = &m->outside_writes->legs[leg];
+
+  pthread_mutex_lock (&w->lock);
+  if (LOAD (m->outside_writes->files) & 1UL << leg)
+    stat_leg (m, leg, 0);
+  w->growing = growing;
+  w->hidden = true;
+  pthread_mutex_unlock (&w->lock);
+}
+
+void
+dm_mirror_begin_enlarge (struct dm_mirror *m, unsigned int leg)
+{
+  set_growing (m, leg, true);
+  outside_writes_begin_own (m, 1UL << leg);
+}
+
+void
+dm_mirror_end_enlarge (struct dm_mirror *m, unsigned int leg)
+{
+  outside_writes_end_own (m, 1UL << leg);
+  set_growing (m, leg, false);
 }
 
 bool

@@ -64,11 +64,10 @@ allocate_replica (struct legs *legs, const struct device *d, unsigned int timeou
          refuse (error, "%s%s", why.text, why.code == MACHINE_REFUSES ? MAKE_ROOM : "");
 }
 
+/* ERR is 0 or an errno. */
 static bool
-allocate_file (const struct device *d, const struct stat *seen, uint64_t size, char **error)
+check_allocation (const struct device *d, int err, char **error)
 {
-  const int err = write_gate_enlarge (d->spec->absolute, seen, size, true);
-
   return err == 0 ||
          spec_refuse (error, d->spec, "cannot be allocated: %s" MAKE_ROOM, g_strerror (err));
 }
@@ -79,7 +78,7 @@ legs_allocate (struct legs *legs, const struct device *d, const struct stat *fil
   if (!legs_are_thick (legs->log) || d->spec->has_count || d->spec->has_sector)
     return true;
   if (file != NULL)
-    return allocate_file (d, file, file->st_size, error);
+    return check_allocation (d, write_gate_enlarge (d->spec->absolute, file, file->st_size, true), error);
   return !is_on_machine (d->id) || allocate_replica (legs, d, MACHINE_ALLOCATE_SECONDS, error);
 }
 
@@ -272,6 +271,19 @@ legs_may_grow (struct legs *legs, sector_t wanted, char **error)
   return true;
 }
 
+/* Returns 0 or an errno. */
+static int
+enlarge_file (const struct growth *g, unsigned int slot, sector_t sectors, bool allocate)
+{
+  const struct device *d = g->devices[slot];
+
+  dm_mirror_begin_enlarge (g->legs->mirror, slot);
+  const int err = write_gate_enlarge (d->spec->absolute, &d->region.bdev->file->st,
+                                      sectors * DM_IO_SECTOR_SIZE, allocate);
+  dm_mirror_end_enlarge (g->legs->mirror, slot);
+  return err;
+}
+
 static bool
 enlarge (struct growth *g, unsigned int slot, char **error)
 {
@@ -281,7 +293,7 @@ enlarge (struct growth *g, unsigned int slot, char **error)
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
   if (device_is_file (d)) {
-    const int err = write_gate_enlarge (d->spec->absolute, &d->region.bdev->file->st, size, false);
+    const int err = enlarge_file (g, slot, g->wanted, false);
 
     if (err != 0)
       return spec_refuse (error, d->spec, "cannot be made larger: %s; mend that, and try again",
@@ -322,8 +334,7 @@ allocate_all (const struct growth *g, char **error)
     const struct device *d = g->devices[i];
 
     if (d != NULL && can_be_enlarged (d) &&
-        !(device_is_file (d) ? allocate_file (d, &d->region.bdev->file->st,
-                                              d->region.count * DM_IO_SECTOR_SIZE, error) :
+        !(device_is_file (d) ? check_allocation (d, enlarge_file (g, i, d->region.count, true), error) :
                                allocate_replica (g->legs, d, MACHINE_ALLOCATE_SECONDS, error)))
       return false;
   }
