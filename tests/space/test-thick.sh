@@ -58,7 +58,13 @@ exits 1 'too little free space' machine drain "$(at w)" --to "$(at tight)"
 dmioctl machine drain "$(at w)" --to "$(at e)"
 are_thick 16 e/vol/leg.img
 
-# A machine is back without its replica: first on a disk that is too small.
+# A machine is back without its replica: first on a disk that is too small.  Another leg is stale.
+dmioctl start vol
+dmioctl -m vol wait --timeout 60
+kill_named s
+ask vol "write 8192 4096 2" flush
+dmioctl stop vol
+boot s
 kill_named e
 mv e/.machine id
 rm -r e
@@ -67,7 +73,9 @@ fallocate -l 20M e/.more
 cp id e/.machine
 boot e
 exits 1 'make room' heal
-[ ! -e e/vol ]
+cmp {n,s}/vol/leg.img
+[ ! -e e/vol/leg.img ]
+exits 1 'make room' heal
 rm e/.more
 dmioctl heal
 are_thick 16 e/vol/leg.img

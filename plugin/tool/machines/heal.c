@@ -24,9 +24,44 @@
 
 struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
-  bool can_resync;                        /* such a member is not on a silent machine */
+  bool can_resync;   /* such a member is on a machine that answers, and has room */
   const char *other; /* the SPEC of a member that is not on a machine; or NULL */
 };
+
+/* The legs (struct inventory_member) of the volume being healed for which their machines have no
+ * room.  A server waits for that room, so no member on those machines is awaited.
+ */
+static GPtrArray *without_room;
+
+static void
+find_without_room (const struct inventory_volume *v)
+{
+  const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+
+  g_clear_pointer (&without_room, g_ptr_array_unref);
+  without_room = g_ptr_array_new ();
+  for (unsigned int i = 0; record_has (v->log->record, RECORD_THICK, NULL) && i < v->legs->len;
+       i++) {
+    struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+    const struct inventory_place *p = &leg->place;
+    const struct survey *s = p->machine != NULL ? p->machine->survey : NULL;
+    const uint64_t has = p->replica != NULL ? p->replica->leg.size : 0;
+
+    if (s != NULL && s->capacity != 0 && has + s->free < size &&
+        (p->replica == NULL || !p->replica->hangs))
+      g_ptr_array_add (without_room, leg);
+  }
+}
+
+static bool
+lacks_room (const char *address)
+{
+  for (unsigned int i = 0; address != NULL && i < without_room->len; i++)
+    if (g_strcmp0 (((const struct inventory_member *)without_room->pdata[i])->address, address) ==
+        0)
+      return true;
+  return false;
+}
 
 static void
 find_lack (const GArray *members, struct lack *lack)
@@ -38,7 +73,7 @@ find_lack (const GArray *members, struct lack *lack)
       lack->other = m->spec;
     else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
       lack->silent = m->place.machine;
-    else if (!m->works)
+    else if (!m->works && !lacks_room (m->address))
       lack->can_resync = true;
   }
 }
@@ -52,12 +87,12 @@ is_complete (GVariant *status)
 }
 
 static bool
-is_on_machine (GVariant *member, const char *key, const char *role)
+is_awaited (GVariant *member, const char *key, const char *role)
 {
   const char *spec = value_get_string (member, key);
-  g_autofree char *name = spec != NULL ? machine_volume_of (spec, role) : NULL;
+  g_autofree char *address = spec != NULL ? machine_address_of (spec, role) : NULL;
 
-  return name != NULL;
+  return address != NULL && !lacks_room (address);
 }
 
 static bool
@@ -68,11 +103,11 @@ is_complete_on_machines (GVariant *status)
   g_autoptr (GPtrArray) copies = value_get_list (log, "places");
 
   for (unsigned int i = 0; i < legs->len; i++)
-    if (is_on_machine (legs->pdata[i], "spec", REPLICA_LEG) &&
+    if (is_awaited (legs->pdata[i], "spec", REPLICA_LEG) &&
         g_strcmp0 (value_get_string (legs->pdata[i], "state"), "in sync") != 0)
       return false;
   for (unsigned int i = 0; i < copies->len; i++)
-    if (is_on_machine (copies->pdata[i], "place", REPLICA_LOG) &&
+    if (is_awaited (copies->pdata[i], "place", REPLICA_LOG) &&
         !value_get_bool (copies->pdata[i], "in_use"))
       return false;
   return true;
@@ -87,24 +122,15 @@ refuse_other (const struct lack *lack, char **error)
                  lack->other);
 }
 
-/* A server would wait for that room. */
 static bool
-check_room (const struct inventory_volume *v, char **error)
+refuse_full (char **error)
 {
-  for (unsigned int i = 0; i < v->legs->len; i++) {
-    const struct inventory_place *p = &g_array_index (v->legs, struct inventory_member, i).place;
-    const struct survey *s = p->machine != NULL ? p->machine->survey : NULL;
-    const uint64_t has = p->replica != NULL ? p->replica->leg.size : 0;
-    const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+  const struct inventory_member *leg = without_room->pdata[0];
 
-    if (s != NULL && s->capacity != 0 && has + s->free < size &&
-        (p->replica == NULL || !p->replica->hangs))
-      return refuse (error,
-                     "it is thick, and %s has too little free space for its leg; make room there, "
-                     "or use 'dmioctl machine drain'",
-                     p->machine->address);
-  }
-  return true;
+  return refuse (error,
+                 "it is thick, and %s has too little free space for its leg; make room there, or "
+                 "use 'dmioctl machine drain'",
+                 leg->place.machine->address);
 }
 
 static bool
@@ -112,11 +138,13 @@ heal (const struct inventory_volume *v, char **error)
 {
   struct lack lack = { .silent = NULL };
 
+  find_without_room (v);
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
-  if (!resync_is_possible (v, error) ||
-      (record_has (v->log->record, RECORD_THICK, NULL) && !check_room (v, error)))
+  if (!resync_is_possible (v, error))
     return false;
+  if (without_room->len > 0 && !lack.can_resync)
+    return refuse_full (error);
   if (lack.silent != NULL && !lack.can_resync)
     return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",
                    lack.silent->error.text);
@@ -124,6 +152,8 @@ heal (const struct inventory_volume *v, char **error)
     return refuse_other (&lack, error);
 
   g_autoptr (Callee) c = callee_open (v, error);
+  if (c != NULL && without_room->len > 0)
+    return resync_await (c, is_complete_on_machines, error) && refuse_full (error);
   if (c != NULL && lack.other != NULL && callee_is_own (c))
     return resync_await (c, is_complete_on_machines, error) && refuse_other (&lack, error);
   return c != NULL && resync_await (c, is_complete, error);
