@@ -75,6 +75,7 @@ struct dm_mirror_admission {
   char *no_copy;                /* or another negative errno, and why the one beside it cannot be */
   struct dm_mirror_verdict verdict;
   char *foreign;                /* NULL, or what the user has to hear of a FOREIGN one */
+  const char *reason;           /* NULL, or a constant for the status of one that is refused although it is the right one */
 };
 
 /* A region that is to be a leg, and its name in messages.  The mirror copies the

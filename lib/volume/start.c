@@ -503,7 +503,7 @@ admit (void *context, const char *id, const struct io_region *region,
   admission->copies = volume_open_copies (v, id, &admission->no_copy);
   if (admission->no_copy != NULL)
     return;
-  if (!legs_catch_up (v->legs, id, &admission->foreign))
+  if (!legs_catch_up (v->legs, id, &admission->reason, &admission->foreign))
     admission->verdict.kind = DM_MIRROR_FOREIGN;
   else
     legs_admit (v->legs, id, region, source, admission);

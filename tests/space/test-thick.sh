@@ -81,6 +81,23 @@ dmioctl heal
 are_thick 16 e/vol/leg.img
 dmioctl start vol
 ask vol "read 0 4096 1"
+
+# A machine misses a growth for which it has no room.  The status says so, also after a restart.
+lacks_room ()
+{
+  [[ $(status vol '.legs[].reason') = *'no room for a thick leg'* ]]
+}
+dmioctl -m vol wait --timeout 60
+kill_named e
+fallocate -l 10M e/.more
+dmioctl grow vol --size 24M
+boot e
+wait_for lacks_room
+dmioctl restart vol
+wait_for lacks_room
+rm e/.more
+wait_for has vol 3 3
+are_thick 24 e/vol/leg.img
 dmioctl stop vol
 
 # Files.  Two of them share a file system.

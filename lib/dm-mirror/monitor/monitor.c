@@ -335,7 +335,7 @@ follow_verdict (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_ad
   const struct dm_mirror_verdict verdict = a->verdict;
 
   if (verdict.kind == DM_MIRROR_FOREIGN) {
-    members_hold (m, leg, "something else is in its place: see the log of the server");
+    members_hold (m, leg, a->reason ?: "something else is in its place: see the log of the server");
     if (a->foreign != NULL && is_news (m, leg, a->foreign))
       notice (&m->options.sink, NOTICE_LEG_STUCK, dm_mirror_leg_number (m, leg),
               members_leg (m, leg)->name, "%s", a->foreign);

@@ -78,7 +78,8 @@ legs_allocate (struct legs *legs, const struct device *d, const struct stat *fil
   if (!legs_are_thick (legs->log) || d->spec->has_count || d->spec->has_sector)
     return true;
   if (file != NULL)
-    return check_allocation (d, write_gate_enlarge (d->spec->absolute, file, file->st_size, true), error);
+    return check_allocation (d, write_gate_enlarge (d->spec->absolute, file, file->st_size, true),
+                             error);
   return !is_on_machine (d->id) || allocate_replica (legs, d, MACHINE_ALLOCATE_SECONDS, error);
 }
 
@@ -133,16 +134,21 @@ is_short_member (struct legs *legs, const struct device *d)
          legs_is_short (d, record, dm_log_volume (legs->log));
 }
 
-/* The file may have been cut short since D was opened. */
+#define NO_ROOM "the volume has grown, and its machine has no room for a thick leg; make room there"
+#define STAYS_SHORT "the volume has grown, and it cannot be made larger: see the log of the server"
+
+/* The file may have been cut short since D was opened.  *REASON is for the status, if it fails. */
 static bool
-enlarge_short (struct legs *legs, const struct device *d, char **error)
+enlarge_short (struct legs *legs, const struct device *d, const char **reason, char **error)
 {
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   const sector_t volume = dm_log_volume (legs->log);
   uint64_t taken = 0;
 
-  if (legs_are_thick (legs->log) && !has_room (d, volume, &taken, error))
-    return false;
+  if (legs_are_thick (legs->log) && !has_room (d, volume, &taken, NULL)) {
+    *reason = NO_ROOM;
+    return spec_refuse (error, d->spec, NO_ROOM);
+  }
   if (!machine_enlarge (d->id, dm_log_uuid (legs->log), d->region.count * DM_IO_SECTOR_SIZE,
                         volume * DM_IO_SECTOR_SIZE, legs->params->timeout, &why))
     return refuse (error, "the volume has grown without %s", why.text);
@@ -150,15 +156,19 @@ enlarge_short (struct legs *legs, const struct device *d, char **error)
 }
 
 bool
-legs_catch_up (struct legs *legs, const char *id, char **error)
+legs_catch_up (struct legs *legs, const char *id, const char **reason, char **error)
 {
   AUTO_HELD *d = devices_hold_id (legs->devices, DEVICE_LEG, id);
+  const char *why = STAYS_SHORT;
 
   if (d == NULL || !is_short_member (legs, d))
     return true;
-  return enlarge_short (legs, d, error) && device_resize (legs->devices, d, error) &&
-         (!is_short_member (legs, d) ||
-          refuse (error, "region '%s': does not show its new size yet", d->spec->text));
+  if (enlarge_short (legs, d, &why, error) && device_resize (legs->devices, d, error) &&
+      (!is_short_member (legs, d) ||
+       refuse (error, "region '%s': does not show its new size yet", d->spec->text)))
+    return true;
+  *reason = why;
+  return false;
 }
 
 static bool
@@ -179,8 +189,14 @@ legs_open_row (struct legs *legs, struct leg_row *row, const struct block_device
   if (!is_short_member (legs, &row->dev))
     return true;
 
-  const bool ok = enlarge_short (legs, &row->dev, error);
+  const char *reason = STAYS_SHORT;
+  const bool ok = enlarge_short (legs, &row->dev, &reason, error);
+  const int slot = dm_mirror_find_leg (legs->mirror, row->dev.id);
 
+  if (!ok && slot >= 0) {
+    dm_mirror_note_left (legs->mirror, slot, reason, false);
+    legs_report_foreign (legs, row, dm_mirror_leg_number (legs->mirror, slot), *error);
+  }
   device_close (legs->devices, &row->dev);
   return ok && open_row (legs, row, instead, error);
 }
@@ -334,8 +350,9 @@ allocate_all (const struct growth *g, char **error)
     const struct device *d = g->devices[i];
 
     if (d != NULL && can_be_enlarged (d) &&
-        !(device_is_file (d) ? check_allocation (d, enlarge_file (g, i, d->region.count, true), error) :
-                               allocate_replica (g->legs, d, MACHINE_ALLOCATE_SECONDS, error)))
+        !(device_is_file (d) ?
+            check_allocation (d, enlarge_file (g, i, d->region.count, true), error) :
+            allocate_replica (g->legs, d, MACHINE_ALLOCATE_SECONDS, error)))
       return false;
   }
   return true;

@@ -198,8 +198,10 @@ extern bool legs_may_grow (struct legs *legs, sector_t wanted, char **error);
 
 /* True if the open leg D is such a leg, going by the RECORD of a log for a VOLUME of that size. */
 extern bool legs_is_short (const struct device *d, const char *record, sector_t volume);
-/* If the leg with this ID is such a leg, have its machine enlarge it.  It must be open. */
-extern bool legs_catch_up (struct legs *legs, const char *id, char **error);
+/* If the leg with this ID is such a leg, have its machine enlarge it.  It must be open.  A
+ * failure also sets *REASON, to a constant for the status of the leg.
+ */
+extern bool legs_catch_up (struct legs *legs, const char *id, const char **reason, char **error);
 
 /* Make the volume as large as its smallest leg is now.  Or, unless WANTED is 0, give it so many
  * sectors, and first enlarge the legs that are files or on machines.  With a majority log, machines
