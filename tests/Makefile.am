@@ -116,6 +116,7 @@ unit_tests = \
 	unit/test-ring-errors \
 	unit/test-uring \
 	$(sim_tests) \
+	unit/test-placement \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
@@ -565,6 +566,8 @@ unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/da
 spec_libs = ../lib/libdmio-volume.la $(LDADD)
 unit_test_spec_SOURCES = unit/test-spec.c
 unit_test_spec_LDADD = $(spec_libs)
+unit_test_placement_SOURCES = unit/test-placement.c
+unit_test_placement_LDADD = $(spec_libs)
 unit_test_path_SOURCES = unit/test-path.c
 unit_test_path_LDADD = $(spec_libs)
 unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \

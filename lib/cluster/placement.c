@@ -29,6 +29,8 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
     return "has as many replicas as its max-replicas= allows";
   if (s->max_size != 0 && wish->size > s->max_size)
     return "has too small a max-size=";
+  if (wish->is_thick && s->version == NULL)
+    return "has a leg server that is too old for thick volumes, until dmio is upgraded there";
   if (s->capacity != 0 && s->free < MAX (wish->needed, 1))
     return "has too little free space";
   return NULL;

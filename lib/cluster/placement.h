@@ -15,6 +15,7 @@ struct placement_wish {
   uint64_t size;    /* of the leg, in bytes; 0 for a witness */
   uint64_t needed;  /* bytes that must be free now; beyond that, a machine may promise too much */
   const GPtrArray *without; /* struct inventory_machine that are left out; or NULL */
+  bool is_thick;            /* the leg is to be allocated */
 };
 
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */

@@ -398,9 +398,10 @@ cluster_lost_witness (const struct cluster *c, const struct dm_mirror_status *st
 bool
 cluster_may_take_leg (struct cluster *c, const char *text, char **id, char **error)
 {
-  const struct placement_wish wish = { c->name, size_of_volume (c),
-                                       .needed =
-                                         legs_are_thick (c->v->log) ? size_of_volume (c) : 0 };
+  const bool is_thick = legs_are_thick (c->v->log);
+  const uint64_t size = size_of_volume (c);
+  const struct placement_wish wish = { c->name, size, .needed = is_thick ? size : 0,
+                                       .is_thick = is_thick };
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   AUTO_MACHINE m;
 

@@ -61,15 +61,16 @@ allocate_replica (struct legs *legs, const struct device *d, unsigned int timeou
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
   return machine_allocate (d->id, dm_log_uuid (legs->log), timeout, &why) ||
-         refuse (error, "%s%s", why.text, why.code == MACHINE_REFUSES ? MAKE_ROOM : "");
+         refuse (error, "%s%s", why.text,
+                 g_str_has_suffix (why.text, g_strerror (ENOSPC)) ? MAKE_ROOM : "");
 }
 
 /* ERR is 0 or an errno. */
 static bool
 check_allocation (const struct device *d, int err, char **error)
 {
-  return err == 0 ||
-         spec_refuse (error, d->spec, "cannot be allocated: %s" MAKE_ROOM, g_strerror (err));
+  return err == 0 || spec_refuse (error, d->spec, "cannot be allocated: %s%s", g_strerror (err),
+                                  err == ENOSPC || err == EDQUOT ? MAKE_ROOM : "");
 }
 
 bool

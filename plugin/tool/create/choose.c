@@ -93,8 +93,10 @@ choose_machines (const char *name, uint64_t size)
   g_autoptr (GStrvBuilder) arguments = g_strv_builder_new ();
 
   check_name_is_free (all, name);
-  choose (all, (struct placement_wish){ name, size, .needed = options.thick ? size : 0 }, copies,
-          taken, arguments);
+  choose (all,
+          (struct placement_wish){ name, size, .needed = options.thick ? size : 0,
+                                   .is_thick = options.thick },
+          copies, taken, arguments);
   choose (all, (struct placement_wish){ .name = name },
           DM_LOG_LEAST_VOTERS - MIN (copies, DM_LOG_LEAST_VOTERS), taken, arguments);
   return g_strv_builder_end (arguments);

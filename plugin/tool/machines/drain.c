@@ -162,8 +162,10 @@ choose (const struct step *s, bool is_leg, char **error)
     if (leg->works && (wish.needed == 0 || leg->place.replica->leg.used < wish.needed))
       wish.needed = leg->place.replica->leg.used;
   }
-  if (record_has (s->v->log->record, RECORD_THICK, NULL))
+  if (record_has (s->v->log->record, RECORD_THICK, NULL)) {
     wish.needed = wish.size;
+    wish.is_thick = is_leg;
+  }
   for (unsigned int i = 0; i < all->machines->len; i++) {
     struct inventory_machine *m = all->machines->pdata[i];
 

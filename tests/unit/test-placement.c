@@ -1,0 +1,33 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Which machines can take a new replica. */
+
+#include <config.h>
+
+#include "cluster/placement.h"
+
+static void
+test_old_server (void)
+{
+  g_autoptr (GPtrArray) replicas = g_ptr_array_new ();
+  char version[] = "1.0";
+  struct survey survey = { .replicas = replicas };
+  const struct inventory_machine machine = { .survey = &survey };
+  const struct placement_wish thin = { .name = "vol" }, thick = { .name = "vol", .is_thick = true };
+
+  g_assert_null (placement_obstacle (&machine, &thin));
+  g_assert_nonnull (placement_obstacle (&machine, &thick));
+  survey.version = version;
+  g_assert_null (placement_obstacle (&machine, &thick));
+}
+
+int
+main (int argc, char *argv[])
+{
+  g_test_init (&argc, &argv, NULL);
+  g_test_add_func ("/placement/old-server", test_old_server);
+  return g_test_run ();
+}
