@@ -290,7 +290,7 @@ replace (struct step *s, const struct inventory_member *m, char **error)
 
 /* A voter gets its copy of the checksums after its vote. */
 static bool
-has_moved (GVariant *status)
+has_moved (GVariant *status, const void *unused)
 {
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
 
@@ -304,7 +304,7 @@ static bool
 await_replace (struct step *s, char **error)
 {
   s->has_waited = true;
-  return open_callee (s, error) && resync_await (s->callee, has_moved, error);
+  return open_callee (s, error) && resync_await (s->callee, has_moved, NULL, error);
 }
 
 /* A replace that has begun goes on, unless its new leg is on this machine or on a silent one. */

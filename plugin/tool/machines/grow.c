@@ -30,7 +30,7 @@ report (GVariant *status, const char *why)
 }
 
 static bool
-is_filled (GVariant *status)
+is_filled (GVariant *status, const void *unused)
 {
   g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
 
@@ -54,7 +54,7 @@ grow_elsewhere (const struct mirror *mirror, GVariant *params)
   GVariant *status = callee != NULL ? callee_call (callee, "enlarge", params, &why) : NULL;
   report (status, why);
   if (callee_is_own (callee)) { /* no other server would finish the new part */
-    if (!resync_await (callee, is_filled, &why))
+    if (!resync_await (callee, is_filled, NULL, &why))
       note ("the new part is compared at the next start: %s", why);
   }
   else if (v->server != NULL)

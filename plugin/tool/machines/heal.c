@@ -26,20 +26,17 @@ struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
   bool can_resync;   /* such a member is on a machine that answers, and has room */
   const char *other; /* the SPEC of a member that is not on a machine; or NULL */
+  /* Of struct inventory_member.  A server waits for that room, so nothing there is awaited. */
+  const GPtrArray *without_room;
 };
 
-/* The legs (struct inventory_member) of the volume being healed for which their machines have no
- * room.  A server waits for that room, so no member on those machines is awaited.
- */
-static GPtrArray *without_room;
-
-static void
+/* The legs of V for which their machines have no room. */
+static GPtrArray *
 find_without_room (const struct inventory_volume *v)
 {
   const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+  GPtrArray *without_room = g_ptr_array_new ();
 
-  g_clear_pointer (&without_room, g_ptr_array_unref);
-  without_room = g_ptr_array_new ();
   for (unsigned int i = 0; record_has (v->log->record, RECORD_THICK, NULL) && i < v->legs->len;
        i++) {
     struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
@@ -51,15 +48,18 @@ find_without_room (const struct inventory_volume *v)
         (p->replica == NULL || !p->replica->hangs))
       g_ptr_array_add (without_room, leg);
   }
+  return without_room;
 }
 
 static bool
-lacks_room (const char *address)
+lacks_room (const struct lack *lack, const char *address)
 {
-  for (unsigned int i = 0; address != NULL && i < without_room->len; i++)
-    if (g_strcmp0 (((const struct inventory_member *)without_room->pdata[i])->address, address) ==
-        0)
+  for (unsigned int i = 0; address != NULL && i < lack->without_room->len; i++) {
+    const struct inventory_member *leg = lack->without_room->pdata[i];
+
+    if (g_strcmp0 (leg->address, address) == 0)
       return true;
+  }
   return false;
 }
 
@@ -73,13 +73,13 @@ find_lack (const GArray *members, struct lack *lack)
       lack->other = m->spec;
     else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
       lack->silent = m->place.machine;
-    else if (!m->works && !lacks_room (m->address))
+    else if (!m->works && !lacks_room (lack, m->address))
       lack->can_resync = true;
   }
 }
 
 static bool
-is_complete (GVariant *status)
+is_complete (GVariant *status, const void *unused)
 {
   g_autoptr (GVariant) health = value_get_object (status, "health");
 
@@ -87,27 +87,27 @@ is_complete (GVariant *status)
 }
 
 static bool
-is_awaited (GVariant *member, const char *key, const char *role)
+is_awaited (const struct lack *lack, GVariant *member, const char *key, const char *role)
 {
   const char *spec = value_get_string (member, key);
   g_autofree char *address = spec != NULL ? machine_address_of (spec, role) : NULL;
 
-  return address != NULL && !lacks_room (address);
+  return address != NULL && !lacks_room (lack, address);
 }
 
 static bool
-is_complete_on_machines (GVariant *status)
+is_complete_on_machines (GVariant *status, const void *lack)
 {
   g_autoptr (GVariant) log = value_get_object (status, "log");
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
   g_autoptr (GPtrArray) copies = value_get_list (log, "places");
 
   for (unsigned int i = 0; i < legs->len; i++)
-    if (is_awaited (legs->pdata[i], "spec", REPLICA_LEG) &&
+    if (is_awaited (lack, legs->pdata[i], "spec", REPLICA_LEG) &&
         g_strcmp0 (value_get_string (legs->pdata[i], "state"), "in sync") != 0)
       return false;
   for (unsigned int i = 0; i < copies->len; i++)
-    if (is_awaited (copies->pdata[i], "place", REPLICA_LOG) &&
+    if (is_awaited (lack, copies->pdata[i], "place", REPLICA_LOG) &&
         !value_get_bool (copies->pdata[i], "in_use"))
       return false;
   return true;
@@ -123,9 +123,9 @@ refuse_other (const struct lack *lack, char **error)
 }
 
 static bool
-refuse_full (char **error)
+refuse_full (const struct lack *lack, char **error)
 {
-  const struct inventory_member *leg = without_room->pdata[0];
+  const struct inventory_member *leg = lack->without_room->pdata[0];
 
   return refuse (error,
                  "it is thick, and %s has too little free space for its leg; make room there, or "
@@ -136,15 +136,15 @@ refuse_full (char **error)
 static bool
 heal (const struct inventory_volume *v, char **error)
 {
-  struct lack lack = { .silent = NULL };
+  g_autoptr (GPtrArray) without_room = find_without_room (v);
+  struct lack lack = { .without_room = without_room };
 
-  find_without_room (v);
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
   if (!resync_is_possible (v, error))
     return false;
   if (without_room->len > 0 && !lack.can_resync)
-    return refuse_full (error);
+    return refuse_full (&lack, error);
   if (lack.silent != NULL && !lack.can_resync)
     return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",
                    lack.silent->error.text);
@@ -153,10 +153,10 @@ heal (const struct inventory_volume *v, char **error)
 
   g_autoptr (Callee) c = callee_open (v, error);
   if (c != NULL && without_room->len > 0)
-    return resync_await (c, is_complete_on_machines, error) && refuse_full (error);
+    return resync_await (c, is_complete_on_machines, &lack, error) && refuse_full (&lack, error);
   if (c != NULL && lack.other != NULL && callee_is_own (c))
-    return resync_await (c, is_complete_on_machines, error) && refuse_other (&lack, error);
-  return c != NULL && resync_await (c, is_complete, error);
+    return resync_await (c, is_complete_on_machines, &lack, error) && refuse_other (&lack, error);
+  return c != NULL && resync_await (c, is_complete, NULL, error);
 }
 
 /* A volume may have been started or stopped while the one before it was healed. */

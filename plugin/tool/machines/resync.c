@@ -80,7 +80,7 @@ refuse_stall (GVariant *status, char **error)
 }
 
 bool
-resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error)
+resync_await (struct callee *c, resync_test *is_done, const void *context, char **error)
 {
   struct progress bar = { stderr, .what = "resync" };
   int64_t moved_at = g_get_monotonic_time ();
@@ -93,10 +93,10 @@ resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error
 
     if (is_copying || left < before)
       moved_at = g_get_monotonic_time ();
-    if (status == NULL || is_done (status) ||
+    if (status == NULL || is_done (status, context) ||
         g_get_monotonic_time () - moved_at > patience (status)) {
       progress_clear (&bar);
-      return status != NULL && (is_done (status) || refuse_stall (status, error));
+      return status != NULL && (is_done (status, context) || refuse_stall (status, error));
     }
     before = left;
     most = MAX (most, left);

@@ -13,10 +13,13 @@
 /* Longer than a machine that is back needs to get a new replica, and to be opened. */
 #define RESYNC_STALL_USEC (INT64_C (60) * G_USEC_PER_SEC)
 
+typedef bool resync_test (GVariant *status, const void *context);
+
 /* Wait until IS_DONE accepts the status of C.  False with *ERROR if its server does not answer, or
  * has copied nothing for a while.
  */
-extern bool resync_await (struct callee *c, bool (*is_done) (GVariant *status), char **error);
+extern bool resync_await (struct callee *c, resync_test *is_done, const void *context,
+                          char **error);
 
 /* True if a copy of the log in use has no copy of the checksums that is up to date. */
 extern bool resync_lacks_sums (GVariant *status);
