@@ -273,15 +273,6 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
 
   const sector_t before = mirror_sectors (m), last = before - before % DM_SUM_SECTORS;
   const bool extends_block = m->sums != NULL && last < before && volume > before;
-
-  FOR_EACH_LEG (i, members_written (m))
-    if (dm_bdev_sectors (members_bdev (m, i)) >= volume)
-      continue;
-    else if (members_reject (m, i, REJECT_FOR_NOW, "it was away when the volume grew"))
-      members_report (m, i, NOTICE_LEG_FAILED, "is away, and is made larger when it returns");
-    else if (members_written (m) & 1UL << i)
-      return -ENOTCONN;
-
   int r = m->sums != NULL ? dm_sum_grow (m->sums, volume) : 0;
 
   if (extends_block)

@@ -554,6 +554,36 @@ test_grow (struct volume *v, unsigned int unused)
   check_hang (v, &(struct hang){ .leader = grow });
 }
 
+/* A leg that has kept its old size begins its resync while the checksums grow. */
+static void
+test_grow_without_leg (struct volume *v, unsigned int unused)
+{
+  struct calls growth = { 0 };
+
+  volume_with_sums (v, DM_SUM_CACHE);
+  volume_fill (v, OLD_BYTE);
+  volume_start (v);
+  volume_await_in_sync (v);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, OTHER), ==, 0);
+  __atomic_store_n (&v->legs[OTHER]->size, (LEG_START (OTHER) + SECTORS) * DM_IO_SECTOR_SIZE,
+                    __ATOMIC_RELAXED);
+
+  const struct dm_mirror_leg leg = volume_leg (v, OTHER);
+  g_autofree char *error = NULL;
+
+  v->sectors += ROOM;
+  volume_hold (v->sum_copies[HUNG], MOCK_WRITE | MOCK_FLUSH, &v->gate);
+  calls_start (&growth, v, "the growth", grow);
+  mock_gate_await (&v->gate, 1);
+  g_assert_cmpint (dm_mirror_add (v->mirror, &leg, &error), ==, OTHER);
+  AWAIT (leg_state (v, OTHER) == DM_MIRROR_RECOVERING || leg_state (v, OTHER) == DM_MIRROR_IN_SYNC);
+  mock_gate_open (&v->gate);
+  calls_join (&growth);
+  g_assert_true (growth.each[0].ok);
+  g_assert_cmpint (leg_state (v, OTHER), ==, DM_MIRROR_FAILED);
+  g_assert_cmpuint (log_lines_count ("*region 2*is made larger when it returns*"), ==, 1);
+}
+
 static bool
 fail_other (struct volume *v)
 {
@@ -619,6 +649,7 @@ static const struct volume_test tests[] = {
   { "remove", test_remove, 0, &volume_plain },
   { "move", test_move, 0, &volume_plain },
   { "grow", test_grow, 0, &volume_plain },
+  { "grow-without-leg", test_grow_without_leg, 0, &volume_plain },
   { "fail", test_fail, 0, &volume_plain },
 };
 

@@ -86,7 +86,7 @@ struct members {
   unsigned int num_legs, partial_changes;
   unsigned int losses, losses_notified; /* the count, and the last that a client was notified of */
   unsigned int differences;
-  bool may_differ;
+  bool may_differ, differ_since_start;
   bool reported_refusal; /* the last report was that writes are refused */
 
   pthread_mutex_t admission, lock;

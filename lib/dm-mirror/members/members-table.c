@@ -222,6 +222,7 @@ members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late)
   FOR_EACH_LEG (i, in_doubt)
     begin_doubt (m, i, ms->started + late);
   ms->may_differ = dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) < mirror_chunks (m);
+  ms->differ_since_start = ms->may_differ;
   FOR_EACH_LEG (i, ms->all & ~ms->in_sync) {
     const struct leg *l = &ms->legs[i];
 
@@ -703,6 +704,21 @@ dm_mirror_rename (struct dm_mirror *m, unsigned int leg, const char *label, char
   return r < 0 ? -1 : 0;
 }
 
+/* With admission, so that no other leg returns meanwhile.  False if the last leg in sync is short.
+ */
+static bool
+reject_short_legs (struct dm_mirror *m, sector_t volume)
+{
+  FOR_EACH_LEG (i, members_written (m))
+    if (dm_bdev_sectors (members_bdev (m, i)) >= volume)
+      continue;
+    else if (members_reject (m, i, REJECT_FOR_NOW, "it was away when the volume grew"))
+      members_report (m, i, NOTICE_LEG_FAILED, "is away, and is made larger when it returns");
+    else if (members_written (m) & 1UL << i)
+      return false;
+  return true;
+}
+
 /* The log records the new chunks as unreconciled (R2).  A copy that is under way is made again,
  * since its last chunk may have been shorter then.
  */
@@ -714,9 +730,11 @@ members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   const sector_t before = mirror_sectors (m);
 
   members_unlock (m);
+  const bool may_grow = reject_short_legs (m, volume);
+
   FOR_EACH_LEG (i, members_written (m))
     bdev_glance (members_bdev (m, i), &stamps[i]);
-  const int r = dm_log_grow (m->log, volume, sectors, stamps);
+  const int r = may_grow ? dm_log_grow (m->log, volume, sectors, stamps) : -ENOTCONN;
   members_lock (m);
   if (r == 0) {
     STORE (ms->may_differ, true);
