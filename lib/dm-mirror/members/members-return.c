@@ -242,6 +242,7 @@ members_end_reconcile (struct dm_mirror *m)
 
   if (has_ended && is_reconciled (m)) {
     STORE (ms->may_differ, false);
+    STORE (ms->differ_since_start, false);
     STORE (ms->lost_cache, 0);
     STORE (ms->kept_cache, ms->in_sync == ms->all ? 0 : ms->kept_cache);
   }

@@ -194,6 +194,7 @@ GETTER (unsigned int, losses)
 GETTER (unsigned int, differences)
 GETTER (unsigned int, unopened_copies)
 GETTER (bool, may_differ)
+GETTER (bool, differ_since_start)
 
 inline unsigned long
 members_readable (const struct dm_mirror *m, sector_t sector, sector_t count)

@@ -175,6 +175,8 @@ extern void members_record_loss (struct dm_mirror *m);
 /* True if chunks may differ between legs in sync; and how many writes all of these legs refused. */
 extern bool members_may_differ (const struct dm_mirror *m);
 extern unsigned int members_differences (const struct dm_mirror *m);
+/* True if the start has found such chunks, and the reconcile has not ended since. */
+extern bool members_differ_since_start (const struct dm_mirror *m);
 /* How many of these sectors come before the first chunk that may differ. */
 extern sector_t members_count_equal (const struct dm_mirror *m, sector_t sector, sector_t count);
 

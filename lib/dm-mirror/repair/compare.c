@@ -515,8 +515,9 @@ must_dispute (const struct comparison *s, const struct finding *f)
   if (f->trust != DM_SUM_SURE || COUNT (f->right) < 2 ||
       (members_all (m) & ~(s->legs | f->right)) == 0)
     return false;
-  return COUNT (f->right & s->legs) > 1 ? members_count_equal (m, f->sector, f->count) < f->count :
-                                          f->data != NULL && !dm_log_ended_in_order (m->log);
+  if (COUNT (f->right & s->legs) < 2)
+    return f->data != NULL && !dm_log_ended_in_order (m->log);
+  return members_differ_since_start (m) && members_count_equal (m, f->sector, f->count) < f->count;
 }
 
 /* True if the legs in sync fail a checksum from before the crash, and their servers know of no
