@@ -237,6 +237,16 @@ settle_unread (struct repair *r, struct finding f)
   return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
 }
 
+/* A write that has failed, or is to be tried again, explains that only a stale leg has the old
+ * checksum.  The next checkpoint settles such a block.
+ */
+static bool
+is_unsettled (const struct comparison *s, const struct finding *f)
+{
+  return f->verdict == VERDICT_PROVED && f->trust == DM_SUM_EARLIER && !(f->right & s->legs) &&
+         compare_is_dirty (s, f);
+}
+
 /* A block that matches its checksum on no leg is still copied to targets.  It cannot be read there
  * either, but without it they would never be in sync, which would leave all other blocks with fewer
  * copies.  Data that cannot be verified now, however, overwrites no other data.
@@ -249,6 +259,8 @@ settle (struct repair *r, struct finding *f)
   const unsigned long wrong = f->wrong;
   int result = 0;
 
+  if (r->kind == REPAIR_SCRUB && is_unsettled (s, f))
+    return -EAGAIN;
   if (r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 && f->wrong != 0 &&
       f->verdict != VERDICT_PROVED && f->verdict != VERDICT_UNPROVED &&
       s->read & 1UL << r->scrub->from)
@@ -379,6 +391,14 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   return result;
 }
 
+/* A leg whose server can read its medium need not be forced. */
+static unsigned long
+still_forced (struct dm_mirror *m, unsigned long forced, sector_t sector, sector_t count)
+{
+  return forced & ~remote_compare_uncache (
+                    m, remote_compare_legs (m, forced & ~members_failed_flush (m)), sector, count);
+}
+
 /* Where a leg's cache proves nothing, make the next read come from its medium.  Returns the legs
  * where that is not possible, which are forced.
  *
@@ -400,6 +420,9 @@ expose_media (const struct repair *r, sector_t sector, sector_t count, bool hole
   forced |= stale_cache & ~leg_io_uncache (m, stale_cache, sector, count);
   if (!equalizes (r))
     return forced;
+  if (!holes)
+    forced = still_forced (m, forced, sector, count);
+
   const bool was_written = r->kind == REPAIR_REWRITE || dm_log_was_written (m->log, sector, count);
 
   if (was_written && !members_is_outage (m))
@@ -436,14 +459,6 @@ prepare_comparison (struct repair *r, sector_t sector, sector_t count)
   s->sparing = r->kind == REPAIR_RESYNC;
   s->in_part = r->kind == REPAIR_READ;
   s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
-}
-
-/* A leg whose server can read its medium need not be forced. */
-static unsigned long
-still_forced (struct dm_mirror *m, unsigned long forced, sector_t sector, sector_t count)
-{
-  return forced & ~remote_compare_uncache (
-                    m, remote_compare_legs (m, forced & ~members_failed_flush (m)), sector, count);
 }
 
 /* Blocks that are known to differ need not be read from the targets. */
