@@ -260,6 +260,9 @@ refuse_unread (struct dm_sum *s, unsigned long unread, char **error)
 
 /* A start that cannot write the copies keeps their token, so that they stay up to date; but not if
  * they are to be trusted less from now on.
+ *
+ * The start does not know which of the copies that it lacks have the old token.  They miss this
+ * sync, so its headers say lapsed.
  */
 void
 sum_begin_run (struct dm_sum *s)
@@ -268,6 +271,7 @@ sum_begin_run (struct dm_sum *s)
   sum_reserve_journal (s, sum_usable (s), true);
   const uint64_t lapses = s->lapses;
 
+  s->token_is_stale = s->token_is_stale || sum_usable (s) != 0;
   if (sum_usable (s) != 0 && sum_sync_headers (s, true)) {
     s->lapses_repaired = lapses;
     s->token_is_stale = !sum_is_ready (s);

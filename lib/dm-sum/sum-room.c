@@ -307,20 +307,30 @@ most_unstored (const struct dm_sum *s)
   return s->max_pages / UNSTORED_PART + 1;
 }
 
-/* The page may belong to a write that is refused, and then is not needed.  So it is tried twice, if
- * it can wait in memory.  After that, one copy with room is better than none, and the full copies
- * fail.
+static bool
+has_sums (const struct sum_page *page)
+{
+  for (size_t i = 0; i < SUM_PER_PAGE; i++)
+    if (page->trust[i] != DM_SUM_UNKNOWN)
+      return true;
+  return false;
+}
+
+/* A page that has nothing to lose may belong to a write that is refused, and then is not needed. So
+ * it can wait in memory.  For any other, one copy with room is better than none, and the full
+ * copies fail.
  */
 void
 sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)
 {
-  const bool is_needed = page->unstored && listing_without (page) == SUM_PAGE_UNKNOWN;
+  const bool is_needed =
+    listing_without (page) == SUM_PAGE_UNKNOWN && (page->unstored || has_sums (page));
   const bool may_wait = !is_needed && (page->unstored || s->num_unstored < most_unstored (s));
   const bool unstored =
     page->is_new && full & sum_usable (s) && (may_wait || !(sum_usable (s) & ~full));
 
+  s->lacks_room = s->lacks_room || (unstored && is_needed && page->unstored);
   set_unstored (s, page, unstored);
-  s->lacks_room = s->lacks_room || (unstored && is_needed);
   FOR_EACH_COPY (i, unstored ? 0 : full & s->written)
     sum_fail_copy (s, i, g_strerror (ENOSPC));
 }
