@@ -410,6 +410,87 @@ stale_leg_overrules_none (void)
   history_finish ();
 }
 
+/* The server is killed within NSEC after it has given the checksums of M another header. */
+static void
+kill_after_next_header (const struct member *m, uint64_t nsec)
+{
+  uint64_t offset;
+  const struct sim_medium *sums = member_sums (m, &offset);
+  unsigned char before[BLOCK];
+
+  memcpy (before, medium_stable_block (sums, offset / BLOCK), BLOCK);
+  for (const uint64_t end = sim_now + 60 * SECOND;
+       memcmp (before, medium_stable_block (sums, offset / BLOCK), BLOCK) == 0; sim_sleep (nsec))
+    if (sim_now >= end)
+      sim_fail ("hang: the checksums get no header");
+  server_kill (server);
+}
+
+static void
+reboot_machines (void)
+{
+  FOR_EACH_MEMBER (m) {
+    machine_cut_power (m->machine);
+    machine_boot (m->machine);
+  }
+  sim_sleep (SECOND);
+}
+
+/* A start without the second machine moves a checksum from the journal to the table, and dies
+ * before the log has its token.  So the second machine's table lacks what the newest header claims.
+ */
+static void
+absent_copy_misses_no_checksum (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  machine_cut_power (MEMBER (2)->machine);
+  write_and_flush (NEIGHBOUR);
+  write_and_flush (OLD);
+  server_kill (server);
+  reboot_machines ();
+  member_pull (MEMBER (1));
+  server = server_start ((struct start){ world.host, .takeover = true });
+  kill_after_next_header (MEMBER (0), USEC);
+  member_plug (MEMBER (1));
+  member_pull (MEMBER (2));
+  reboot_machines ();
+  start ();
+  server_kill (server);
+  member_plug (MEMBER (2));
+  member_pull (MEMBER (0));
+  reboot_machines ();
+  start ();
+  read_all ();
+  history_finish ();
+}
+
+/* The trim reaches one leg, and waits for the quorum.  A stale leg, whose resync is slow to begin,
+ * has the data of the old checksum.
+ */
+static void
+waiting_trim_is_no_difference (void)
+{
+  static struct client_order trim;
+
+  begin (SETUP_MACHINES, 3, 0);
+  machine_cut_power (MEMBER (0)->machine);
+  write_and_flush (FAR);
+  stop ();
+  machine_boot (MEMBER (0)->machine);
+  start ();
+  machine_cut_power (MEMBER (1)->machine);
+  trim = (struct client_order){ 31, 1, .trims = true };
+  server_spawn (server, client_write, &trim, "client");
+  sim_sleep (world.timeout * SECOND - MSEC);
+  member_leg (MEMBER (0))->fault =
+    (struct sim_fault){ .hangs_once = true, .hangs_until = sim_now + 3 * SECOND };
+  status_doubt (MEMBER (0), sim_now + 4 * SECOND);
+  sim_sleep (100 * MSEC);
+  server_call (server, user_begin_scrub, NULL);
+  sim_sleep (20 * SECOND);
+  history_finish ();
+}
+
 /*----------------------------------------------------------------------
  * What a crash costs (E9)
  */
@@ -603,6 +684,24 @@ one_copy_with_room_keeps_checksums (void)
   FOR_EACH_MEMBER (m)
     rot (m, OLD);
   start ();
+  history_finish ();
+}
+
+/* The server dies after the first sync that finds no room on one machine. */
+static void
+crash_beside_a_full_copy_keeps_checksums (void)
+{
+  world_create (&(struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 32, .chunk_blocks = 16 });
+  start ();
+  fault_fill (MEMBER (2), sim_now + 20 * SECOND);
+  MEMBER (2)->drive->free = 0;
+  write_and_flush (OLD);
+  kill_after_next_header (MEMBER (0), 10 * MSEC);
+  sim_sleep (30 * SECOND);
+  FOR_EACH_MEMBER (m)
+    rot (m, NEIGHBOUR);
+  start ();
+  read_all ();
   history_finish ();
 }
 
@@ -2235,6 +2334,37 @@ run_slow_down (struct server *s, void *unused)
   volume_resync_rate (s->volume, 4 * BLOCK, &error);
 }
 
+/* The growth leaves the last chunk unreconciled, which is no crash: so its checksums still hold. */
+static void
+growth_disputes_no_block (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 30 });
+  lose_machine (MEMBER (0));
+  rot (MEMBER (1), FAR);
+  rot (MEMBER (2), FAR);
+  machines_begin_grow (MEMBER (1)->machine);
+  expect_exit (0);
+  sim_sleep (10 * SECOND);
+  history_finish ();
+}
+
+/* The reconcile of the last chunk writes to a leg that is still recovering. */
+static void
+growth_rewrites_no_recovering_leg (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 62 });
+  order ((struct client_order){ 0, 50, .flushes = true });
+  server_kill (server);
+  machine_cut_power (MEMBER (0)->machine);
+  machine_boot (MEMBER (0)->machine);
+  start ();
+  server_call (server, run_slow_down, NULL);
+  machines_begin_grow (MEMBER (1)->machine);
+  expect_exit (0);
+  wait_until_whole ();
+  history_finish ();
+}
+
 static void
 run_enlarge_leg (struct server *s, void *member)
 {
@@ -2577,6 +2707,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (failed_partial_write_keeps_the_checksum),
   CASE (second_damage_is_reported_too),
   CASE (stale_leg_overrules_none),
+  CASE (absent_copy_misses_no_checksum),
+  CASE (waiting_trim_is_no_difference),
   CASE (takeover_costs_little),
   CASE (takeover_without_checksums_costs_little),
   CASE (dead_machine_costs_little),
@@ -2586,6 +2718,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (full_files_keep_their_data),
   CASE (full_machines_keep_their_data),
   CASE (one_copy_with_room_keeps_checksums),
+  CASE (crash_beside_a_full_copy_keeps_checksums),
   CASE (one_full_copy_costs_no_checksums),
   CASE (undone_block_is_reported),
   CASE (failed_fua_stops_no_later_write),
@@ -2659,6 +2792,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (serving_machine_stays_on),
   CASE (machines_grow_with_one_connection),
   CASE (machine_grows_after_failed_flush),
+  CASE (growth_disputes_no_block),
+  CASE (growth_rewrites_no_recovering_leg),
   CASE (enlarged_leg_gives_right_digests),
   CASE (stopped_volume_is_drained),
   CASE (lost_journal_outlasts_a_start),

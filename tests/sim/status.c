@@ -107,6 +107,9 @@ status_notice (void *server, const struct notice *notice)
       m->may_be_rewritten |= notice->kind == NOTICE_LEG_FAILED;
       status_doubt (m, 0);
     }
+  FOR_EACH_MEMBER (m) /* the number of a leg may not be known yet */
+    m->may_be_rewritten |= m->number < 0 && notice->kind == NOTICE_LEG_FAILED &&
+                           member_is_remote (m) && strstr (notice->name, m->machine->name) != NULL;
   FOR_EACH_MEMBER (m)
     if (m->was_full &&
         (notice->kind == NOTICE_SUMS_COPY_FAILED || notice->kind == NOTICE_LOG_COPY_FAILED))

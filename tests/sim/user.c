@@ -417,6 +417,13 @@ scrub (struct server *s, bool repair, uint64_t rate, unsigned int seconds)
          await (s, is_scrubbed, seconds);
 }
 
+void
+user_begin_scrub (struct server *s, void *unused)
+{
+  if (!COMMAND (s, volume_scrub_start, .repair = false))
+    sim_fail ("a scrub does not start");
+}
+
 static void
 scrub_some_time (struct server *s)
 {

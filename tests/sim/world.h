@@ -402,6 +402,7 @@ extern bool user_fail (struct server *s, struct member *m);
 extern bool user_add (struct server *s, struct member *m);
 extern void user_remove (struct server *s, void *member);
 extern void user_add_by_path (struct server *s, void *member); /* a disk, and not by its link */
+extern void user_begin_scrub (struct server *s, void *unused);
 extern void user_add_copy (struct server *s);
 extern void user_add_spare (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
