@@ -104,9 +104,13 @@ has_state 0 failed
 go_on
 stop_server
 
+# Other programs read the ends of all disks.  A write to a cached block would not go into the ring,
+# and the thread that made it would keep the process from ending.
+middle=$((43 << 20))
 start_mirror "$loop" log=disk.dmlog init=clean
+dd if="$loop" iflag=nocache count=0 status=none
 hang
-client "write 0 4096 0x55" 2> /dev/null &
+client "write $middle 4096 0x55" 2> /dev/null &
 wait_for has_write_in_flight "$loop"
 kill -KILL "$server_pid"
 wait_for has_ended "$server_pid"
@@ -114,5 +118,5 @@ forget_server "$server_pid"
 if can_lock "$loop"; then die "the disk is free while a write is under way"; fi
 go_on
 start_mirror "$loop" log=disk.dmlog
-client "read 0 4096 0x55"
+client "read $middle 4096 0x55"
 stop_server
