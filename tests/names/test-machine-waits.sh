@@ -28,7 +28,7 @@ adding=$!
 on one
 dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)" {lock}<&-
 dmioctl stop vol
-mkdir bin
+mkdir -p bin
 printf '#!/bin/sh\necho $$ > %s/own.pid\nexec sleep 600\n' "$tmp" > bin/nbdkit
 chmod +x bin/nbdkit
 PATH=$tmp/bin:$PATH exits 1 'not got ready.*machine list' grow vol --size 8M
