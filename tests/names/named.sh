@@ -13,15 +13,19 @@ DMIOCTL=$(realpath -m "${DMIOCTL:-$builddir/../plugin/dmioctl}")
 [ -e "$DMIOCTL" ] || die "no dmioctl at $DMIOCTL, build it first"
 export DMIO_ROOT=$tmp/root
 
-# The nbdkit that dmioctl finds has the runtime of the sanitizer.
-if [ -n "$DMIO_PRELOAD" ]; then
-  mkdir bin
-  printf '#!/usr/bin/env bash\nPATH=%q exec %s "$@"\n' "$PATH" "$(printf '%q ' "${nbdkit[@]}")" > bin/nbdkit
-  chmod +x bin/nbdkit
+# before_nbdkit: the lines on standard input run in each nbdkit that dmioctl starts from now on.
+with_nbdkit=()
+before_nbdkit ()
+{
+  mkdir -p "$tmp/bin"
+  printf '#!/usr/bin/env bash\n%s\nPATH=%q exec %s "$@"\n' "$(cat)" "$PATH" \
+    "$(printf '%q ' "${nbdkit[@]}")" > "$tmp/bin/nbdkit"
+  chmod +x "$tmp/bin/nbdkit"
   with_nbdkit=(env "PATH=$tmp/bin:$PATH")
-else
-  with_nbdkit=()
-fi
+}
+
+# That nbdkit has the runtime of the sanitizer.
+[ -z "$DMIO_PRELOAD" ] || before_nbdkit < /dev/null
 
 # A command that runs dmioctl, such as (prlimit --fsize=1000).
 runner=()

@@ -62,7 +62,8 @@ dmioctl events vol --since 0 --timeout 0 > events.text
 grep '"event":"no-takeover"' events.text
 
 # A server without terms rules a takeover out.
-launch_named plain -U "$tmp/plain.sock" memory 8M
+truncate -s 8M plain.img
+launch_named plain -U "$tmp/plain.sock" file "$tmp/plain.img"
 await_named plain
 exits 0 'no other host can take over' -m vol add "$(uri_of plain disk)"
 has_problem no-takeover

@@ -32,17 +32,13 @@ drain=$!
 wait_for cmp -n 512 n/vol/leg.img e/vol/leg.img
 on one
 # The first try is refused as if both servers had chosen their terms at the same moment.
-mkdir bin
-cat > bin/nbdkit <<EOF
-#!/bin/sh
+before_nbdkit <<EOF
 if mkdir "$tmp/refused" 2> /dev/null; then
   echo "nbdkit: error: a server on host two--maintenance has taken it, with term 2" >&2
   exit 1
 fi
-exec "$(type -P nbdkit)" "\$@"
 EOF
-chmod +x bin/nbdkit
-PATH=$tmp/bin:$PATH dmioctl start vol
+dmioctl start vol
 [ -d refused ]
 [ "$(status vol .run_id)" = "$run" ]
 ask vol "write 0 4096 4" flush

@@ -38,20 +38,18 @@ dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)"
 dmioctl stop vol
 
 # The first server that dmioctl starts exits with the status in the file 'status'.
-mkdir bin
-cat > bin/nbdkit <<END
-#!/bin/sh
-[ -e $tmp/status ] || exec $(command -v nbdkit) "\$@"
-status=\$(cat $tmp/status)
-rm $tmp/status
-echo 'nbdkit: error: other words' >&2
-exit \$status
+before_nbdkit <<END
+if [ -e $tmp/status ]; then
+  status=\$(cat $tmp/status)
+  rm $tmp/status
+  echo 'nbdkit: error: other words' >&2
+  exit \$status
+fi
 END
-chmod +x bin/nbdkit
 echo 1 > status
-PATH=$tmp/bin:$PATH exits 1 'other words' grow vol --size 8M
+exits 1 'other words' grow vol --size 8M
 echo 75 > status
-PATH=$tmp/bin:$PATH exits 0 '8 MiB' grow vol --size 8M
+exits 0 '8 MiB' grow vol --size 8M
 [ ! -e status ]
 
 # A real one says so while the last server may be alive.

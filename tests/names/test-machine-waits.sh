@@ -28,10 +28,8 @@ adding=$!
 on one
 dmioctl create vol --size 4M "$(at n)" "$(at s)" "$(at w)" {lock}<&-
 dmioctl stop vol
-mkdir -p bin
-printf '#!/bin/sh\necho $$ > %s/own.pid\nexec sleep 600\n' "$tmp" > bin/nbdkit
-chmod +x bin/nbdkit
-PATH=$tmp/bin:$PATH exits 1 'not got ready.*machine list' grow vol --size 8M
+before_nbdkit <<< "echo \$\$ > $tmp/own.pid; exec sleep 600"
+exits 1 'not got ready.*machine list' grow vol --size 8M
 has_ended "$(< own.pid)"
 
 status=0

@@ -45,12 +45,12 @@ brim ()
   local directory
   for directory; do
     bounded "$python" -c '
-import contextlib, os, sys, tempfile
+import contextlib, os, subprocess, sys, tempfile
 for size in 1 << 20, 4096, 4096:
     with contextlib.suppress(OSError), open(sys.argv[1] + "/.filler", "ab", 0) as file:
         while True:
             file.write(bytes(size))
-    os.sync()
+    subprocess.run(["sync", "-f", sys.argv[1]], check=False)
 with contextlib.suppress(OSError):
     while True:
         os.close(tempfile.mkstemp(prefix=".filler", dir=sys.argv[1])[0])' "$directory"
