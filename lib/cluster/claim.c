@@ -37,6 +37,7 @@ struct claim {
   bool is_maintenance;
   void (*called) (void *context, const char *uri); /* under the lock, as is the next */
   void *called_context;
+  struct term last; /* under the lock: see claim_succeed */
 
   /* From claim_defend on, with a majority. */
   struct dm_log *log; /* atomic */
@@ -49,6 +50,7 @@ struct claim {
   bool has_yielded;
   /* Of defend_job. */
   bool is_draw;
+  bool shares_voters;    /* with a claimant, so that neither may have a majority */
   uint64_t fenced_since; /* 0, or when it began to wait for a claimant, */
   uint64_t heard_at;     /* and when a voter last showed that this is starting */
 };
@@ -73,7 +75,18 @@ lose_to (struct claim *c, const char *name, const struct term *term)
   claim_lose (c, text);
 }
 
-/* A starting server gives way to any rival that has a voter, as both may be starting. */
+static bool
+is_predecessor (struct claim *c, const struct term *term)
+{
+  pthread_mutex_lock (&c->lock);
+  const bool is = c->last.number != 0 && strcmp (term->owner, c->last.owner) == 0;
+  pthread_mutex_unlock (&c->lock);
+  return is;
+}
+
+/* A starting server gives way to a rival that has a voter, as both may be starting.  But the last
+ * server ends when it sees a superblock of this one (Q11), so there the first commit decides.
+ */
 static void
 meet_rival (struct claim *c, const char *name, const struct term *term, bool is_voter)
 {
@@ -85,7 +98,7 @@ meet_rival (struct claim *c, const char *name, const struct term *term, bool is_
     job_schedule (c->job, JOB_NOW);
     return;
   }
-  if (!c->has_majority || (is_voter && !is_defended))
+  if (!c->has_majority || (is_voter && !is_defended && !is_predecessor (c, term)))
     lose_to (c, name, term);
   if (is_voter) {
     pthread_mutex_lock (&c->lock);
@@ -191,17 +204,22 @@ await_claimant (struct claim *c)
   g_autofree char *why = NULL;
 
   term.number = log_rivals_highest (&c->rivals, c->log);
-  if (is_first)
+  if (is_first) {
     c->fenced_since = c->heard_at = clock_now ();
+    c->shares_voters = false;
+  }
   switch (predecessor_reclaim (c->log, &term, c->timeout / NSEC_PER_SEC, &why)) {
   case CLAIMANT_SERVES:
-    give_way (c, true);
+    give_way (c, !c->shares_voters);
     return JOB_NEVER;
   case CLAIMANT_GONE:
     log_rivals_resume (&c->rivals, c->log, term.number);
     c->fenced_since = 0;
     go_on (c);
     return JOB_NOW;
+  case CLAIMANT_RETURNS:
+    c->shares_voters = true;
+    G_GNUC_FALLTHROUGH;
   case CLAIMANT_STARTS:
     c->heard_at = clock_now ();
     break;
@@ -210,7 +228,7 @@ await_claimant (struct claim *c)
       break;
     if (why != NULL)
       owner_error (c->owner, "%s", why);
-    give_way (c, is_fenced);
+    give_way (c, is_fenced && !c->shares_voters);
     return JOB_NEVER;
   }
   if (is_first)
@@ -435,6 +453,25 @@ claim_take (struct claim *c, const struct claim_devices *d, char **error)
                    "do not know terms; 'nbdkit dmio-leg' does",
                    unfenced);
   return true;
+}
+
+void
+claim_succeed (struct claim *c, const struct term *last)
+{
+  pthread_mutex_lock (&c->lock);
+  c->last = *last;
+  pthread_mutex_unlock (&c->lock);
+}
+
+void
+claim_abandon (struct claim *c)
+{
+  pthread_mutex_lock (&c->lock);
+  g_autofree char *voter = g_strdup (c->voter);
+  const struct term rival = c->rival;
+  pthread_mutex_unlock (&c->lock);
+  if (voter != NULL)
+    lose_to (c, voter, &rival);
 }
 
 const struct term *

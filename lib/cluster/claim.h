@@ -46,6 +46,11 @@ extern bool claim_if_dead (struct claim *claim, const struct predecessor_rule *r
  */
 extern bool claim_take (struct claim *claim, const struct claim_devices *devices, char **error);
 
+/* Before the first superblock: LAST is the term of the last server. */
+extern void claim_succeed (struct claim *claim, const struct term *last);
+/* The start has failed.  If that server has claimed a voter back, notify the owner. */
+extern void claim_abandon (struct claim *claim);
+
 /* A new mirror without leg servers gets its UUID later, and may get such a leg later, too. */
 extern void claim_set_mirror (struct claim *claim, const char *uuid);
 

@@ -349,23 +349,34 @@ look_for_claimant (struct reclaim *r, unsigned int num_outbid)
   return verdict;
 }
 
-/* Only what a voter shows after it has taken the term is final. */
+/* Only what a voter shows after it has taken the term is final.  A claimant that wakes before the
+ * first voter is left alone.  Later, each voter goes to whoever reaches it first, so that one of
+ * the two gets a majority.
+ */
 static enum claimant
 claim_back (struct reclaim *r)
 {
+  bool has_voter = false, is_heard = false;
+
   r->term->number++;
   for (unsigned long left = r->silent; left != 0; left &= left - 1) {
     const unsigned int i = __builtin_ctzl (left);
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
     g_autofree char *answer = claim_voter (&r->how, r->places[i], r->bdevs[i], r->term, &why);
+    const bool is_taken = answer != NULL && g_str_has_prefix (answer, REPLICA_DONE);
 
-    if (answer == NULL)
-      r->silent &= ~(1UL << i);
-    else if (!g_str_has_prefix (answer, REPLICA_DONE))
+    has_voter |= is_taken;
+    is_heard |= answer != NULL && !is_taken;
+    if (is_heard && !has_voter)
       return CLAIMANT_STARTS;
+    if (!is_taken)
+      r->silent &= ~(1UL << i);
   }
   r->votes = 0;
-  return count_votes (r, r->silent);
+
+  const enum claimant verdict = count_votes (r, r->silent);
+
+  return verdict == CLAIMANT_UNKNOWN && is_heard ? CLAIMANT_RETURNS : verdict;
 }
 
 enum claimant

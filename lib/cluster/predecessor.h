@@ -36,6 +36,7 @@ extern bool predecessor_fence_if_dead (const struct predecessor_rule *rule, stru
 enum claimant {
   CLAIMANT_SERVES,  /* it has begun to commit */
   CLAIMANT_STARTS,  /* it has not, but a voter has heard it */
+  CLAIMANT_RETURNS, /* the same, but only after some voters had taken the new term */
   CLAIMANT_UNKNOWN, /* no majority tells */
   CLAIMANT_GONE,    /* a majority obeys the new term, and has no commit of another */
 };

@@ -152,6 +152,8 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
 
   const struct membership *last = found->members.plan->log;
 
+  if (last != NULL)
+    claim_succeed (v->claim, &last->log.term);
   if (!v->params.readonly)
     v->run = run_new (v, last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
   return true;
@@ -771,8 +773,10 @@ volume_assemble (struct volume *v, char **error)
 
   if (ok)
     finish (v, &found);
-  else
+  else {
+    claim_abandon (v->claim);
     v->may_start_later = may_start_later (v, &found);
+  }
   apply_end (&found.members, v, ok);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     g_free (found.lost[i]);

@@ -16,9 +16,11 @@
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
+#include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
 #include "volume/events.h"
+#include "volume/run.h"
 
 #define MEMBER(i) (&world.members[i])
 
@@ -1350,7 +1352,7 @@ static void
 former_twin_is_left_alone (void)
 {
   begin_with ((struct plan){ SETUP_FILES, .legs = pick (2, 3), .has_twins = true });
-  server_call (server, user_remove, MEMBER (world.num_members - 1));
+  server_call (server, user_remove_copy, MEMBER (world.num_members - 1));
   write_and_flush (OLD);
   stop ();
   member_pull (MEMBER (0));
@@ -2121,6 +2123,62 @@ suspended_claimant_fails (void)
   history_finish ();
 }
 
+/* For the gates of the network. */
+static struct race {
+  struct server *claimant;
+  unsigned int claims_left; /* of the old server, before the claimant wakes */
+  uint64_t wakes_at;
+} race;
+
+static void
+wake_between_claims (const struct connection *c, const struct command *command)
+{
+  const bool is_superblock = command != NULL && command->type == COMMAND_WRITE &&
+                             command->offset < 2 * BLOCK && c->client == race.claimant->process;
+
+  if (is_superblock && race.wakes_at == 0) {
+    fault_suspend (world.host, (3 * world.timeout + 2) * SECOND);
+    race.wakes_at = world.host->asleep_until;
+  }
+  if (is_superblock && sim_now < race.wakes_at)
+    sim_sleep (race.wakes_at - sim_now);
+  if (strstr (c->export, HEARD_CLAIM) != NULL && race.claims_left-- == 0 && sim_now < race.wakes_at)
+    sim_sleep (race.wakes_at - sim_now + pick (1, 2000) * USEC);
+}
+
+/* The first superblocks of a claimant arrive when the old server has claimed CLAIMS voters back. */
+static void
+wake_claimant_after (unsigned int claims)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  start_on (MEMBER (0)->machine);
+  write_and_flush (OLD);
+  race = (struct race){ .claims_left = claims };
+  race.claimant = server_start ((struct start){ world.host, .takeover = true });
+  network_gate = wake_between_claims;
+  server_await_start (race.claimant);
+  sim_sleep (60 * SECOND);
+  network_gate = NULL;
+  if (race.claimant->process->is_alive == server->process->is_alive)
+    sim_fail ("not just one of two servers is left: %s", race.claimant->refusal ?: "");
+  server = server->process->is_alive ? server : race.claimant;
+  write_and_flush (OLD);
+  wait_until_whole ();
+  history_finish ();
+}
+
+static void
+waking_claimant_keeps_its_majority (void)
+{
+  wake_claimant_after (1);
+}
+
+static void
+waking_claimant_loses_with_a_minority (void)
+{
+  wake_claimant_after (2);
+}
+
 /* The start waits for the copy of the log on that disk, and then for the leg. */
 static void
 waiting_claimant_is_not_dead (void)
@@ -2803,6 +2861,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (destroyed_volume_stays_away),
   CASE (killed_claimant_costs_only_time),
   CASE (suspended_claimant_fails),
+  CASE (waking_claimant_keeps_its_majority),
+  CASE (waking_claimant_loses_with_a_minority),
   CASE (waiting_claimant_is_not_dead),
   CASE (fenced_leg_outlasts_a_dead_one),
   CASE (waiting_server_is_not_dead),

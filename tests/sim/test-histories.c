@@ -272,12 +272,11 @@ parse_faults (const char *text)
 static int
 parse_case (const char *name)
 {
-  const char *names[128];
-  int n = 0;
+  g_autoptr (GPtrArray) names = g_ptr_array_new ();
 
-  for (; scripted_cases[n].name != NULL; n++)
-    names[n] = scripted_cases[n].name;
-  return find_name (name, names, n);
+  for (const struct scripted_case *c = scripted_cases; c->name != NULL; c++)
+    g_ptr_array_add (names, (void *)c->name);
+  return find_name (name, (const char *const *)names->pdata, (int)names->len);
 }
 
 static double

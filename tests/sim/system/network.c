@@ -30,10 +30,13 @@ struct listener {
 };
 
 unsigned int network_timeout, network_late;
+void (*network_gate) (const struct connection *c, const struct command *command);
+void (*network_before_send) (const struct command *command);
 
 static struct listener *listeners[SIM_MAX_MACHINES]; /* the last of each machine */
 static uint64_t cut_until[SIM_MAX_MACHINES][SIM_MAX_MACHINES];
 static struct connection *connections; /* that their servers have not closed */
+static uint64_t late_write_at;
 
 void
 network_reset (void)
@@ -42,6 +45,9 @@ network_reset (void)
   memset (cut_until, 0, sizeof cut_until);
   connections = NULL;
   network_late = 0;
+  late_write_at = 0;
+  network_gate = NULL;
+  network_before_send = NULL;
 }
 
 /*----------------------------------------------------------------------
@@ -129,6 +135,8 @@ greet (void *arg)
 
   if (!travel (c))
     return end_thread (c);
+  if (network_gate != NULL)
+    network_gate (c, NULL);
   c->handle = plugin_open (c->listener->plugin, c->export, &c->offer);
   c->refusal = c->handle == NULL ? ENOENT : 0;
   c->has_greeting = travel (c);
@@ -144,6 +152,8 @@ carry_out (void *arg)
 
   if (!travel (c))
     return end_thread (c);
+  if (network_gate != NULL)
+    network_gate (c, command);
   if (c->closed_at != 0 && command->type == COMMAND_WRITE) {
     if (chance (30))
       sim_sleep (pick (0, 1000 * network_timeout) * MSEC);
@@ -154,6 +164,8 @@ carry_out (void *arg)
   c->running++;
   plugin_run (c->listener->plugin, c->handle, command);
   c->running--;
+  if (c->closed_at != 0 && command->type == COMMAND_WRITE)
+    late_write_at = sim_now;
   if (travel (c) && !c->has_end) {
     for (last = &c->answers; *last != NULL; last = &(*last)->next_answer)
       ;
@@ -226,6 +238,8 @@ void
 connection_send (struct connection *c, struct command *command)
 {
   command->connection = c;
+  if (network_before_send != NULL)
+    network_before_send (command);
   if (!is_served (c))
     reset_if_gone (c);
   else if (c->closed_at == 0)
@@ -285,6 +299,12 @@ network_has_dead_client (void)
     if (!c->client->is_alive)
       return true;
   return false;
+}
+
+uint64_t
+network_last_late_write (void)
+{
+  return late_write_at;
 }
 
 void

@@ -25,6 +25,15 @@
  */
 extern unsigned int network_timeout, network_late;
 
+/* NULL, or called in the server when a request arrives; it may wait.  COMMAND is NULL for the
+ * greeting.
+ */
+struct connection;
+struct command;
+extern void (*network_gate) (const struct connection *c, const struct command *command);
+/* NULL, or called in the client, before it sends a request. */
+extern void (*network_before_send) (const struct command *command);
+
 extern void network_reset (void);
 
 /* The address of a machine is nbd://NAME.  It serves a directory with the leg plugin, or one file
@@ -45,6 +54,9 @@ extern bool network_serves_the_dead (const struct sim_process *server);
 
 /* True while a server has a connection to a process that has ended.  That lasts up to a minute. */
 extern bool network_has_dead_client (void);
+
+/* When a write has last been carried out after the end of its connection; or 0. */
+extern uint64_t network_last_late_write (void);
 
 /* The clients of the server find their connections reset; it may not know for a while. */
 extern void network_reset_connections (const struct sim_process *server);
