@@ -2179,6 +2179,34 @@ waking_claimant_loses_with_a_minority (void)
   wake_claimant_after (2);
 }
 
+static void
+stop_before_superblock (const struct command *command)
+{
+  if (command->type != COMMAND_WRITE || command->offset >= 2 * BLOCK ||
+      command->connection->client != race.claimant->process)
+    return;
+  if (race.wakes_at == 0)
+    race.wakes_at = race.claimant->process->stopped_until = sim_now + 2 * world.timeout * SECOND;
+  if (sim_now < race.wakes_at)
+    sim_sleep (race.wakes_at - sim_now);
+}
+
+/* A voter cannot be late with a request that has not been sent (P1). */
+static void
+stopped_claimant_blames_no_voter (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  race = (struct race){ .claimant = NULL };
+  race.claimant = server = server_start ((struct start){ MEMBER (0)->machine, .takeover = true });
+  network_before_send = stop_before_superblock;
+  if (!server_await_start (server))
+    sim_fail ("it does not start: %s", server->refusal);
+  if (events_count (volume_events (server->volume), NOTICE_LOG_COPY_FAILED) != 0)
+    sim_fail ("false alarm: a voter has failed");
+  network_before_send = NULL;
+  history_finish ();
+}
+
 /* The start waits for the copy of the log on that disk, and then for the leg. */
 static void
 waiting_claimant_is_not_dead (void)
@@ -2863,6 +2891,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (suspended_claimant_fails),
   CASE (waking_claimant_keeps_its_majority),
   CASE (waking_claimant_loses_with_a_minority),
+  CASE (stopped_claimant_blames_no_voter),
   CASE (waiting_claimant_is_not_dead),
   CASE (fenced_leg_outlasts_a_dead_one),
   CASE (waiting_server_is_not_dead),

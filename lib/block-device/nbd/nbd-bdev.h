@@ -160,7 +160,7 @@ struct nbdev {
   struct nbdev_spread spread;
   struct nbdev_loan loan;
   struct nbdev_flow flow;
-  uint64_t advanced_at;         /* clock_now when the oldest command in flight was last answered, */
+  uint64_t advanced_at;         /* clock_now when the oldest command in flight was last sent, or answered */
   uint64_t backlog;             /* after so many nsec */
   struct nbdev_command commands[NBD_COMMANDS];
   struct nbdev_command_list free, flying, ended; /* flying: oldest first */

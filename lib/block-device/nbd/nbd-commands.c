@@ -209,6 +209,8 @@ sent (struct nbdev *nbd, struct nbdev_command *c, int64_t cookie)
   int err = nbd_get_errno ();
 
   if (cookie >= 0) {
+    if (nbd->flying.first == c) /* this process may have been stopped before it was sent (P1) */
+      nbd->advanced_at = clock_now ();
     c->cookie = cookie;
     nbd->in_flight[c->connection]++;
     c->ticket = nbdev_flow_sent (&nbd->flow, bytes_of (c));
