@@ -31,20 +31,6 @@ struct run {
   bool is_pending; /* atomic: the record still has the run of another location */
 };
 
-struct run *
-run_new (struct volume *v, const struct term *last)
-{
-  g_autofree char *record = dm_log_record (v->log), *text = record_get (record, RECORD_RUN);
-  g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
-  struct run *run = g_new (struct run, 1);
-
-  *run = (struct run){ .v = v };
-  if (last != NULL && term_keeps_run (last) && g_strv_length (words) == WORDS &&
-      strcmp (words[HOST], term_host (last)) == 0)
-    run->found = g_steal_pointer (&words);
-  return run;
-}
-
 /* Other hosts cannot see the configuration of this one, but have to judge the volume by it. */
 static void
 note_quorum (struct volume *v, char **record)
@@ -59,17 +45,55 @@ note_quorum (struct volume *v, char **record)
     record_add (record, RECORD_RUN_QUORUM, text);
 }
 
+static void
+set_text (char **record, const char *text)
+{
+  if (record_has (*record, RECORD_RUN, text))
+    return;
+  record_remove (record, RECORD_RUN, NULL);
+  record_add (record, RECORD_RUN, text);
+}
+
 static bool
 store (const struct run *run, const char *text, char **why)
 {
   char *record = registry_begin (run->v->registry);
 
-  if (!record_has (record, RECORD_RUN, text)) {
-    record_remove (&record, RECORD_RUN, NULL);
-    record_add (&record, RECORD_RUN, text);
-  }
+  set_text (&record, text);
   note_quorum (run->v, &record);
   return registry_end (run->v->registry, record, why);
+}
+
+static char *
+found_run (const struct run *run)
+{
+  return g_strjoin (" ", run->found[ID], run->found[LOCATION], run->found[FIRST],
+                    term_host (claim_term (run->v->claim)), NULL);
+}
+
+/* The first commit has the new term, so it needs the new host, too: the start may die right after
+ * it.  run_begin tries again if this fails, and reports that.
+ */
+struct run *
+run_new (struct volume *v, const struct term *last)
+{
+  g_autofree char *record = dm_log_record (v->log), *text = record_get (record, RECORD_RUN);
+  g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
+  struct run *run = g_new (struct run, 1);
+
+  *run = (struct run){ .v = v };
+  if (last == NULL || !term_keeps_run (last) || g_strv_length (words) != WORDS ||
+      strcmp (words[HOST], term_host (last)) != 0)
+    return run;
+  run->found = g_steal_pointer (&words);
+
+  g_autofree char *kept = found_run (run), *why = NULL;
+  char *changed = registry_begin (v->registry);
+
+  set_text (&changed, kept);
+  if (!registry_end (v->registry, changed, &why))
+    owner_debug (&v->owner, "the run: %s", why);
+  return run;
 }
 
 static char *
@@ -95,7 +119,7 @@ run_begin (struct run *run, const char *location, const struct term *term)
   run->text = g_strdup_printf ("%s %s %" PRIu64 " %s", run->id, location, run->first_term, host);
   run->is_pending = found != NULL && !goes_on;
   if (run->is_pending)
-    former = g_strjoin (" ", found[ID], found[LOCATION], found[FIRST], host, NULL);
+    former = found_run (run);
   if (!store (run, former != NULL ? former : run->text, &why))
     owner_message (&run->v->owner, "an attached device may not outlive the next restart, as %s",
                    why);

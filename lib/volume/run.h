@@ -16,8 +16,8 @@
 struct run;
 struct volume;
 
-/* LAST is the term of the last server.  It is NULL if there was none, or if these members may lack
- * some of that server's writes.
+/* To be called before the first commit.  LAST is the term of the last server.  It is NULL if there
+ * was none, or if these members may lack some of that server's writes.
  */
 extern struct run *run_new (struct volume *v, const struct term *last);
 extern void run_free (struct run *run);

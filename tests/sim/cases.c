@@ -2207,6 +2207,35 @@ stopped_claimant_blames_no_voter (void)
   history_finish ();
 }
 
+static void
+run_begin_run (struct server *s, void *id)
+{
+  volume_begin_run (s->volume, s->start.host->name);
+  *(char **)id = g_strdup (run_id (volume_run (s->volume)));
+}
+
+/* The claimant dies with its first superblock, so a device on the old host is not stale (D1). */
+static void
+dead_claimant_leaves_the_run (void)
+{
+  g_autofree char *before = NULL, *after = NULL;
+
+  begin (SETUP_MACHINES, 3, 0);
+  server_call (server, run_begin_run, (void *)&before);
+
+  const uint64_t term = volume_term (server->volume);
+  struct server *claimant = server_start ((struct start){ MEMBER (0)->machine, .takeover = true });
+
+  while (!logs_have_term_above (term) && claimant->process->is_alive)
+    sim_sleep (USEC);
+  server_kill (claimant);
+  start ();
+  server_call (server, run_begin_run, (void *)&after);
+  if (before == NULL || g_strcmp0 (before, after) != 0)
+    sim_fail ("a claimant that has never served ends the run of an attached device");
+  history_finish ();
+}
+
 /* The start waits for the copy of the log on that disk, and then for the leg. */
 static void
 waiting_claimant_is_not_dead (void)
@@ -2892,6 +2921,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (waking_claimant_keeps_its_majority),
   CASE (waking_claimant_loses_with_a_minority),
   CASE (stopped_claimant_blames_no_voter),
+  CASE (dead_claimant_leaves_the_run),
   CASE (waiting_claimant_is_not_dead),
   CASE (fenced_leg_outlasts_a_dead_one),
   CASE (waiting_server_is_not_dead),
