@@ -700,6 +700,7 @@ finish (struct volume *v, const struct findings *found)
 {
   if (v->log != NULL) {
     v->labels = labels_new (v->mirror, v->log, v->devices, &v->owner);
+    log_files_follow_voters (v->files);
     log_files_unopened (v->files, v->mirror, false);
   }
   if (!v->params.readonly)

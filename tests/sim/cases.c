@@ -2604,6 +2604,50 @@ witness_of_full_machines_is_found (void)
 }
 
 static void
+hold_first_claim (const struct connection *c, const struct command *command)
+{
+  if (c->client == race.claimant->process && strstr (c->export, "-south") != NULL)
+    while (network_gate != NULL)
+      sim_sleep (MSEC);
+}
+
+/* The old server makes the CHANGE after the claimant has opened the members. */
+static void
+take_over_after (void (*change) (struct server *s, void *unused))
+{
+  begin (SETUP_MACHINES, 3, 0);
+  race.claimant = server_start ((struct start){ MEMBER (1)->machine, .takeover = true });
+  network_gate = hold_first_claim;
+  sim_sleep (100 * MSEC);
+  server_call (server, change, NULL);
+  sim_sleep (3 * SECOND);
+  network_gate = NULL;
+  server = race.claimant;
+  if (!server_await_start (server))
+    sim_fail ("it does not start: %s", server->refusal);
+  wait_until_whole ();
+  history_finish ();
+}
+
+static void
+run_move_vote (struct server *s, void *unused)
+{
+  user_replace (s, MEMBER (2), false);
+}
+
+static void
+takeover_finds_an_added_voter (void)
+{
+  take_over_after (run_add_copy);
+}
+
+static void
+takeover_finds_a_new_machine (void)
+{
+  take_over_after (run_move_vote);
+}
+
+static void
 strike_not (void)
 {
 }
@@ -2915,6 +2959,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (cancelled_replace_is_pruned),
   CASE (failing_machine_is_pruned),
   CASE (witness_of_full_machines_is_found),
+  CASE (takeover_finds_an_added_voter),
+  CASE (takeover_finds_a_new_machine),
   CASE (destroyed_volume_stays_away),
   CASE (killed_claimant_costs_only_time),
   CASE (suspended_claimant_fails),

@@ -69,6 +69,13 @@ find_row (const GPtrArray *rows, const struct planned_leg *leg)
   return NULL;
 }
 
+static void
+mark_planned (const struct legs *legs, struct leg_row *row, bool is_named)
+{
+  row->named = true;
+  row->is_left_out = !is_named && legs->params->state == NULL && legs->params->volume == NULL;
+}
+
 void
 legs_begin (struct legs *legs, const struct plan *plan, struct inspections *seen)
 {
@@ -87,9 +94,7 @@ legs_begin (struct legs *legs, const struct plan *plan, struct inspections *seen
     struct leg_row *row = kept[i] != NULL ? kept[i] : legs_append (legs, leg->spec);
 
     devices_put_last (legs->devices, &row->dev);
-    row->named = true;
-    row->is_left_out =
-      !leg->is_named && legs->params->state == NULL && legs->params->volume == NULL;
+    mark_planned (legs, row, leg->is_named);
     if (kept[i] == NULL && !leg->is_left) {
       row->dev.permit = permit_for (plan, leg, inspect (seen, leg->spec));
       device_begin (legs->devices, &row->dev, OPEN_AS_GIVEN);
@@ -366,6 +371,34 @@ set_aside (const struct adoption *a, unsigned int slot)
   return true;
 }
 
+/* The last server may have added the leg in SLOT after the plan was made.  Then it is missing at
+ * first, and legs_reopen opens it.
+ */
+static void
+expect_if_new (const struct adoption *a, unsigned int slot)
+{
+  const struct log_names *names = &a->log->log.legs[slot].names;
+  struct spec *place = a->log->legs[slot].place;
+
+  if (a->plan->log == NULL || a->plan->is_copy || place == NULL || !place->is_uri)
+    return;
+  FOR_EACH_SLOT (i, a->plan->log)
+    if (strcmp (a->plan->log->log.legs[i].names.id, names->id) == 0)
+      return;
+  FOR_EACH (row, a->legs)
+    if (strcmp (row->dev.id, names->id) == 0)
+      return;
+
+  AUTO_SPEC *spec = spec_ref (place);
+
+  spec_inherit (&spec, names->options, true);
+
+  struct leg_row *row = legs_append (a->legs, spec);
+
+  if (row != NULL)
+    mark_planned (a->legs, row, false);
+}
+
 static void
 match (const struct adoption *a, struct plan *plan)
 {
@@ -408,6 +441,9 @@ legs_adopt (struct legs *legs, struct plan *plan, struct inspections *seen, stru
   for (guint i = plan->legs->len; *error == NULL && i-- > 0;)
     if (PLANNED_LEG (plan, i)->is_ignored)
       legs_forget (legs, row_at (legs, i));
+  FOR_EACH_SLOT (i, loaded)
+    if (!(found & 1UL << i) && *error == NULL)
+      expect_if_new (&a, i);
   return *error == NULL;
 }
 

@@ -359,6 +359,25 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
   return n;
 }
 
+/* The last server may have changed the voters after this start had opened them.  Until voters have
+ * been changed, log= names them, perhaps by other addresses than the log.
+ */
+void
+log_files_follow_voters (struct log_files *f)
+{
+  LOCK_COPIES (f, NULL);
+  g_auto (GStrv) locations = dm_log_voter_places (f->log);
+
+  for (char **location = locations; *location != NULL; location++) {
+    AUTO_SPEC *spec = spec_parse_log (*location, NULL);
+    g_autoptr (Membership) log =
+      spec != NULL && copies_find (f, spec) == NULL ? membership_of_log (f->log) : NULL;
+
+    if (log != NULL && log->log.super.appointed)
+      copies_append (f, spec, NULL);
+  }
+}
+
 /* C is closed, or was never open.  It is at SPEC now, and its leg has this ID, or none. */
 static void
 relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *id)

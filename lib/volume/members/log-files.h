@@ -126,6 +126,9 @@ extern bool log_files_remove_left (struct log_files *f, const char *id,
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
                               struct command_context *cmd, char **error);
 
+/* Add the voters that the start has not known of; log_files_unopened then opens them. */
+extern void log_files_follow_voters (struct log_files *f);
+
 /* Remove the copies that have lost their votes, under this server or the last one. */
 extern void log_files_remove_retired (struct log_files *f);
 
