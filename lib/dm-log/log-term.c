@@ -68,6 +68,13 @@ glance_at_device (struct glance *g, struct dm_log_outlook *o, struct block_devic
   return true;
 }
 
+/* A change of the voters need not begin a generation. */
+static bool
+is_later (const struct log_super *a, const struct log_super *b)
+{
+  return a->term.number != b->term.number ? a->term.number > b->term.number : log_is_newer (a, b);
+}
+
 static bool
 glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, const struct dm_log_copy *copies,
                   char **error)
@@ -98,7 +105,7 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
       g->last = copies[i].name;
     if (finds[i].super.reserved != 0)
       g->highest = MAX (g->highest, finds[i].super.term.number + finds[i].super.reserved);
-    if (newest == NULL || log_is_before (log_position_of (&newest->super), log_position_of (&finds[i].super)))
+    if (newest == NULL || is_later (&finds[i].super, &newest->super))
       newest = &finds[i];
     if (copies[i].region.bdev->file != NULL && finds[i].super.term.number > g->ended.number)
       g->ended = finds[i].super.term;

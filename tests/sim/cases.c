@@ -2647,6 +2647,22 @@ takeover_finds_a_new_machine (void)
   take_over_after (run_move_vote);
 }
 
+/* The first voter has the term and the generation of the others, and one voter fewer. */
+static void
+older_voter_hides_no_added_one (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  operator_back_up ();
+  server_call (server, run_add_copy, NULL);
+  wait_until_whole ();
+  server_kill (server);
+  operator_restore (MEMBER (0));
+  sim_sleep (SECOND);
+  server_update_line ();
+  start ();
+  history_finish ();
+}
+
 static void
 strike_not (void)
 {
@@ -2961,6 +2977,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (witness_of_full_machines_is_found),
   CASE (takeover_finds_an_added_voter),
   CASE (takeover_finds_a_new_machine),
+  CASE (older_voter_hides_no_added_one),
   CASE (destroyed_volume_stays_away),
   CASE (killed_claimant_costs_only_time),
   CASE (suspended_claimant_fails),
