@@ -199,10 +199,13 @@ machines_try_takeover (void)
     return;
   world.promise = "health says that another host could take over";
 
-  const struct view view = look (host);
+  struct view view = look (host);
 
   if (old != NULL && old->process->is_alive)
     server_call (old, ask_health, &allows);
+  /* 'list' waits for dead machines, and the server may have dropped a leg meanwhile. */
+  if (old != NULL && view.can_take_over && !allows)
+    view = look (host);
   if (view.can_take_over || allows) {
     sim_count ("judged: health allows a takeover, and one is made");
     if (!status_is_whole ())

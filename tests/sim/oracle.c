@@ -773,7 +773,9 @@ oracle_excuses_difference (const char *error)
   return true;
 }
 
-/* Every machine has been listening for dead-after=, and no server has run in that time (Q12). */
+/* Every machine has been listening for dead-after=, and no server has run in that time, nor has a
+ * write of one arrived (Q12).
+ */
 static bool
 are_others_dead (const struct server *s)
 {
@@ -785,7 +787,7 @@ are_others_dead (const struct server *s)
   FOR_EACH_MEMBER (m)
     if (m->troubled_until + enough > s->begun_at)
       return false;
-  return true;
+  return network_last_late_write () + enough <= s->begun_at;
 }
 
 static void
@@ -912,6 +914,19 @@ check_complete (const struct server *s)
       sim_fail ("it starts although a leg in sync is missing, and nobody said degraded");
 }
 
+/* A start can end after that of its successor.  Then it counts as having ended before. */
+static uint32_t
+rank_start (const struct server *s)
+{
+  uint32_t serving = tick ();
+
+  FOR_EACH_SERVER (other)
+    if (world.setup == SETUP_MACHINES && !other->start.readonly && other->serving > s->begun &&
+        other->term > s->term)
+      serving = MIN (serving, other->serving - 1);
+  return serving;
+}
+
 void
 oracle_started (struct server *s, const char *error)
 {
@@ -925,9 +940,9 @@ oracle_started (struct server *s, const char *error)
   if (s->start.if_dead)
     sim_count ("a start takes over from a dead server");
   check_complete (s);
-  s->serving = tick ();
+  s->serving = rank_start (s);
   FOR_EACH_SERVER (other)
-    if (other != s && other->process->is_alive && other->serving != 0) {
+    if (other->process->is_alive && other->serving != 0 && other->serving < s->serving) {
       sim_count ("a server starts while an older one runs");
       versions_abandon (other);
     }

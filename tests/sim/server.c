@@ -324,6 +324,7 @@ run_start (void *server)
   struct volume *volume = assemble (s, line, &error);
 
   sim_trace ("server %u %s", s->number, volume != NULL ? "serves" : error);
+  s->term = volume != NULL ? volume_term (volume) : 0;
   if (volume != NULL && !strangers_end_start (s))
     sim_yield ();
   if (!world.is_doomed)
@@ -336,7 +337,7 @@ run_start (void *server)
   }
   if (strcmp (dm_log_uuid (volume_log (volume)), world.uuid) != 0)
     sim_fail ("wrong data: another mirror is started");
-  s->is_contested = false;
+  s->is_contested = server_is_superseded (s);
   FOR_EACH_SERVER (other)
     s->is_contested |= other != s && other->process->is_alive && other->serving == 0;
   if (!volume_start_jobs (volume, &error))
@@ -390,7 +391,6 @@ new_server (struct start start)
   FOR_EACH_SERVER (other)
     if (other->process->is_alive) {
       other->is_contested |= !s->is_harmless;
-      s->has_met_command |= other->has_command;
       s->is_contested |= other->serving == 0;
     }
   world.num_servers++;

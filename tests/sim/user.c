@@ -371,14 +371,10 @@ user_add_copy (struct server *s)
     sim_count ("dmioctl log add");
 }
 
-static void
-remove_copy (struct server *s)
+void
+user_remove_copy (struct server *s, void *member)
 {
-  struct member *old = member_pick (), *m = NULL;
-
-  if (old->has_leg)
-    return;
-
+  struct member *old = member, *m = NULL;
   char *what = member_spec (old, "/v/log");
 
   if (old->kind != MEMBER_WITNESS && chance (40))
@@ -392,6 +388,15 @@ remove_copy (struct server *s)
     m->is_changing = false;
   if (end_change (s, old, ok))
     sim_count ("dmioctl log remove, or move");
+}
+
+static void
+remove_copy (struct server *s)
+{
+  struct member *m = member_pick ();
+
+  if (!m->has_leg)
+    user_remove_copy (s, m);
 }
 
 /*----------------------------------------------------------------------
@@ -546,7 +551,8 @@ user_obey (struct server *s, const char *method, const char *what, const char *t
 void
 user_heed (const char *refusal)
 {
-  world.omits_takeover = strstr (refusal, "start without takeover=") != NULL;
+  world.omits_takeover |= strstr (refusal, "start without takeover=") != NULL;
+  world.omits_takeover &= strstr (refusal, "say takeover=yes") == NULL;
   FOR_EACH_MEMBER (m) {
     g_autofree char *spec = member_spec (m, ""), *quoted = g_strconcat ("'", spec, NULL);
 
@@ -700,7 +706,7 @@ user_mend (struct server *s, void *is_done)
   volume_resync_pause (s->volume, false, &error);
   volume_resync_rate (s->volume, 0, &error);
   for (unsigned int round = 0; !user_wait (s, round == 0 ? 0 : PATIENCE / 8); round++) {
-    if (round > 3 && (s->has_met_command || lacks_half_of_the_voters ())) {
+    if (round > 3 && lacks_half_of_the_voters ()) {
       limit_use (LIMIT_TOO_FEW);
       server_update_line ();
       *(bool *)is_done = false;

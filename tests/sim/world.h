@@ -130,6 +130,7 @@ struct server {
   struct volume *volume;                   /* NULL until it serves */
   uint32_t begun, serving, stopped, ended; /* ticks; the last is UINT32_MAX while it lives */
   uint64_t begun_at, ended_at;
+  uint64_t term;       /* with which it has begun to serve */
   const char *refusal; /* of its start, or NULL */
   bool is_stopping;
   bool is_contested;      /* another may have claimed the volume */
@@ -137,7 +138,6 @@ struct server {
   bool is_waited_for;     /* its clients do not give up early */
   bool has_written;       /* for a client */
   unsigned int users;     /* fibers of clients and commands */
-  bool has_met_command;   /* of an older server, during its start */
   bool has_command;       /* one of these */
   unsigned int losses;    /* that it has announced */
   unsigned int inherited; /* of these, during its start */
@@ -404,6 +404,7 @@ extern void user_remove (struct server *s, void *member);
 extern void user_add_by_path (struct server *s, void *member); /* a disk, and not by its link */
 extern void user_begin_scrub (struct server *s, void *unused);
 extern void user_add_copy (struct server *s);
+extern void user_remove_copy (struct server *s, void *member);
 extern void user_add_spare (struct server *s);
 extern void user_replace (struct server *s, struct member *old, bool cancels);
 extern void user_replace_in_vain (struct server *s, const struct member *old, const char *path);
