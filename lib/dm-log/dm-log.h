@@ -376,7 +376,8 @@ extern void log_trade_places (char **places, uint64_t seats, unsigned int number
 /* The vote at the place FROM is taken away, or the place TO gets one, or both (Q4); the other is NULL.  Durable when
  * it returns 0.  Then the copy at FROM is to be removed, and one at TO to be added.  -ENODEV: FROM has no vote;
  * -EBUSY: too few copies are in use; -EDOM: too few voters would be left; -ENOSPC: there would be too many; -EFBIG: a
- * copy has no room for their places; -ENOMEM; -EIO: there is no majority, and the change may be made when there is.
+ * copy has no room for their places; -ENOMEM; -EIO: there is no majority, and the change may be made when there is;
+ * -EDQUOT: too few voters could record the place TO.
  */
 extern int dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool only_check);
 /* True if a majority of the copies vouches that no other has recorded more.  Then no copy counts as missing, and any

@@ -96,11 +96,12 @@ log_put_labels (struct dm_log *log, unsigned long copies)
 
 /* Locked, but for the I/O.  Write everything but the superblock.  This thread is not leading, so
  * commits go on; log->missed collects the blocks that they write.  Returns the copies that failed.
+ * *PLACED: see log_write_where.
  */
 static unsigned long
 write_all (struct dm_log *log, struct log_writer *writer,
            unsigned long copies, enum log_label_state label,
-           uint64_t *blocks)
+           uint64_t *blocks, unsigned long *placed)
 {
   const unsigned long told = log_seated (log, copies) != copies ? log->current : 0; /* of a new voter's place */
   unsigned long failed;
@@ -109,7 +110,7 @@ write_all (struct dm_log *log, struct log_writer *writer,
   log_flag_all (log, blocks);
   pthread_mutex_unlock (&log->lock);
   failed = erase_copies (log, writer, copies, label);
-  log_write_where (log, writer, told | (copies & ~failed));
+  *placed = log_write_where (log, writer, told | (copies & ~failed));
   failed |= log_write_blocks (log, writer, copies & ~failed, blocks, LOG_AS_ON_DISK);
   pthread_mutex_lock (&log->lock);
   log_reserve (log, copies & ~failed);
@@ -148,6 +149,8 @@ log_bring_in (struct dm_log *log, unsigned long copies,
 {
   g_autofree uint64_t *blocks = g_try_new0 (uint64_t, log->block_words);
   struct log_writer writer = { 0 };
+  const uint64_t seats = log->seats;
+  unsigned long placed = 0;
 
   if (blocks == NULL || !log_writer_init (&writer)) {
     log_writer_fini (&writer);
@@ -159,10 +162,12 @@ log_bring_in (struct dm_log *log, unsigned long copies,
     log_end_to_lead (log);
   }
   if (copies != 0)
-    copies &= ~write_all (log, &writer, copies, label, blocks);
+    copies &= ~write_all (log, &writer, copies, label, blocks, &placed);
   if (copies != 0) {
     log_wait_to_lead (log);
-    copies = join_copies (log, &writer, copies, blocks);
+    copies = join_copies (log, &writer, log_findable (log, copies, placed), blocks);
+    if (seats != 0 && log->seats != seats)
+      log_reserve_locations (log);
     log_end_to_lead (log);
   }
   log_writer_fini (&writer);

@@ -541,6 +541,12 @@ extern unsigned long log_oldest_needed (const struct dm_log *log, unsigned long 
 /* Those of COPIES that can come into use together: at most one of them has no seat yet. */
 extern unsigned long log_nominate (struct dm_log *log, unsigned long copies);
 
+/* True if each majority of SEATS has the voter with this NUMBER, or one of the copies that have RECORDED its place. */
+extern bool log_can_find_voter (const struct dm_log *log, uint64_t seats, unsigned int number, unsigned long recorded);
+
+/* Those of COPIES that a start would find, if only the copies in RECORDED have their places. */
+extern unsigned long log_findable (const struct dm_log *log, unsigned long copies, unsigned long recorded);
+
 /* The next commit brings COPIES into use, and gives a seat to the one that has none.  Returns them, but for that one
  * if it cannot have a seat now.
  */
@@ -595,10 +601,11 @@ extern bool log_records_places (const struct log_copy *copy);
 
 /* Write the places of all copies to COPIES, not durably.  The caller has set leading or restoring,
  * or is the only user of the log, so that no copy is added meanwhile.  Needs no lock.
+ * Returns those that have them.
  */
-extern void log_write_where (struct dm_log *log,
-                             const struct log_writer *writer,
-                             unsigned long copies);
+extern unsigned long log_write_where (struct dm_log *log,
+                                      const struct log_writer *writer,
+                                      unsigned long copies);
 
 /*----------------------------------------------------------------------
  * log-room.c.  Locked, but for the I/O, by a thread that alone writes to those copies.
@@ -606,6 +613,8 @@ extern void log_write_where (struct dm_log *log,
 
 /* Reserve what COPIES are going to need, as far as there is room. */
 extern void log_reserve (struct dm_log *log, unsigned long copies);
+/* Each new voter has a new number.  Reserve the places of the next ones in the copies in use. */
+extern void log_reserve_locations (struct dm_log *log);
 /* The copies in use that have room for the block of a description, and for the bitmaps of so many SLOTS. */
 extern unsigned long log_room_for (struct dm_log *log, unsigned int described, unsigned int slots);
 /* Before the first commit: legs that were renamed keep their descriptions if a copy has no room for the new ones. */

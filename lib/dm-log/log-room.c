@@ -50,6 +50,19 @@ reserve_slots (const struct log_copy *copy, unsigned int slots)
   return ok;
 }
 
+static unsigned int
+count_locations (const struct dm_log *log)
+{
+  return MAX (log->num_copies, log_fresh_number (log));
+}
+
+static bool
+reserve_locations (const struct log_copy *copy, unsigned int locations)
+{
+  return reserve (copy, log_where_at (&copy->layout, 0),
+                  log_where_at (&copy->layout, MIN (locations + SPARE, LOG_MAX_COPIES)));
+}
+
 /* What is needed most comes first. */
 static void
 reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int locations)
@@ -59,9 +72,8 @@ reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int loc
 
   for (unsigned int i = slots; ok && i < MIN (slots + SPARE, LOG_MAX_LEGS); i++)
     ok = reserve_description (copy, i);
-  ok =
-    ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
-    reserve (copy, log_where_at (g, 0), log_where_at (g, MIN (locations + SPARE, LOG_MAX_COPIES)));
+  ok = ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
+       reserve_locations (copy, locations);
   for (unsigned int i = 0; ok && i < log_least_blocks (g->volume, g->chunk); i++) {
     const unsigned int at =
       log_block_at (g, (struct log_place){ LOG_OUT_OF_SYNC, LOG_MAX_LEGS - 1, i });
@@ -73,12 +85,23 @@ reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int loc
 void
 log_reserve (struct dm_log *log, unsigned long copies)
 {
-  const unsigned int slots = log->num_legs,
-                     locations = MAX (log->num_copies, log_fresh_number (log));
+  const unsigned int slots = log->num_legs, locations = count_locations (log);
 
   pthread_mutex_unlock (&log->lock);
   for (; copies != 0; copies &= copies - 1)
     reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, locations);
+  pthread_mutex_lock (&log->lock);
+}
+
+void
+log_reserve_locations (struct dm_log *log)
+{
+  const unsigned int locations = count_locations (log);
+  unsigned long copies = log->current;
+
+  pthread_mutex_unlock (&log->lock);
+  for (; copies != 0; copies &= copies - 1)
+    reserve_locations (&log->copies[__builtin_ctzl (copies)], locations);
   pthread_mutex_lock (&log->lock);
 }
 

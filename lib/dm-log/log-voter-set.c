@@ -27,9 +27,9 @@ find_voter (const struct dm_log *log, const char *place)
 
 /* Locked, but for the I/O; restoring is set. */
 static int
-set_location (struct dm_log *log, unsigned int number, const char *place)
+set_location (struct dm_log *log, uint64_t seats, unsigned int number, const char *place)
 {
-  const unsigned long copies = log->current;
+  unsigned long copies = log->current;
   struct log_writer writer = { 0 };
   const bool ok = log_writer_init (&writer);
 
@@ -37,11 +37,11 @@ set_location (struct dm_log *log, unsigned int number, const char *place)
     g_free (log->places[number]);
     log->places[number] = g_strdup (place);
     pthread_mutex_unlock (&log->lock);
-    log_write_where (log, &writer, copies);
+    copies = log_write_where (log, &writer, copies);
     pthread_mutex_lock (&log->lock);
   }
   log_writer_fini (&writer);
-  return ok ? 0 : -ENOMEM;
+  return !ok ? -ENOMEM : log_can_find_voter (log, seats, number, copies) ? 0 : -EDQUOT;
 }
 
 /* Locked; restoring is set. */
@@ -79,7 +79,7 @@ change (struct dm_log *log, const char *from, const char *to, bool only_check)
   int r = check (log, seats);
 
   if (r == 0 && !only_check && to != NULL)
-    r = set_location (log, fresh, to);
+    r = set_location (log, seats, fresh, to);
   if (r < 0 || only_check)
     return r;
 

@@ -154,6 +154,26 @@ log_nominate (struct dm_log *log, unsigned long copies)
   return voting;
 }
 
+bool
+log_can_find_voter (const struct dm_log *log, uint64_t seats, unsigned int number,
+                    unsigned long recorded)
+{
+  return !log_is_majority (~(log_numbers (log, recorded) | BIT (number)), seats);
+}
+
+/* Until voters have been changed, log= leads to all of them. */
+unsigned long
+log_findable (const struct dm_log *log, unsigned long copies, unsigned long recorded)
+{
+  const unsigned long newcomer = copies & ~log_seated (log, copies);
+  const int vacant = newcomer != 0 && log->super.appointed ?
+                       find_vacant (log, &log->copies[__builtin_ctzl (newcomer)]) :
+                       -1;
+
+  return vacant < 0 || log_can_find_voter (log, log->seats, vacant, recorded) ? copies :
+                                                                                copies & ~newcomer;
+}
+
 void
 log_set_seats (struct dm_log *log, uint64_t seats)
 {

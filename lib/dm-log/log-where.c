@@ -73,7 +73,7 @@ log_place_of (const struct dm_log *log, unsigned int number)
 }
 
 /* Write the place of copy NUMBER if it has changed.  BLOCK is the old block; it is overwritten. */
-static void
+static bool
 write_one (struct dm_log *log, const struct log_copy *copy,
            const struct log_writer *writer, unsigned int number, void *block)
 {
@@ -93,24 +93,26 @@ write_one (struct dm_log *log, const struct log_copy *copy,
                                              writer->checksum);
 
   if (g_strcmp0 (known, place) == 0)
-    return;
+    return true;
   log_encode_where (block, log->uuid, number, place != NULL ? place : "",
                     writer->checksum);
-  dm_io (&request, 1, &where, NULL);
+  return dm_io (&request, 1, &where, NULL) == 0;
 }
 
-static void
+static bool
 write_all (struct dm_log *log, const struct log_copy *copy,
            const struct log_writer *writer)
 {
   unsigned int i, at;
+  bool ok = true;
 
   for (i = 0; i < LOG_MAX_COPIES; i++) {
     at = i % LOG_BUFFER_BLOCKS;
     if (at == 0)
       read_run (&copy->layout, &copy->region, writer, i, LOG_MAX_COPIES);
-    write_one (log, copy, writer, i, writer->buffer + at * LOG_BLOCK);
+    ok = write_one (log, copy, writer, i, writer->buffer + at * LOG_BLOCK) && ok;
   }
+  return ok;
 }
 
 bool
@@ -119,17 +121,19 @@ log_records_places (const struct log_copy *copy)
   return has_room (&copy->layout, &copy->region);
 }
 
-void
+unsigned long
 log_write_where (struct dm_log *log, const struct log_writer *writer,
                  unsigned long copies)
 {
   const struct log_copy *copy;
+  unsigned long written = 0;
 
   for (; copies != 0; copies &= copies - 1) {
     copy = &log->copies[__builtin_ctzl (copies)];
-    if (log_records_places (copy))
-      write_all (log, copy, writer);
+    if (log_records_places (copy) && write_all (log, copy, writer))
+      written |= copies & -copies;
   }
+  return written;
 }
 
 char *

@@ -2603,6 +2603,50 @@ witness_of_full_machines_is_found (void)
   history_finish ();
 }
 
+/* The configuration names only the first three voters. */
+static void
+restart_whole (void)
+{
+  stop ();
+  faults_end ();
+  start ();
+  wait_until_whole ();
+  history_finish ();
+}
+
+static void
+room_for_a_voter_is_reserved_again (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  server_call (server, run_replace_machine, NULL);
+  wait_until_whole ();
+  for (unsigned int i = 0; i < 2; i++) {
+    server_call (server, run_add_copy, NULL);
+    server_call (server, user_remove_copy, MEMBER (world.num_members - 1));
+  }
+  FOR_EACH_MEMBER (m)
+    fault_fill (m, sim_now + 100 * SECOND);
+  server_call (server, run_add_copy, NULL);
+  if (dm_log_voters (volume_log (server->volume)) != 4)
+    sim_fail ("full machines cannot get another voter");
+  restart_whole ();
+}
+
+/* The first two witnesses use up the room that was reserved. */
+static void
+no_voter_has_an_unknown_location (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  FOR_EACH_MEMBER (m)
+    fault_fill (m, sim_now + 100 * SECOND);
+  for (unsigned int i = 0; i < 2; i++) {
+    server_call (server, run_add_copy, NULL);
+    server_call (server, user_remove_copy, MEMBER (world.num_members - 1));
+  }
+  server_call (server, run_add_copy, NULL);
+  restart_whole ();
+}
+
 static void
 hold_first_claim (const struct connection *c, const struct command *command)
 {
@@ -2975,6 +3019,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (cancelled_replace_is_pruned),
   CASE (failing_machine_is_pruned),
   CASE (witness_of_full_machines_is_found),
+  CASE (room_for_a_voter_is_reserved_again),
+  CASE (no_voter_has_an_unknown_location),
   CASE (takeover_finds_an_added_voter),
   CASE (takeover_finds_a_new_machine),
   CASE (older_voter_hides_no_added_one),

@@ -502,6 +502,9 @@ change_voters (struct log_files *f, const char *from, const char *to, bool only_
   case EFBIG:
     return refuse (error, "a copy of the log has no room to record where the voters are; give each "
                           "68 MiB, or start the mirror with other log=, the same on all hosts");
+  case EDQUOT:
+    return refuse (error, "most voters cannot record where the new one is, as their file systems "
+                          "are full or fail; free some space there");
   case EIO:
     return refuse (error, "no majority of the copies of the log can be written; see 'dmioctl log "
                           "list' when it can, since the change may have been made");
