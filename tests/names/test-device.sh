@@ -50,7 +50,9 @@ causes m ''
 # A server hangs, and gets a successor.
 mount "$device" mnt
 put mnt/before 0 1
-signal_server KILL m
+server=$(< "$DMIO_ROOT/run/dmio/m/pid")
+kill -KILL "$server"
+wait_for has_ended "$server"
 exits 1 'requests to its device wait' status m
 dmioctl restart m
 bounded umount mnt
