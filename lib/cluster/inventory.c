@@ -713,6 +713,34 @@ is_on (const struct inventory_volume *v, const struct inventory_member *m,
                                      &export_of (m, m->place.replica)->report.replica);
 }
 
+/* The leg that is there to replace LEG; or NULL. */
+static const struct inventory_member *
+find_successor (const struct inventory_volume *v, const struct inventory_member *leg)
+{
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    if (MEMBER (v->legs, i)->is_found &&
+        v->log->super.legs[MEMBER (v->legs, i)->slot].replaces == leg->slot)
+      return MEMBER (v->legs, i);
+  return NULL;
+}
+
+/* A server may end a replace before it notices that WITHOUT is off.  The old leg then leaves, and
+ * its vote is vacant until a majority of the other voters has committed the new one (Q4).
+ */
+static bool
+may_leave (const struct inventory_volume *v, const struct inventory_member *m,
+           const struct inventory_machine *without)
+{
+  for (unsigned int i = 0; i < v->legs->len && v->server != NULL && without != NULL; i++) {
+    const struct inventory_member *leg = MEMBER (v->legs, i), *next = find_successor (v, leg);
+
+    if (next != NULL &&
+        (m->slot < 0 ? is_on (v, m, leg->place.machine) : m == leg && is_on (v, next, without)))
+      return true;
+  }
+  return false;
+}
+
 static unsigned int
 count (const struct inventory_volume *v, const GArray *members,
        const struct inventory_machine *without, bool only_used)
@@ -723,7 +751,8 @@ count (const struct inventory_volume *v, const GArray *members,
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = MEMBER (members, i);
 
-    if (!(only_used ? m->is_used : m->works) || is_on (v, m, without))
+    if (!(only_used ? m->is_used : m->works) || is_on (v, m, without) ||
+        (only_used && may_leave (v, m, without)))
       continue;
     if (m->slot < 0) {
       voters++;

@@ -95,7 +95,9 @@ extern unsigned int inventory_count (const struct inventory_volume *v, const GAr
 /* True if a majority of the voters and a quorum of the legs work, apart from those on WITHOUT. */
 extern bool inventory_can_serve (const struct inventory_volume *v,
                                  const struct inventory_machine *without);
-/* The same of the members that are used, and with at least QUORUM legs. */
+/* The same of the members that are used, and with at least QUORUM legs; also if a replace ends just
+ * as WITHOUT is switched off.
+ */
 extern bool inventory_goes_on (const struct inventory_volume *v,
                                const struct inventory_machine *without, unsigned int quorum);
 /* True if its server still has connections, but is dead by Q12, as after a power loss. */

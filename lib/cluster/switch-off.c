@@ -106,6 +106,15 @@ find_fault (const struct check *c, const GArray *members)
   return NULL;
 }
 
+static bool
+is_replacing (const struct inventory_volume *v)
+{
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    if (v->log->super.legs[MEMBER (v->legs, i)->slot].replaces >= 0)
+      return v->server != NULL;
+  return false;
+}
+
 /* True if writes to the leg may need more room than its machine has. */
 static bool
 is_full (const struct inventory_member *leg)
@@ -167,7 +176,12 @@ check_members (struct check *c, const struct inventory_volume *v)
   }
 
   const struct inventory_member *m = find_fault (c, v->legs) ?: find_fault (c, v->voters);
-  if (m == NULL)
+  if (m == NULL && is_replacing (v))
+    object (c, v->name, "needed",
+            "volume '%s' needs it while one of its legs is being replaced; wait until that has "
+            "ended",
+            v->name);
+  else if (m == NULL)
     object (c, v->name, "needed",
             "volume '%s' needs it for quorum=%u; add a leg, or lower that and restart the volume",
             v->name, quorum);

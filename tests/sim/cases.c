@@ -2559,6 +2559,36 @@ lost_journal_outlasts_a_start (void)
   history_finish ();
 }
 
+static void
+run_pause_resync (struct server *s, void *is_paused)
+{
+  g_autofree char *error = NULL;
+
+  if (!volume_resync_pause (s->volume, *(const bool *)is_paused, &error))
+    sim_fail ("the resync cannot be paused or resumed: %s", error);
+}
+
+static void
+pause_resync (bool is_paused)
+{
+  server_call (server, run_pause_resync, &is_paused);
+}
+
+/* The replace can end at any moment.  The vote is then vacant until both others have committed. */
+static void
+moving_vote_keeps_machines_on (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  pause_resync (true);
+  server_call (server, run_replace_machine, NULL);
+  if (machines_may_switch_off (MEMBER (1)))
+    sim_fail ("promise: 'machine check' counts a vote that is about to move");
+  if (!machines_may_switch_off (MEMBER (0)) || !machines_may_switch_off (MEMBER (3)))
+    sim_fail ("promise: 'machine check' keeps a machine on that the volume does not need");
+  pause_resync (false);
+  history_finish ();
+}
+
 /* The replace cannot end without a third voter, so its new machine never gets a vote. */
 static void
 cancelled_replace_is_pruned (void)
@@ -3009,6 +3039,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (takeover_is_promised_truly),
   CASE (needed_machine_stays_on),
   CASE (serving_machine_stays_on),
+  CASE (moving_vote_keeps_machines_on),
   CASE (machines_grow_with_one_connection),
   CASE (machine_grows_after_failed_flush),
   CASE (growth_disputes_no_block),

@@ -257,6 +257,12 @@ machines_try_switch_off (const struct member *m)
     machine_boot (m->machine);
 }
 
+bool
+machines_may_switch_off (const struct member *m)
+{
+  return look (pick_host (NULL)).objections[m - world.members] == NULL;
+}
+
 static void
 switch_off_any (void)
 {

@@ -480,6 +480,9 @@ extern void machines_reset (void);
 extern void machines_try_takeover (void);
 extern void machines_try_switch_off (const struct member *m);
 
+/* What 'machine check' says now. */
+extern bool machines_may_switch_off (const struct member *m);
+
 /* These return at once.  False if there can be no machine to take the place of M. */
 extern bool machines_begin_drain (struct sim_machine *host, struct member *m);
 extern void machines_begin_grow (struct sim_machine *host);
