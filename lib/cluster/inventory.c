@@ -304,6 +304,28 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
     v->server = &report->term;
 }
 
+static bool
+has_kept_cache (const struct inventory_volume *v, const struct inventory_member *leg)
+{
+  return leg->is_found && v->log->legs[leg->slot].state == DM_LOG_IN_SYNC &&
+         v->log->super.legs[leg->slot].cache != 0 &&
+         v->log->super.legs[leg->slot].cache == leg->place.replica->leg.report.cache;
+}
+
+/* The log may keep a leg in sync that has lost its cache (Q2).  If another has not, the leg counts
+ * only after a resync from there, and a block that cannot be read holds that up for good.
+ */
+static bool
+is_held_up (const struct inventory_volume *v, const struct inventory_member *leg)
+{
+  bool has_source = false;
+
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    has_source |= has_kept_cache (v, MEMBER (v->legs, i));
+  return inventory_damage (v) & 1U << DAMAGE_UNREADABLE && has_source &&
+         v->log->super.legs[leg->slot].cache != 0 && !has_kept_cache (v, leg);
+}
+
 /* A server checks the mark of a leg when it connects.  It then raises that, possibly between the
  * look at the leg and the look at the log.
  */
@@ -319,7 +341,8 @@ judge (const struct inventory_volume *v, struct inventory_member *m)
 
   m->works = m->slot < 0 || (v->log->legs[m->slot].state == DM_LOG_IN_SYNC &&
                              e->size / DM_IO_SECTOR_SIZE >= v->log->volume &&
-                             (is_connected || e->report.mark >= v->log->legs[m->slot].label));
+                             (is_connected || e->report.mark >= v->log->legs[m->slot].label) &&
+                             !is_held_up (v, m));
   m->is_used = m->works && (v->server == NULL || is_connected) &&
                (v->server == NULL || m->slot >= 0 ||
                 v->log->copies >> m->place.replica->description->copy & 1);

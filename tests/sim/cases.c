@@ -2405,6 +2405,27 @@ needed_machine_stays_on (void)
   history_finish ();
 }
 
+/* The log keeps all three legs in sync (Q2), but two wait for a resync that cannot end. */
+static void
+stuck_resync_is_promised_nothing (void)
+{
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .no_integrity = true });
+  write_and_flush (OLD);
+  server_kill (server);
+  medium_set_bad (member_leg (MEMBER (0)), NEIGHBOUR * BLOCK_SECTORS);
+  oracle_bad_block (NEIGHBOUR);
+  for (unsigned int i = 1; i <= 2; i++) {
+    machine_cut_power (MEMBER (i)->machine);
+    machine_boot (MEMBER (i)->machine);
+  }
+  sim_sleep (10 * SECOND);
+  start ();
+  sim_sleep (10 * SECOND);
+  machines_try_takeover ();
+  machines_try_switch_off (MEMBER (2));
+  history_finish ();
+}
+
 static void
 serving_machine_stays_on (void)
 {
@@ -3038,6 +3059,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (answering_server_gives_its_lease),
   CASE (takeover_is_promised_truly),
   CASE (needed_machine_stays_on),
+  CASE (stuck_resync_is_promised_nothing),
   CASE (serving_machine_stays_on),
   CASE (moving_vote_keeps_machines_on),
   CASE (machines_grow_with_one_connection),
