@@ -13,15 +13,14 @@
 #include "config/record.h"
 #include "inspect/identity.h"
 
-/* True if E does not exist, or has a label of the volume and no server. */
+/* True if E does not exist, or has a label of the volume. */
 static bool
-is_idle (const struct survey_export *e, bool is_log, const char *uuid)
+is_of (const struct survey_export *e, bool is_log, const char *uuid)
 {
   char use[REPLICA_USE];
 
   replica_set_use (use, is_log, uuid);
-  return e->size == 0 || (e->report.replica.id != 0 && strcmp (e->report.replica.use, use) == 0 &&
-                          !e->report.in_use);
+  return e->size == 0 || (e->report.replica.id != 0 && strcmp (e->report.replica.use, use) == 0);
 }
 
 bool
@@ -118,17 +117,39 @@ is_stray (const struct inventory *all, const struct survey_replica *r)
   return false;
 }
 
-/* The UUID of the volume that the replica AT was of, if no volume counts or uses it; else NULL. */
+static bool
+is_in_use (const struct survey_replica *r)
+{
+  return r->leg.report.in_use || r->log.report.in_use;
+}
+
+/* The UUID of the volume that all of the replica AT was of, if no volume counts it; else NULL. */
 static const char *
-idle_stray_of (const struct inventory *all, struct inventory_place at)
+stray_of (const struct inventory *all, struct inventory_place at)
 {
   const struct survey_replica *r = at.replica;
   const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
 
-  return uuid != NULL && is_idle (&r->leg, false, uuid) &&
-             (is_idle (&r->log, true, uuid) || leftover_has_blank_log (r)) ?
+  return uuid != NULL && is_of (&r->leg, false, uuid) &&
+             (is_of (&r->log, true, uuid) || leftover_has_blank_log (r)) ?
            uuid :
            NULL;
+}
+
+/* The same if no server uses it either. */
+static const char *
+idle_stray_of (const struct inventory *all, struct inventory_place at)
+{
+  return at.replica != NULL && !is_in_use (at.replica) ? stray_of (all, at) : NULL;
+}
+
+bool
+leftover_is_retired (const struct inventory *all, struct inventory_place at)
+{
+  const char *uuid = stray_of (all, at);
+  const struct inventory_volume *v = uuid != NULL ? inventory_volume (all, uuid) : NULL;
+
+  return v != NULL && is_retired (all, v, at);
 }
 
 /* True if R may have the only right copy of a block of V. */
@@ -184,6 +205,8 @@ leftover_obstacle (const struct inventory *all, struct inventory_place at)
     return "it is retired, but may have the only right copy of blocks that its volume lists as "
            "damaged; 'dmioctl create NEW --from' saves its data, and it is deleted when those "
            "blocks have been written again";
+  if (is_retired (all, v, at) && is_in_use (r))
+    return "it is retired, but a server still has a connection to it; try again in a few minutes";
   return NULL;
 }
 

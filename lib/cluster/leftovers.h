@@ -24,6 +24,11 @@ enum leftover_kind {
 
 extern enum leftover_kind leftover_kind (const struct inventory *all, struct inventory_place at);
 
+/* True if a majority of the voters records that the replica AT has left its volume.  It may still
+ * have a connection: a leg server does not hear the end of one while it is cut off.
+ */
+extern bool leftover_is_retired (const struct inventory *all, struct inventory_place at);
+
 /* True if the replica AT is a retired one of V, and a resync from the legs of V would lose nothing
  * that V needs.  Unlike a deletion, that is allowed while V is not whole.
  */
@@ -36,7 +41,7 @@ extern bool leftover_may_rejoin (const struct inventory *all, const struct inven
 extern bool leftover_has_blank_log (const struct survey_replica *r);
 
 /* Why a replica that has left a known volume is no leftover, with advice.  NULL if it is one, or if
- * the reason is neither a split brain nor the state of the volume.
+ * the reason is not a split brain, a connection or the state of the volume.
  */
 extern const char *leftover_obstacle (const struct inventory *all, struct inventory_place at);
 

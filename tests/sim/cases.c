@@ -2637,6 +2637,18 @@ failing_machine_is_pruned (void)
   history_finish ();
 }
 
+/* Its leg server may not hear that the connections have ended. */
+static void
+retired_machine_is_not_needed (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  fault_cut_off (MEMBER (0)->machine, sim_now + 15 * SECOND);
+  write_and_flush (OLD);
+  server_call (server, run_replace_machine, NULL);
+  sim_sleep (15 * SECOND);
+  history_finish ();
+}
+
 /* The other voters have no room to record its address. */
 static void
 witness_of_full_machines_is_found (void)
@@ -3071,6 +3083,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (lost_journal_outlasts_a_start),
   CASE (cancelled_replace_is_pruned),
   CASE (failing_machine_is_pruned),
+  CASE (retired_machine_is_not_needed),
   CASE (witness_of_full_machines_is_found),
   CASE (room_for_a_voter_is_reserved_again),
   CASE (no_voter_has_an_unknown_location),

@@ -289,11 +289,13 @@ find_wrong_no (const struct server *s)
   return NULL;
 }
 
-/* Until then a leg server cannot tell that a host has died, and takes its replica for used. */
+/* Until then a leg server cannot tell that a host has died, or has hung up while it was cut off,
+ * and takes its replica for used.
+ */
 static void
 await_end_of_dead_connections (void)
 {
-  for (unsigned int n = 0; n < 20 && network_has_dead_client (); n++)
+  for (unsigned int n = 0; n < 20 && (network_has_dead_client () || network_has_half_open ()); n++)
     sim_sleep (n == 0 ? 10 * MSEC : 5 * SECOND);
 }
 

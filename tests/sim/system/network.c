@@ -307,6 +307,15 @@ network_last_late_write (void)
   return late_write_at;
 }
 
+bool
+network_has_half_open (void)
+{
+  for (const struct connection *c = connections; c != NULL; c = c->next)
+    if (c->closed_at != 0)
+      return true;
+  return false;
+}
+
 void
 network_reset_connections (const struct sim_process *server)
 {

@@ -58,6 +58,9 @@ extern bool network_has_dead_client (void);
 /* When a write has last been carried out after the end of its connection; or 0. */
 extern uint64_t network_last_late_write (void);
 
+/* A client has closed a connection, and its server has not yet. */
+extern bool network_has_half_open (void);
+
 /* The clients of the server find their connections reset; it may not know for a while. */
 extern void network_reset_connections (const struct sim_process *server);
 
