@@ -152,11 +152,17 @@ leftover_is_retired (const struct inventory *all, struct inventory_place at)
   return v != NULL && is_retired (all, v, at);
 }
 
-/* True if R may have the only right copy of a block of V. */
+/* True if AT may have the only right copy of a block of V.  A replace that has ended before its
+ * resync began leaves nothing; but an earlier leg server does not tell what is allocated.
+ */
 static bool
-may_mend (const struct inventory_volume *v, const struct survey_replica *r)
+may_mend (const struct inventory_volume *v, struct inventory_place at)
 {
-  return r->leg.size > 0 && inventory_damage (v) & ~(1U << DAMAGE_REPAIRABLE);
+  const struct survey_replica *r = at.replica;
+  const bool is_unwritten =
+    at.machine->survey->version != NULL && r->leg.used == 0 && leftover_has_blank_log (r);
+
+  return r->leg.size > 0 && !is_unwritten && inventory_damage (v) & ~(1U << DAMAGE_REPAIRABLE);
 }
 
 enum leftover_kind
@@ -173,7 +179,7 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
     return LEFTOVER_DESTROYED;
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
-  return v != NULL && is_retired (all, v, at) && inventory_is_whole (v) && !may_mend (v, r) ?
+  return v != NULL && is_retired (all, v, at) && inventory_is_whole (v) && !may_mend (v, at) ?
            LEFTOVER_RETIRED :
            LEFTOVER_NONE;
 }
@@ -183,7 +189,7 @@ leftover_may_rejoin (const struct inventory *all, const struct inventory_volume 
                      struct inventory_place at)
 {
   return g_strcmp0 (idle_stray_of (all, at), v->uuid) == 0 && is_retired (all, v, at) &&
-         inventory_count (v, v->legs, NULL) > 0 && !may_mend (v, at.replica);
+         inventory_count (v, v->legs, NULL) > 0 && !may_mend (v, at);
 }
 
 const char *
@@ -201,7 +207,7 @@ leftover_obstacle (const struct inventory *all, struct inventory_place at)
   if (is_retired (all, v, at) && !inventory_is_whole (v))
     return "it is retired, but its volume is not whole and may need its data; see 'dmioctl list', "
            "and bring back or replace what is missing";
-  if (is_retired (all, v, at) && may_mend (v, r))
+  if (is_retired (all, v, at) && may_mend (v, at))
     return "it is retired, but may have the only right copy of blocks that its volume lists as "
            "damaged; 'dmioctl create NEW --from' saves its data, and it is deleted when those "
            "blocks have been written again";

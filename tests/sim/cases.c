@@ -2623,6 +2623,64 @@ cancelled_replace_is_pruned (void)
   history_finish ();
 }
 
+static void
+run_make_export (struct server *s, void *export)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  uint64_t size = world.blocks / 2 * BLOCK;
+  uint32_t token;
+
+  if (strcmp (export, "/v/log") == 0)
+    size = machine_log_size (size);
+  if (!machine_create (member_spec (MEMBER (3), export), world.timeout, &size, &token, &why))
+    sim_fail ("the export is not made: %s", why.text);
+}
+
+/* The EXPORT is all that an interrupted replace has left, when the volume had half its size. */
+static void
+drain_onto (const char *export)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  machines_begin_drain (world.host, MEMBER (0));
+  dmioctl_kill (NULL);
+  server_call (server, run_make_export, (void *)export);
+  machines_begin_drain (world.host, MEMBER (0));
+  expect_exit (0);
+  history_finish ();
+}
+
+static void
+drain_takes_a_blank_log (void)
+{
+  drain_onto ("/v/log");
+}
+
+static void
+drain_takes_a_short_leg (void)
+{
+  drain_onto ("/v/leg");
+}
+
+/* A retired leg without data cannot have the right copy of a damaged block (Q13). */
+static void
+drain_takes_an_unwritten_leg (void)
+{
+  begin (SETUP_MACHINES, 3, 0);
+  pause_resync (true);
+  machines_begin_drain (world.host, MEMBER (0));
+  sim_sleep (5 * SECOND);
+  dmioctl_kill (NULL);
+  server_call (server, user_remove, MEMBER (3));
+  pause_resync (false);
+  for (unsigned int i = 0; i < 3; i++)
+    rot (MEMBER (i), OLD);
+  read_all ();
+  sim_sleep (5 * SECOND);
+  machines_begin_drain (world.host, MEMBER (0));
+  expect_exit (0);
+  history_finish ();
+}
+
 /* A write that has failed leaves its copy of the log without the block with its number. */
 static void
 failing_machine_is_pruned (void)
@@ -3082,6 +3140,9 @@ const struct scripted_case scripted_cases[] = {
   CASE (stopped_volume_is_drained),
   CASE (lost_journal_outlasts_a_start),
   CASE (cancelled_replace_is_pruned),
+  CASE (drain_takes_a_blank_log),
+  CASE (drain_takes_a_short_leg),
+  CASE (drain_takes_an_unwritten_leg),
   CASE (failing_machine_is_pruned),
   CASE (retired_machine_is_not_needed),
   CASE (witness_of_full_machines_is_found),

@@ -119,14 +119,14 @@ is_allowed (const struct drain *d, const struct inventory_machine *m)
   return d->num_targets == 0 && m != d->machine;
 }
 
-/* True if M has only the empty files that an interrupted replace has made for WISH. */
+/* True if M has only empty files of the volume NAME, as an interrupted replace leaves them. */
 static bool
-has_begun (const struct inventory_machine *m, const struct placement_wish *wish)
+has_begun (const struct inventory_machine *m, const char *name)
 {
-  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, wish->name) : NULL;
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
 
   return r != NULL && m->survey->version != NULL && !m->survey->is_drained && !r->hangs &&
-         survey_uuid (r) == NULL && r->leg.size == wish->size && r->leg.used == 0;
+         survey_uuid (r) == NULL && r->leg.used == 0 && r->log.used == 0;
 }
 
 /* A machine with a retired replica of V that fits; or NULL.  No prune frees that machine while V is
@@ -141,7 +141,7 @@ find_retired (const struct inventory *all, const struct inventory_volume *v,
     const struct survey *s = at.machine->survey;
 
     if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
-        !s->is_drained && !s->is_read_only && at.replica->leg.size == wish->size &&
+        !s->is_drained && !s->is_read_only && (at.replica->leg.size > 0) == (wish->size > 0) &&
         leftover_may_rejoin (all, v, at))
       return at.machine;
   }
@@ -172,7 +172,7 @@ choose (const struct step *s, bool is_leg, char **error)
     if (!is_allowed (s->drain, m) || member_on (s->v->legs, m) != NULL ||
         member_on (s->v->voters, m) != NULL)
       g_ptr_array_add (without, m);
-    else if (has_begun (m, &wish))
+    else if (has_begun (m, wish.name))
       return m;
   }
 
@@ -274,12 +274,38 @@ change_member (struct step *s, const char *method, const struct inventory_member
   return change (s, method, "leg", address, to, error);
 }
 
+/* The export E of V on the machine M may be from before a growth. */
+static bool
+enlarge (const struct inventory_volume *v, const struct inventory_machine *m,
+         const struct survey_export *e, const char *role, uint64_t size, char **error)
+{
+  g_autofree char *spec =
+    machine_spec (&(struct machine){ m->address, .options = (char *)"" }, v->name, role);
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  return e->size == 0 || e->size >= size ||
+         machine_enlarge (spec, v->uuid, e->size, size, SHARED_TIMEOUT, &why) ||
+         refuse (error, "%s", why.text);
+}
+
+/* Give what the machine M has of V already the size that a new replica would get. */
+static bool
+make_fit (const struct inventory_volume *v, const struct inventory_machine *m, bool is_leg,
+          char **error)
+{
+  const struct survey_replica *r = survey_find (m->survey, v->name);
+  const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+
+  return r == NULL || ((!is_leg || enlarge (v, m, &r->leg, REPLICA_LEG, size, error)) &&
+                       enlarge (v, m, &r->log, REPLICA_LOG, machine_log_size (size), error));
+}
+
 static bool
 replace (struct step *s, const struct inventory_member *m, char **error)
 {
   const struct inventory_machine *target = choose (s, m->slot >= 0, error);
 
-  if (target == NULL)
+  if (target == NULL || !make_fit (s->v, target, m->slot >= 0, error))
     return false;
   g_free (*s->to);
   *s->to = g_strdup (target->address);
