@@ -2545,6 +2545,20 @@ stopped_volume_is_drained (void)
   history_finish ();
 }
 
+/* The vote has moved, so nothing is left to do on the old machine; but the drain is not complete.
+ */
+static void
+drain_reports_missing_checksums (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  machines_begin_drain (world.host, MEMBER (2));
+  while (!MEMBER (3)->was_in_use)
+    sim_sleep (10 * USEC);
+  fault_fill (MEMBER (3), sim_now + 100 * SECOND);
+  expect_exit (1);
+  history_finish ();
+}
+
 static void
 run_replace_machine (struct server *s, void *unused)
 {
@@ -3138,6 +3152,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (growth_rewrites_no_recovering_leg),
   CASE (enlarged_leg_gives_right_digests),
   CASE (stopped_volume_is_drained),
+  CASE (drain_reports_missing_checksums),
   CASE (lost_journal_outlasts_a_start),
   CASE (cancelled_replace_is_pruned),
   CASE (drain_takes_a_blank_log),
