@@ -22,12 +22,15 @@
 #include "tool/options.h"
 #include "tool/tool-private.h"
 
+static const char *const replica_files[] = { "/v/leg.img", "/v/log.img" };
+
 static struct jobs {
   struct member *drained, *target; /* of a drain that has not succeeded yet; or NULL */
   uint32_t drain_begun;            /* tick */
   bool is_growing;                 /* likewise */
   bool has_pruned;
   uint32_t destroyed; /* tick at which dmioctl has said so, or has deleted a leg for that */
+  bool is_deleted[MAX_MEMBERS][G_N_ELEMENTS (replica_files)]; /* for that */
 } jobs;
 
 void
@@ -435,6 +438,10 @@ sim_on_removal (const struct sim_medium *medium)
 
   while (m < world.members + world.num_members && m->drive != medium->drive)
     m++;
+  for (size_t i = 0; i < G_N_ELEMENTS (replica_files); i++)
+    if (world.is_doomed && m < world.members + world.num_members &&
+        medium == names_on_drive (m->drive, replica_files[i]))
+      jobs.is_deleted[m - world.members][i] = true;
   if (medium_count_allocated (medium) == 0)
     return;
   if (m == world.members + world.num_members || !(jobs.has_pruned || world.is_doomed)) {
@@ -625,6 +632,22 @@ start_doomed (void)
   server_await_end (s);
 }
 
+/* A request to make a file anew can arrive after its server has ended, and after the deletion.  The
+ * empty file has no label, so it is no leftover (Q13).
+ */
+static bool
+has_undeleted_file (const struct member *m)
+{
+  for (size_t i = 0; i < G_N_ELEMENTS (replica_files); i++) {
+    const struct sim_medium *file = names_on_drive (m->drive, replica_files[i]);
+
+    if (file != NULL &&
+        (!jobs.is_deleted[m - world.members][i] || medium_count_allocated (file) > 0))
+      return true;
+  }
+  return false;
+}
+
 void
 machines_destroy (void (*strike) (void))
 {
@@ -652,7 +675,7 @@ machines_destroy (void (*strike) (void))
   dmioctl_await (&said);
   sim_count ("judged: nothing is left over after a destruction");
   FOR_EACH_MEMBER (m)
-    if (is_member (m) && has_replica (m))
+    if (is_member (m) && has_undeleted_file (m))
       sim_fail ("after 'destroy --data' a replica is left over on %s: %s", m->machine->name, said);
   start_doomed ();
 }
