@@ -142,8 +142,9 @@ label_file_open (struct label_file *file, const char *terms, bool has_term, cons
                   file->path, r == -EINVAL ? "holds no label" : g_strerror (-r));
     return false;
   }
+  /* A new export reserves the room of its label, which can then be written in place (E10). */
   if (file->label.id == 0)
-    return true;
+    return has_term || label_file_set (file, file->label, 1);
 
   struct bdev_stamp now;
   bdev_glance (bdev, &now);

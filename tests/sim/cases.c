@@ -2842,6 +2842,19 @@ older_voter_hides_no_added_one (void)
   history_finish ();
 }
 
+/* Its file system fills up between the opening of the new replica and the first claim. */
+static void
+full_machine_gets_its_label (void)
+{
+  begin (SETUP_MACHINES, 2, 1);
+  operator_blank (MEMBER (2));
+  while (names_on_drive (MEMBER (2)->drive, "/v/log.img.dmterm") == NULL)
+    sim_sleep (10 * USEC);
+  fault_fill (MEMBER (2), sim_now + 10 * SECOND);
+  sim_sleep (11 * SECOND);
+  history_finish ();
+}
+
 static void
 strike_not (void)
 {
@@ -3166,6 +3179,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (takeover_finds_an_added_voter),
   CASE (takeover_finds_a_new_machine),
   CASE (older_voter_hides_no_added_one),
+  CASE (full_machine_gets_its_label),
   CASE (destroyed_volume_stays_away),
   CASE (killed_claimant_costs_only_time),
   CASE (suspended_claimant_fails),
