@@ -52,6 +52,27 @@ boot d
 boot e
 dmioctl machine add "$(at d)" "$(at e)"
 [ "$(status vol '.spares | sort | join(" ")')" = "$(at d) $(at e)" ]
+
+# Again, and a command that is killed has got only as far as its first call.
+stop_named d e
+swap d e
+boot d
+boot e
+dmioctl spare add "$(at d)"
+dmioctl machine add "$(at d)" "$(at e)"
+[ "$(status vol '.spares | sort | join(" ")')" = "$(at d) $(at e)" ]
+
+# One gets the address of the other, which is off and comes back at a third.
+stop_named d e
+mv d c
+mv e d
+boot d
+dmioctl machine add "$(at d)"
+boot c
+dmioctl machine add "$(at c)"
+[ "$(status vol '.spares | sort | join(" ")')" = "$(at c) $(at d)" ]
+move c e
+dmioctl machine add "$(at e)"
 dmioctl spare remove "$(at d)"
 dmioctl machine remove "$(at d)"
 stop_named d

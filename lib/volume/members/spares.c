@@ -252,6 +252,34 @@ spares_review (struct spares *s)
   job_schedule (s->check, JOB_NOW);
 }
 
+/* The machine ID answers at the address of the spare DISPLACED.  If they are two spares, the other
+ * gets the old address of that machine, so that it can still be followed by its id (Q8).
+ */
+static void
+trade_addresses (char **record, const char *displaced, const char *id)
+{
+  g_autofree char *other = record_identity (*record, RECORD_MACHINE, displaced);
+  g_auto (GStrv) spares = record_spares (*record);
+
+  if (other == NULL || id == NULL || strcmp (other, id) == 0)
+    return;
+  for (char **spare = spares; *spare != NULL; spare++) {
+    g_autofree char *known = record_identity (*record, RECORD_MACHINE, *spare);
+    AUTO_MACHINE left = { .address = NULL };
+    AUTO_MACHINE taken = { .address = NULL };
+
+    if (g_strcmp0 (known, id) != 0 || !machine_parse (&left, *spare) ||
+        !machine_parse (&taken, displaced))
+      continue;
+
+    g_autofree char *text = spec_quote (left.address, taken.options);
+    remove_from (record, *spare);
+    record_add (record, RECORD_SPARE, text);
+    record_set_identity (record, RECORD_MACHINE, text, other);
+    return;
+  }
+}
+
 bool
 spares_add (struct spares *s, struct spec *spec, char **error)
 {
@@ -270,8 +298,10 @@ spares_add (struct spares *s, struct spec *spec, char **error)
 
   record = registry_begin (s->v->registry);
   same = find (record, spec);
-  if (same != NULL)
+  if (same != NULL) {
+    trade_addresses (&record, same, id);
     remove_from (&record, same);
+  }
   record_add (&record, RECORD_SPARE, text);
   if (!is_machine (s, spec)) /* its replica is made when it is used, so none is overwritten (L7) */
     record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));

@@ -322,13 +322,28 @@ new_address (const struct inventory *all, GHashTable *ids, const char *record, c
   return now->address;
 }
 
-/* The old entry goes last, so this can be repeated.  It stays if its address is among TAKEN, as it
- * is then the entry of another spare.
- */
+/* True if the machine of SPARE has an entry at ADDRESS as well. */
 static bool
-follow_spare (const struct inventory_volume *v, const char *spare, const char *address,
-              GHashTable *taken)
+has_arrived (const char *record, const char *spare, const char *address)
 {
+  g_autofree char *id = record_identity (record, RECORD_MACHINE, spare);
+  g_auto (GStrv) spares = record_spares (record);
+
+  for (char **other = spares; *other != NULL; other++) {
+    g_autofree char *there = record_identity (record, RECORD_MACHINE, *other);
+    AUTO_MACHINE m;
+
+    if (machine_parse (&m, *other) && strcmp (m.address, address) == 0)
+      return g_strcmp0 (there, id) == 0;
+  }
+  return false;
+}
+
+/* Add the new entry; or if there is one, remove the old one. */
+static bool
+follow_spare (const struct inventory_volume *v, const char *spare, const char *address)
+{
+  const bool is_there = has_arrived (v->log->record, spare, address);
   g_autofree char *why = NULL;
   AUTO_MACHINE was;
 
@@ -336,32 +351,45 @@ follow_spare (const struct inventory_volume *v, const char *spare, const char *a
 
   g_autofree char *spec = spec_quote (address, was.options);
   g_autoptr (Callee) c = callee_open (v, &why);
-  if (c != NULL && change_spare (c, "spare_add", spec, &why) &&
-      (g_hash_table_contains (taken, was.address) || change_spare (c, "spare_remove", spare, &why)))
-    note ("the spare of volume '%s' is at %s now", v->name, address);
-  else
+  if (c == NULL ||
+      !change_spare (c, is_there ? "spare_remove" : "spare_add", is_there ? spare : spec, &why))
     note ("the spare of volume '%s' has not moved from %s to %s: %s", v->name, was.address, address,
           why);
+  else if (!is_there)
+    note ("the spare of volume '%s' is at %s now", v->name, address);
   return why == NULL;
 }
 
+/* A spare that loses its address to another gets the old entry of that.  So each call is chosen
+ * from the log as it is then, and no spare is without an entry when the command is killed.
+ */
 static bool
-follow_spares_of (const struct inventory *all, GHashTable *ids, const struct inventory_volume *v)
+follow_spares_of (const struct inventory *all, GHashTable *ids,
+                  const struct inventory_volume *first)
 {
-  g_auto (GStrv) spares = record_spares (v->log->record);
-  g_autoptr (GPtrArray) addresses = g_ptr_array_new ();
-  g_autoptr (GHashTable) taken = g_hash_table_new (g_str_hash, g_str_equal);
-  bool ok = true;
+  g_auto (GStrv) at_first = record_spares (first->log->record);
+  g_autoptr (Inventory) now = NULL;
+  const struct inventory_volume *v = first;
 
-  for (unsigned int i = 0; spares[i] != NULL; i++) {
-    g_ptr_array_add (addresses, (void *)new_address (all, ids, v->log->record, spares[i]));
-    if (addresses->pdata[i] != NULL)
-      g_hash_table_add (taken, addresses->pdata[i]);
+  for (unsigned int calls = 0; v != NULL && inventory_is_certain (v); calls++) {
+    g_auto (GStrv) spares = record_spares (v->log->record);
+    const char *address = NULL;
+    char **spare = spares;
+
+    while (*spare != NULL && (address = new_address (all, ids, v->log->record, *spare)) == NULL)
+      spare++;
+    if (address == NULL)
+      return true;
+    if (calls == 2 * g_strv_length (at_first))
+      break;
+    if (!follow_spare (v, *spare, address))
+      return false;
+    g_clear_pointer (&now, inventory_free);
+    now = inventory_take_again (all, SHARED_TIMEOUT);
+    v = inventory_volume (now, first->uuid);
   }
-  for (unsigned int i = 0; spares[i] != NULL; i++)
-    if (addresses->pdata[i] != NULL)
-      ok &= follow_spare (v, spares[i], addresses->pdata[i], taken);
-  return ok;
+  note ("the spares of volume '%s' may not all have moved; run this command again", first->name);
+  return false;
 }
 
 bool
