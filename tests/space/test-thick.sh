@@ -98,6 +98,36 @@ wait_for lacks_room
 rm e/.more
 wait_for has vol 3 3
 are_thick 24 e/vol/leg.img
+
+# If the quorum needs such a leg, or one that is made anew, it is used without its room.
+has_voters ()
+{
+  [ "$(status vol .log.copies)" = "$1" ]
+}
+for loses_replica in false true; do
+  dmioctl -m vol wait --timeout 60
+  kill_named e
+  if $loses_replica; then
+    rm -r e/vol
+    fallocate -l 16M e/.more
+  else
+    fallocate -l 3M e/.more
+    dmioctl grow vol --size 28M
+  fi
+  ask vol "write 0 4096 2" flush
+  wait_for has_voters 2
+  boot e
+  wait_for has_voters 3
+  kill_named s
+  ask vol "write 0 4096 3" flush "write 0 4096 1" flush
+  [ "$(stat -c %b e/vol/leg.img)" -lt $(( 28 << 11 )) ]
+  boot s
+  rm e/.more
+  wait_for has vol 3 3
+  dmioctl grow vol --size 28M
+  are_thick 28 e/vol/leg.img
+done
+grep 'without its room' "$DMIO_ROOT/var/lib/dmio/vol.messages"
 dmioctl stop vol
 
 # Files.  Two of them share a file system.

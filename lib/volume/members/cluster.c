@@ -97,10 +97,17 @@ renew (struct cluster *c, const char *text, const char *role, uint64_t size)
 
   if (name == NULL || __atomic_load_n (&c->stopping, __ATOMIC_RELAXED))
     return;
-  if ((!is_thick || has_room (c, text, size, &why)) &&
-      create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0) {
+
+  const bool allocates = is_thick && has_room (c, text, size, &why);
+  if (why.code == MACHINE_REFUSES && legs_lack_quorum (c->v->legs)) {
+    machine_error_clear (&why);
+    why.code = MACHINE_OK;
+  }
+  if (why.code == MACHINE_OK && create (c, text, JOB_TIMEOUT, &size, &token, &why) && token != 0) {
     owner_message (&c->v->owner, "%s: did not exist any more, and is made anew", text);
-    if (is_thick && !machine_allocate (text, dm_log_uuid (c->v->log), CALL_TIMEOUT, &why) &&
+    if (is_thick && !allocates)
+      legs_report_unallocated (&c->v->owner, text);
+    if (allocates && !machine_allocate (text, dm_log_uuid (c->v->log), CALL_TIMEOUT, &why) &&
         why.code != MACHINE_REFUSES)
       owner_error (&c->v->owner, "%s; 'dmioctl grow --size' with the present size allocates it",
                    why.text);

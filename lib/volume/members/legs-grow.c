@@ -55,6 +55,31 @@ legs_are_thick (struct dm_log *log)
   return record_has (record, RECORD_THICK, NULL);
 }
 
+bool
+legs_lack_quorum (struct legs *legs)
+{
+  struct dm_log_leg leg;
+  unsigned long working = 0;
+
+  for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &leg); i++) {
+    AUTO_HELD *d = devices_hold_id (legs->devices, DEVICE_LEG, leg.id);
+
+    if (leg.state == DM_LOG_IN_SYNC && d != NULL && !bdev_is_away (d->region.bdev))
+      working |= 1UL << i;
+  }
+  return dm_log_count_lasting (legs->log, working) < dm_log_quorum (legs->log);
+}
+
+void
+legs_report_unallocated (const struct volume_owner *owner, const char *id)
+{
+  owner_error (owner,
+               "region '%s': the quorum needs it, so it is used without its room, although the "
+               "volume is thick; make room there, and 'dmioctl grow --size' with the present size "
+               "allocates it",
+               id);
+}
+
 static bool
 allocate_replica (struct legs *legs, const struct device *d, unsigned int timeout, char **error)
 {
@@ -145,15 +170,19 @@ enlarge_short (struct legs *legs, const struct device *d, const char **reason, c
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   const sector_t volume = dm_log_volume (legs->log);
   uint64_t taken = 0;
+  const bool is_thick = legs_are_thick (legs->log);
+  const bool allocates = is_thick && has_room (d, volume, &taken, NULL);
 
-  if (legs_are_thick (legs->log) && !has_room (d, volume, &taken, NULL)) {
+  if (is_thick && !allocates && !legs_lack_quorum (legs)) {
     *reason = NO_ROOM;
     return spec_refuse (error, d->spec, NO_ROOM);
   }
   if (!machine_enlarge (d->id, dm_log_uuid (legs->log), d->region.count * DM_IO_SECTOR_SIZE,
                         volume * DM_IO_SECTOR_SIZE, legs->params->timeout, &why))
     return refuse (error, "the volume has grown without %s", why.text);
-  return !legs_are_thick (legs->log) || allocate_replica (legs, d, legs->params->timeout, error);
+  if (is_thick && !allocates)
+    legs_report_unallocated (legs->owner, d->id);
+  return !allocates || allocate_replica (legs, d, legs->params->timeout, error);
 }
 
 bool

@@ -191,6 +191,11 @@ extern sector_t legs_usable_sectors (const struct device *leg);
 
 /* See RECORD_THICK. */
 extern bool legs_are_thick (struct dm_log *log);
+/* True if too few legs are in sync and answer, so that writes wait. */
+extern bool legs_lack_quorum (struct legs *legs);
+/* The thick leg ID is used although its machine has no room to allocate it, as writes would wait.
+ */
+extern void legs_report_unallocated (const struct volume_owner *owner, const char *id);
 
 /* False if the legs are thick, and one lacks the room to grow to WANTED sectors.  Changes nothing.
  */
