@@ -42,6 +42,8 @@ extern bool term_is_of_host (const struct term *term, const char *host);
 
 /* After the host name in the term of a server with maintenance=yes. */
 #define TERM_MAINTENANCE "--maintenance"
+/* In the refusal of a start that meets such a server.  dmioctl looks for it, also in those of other releases. */
+#define TERM_IN_MAINTENANCE "is using it for maintenance"
 extern bool term_is_maintenance (const struct term *term);
 
 /* "NUMBER.OWNER.COUNT", to be freed with g_free; and back, false if TEXT is something else. */

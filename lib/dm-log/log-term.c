@@ -224,7 +224,7 @@ check_unused (const struct glance *g, const struct dm_log_rules *rules, char **e
     if (report == NULL || !report->in_use || strcmp (report->term.owner, g->ended.owner) == 0)
       continue;
     if (rules->voters != 0 && term_is_maintenance (&report->term))
-      log_refuse (error, "%s: dmioctl on host %.*s is using it for maintenance; try again when that has ended, or "
+      log_refuse (error, "%s: dmioctl on host %.*s " TERM_IN_MAINTENANCE "; try again when that has ended, or "
                   "say takeover=yes", g->bdevs[i]->name,
                   (int) MAX (strlen (term_host (&report->term)), strlen (TERM_MAINTENANCE)) - (int) strlen (TERM_MAINTENANCE),
                   term_host (&report->term));

@@ -290,8 +290,8 @@ launch (const struct mirror *mirror, enum takeover takeover, char **said)
     g_clear_pointer (said, g_free);
     if ((mirrors_use_systemd () ? start_units : daemon_start) (mirror, takeover, said))
       return true;
-    if (tries == START_TRIES || (strstr (*said, TERM_MAINTENANCE) == NULL &&
-                                 strstr (*said, "is using it for maintenance") == NULL))
+    if (tries == START_TRIES ||
+        (strstr (*said, TERM_MAINTENANCE) == NULL && strstr (*said, TERM_IN_MAINTENANCE) == NULL))
       return false;
     g_usleep (RETRY_USEC);
   }
