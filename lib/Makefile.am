@@ -355,6 +355,7 @@ libdmio_volume_la_SOURCES = \
 	cluster/claim.c \
 	cluster/claim.h \
 	cluster/heard-format.h \
+	cluster/inventory-volume.c \
 	cluster/inventory.c \
 	cluster/inventory.h \
 	cluster/leftovers.c \

@@ -9,7 +9,6 @@
 
 #include "base/io-thread.h"
 #include "cluster/inventory.h"
-#include "cluster/predecessor.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
 #include "inspect/identity.h"
@@ -264,8 +263,8 @@ is_leg (const struct inventory_volume *v, const struct inventory_member *leg,
   return identity_is_same (&known, &there);
 }
 
-static const struct survey_export *
-export_of (const struct inventory_member *m, const struct survey_replica *r)
+const struct survey_export *
+inventory_export (const struct inventory_member *m, const struct survey_replica *r)
 {
   return m->slot < 0 ? &r->log : &r->leg;
 }
@@ -298,7 +297,7 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
     return;
 
   /* The connection of a server that was superseded can linger. */
-  const struct term_report *report = &export_of (m, m->place.replica)->report;
+  const struct term_report *report = &inventory_export (m, m->place.replica)->report;
   if (report->in_use && report->term.number >= v->log->term.number &&
       (v->server == NULL || report->term.number > v->server->number))
     v->server = &report->term;
@@ -335,7 +334,7 @@ judge (const struct inventory_volume *v, struct inventory_member *m)
   if (!m->is_found || m->place.machine->survey->is_read_only)
     return;
 
-  const struct survey_export *e = export_of (m, m->place.replica);
+  const struct survey_export *e = inventory_export (m, m->place.replica);
   const bool is_connected =
     v->server != NULL && e->report.in_use && strcmp (e->report.term.owner, v->server->owner) == 0;
 
@@ -712,152 +711,4 @@ inventory_free (struct inventory *all)
   g_ptr_array_unref (all->volumes);
   g_ptr_array_unref (all->machines);
   g_free (all);
-}
-
-/*----------------------------------------------------------------------
- * What a volume can do
- */
-
-/* An earlier leg server tells no id, so only the labels show that two addresses lead to it. */
-static bool
-is_on (const struct inventory_volume *v, const struct inventory_member *m,
-       const struct inventory_machine *machine)
-{
-  if (machine == NULL)
-    return false;
-  if (m->place.machine == machine)
-    return true;
-
-  const struct survey_replica *r =
-    m->is_found && machine->survey != NULL && machine->survey->id == NULL ?
-      survey_find (machine->survey, v->name) :
-      NULL;
-  return r != NULL && replica_equal (&export_of (m, r)->report.replica,
-                                     &export_of (m, m->place.replica)->report.replica);
-}
-
-/* The leg that is there to replace LEG; or NULL. */
-static const struct inventory_member *
-find_successor (const struct inventory_volume *v, const struct inventory_member *leg)
-{
-  for (unsigned int i = 0; i < v->legs->len; i++)
-    if (MEMBER (v->legs, i)->is_found &&
-        v->log->super.legs[MEMBER (v->legs, i)->slot].replaces == leg->slot)
-      return MEMBER (v->legs, i);
-  return NULL;
-}
-
-/* A server may end a replace before it notices that WITHOUT is off.  The old leg then leaves, and
- * its vote is vacant until a majority of the other voters has committed the new one (Q4).
- */
-static bool
-may_leave (const struct inventory_volume *v, const struct inventory_member *m,
-           const struct inventory_machine *without)
-{
-  for (unsigned int i = 0; i < v->legs->len && v->server != NULL && without != NULL; i++) {
-    const struct inventory_member *leg = MEMBER (v->legs, i), *next = find_successor (v, leg);
-
-    if (next != NULL &&
-        (m->slot < 0 ? is_on (v, m, leg->place.machine) : m == leg && is_on (v, next, without)))
-      return true;
-  }
-  return false;
-}
-
-static unsigned int
-count (const struct inventory_volume *v, const GArray *members,
-       const struct inventory_machine *without, bool only_used)
-{
-  uint64_t slots = 0;
-  unsigned int voters = 0;
-
-  for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = MEMBER (members, i);
-
-    if (!(only_used ? m->is_used : m->works) || is_on (v, m, without) ||
-        (only_used && may_leave (v, m, without)))
-      continue;
-    if (m->slot < 0) {
-      voters++;
-      continue;
-    }
-
-    const int replaces = v->log->super.legs[m->slot].replaces;
-    slots |= UINT64_C (1) << (replaces >= 0 ? replaces : m->slot);
-  }
-  return voters + __builtin_popcountll (slots);
-}
-
-unsigned int
-inventory_count (const struct inventory_volume *v, const GArray *members,
-                 const struct inventory_machine *without)
-{
-  return count (v, members, without, false);
-}
-
-bool
-inventory_can_serve (const struct inventory_volume *v, const struct inventory_machine *without)
-{
-  return count (v, v->voters, without, false) > v->log->voters / 2 &&
-         count (v, v->legs, without, false) >= v->quorum;
-}
-
-bool
-inventory_goes_on (const struct inventory_volume *v, const struct inventory_machine *without,
-                   unsigned int quorum)
-{
-  return count (v, v->voters, without, true) > v->log->voters / 2 &&
-         count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
-}
-
-bool
-inventory_has_dead_server (const struct inventory_volume *v)
-{
-  const uint64_t msec = predecessor_dead_after_msec (v->log->record);
-  unsigned int silent = 0;
-
-  for (unsigned int i = 0; i < v->voters->len; i++)
-    silent +=
-      MEMBER (v->voters, i)->is_found && MEMBER (v->voters, i)->place.replica->log.silence >= msec;
-  return v->server != NULL && silent > v->log->voters / 2;
-}
-
-unsigned int
-inventory_damage (const struct inventory_volume *v)
-{
-  const struct damage_summary *damage = &v->log->super.damage;
-  unsigned int kinds = 0;
-
-  for (unsigned int i = 0; i < damage->n; i++)
-    kinds |= 1U << damage->ranges[i].kind;
-  return kinds;
-}
-
-bool
-inventory_is_certain (const struct inventory_volume *v)
-{
-  unsigned int found = 0;
-
-  for (unsigned int i = 0; i < v->voters->len; i++)
-    found += MEMBER (v->voters, i)->is_found;
-  return found > v->log->voters / 2;
-}
-
-bool
-inventory_has_member (const struct inventory_volume *v, const struct inventory_machine *m)
-{
-  bool has = false;
-
-  for (unsigned int i = 0; i < v->voters->len; i++)
-    has |= is_on (v, MEMBER (v->voters, i), m);
-  for (unsigned int i = 0; i < v->legs->len; i++)
-    has |= is_on (v, MEMBER (v->legs, i), m);
-  return has;
-}
-
-bool
-inventory_is_whole (const struct inventory_volume *v)
-{
-  return count (v, v->voters, NULL, true) == v->log->voters &&
-         count (v, v->legs, NULL, true) == v->legs->len;
 }

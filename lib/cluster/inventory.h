@@ -87,6 +87,10 @@ extern const struct inventory_machine *inventory_machine (const struct inventory
 extern const struct inventory_volume *inventory_volume (const struct inventory *all,
                                                         const char *uuid);
 
+/* The log of R if M is a voter, and else its leg. */
+extern const struct survey_export *inventory_export (const struct inventory_member *m,
+                                                     const struct survey_replica *r);
+
 /* How many MEMBERS work, apart from those on the machine WITHOUT, which may be NULL.  A replacement
  * counts only for a leg that does not work.
  */
