@@ -129,7 +129,8 @@ class Machines(Created):
     def replace_disk(self) -> None:
         """A machine that is away comes back empty, and gets its replica again.
 
-        A leg that the user has failed does not: it waits for 'dmioctl add'.
+        A leg that the user has failed does not: it waits for 'dmioctl add'.  Damage comes only
+        when the mirror has taken the new file: before that, data in it may be somebody else's (L7).
         """
         failed = {self.name_of(leg) for leg in self.status["legs"] if leg["by_user"]}
         if not self.away - failed:
@@ -142,9 +143,9 @@ class Machines(Created):
         self.model.add_empty_leg()
         self.bring_back()
         if machine in map(self.name_of, self.status["legs"]):
-            leg = Path(self.medium_of(machine)[0])
             end = time.monotonic() + PATIENCE
-            while not leg.exists() or not leg.stat().st_size:
+            while not any(self.name_of(leg) == machine and leg["state"] in ("recovering", "in sync")
+                          for leg in self.server.status()["legs"]):
                 if time.monotonic() > end:
                     raise Violation(f"{machine} gets no replica")
                 time.sleep(0.05)
