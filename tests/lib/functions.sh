@@ -179,8 +179,11 @@ if [ -n "$DMIO_PRELOAD" ]; then
   # which ThreadSanitizer does not see.  libudev draws the seeds of its hash tables into one
   # buffer without a lock; each table keeps its own copy, and any value will do.
   printf 'race:%s\n' _dl_deallocate_tls libudev.so > "$tmp/tsan.supp"
-  # A server that is taken over exits at once, and does not join the thread of its last client.
-  echo thread:shutdown_add_client >> "$tmp/tsan.supp"
+  # Nor does it see the atomic operation by which GLib publishes a lock at its first use.
+  echo race:g_rw_lock_ >> "$tmp/tsan.supp"
+  # A server that is taken over exits at once.  It does not join the threads of its last client and
+  # of its idle connections, which have ended.
+  printf 'thread:%s\n' shutdown_add_client block-device-nbd.c >> "$tmp/tsan.supp"
   export TSAN_OPTIONS="log_path=$tmp/sanitizer:suppressions=$tmp/tsan.supp:print_suppressions=0:${TSAN_OPTIONS:-}"
   # ThreadSanitizer cannot cope with all random layouts of memory.
   case $DMIO_PRELOAD in
