@@ -376,6 +376,7 @@ struct dm_mirror_slots {
   unsigned long in_sync;
   unsigned long used;           /* in sync, or recovering */
   unsigned long answering;      /* used, and not away */
+  unsigned long out_of_sync;    /* they wait for their resync to begin */
   unsigned long missing;
   unsigned long by_user;        /* see struct dm_mirror_leg_status */
   unsigned long current_at_start; /* in sync by their metadata, whatever samples showed */

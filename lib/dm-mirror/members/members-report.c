@@ -340,6 +340,7 @@ dm_mirror_get_slots (struct dm_mirror *m)
 
     s.in_sync |= state == DM_MIRROR_IN_SYNC ? 1UL << i : 0;
     s.used |= state == DM_MIRROR_IN_SYNC || state == DM_MIRROR_RECOVERING ? 1UL << i : 0;
+    s.out_of_sync |= state == DM_MIRROR_OUT_OF_SYNC ? 1UL << i : 0;
     s.missing |= state == DM_MIRROR_MISSING ? 1UL << i : 0;
     s.by_user |= ms->legs[i].by_user ? 1UL << i : 0;
   }

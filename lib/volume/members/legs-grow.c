@@ -58,13 +58,15 @@ legs_are_thick (struct dm_log *log)
 bool
 legs_lack_quorum (struct legs *legs)
 {
+  const struct dm_mirror_slots slots = dm_mirror_get_slots (legs->mirror);
   struct dm_log_leg leg;
   unsigned long working = 0;
 
   for (unsigned int i = 0; dm_log_next_leg (legs->log, &i, &leg); i++) {
     AUTO_HELD *d = devices_hold_id (legs->devices, DEVICE_LEG, leg.id);
 
-    if (leg.state == DM_LOG_IN_SYNC && d != NULL && !bdev_is_away (d->region.bdev))
+    if ((slots.used | slots.out_of_sync) & 1UL << i && d != NULL &&
+        !bdev_is_away (d->region.bdev) && d->region.count >= dm_log_volume (legs->log))
       working |= 1UL << i;
   }
   return dm_log_count_lasting (legs->log, working) < dm_log_quorum (legs->log);

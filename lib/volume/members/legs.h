@@ -191,7 +191,8 @@ extern sector_t legs_usable_sectors (const struct device *leg);
 
 /* See RECORD_THICK. */
 extern bool legs_are_thick (struct dm_log *log);
-/* True if too few legs are in sync and answer, so that writes wait. */
+/* True if too few legs answer that are in sync or about to be, so that writes would go on waiting.
+ */
 extern bool legs_lack_quorum (struct legs *legs);
 /* The thick leg ID is used although its machine has no room to allocate it, as writes would wait.
  */
