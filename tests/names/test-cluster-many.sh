@@ -47,7 +47,7 @@ for (( i = 1; i <= volumes; i++ )); do
 done
 [ "$(dmioctl list --json "$(at w)" | jq 'map(select(.host)) | length')" -eq "$volumes" ]
 echo "$volumes volumes:" "$(grep -E '^(VmRSS|Threads)' "/proc/${named_pid[n]}/status" | xargs)"
-wait_for has_few_threads v1
+[[ $DMIO_PRELOAD = *tsan* ]] || wait_for has_few_threads v1 # that has threads of its own
 
 on two
 dmioctl import "$(at s)" > /dev/null
