@@ -314,6 +314,8 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 
 # What the leg server needs, too.  It can do without libblkid.
 libdmio_util_la_SOURCES = \
+	backup/folder-files.c \
+	backup/folder-files.h \
 	cluster/room.h \
 	cluster/survey-format.c \
 	cluster/survey-format.h \
@@ -347,6 +349,10 @@ libdmio_volume_la_SOURCES = \
 	assemble/recognise.c \
 	assemble/scan.c \
 	assemble/scan.h \
+	backup/folder.c \
+	backup/folder.h \
+	backup/point.c \
+	backup/point.h \
 	backup/snapshot.c \
 	backup/tracker.c \
 	backup/tracker.h \
@@ -477,15 +483,25 @@ libdmio_volume_la_SOURCES = \
 libdmio_volume_la_LIBADD = libdmio-util.la \
 	$(LIBBLKID_LIBS) $(LIBUDEV_LIBS) $(ZLIB_LIBS)
 
-# New mirrors and the targets of backups.  Only dmioctl calls these.
+# New mirrors and the targets of backups.  The plugin needs them only for backup=.
 libdmio_offline_la_SOURCES = \
+	backup/target/archive.c \
+	backup/target/archive.h \
 	backup/target/clone.c \
+	backup/target/history-area.c \
+	backup/target/history-keep.c \
+	backup/target/history.c \
+	backup/target/history.h \
 	backup/target/io.c \
 	backup/target/metadata.c \
+	backup/target/metadata.h \
+	backup/target/qcow2.c \
+	backup/target/qcow2.h \
 	backup/target/target-private.h \
 	backup/target/target.c \
 	backup/target/target.h \
 	backup/target/verify.c \
+	backup/target/watch.c \
 	create/create-private.h \
 	create/create.c \
 	create/create.h \

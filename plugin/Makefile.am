@@ -29,6 +29,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	$(in_both_plugins) \
 	dmio.c \
 	peer.c \
+	points.c \
 	plugin-private.h \
 	shutdown.c \
 	control/attachment.c \
@@ -61,7 +62,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/span.c \
 	control/status.c \
 	control/wait.c
-nbdkit_dmio_plugin_la_LIBADD = $(volume_libs) $(JSON_GLIB_LIBS) -lm
+nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
@@ -85,6 +86,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/notes.c \
 	leg/notes.h \
 	leg/options.c \
+	leg/points.c \
+	leg/points.h \
 	leg/questions.c \
 	leg/questions.h \
 	leg/recent-writes.c \
@@ -163,9 +166,12 @@ dmioctl_SOURCES = \
 	tool/backup/backup.h \
 	tool/backup/hook.c \
 	tool/backup/import.c \
+	tool/backup/points.c \
+	tool/backup/scheduled.c \
 	tool/backup/show.c \
 	tool/backup/source.c \
 	tool/backup/spool.c \
+	tool/backup/watchdog.c \
 	tool/create/choose.c \
 	tool/create/choose.h \
 	tool/create/create.c \

@@ -30,6 +30,7 @@
 #include <glib.h>
 
 #include "base/failure-log.h"
+#include "config/tag.h"
 #include "text/log.h"
 #include "block-device/file/timeout/timeout.h"
 #include "block-device/file/uring.h"
@@ -119,6 +120,8 @@
   "read=balance   Read from the region that can be expected to answer\n" \
   "               first (default), or\n"                                \
   "read=first     from the first that can be read.\n"                   \
+  "backup=TARGET[@POINT]\n"                                             \
+  "               Alone: serve that point of a backup, read-only.\n"    \
   "timeout=SECS   How long a disk or an NBD server may be silent\n"     \
   "               (default 30s)."
 
@@ -130,7 +133,22 @@ static struct {
   struct volume *volume;
   struct dm_mirror *mirror;     /* belongs to volume */
   struct control *control;
+  unsigned int parameters;
+  char *backup;                 /* the value of backup=; then the volume is not used, */
+  struct point *point;          /* and all clients read this */
 } dmio;
+
+struct connection {
+  struct dm_mirror_client client; /* first, so that the handle is that, too */
+  struct point *point;          /* what it reads in the place of the volume, or NULL */
+};
+
+/* HANDLE may be NULL. */
+static struct point *
+point_of (const void *handle)
+{
+  return handle != NULL ? ((const struct connection *) handle)->point : dmio.point;
+}
 
 static void
 on_message (void *unused, GLogLevelFlags level, const char *text)
@@ -192,6 +210,8 @@ dmio_cleanup (void)
 static void
 dmio_unload (void)
 {
+  g_clear_pointer (&dmio.point, point_free);
+  g_free (dmio.backup);
   volume_free (dmio.volume);
   clients_remove_all ();        /* nbdkit does not call .close for connections that are left */
   unaligned_end ();
@@ -233,6 +253,12 @@ dmio_config (const char *key, const char *value)
 {
   char *error = NULL;
 
+  if (dmio.parameters++ > 0 && (dmio.backup != NULL || strcmp (key, "backup") == 0))
+    return check (refuse (&error, "backup= serves no mirror; leave out the other parameters"), &error);
+  if (strcmp (key, "backup") == 0) {
+    dmio.backup = strstr (value, "://") != NULL || tag_is_tag (value) ? g_strdup (value) : path_absolute (value, NULL);
+    return 0;
+  }
   return check (volume_configure (dmio.volume, key, value, &error), &error);
 }
 
@@ -241,7 +267,7 @@ dmio_config_complete (void)
 {
   char *error = NULL;
 
-  return check (volume_configure_complete (dmio.volume, &error), &error);
+  return check (dmio.backup != NULL || volume_configure_complete (dmio.volume, &error), &error);
 }
 
 /* Finds every mistake in the parameters before nbdkit forks and changes its
@@ -254,6 +280,8 @@ dmio_get_ready (void)
   const char *path = volume_control_path (dmio.volume);
   char *error = NULL;
 
+  if (dmio.backup != NULL)
+    return 0;
   if (volume_takes_over (dmio.volume) && !listener_probe ())
     return -1;
   if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)
@@ -281,6 +309,8 @@ dmio_after_fork (void)
   char *error = NULL;
   int r = 0;
 
+  if (dmio.backup != NULL)
+    return (dmio.point = points_open_backup (dmio.backup)) != NULL ? 0 : -1;
   malloc_trim (0);              /* what the start has freed */
   timeout_let_go_at_death ();
   if (check (volume_start_jobs (dmio.volume, &error), &error) == -1)
@@ -315,6 +345,8 @@ dmio_export_description (void *handle)
   const char *question = name != NULL ? strstr (name, STACK_QUESTION) : NULL;
   const int depth = question != NULL ? g_ascii_digit_value (question[strlen (STACK_QUESTION)]) : -1;
 
+  if (point_of (handle) != NULL)
+    return "a restore point of dmio";
   if (depth < 0)
     return nbdkit_printf_intern (BDEV_MIRROR "%u regions", ASK (dm_mirror_count_legs));
   shutdown_enter ();
@@ -335,10 +367,20 @@ dmio_default_export (int readonly, int is_tls)
   return "";
 }
 
+/* False after an error. */
+static bool
+admit (struct connection *c)
+{
+  c->point = dmio.point;
+  if (c->point == NULL)
+    dm_mirror_client_init_born (dmio.mirror, &c->client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
+  return true;
+}
+
 static void *
 dmio_open (int readonly)
 {
-  struct dm_mirror_client *client = malloc (sizeof *client);
+  struct connection *client = calloc (1, sizeof *client);
 
   if (client == NULL) {
     report_error ("no memory for another client");
@@ -351,8 +393,13 @@ dmio_open (int readonly)
     return NULL;
   }
   shutdown_enter ();
-  dm_mirror_client_init_born (dmio.mirror, client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
+  const bool ok = admit (client);
   shutdown_leave (true);
+  if (!ok) {
+    shutdown_remove_client ();
+    free (client);
+    return NULL;
+  }
   const struct client who = peer_describe ();
   clients_add (client, &who);
   return client;
@@ -362,7 +409,8 @@ static void
 dmio_close (void *handle)
 {
   shutdown_enter ();
-  dm_mirror_client_end (dmio.mirror, handle);
+  if (point_of (handle) == NULL)
+    dm_mirror_client_end (dmio.mirror, handle);
   shutdown_leave (true);
   clients_remove (handle);
   shutdown_remove_client ();
@@ -372,6 +420,8 @@ dmio_close (void *handle)
 static int64_t
 dmio_get_size (void *handle)
 {
+  if (point_of (handle) != NULL)
+    return point_size (point_of (handle));
   return ASK (dm_mirror_sectors) * DM_IO_SECTOR_SIZE;
 }
 
@@ -379,7 +429,7 @@ static int
 dmio_block_size (void *handle, uint32_t *minimum, uint32_t *preferred,
                  uint32_t *maximum)
 {
-  *minimum = ASK (dm_mirror_block_size);
+  *minimum = point_of (handle) != NULL ? 1 : ASK (dm_mirror_block_size);
   *preferred = DM_IO_PAGE_SIZE;
   *maximum = REQUEST_MAX_SIZE;
   return 0;
@@ -388,13 +438,13 @@ dmio_block_size (void *handle, uint32_t *minimum, uint32_t *preferred,
 static int
 dmio_can_write (void *handle)
 {
-  return !ASK (dm_mirror_read_only);
+  return point_of (handle) == NULL && !ASK (dm_mirror_read_only);
 }
 
 static int
 dmio_is_rotational (void *handle)
 {
-  return ASK (dm_mirror_rotational);
+  return point_of (handle) == NULL && ASK (dm_mirror_rotational);
 }
 
 /* All connections use the same mirror, and a flush covers the writes of all. */
@@ -419,13 +469,13 @@ dmio_can_fua (void *handle)
 static int
 dmio_can_cache (void *handle)
 {
-  return NBDKIT_CACHE_NATIVE;
+  return point_of (handle) != NULL ? NBDKIT_CACHE_NONE : NBDKIT_CACHE_NATIVE;
 }
 
 static int
 dmio_can_fast_zero (void *handle)
 {
-  return ASK (dm_mirror_fast_zero);
+  return point_of (handle) == NULL && ASK (dm_mirror_fast_zero);
 }
 
 /*----------------------------------------------------------------------
@@ -493,6 +543,8 @@ dmio_pread (void *handle, void *buf, uint32_t count, uint64_t offset,
   struct volume_outcome outcome;
   bool ok;
 
+  if (point_of (handle) != NULL)
+    return points_pread (point_of (handle), buf, count, offset);
   if (!check_aligned ("read", count, offset))
     return -1;
   ok = volume_io_read (dmio.volume, buf, offset / DM_IO_SECTOR_SIZE,
@@ -551,6 +603,8 @@ dmio_flush (void *handle, uint32_t flags)
   struct volume_outcome outcome;
   bool ok;
 
+  if (point_of (handle) != NULL)
+    return 0;
   shutdown_enter ();
   ok = volume_io_flush (dmio.volume, handle, &outcome);
   return reply (ok, DM_IO_FLUSH, 0, 0, 0, &outcome);
@@ -565,6 +619,8 @@ dmio_extents (void *handle, uint32_t count, uint64_t offset, uint32_t flags,
   int max = flags & NBDKIT_FLAG_REQ_ONE ? 1 : REQUEST_MAX_EXTENTS;
   int n;
 
+  if (point_of (handle) != NULL)
+    return points_extents (point_of (handle), count, offset, extents);
   if (!check_aligned ("block status", count, offset))
     return -1;
   n = volume_io_extents (dmio.volume, offset / DM_IO_SECTOR_SIZE,

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "backup/point.h"
 #include "control/clients.h"
 
 /* peer.c: What is known of the program at the other end of a connection. */
@@ -47,5 +48,15 @@ extern void shutdown_leave (bool succeeded);
 
 /* For pause of struct volume_owner.  False if the process is ending, or the client has gone. */
 extern bool shutdown_pause (void *unused);
+
+/* points.c: Exports of restore points.  Errors are reported, and returned as nbdkit wants them. */
+
+struct nbdkit_extents;
+
+/* TEXT is the value of backup=.  To be called once. */
+extern struct point *points_open_backup (const char *text);
+extern int points_pread (struct point *p, void *data, uint32_t count, uint64_t offset);
+extern int points_extents (const struct point *p, uint32_t count, uint64_t offset,
+                           struct nbdkit_extents *extents);
 
 #endif /* DMIO_PLUGIN_PRIVATE_H */

@@ -138,6 +138,8 @@ static const struct {
     "50878bf2e97a44638b811bbc26b6a1d5" },
   [NOTICE_DEVICE_OK] = { "device-ok", G_LOG_LEVEL_MESSAGE,
     "759dddc55238471c8162d1ecc853539c" },
+  [NOTICE_BACKUP_FAILED_AGAIN] = { "backup-failed-again", G_LOG_LEVEL_MESSAGE,
+    "4f94fce3259747078b0d48bc0805df92" },
 };
 
 const char *

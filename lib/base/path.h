@@ -19,6 +19,8 @@
 #define SIDECAR_REPLICA ".dmlabel"
 #define BACKUP_SIDECAR ".dmbackup"
 #define BACKUP_CLONE ".dmnew"
+/* The directory with the restore points of a leg or a backup. */
+#define POINTS_FOLDER ".dmpoints"
 
 /* The length of PATH without such a suffix. */
 extern size_t path_stem_length (const char *path);

@@ -91,6 +91,26 @@ machine_volume_of (const char *text, const char *role)
            NULL;
 }
 
+/* A name that would be too long for a replica ends in a digest. */
+char *
+machine_backup_name (const char *name)
+{
+  g_autofree char *plain = g_strconcat (name, MACHINE_BACKUP, NULL);
+  g_autofree char *digest = g_compute_checksum_for_string (G_CHECKSUM_SHA256, name, -1);
+
+  return replica_name_length (plain) == strlen (plain) ?
+           g_steal_pointer (&plain) :
+           g_strdup_printf ("%.46s-%.8s" MACHINE_BACKUP, name, digest);
+}
+
+bool
+machine_is_backup (const char *text)
+{
+  g_autofree char *name = machine_volume_of (text, REPLICA_LEG);
+
+  return name != NULL && g_str_has_suffix (name, MACHINE_BACKUP);
+}
+
 char *
 machine_address_of (const char *text, const char *role)
 {

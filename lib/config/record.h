@@ -17,6 +17,7 @@
 /* For record_identity: the id of the machine of a spare. */
 #define RECORD_MACHINE "machine"
 #define RECORD_BACKUP "backup"
+#define RECORD_BACKUP_HISTORY "backup-history"
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
 #define RECORD_RUN "run"

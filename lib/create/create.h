@@ -11,6 +11,7 @@
 #ifndef DMIO_CREATE_CREATE_H
 #define DMIO_CREATE_CREATE_H
 
+#include "backup/point.h"
 #include "offline/offline.h"
 
 /* The image of --from.  It is only read.  The caller sets the first two fields. */
@@ -19,6 +20,7 @@ struct source_image {
   bool salvage;             /* copy it even if it is damaged or not consistent */
   struct spec *spec;        /* NULL: there is no image */
   struct own_volume source; /* if the image is a leg: the volume that is read instead (L9) */
+  struct point *point;      /* if it is a restore point: that is read instead */
   struct io_region region;  /* else its whole blocks */
   uint64_t size;            /* bytes; a file can end within a sector */
   char *holds;              /* see contents_describe */
@@ -29,6 +31,9 @@ struct source_image {
  * not raw; and without salvage, if it is a backup or a leg that is not consistent.
  */
 extern bool source_image_open (struct source_image *image, const char *text, char *const *targets);
+/* The same for POINT, which it takes over, and which the user calls TEXT. */
+extern bool source_image_of_point (struct source_image *image, const char *text,
+                                   struct point *point);
 extern void source_image_close (struct source_image *image);
 
 /* The caller sets the fields up to the empty line, and the others to zero. */

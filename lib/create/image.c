@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/target/target.h"
+#include "backup/target/archive.h"
 #include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
@@ -43,6 +43,22 @@ parse_image (const char *text, char **error)
   return leg != NULL ? g_steal_pointer (&leg) : g_steal_pointer (&given);
 }
 
+static bool
+use_point (struct source_image *image, struct point *point)
+{
+  image->point = point;
+  image->size = point != NULL ? point_size (point) : 0;
+  return point != NULL;
+}
+
+/* The spec is that of the backup, so that it cannot become a leg of its own copy. */
+bool
+source_image_of_point (struct source_image *image, const char *text, struct point *point)
+{
+  return use_point (image, point) &&
+         (image->spec = spec_parse_region (text, &image->task->error)) != NULL;
+}
+
 /* True if the image is a backup that may be copied.  Its metadata is left out. */
 static bool
 use_backup (struct source_image *image)
@@ -51,9 +67,17 @@ use_backup (struct source_image *image)
   const bool found = backup_find (&meta, image->task, image->spec, &image->region);
   const char *flaw = !found && meta.is_sidecar ? "its label is damaged" : NULL;
 
+  const bool is_interrupted =
+    found && meta.header.flags & BACKUP_HAS_UNDO && meta.header.state != BACKUP_CHANGED;
+
   if (found && !backup_is_consistent (&meta, &image->region, true))
     flaw = backup_flaw (&meta.header);
   backup_close (&meta);
+  if (is_interrupted)
+    image_report (image, "%s, so the one before it is copied", flaw);
+  if (task_is_ok (image->task) &&
+      (is_interrupted || (found && flaw == NULL && meta.header.damage.n > 0)))
+    return use_point (image, archive_open_point (image->task, image->spec->text));
   if (flaw != NULL && (!image->salvage || !task_is_ok (image->task)))
     return image_fail (
       image,
@@ -127,6 +151,11 @@ source_image_open (struct source_image *image, const char *text, char *const *ta
   struct task *task = image->task;
   g_autofree char *error = NULL, *idle = NULL, *how = NULL;
 
+  if (archive_find_at (text) != NULL) {
+    g_autofree char *target = g_strndup (text, archive_find_at (text) - text);
+
+    return source_image_of_point (image, target, archive_open_point (task, text));
+  }
   image->spec = parse_image (text, &error);
   if (image->spec == NULL)
     return task_fail (task, "--from: %s", error);
@@ -160,6 +189,7 @@ source_image_close (struct source_image *image)
 {
   dm_bdev_close (image->region.bdev);
   own_volume_clear (&image->source);
+  g_clear_pointer (&image->point, point_free);
   spec_unref (image->spec);
   g_free (image->holds);
 }
@@ -230,6 +260,29 @@ get_from_volume (const struct copy *c, char *buffer, uint64_t offset, uint64_t l
   return true;
 }
 
+/* What the label lists was damaged in the volume (L9).  --salvage takes all as it is. */
+static bool
+get_from_point (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+{
+  struct point *p = c->image->point;
+  const struct extents extents = p->label.header.extents;
+  const uint64_t end = MIN (offset + length, c->image->size), unit = extents_offset (extents, 1);
+
+  memset (buffer, 0, length);
+  for (uint64_t first = offset; first < end; first += unit) {
+    const int err = point_get (p, first / unit, buffer + (first - offset));
+
+    if (err != 0 && (err != EBADMSG || !c->image->salvage))
+      return image_fail (c->image, "cannot be read at offset %" PRIu64 ": %s; name another point%s",
+                         first, folder_strerror (err),
+                         err == EBADMSG ? ", or say --salvage to copy it as it is" : "");
+    for (uint64_t at = first; at < MIN (first + unit, end); at += BLOCK)
+      if (err != 0 || backup_damage_count (&p->label.header.damage, at / DM_IO_SECTOR_SIZE, 1) > 0)
+        g_array_append_val (c->lost, at);
+  }
+  return true;
+}
+
 /* What is behind the end of the image is zero. */
 static bool
 get (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
@@ -259,7 +312,9 @@ is_zero_block (const char *buffer, uint64_t at, uint64_t length)
 static bool
 copy_range (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
-  if (!(c->image->source.volume != NULL ? get_from_volume : get) (c, buffer, offset, length))
+  if (!(c->image->point != NULL         ? get_from_point :
+        c->image->source.volume != NULL ? get_from_volume :
+                                          get) (c, buffer, offset, length))
     return false;
   for (uint64_t begin = 0, end; begin < length; begin = end) {
     const bool zero = is_zero_block (buffer, begin, length);
@@ -283,6 +338,10 @@ hole_at (const struct copy *c, uint64_t offset)
   const uint64_t most = offset < size ? MIN (size - offset, MOST_ZEROES) : 0;
   struct bdev_extent extent = { .zero = false };
 
+  if (c->image->point != NULL) {
+    extent = point_extent (c->image->point, MIN (c->end - offset, MOST_ZEROES), offset);
+    return extent.zero ? extent.length : 0;
+  }
   if (most == 0 ||
       (source != NULL ? volume_io_extents (source, offset / DM_IO_SECTOR_SIZE,
                                            most / DM_IO_SECTOR_SIZE, &extent, 1) :
@@ -297,7 +356,8 @@ hole_at (const struct copy *c, uint64_t offset)
 static bool
 pass_on_damage (const struct copy *c)
 {
-  bool are_marked = true;
+  const bool is_as_it_is = c->image->point != NULL && c->image->salvage;
+  bool are_marked = !is_as_it_is;
 
   if (c->lost->len == 0)
     return true;
@@ -311,12 +371,13 @@ pass_on_damage (const struct copy *c)
   if (!are_marked && !c->image->salvage)
     return image_fail (c->image,
                        "%s, and only checksums can mark them in the copy; leave out "
-                       "--no-integrity, or say --salvage to get zeroes there",
+                       "--no-integrity, or say --salvage to do without them",
                        which);
   image_report (c->image, "%s; %s", which,
                 are_marked ? "in the copy they cannot be read until they are written, and 'dmioctl "
                              "scrub status' lists them" :
-                             "the copy has zeroes there");
+                is_as_it_is ? "the copy has old or wrong data there" :
+                              "the copy has zeroes there");
   return true;
 }
 

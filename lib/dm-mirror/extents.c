@@ -6,9 +6,12 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/memory.h"
 #include "dm-mirror/extents.h"
+#include "dm-mirror/members/members.h"
+#include "dm-mirror/repair/mirror-damage.h"
 
 /* Each backup reads all digests from its target.  This many take 2 MiB. */
 #define FEW_EXTENTS (UINT64_C (1) << 18)
@@ -36,7 +39,7 @@ extent_new (uint64_t index, uint64_t digest, size_t bytes)
 {
   struct extent *extent = g_malloc (sizeof *extent + bytes);
 
-  *extent = (struct extent){ index, digest, bytes };
+  *extent = (struct extent){ index, digest, .bytes = bytes };
   return extent;
 }
 
@@ -46,21 +49,74 @@ extent_of_zeroes (struct extents p, uint64_t index)
   return extent_new (index, digest_of (NULL, extents_sectors (p, index)), 0);
 }
 
+bool
+extent_is_damaged (const struct extent *extent)
+{
+  return !memory_is_zero (extent->damaged, sizeof extent->damaged);
+}
+
+unsigned long
+extents_sources (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  if (members_count_equal (m, sector, count) != count)
+    return 0;
+  return members_begin_read (m, sector, count).legs & ~members_offline (m) & ~members_unflushed (m);
+}
+
+bool
+extents_have_damage (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct damage_range found;
+
+  return mirror_damage_find (m, sector, count, DAMAGE_FAILS_READS | 1U << DAMAGE_UNDECIDED, &found);
+}
+
+/* False if a block cannot be read for another reason than damage. */
+static bool
+read_blocks (struct dm_mirror *m, struct extent *extent, sector_t sector, sector_t count)
+{
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  for (sector_t at = 0, block = 0; at < count; at += DM_SUM_SECTORS, block++) {
+    const sector_t n = MIN (DM_SUM_SECTORS, count - at);
+    unsigned char *data = extent->data + at * DM_IO_SECTOR_SIZE;
+    const bool ok = dm_mirror_read (m, data, sector + at, n, results);
+
+    if (extents_have_damage (m, sector + at, n))
+      extent->damaged[block / 8] |= 1U << (block % 8);
+    else if (!ok)
+      return false;
+    if (!ok)
+      memset (data, 0, n * DM_IO_SECTOR_SIZE);
+  }
+  return true;
+}
+
 struct extent *
 extent_read (struct dm_mirror *m, struct extents p, uint64_t index, char **error)
 {
   const sector_t sector = index * p.each, count = extents_sectors (p, index);
   g_autofree struct extent *extent = extent_new (index, DIGEST_UNKNOWN, count * DM_IO_SECTOR_SIZE);
   struct dm_io_result results[DM_IO_MAX_REGIONS];
+  const bool ok = dm_mirror_read (m, extent->data, sector, count, results);
 
-  if (!dm_mirror_read (m, extent->data, sector, count, results)) {
+  if (!(extents_have_damage (m, sector, count) ? read_blocks (m, extent, sector, count) : ok)) {
     *error = g_strdup_printf ("the volume cannot be read in the %zu bytes from offset %" PRIu64
                               "; 'dmioctl status' shows why",
                               extent->bytes, sector * DM_IO_SECTOR_SIZE);
     return NULL;
   }
-  if (memory_is_zero (extent->data, extent->bytes))
+  if (memory_is_zero (extent->data, extent->bytes) && !extent_is_damaged (extent))
     return extent_of_zeroes (p, index);
   extent->digest = digest_of (extent->data, count);
   return g_steal_pointer (&extent);
+}
+
+bool
+extents_are_hole (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct bdev_extent status;
+
+  return dm_mirror_extents (m, sector, count, &status, 1) == 1 && status.zero &&
+         status.length >= count * DM_IO_SECTOR_SIZE;
 }

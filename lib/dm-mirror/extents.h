@@ -23,7 +23,8 @@ struct extents {
 /* To be freed with g_free. */
 struct extent {
   uint64_t index, digest;
-  size_t bytes; /* of data; 0: the extent is all zero */
+  size_t bytes;                                             /* of data; 0: the extent is all zero */
+  uint8_t damaged[EXTENT_MAX_SECTORS / DM_SUM_SECTORS / 8]; /* a bit for each block (B9) */
   unsigned char data[];
 };
 
@@ -39,6 +40,27 @@ extents_sectors (struct extents p, uint64_t index)
   return MIN (p.each, p.volume - index * p.each);
 }
 
+static inline uint64_t
+extents_offset (struct extents p, uint64_t index)
+{
+  return index * p.each * DM_IO_SECTOR_SIZE;
+}
+
+static inline uint64_t
+extents_bytes (struct extents p, uint64_t index)
+{
+  return extents_sectors (p, index) * DM_IO_SECTOR_SIZE;
+}
+
+/* SECTOR counts from the start of the extent. */
+static inline bool
+extent_is_damaged_at (const struct extent *extent, sector_t sector)
+{
+  return extent->damaged[sector / DM_SUM_SECTORS / 8] >> (sector / DM_SUM_SECTORS % 8) & 1;
+}
+
+extern bool extent_is_damaged (const struct extent *extent);
+
 /* Choose the size of the extents for a new backup. */
 extern struct extents extents_choose (sector_t volume, sector_t chunk);
 extern bool extents_are_valid (struct extents p);
@@ -47,8 +69,15 @@ extern bool extents_are_valid (struct extents p);
 extern struct extent *extent_new (uint64_t index, uint64_t digest, size_t bytes);
 extern struct extent *extent_of_zeroes (struct extents p, uint64_t index);
 
-/* Reads as a client does, so the data is verified (I3).  NULL with a message in *ERROR. */
+/* Reads as a client does, so the data is verified (I3).  Blocks that no leg is known to have right
+ * are marked as damaged, and are zero if they cannot be read.  NULL with a message in *ERROR. */
 extern struct extent *extent_read (struct dm_mirror *m, struct extents p, uint64_t index,
                                    char **error);
+
+/* The legs whose files have what a read of these sectors returns, while nobody writes there. */
+extern unsigned long extents_sources (struct dm_mirror *m, sector_t sector, sector_t count);
+/* True if some of these sectors are listed as damaged on all legs, or as undecided. */
+extern bool extents_have_damage (struct dm_mirror *m, sector_t sector, sector_t count);
+extern bool extents_are_hole (struct dm_mirror *m, sector_t sector, sector_t count);
 
 #endif /* DMIO_MIRROR_EXTENTS_H */

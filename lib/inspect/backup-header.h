@@ -25,6 +25,28 @@ enum backup_state {
   BACKUP_CHANGED, /* somebody else has written to the image */
 };
 
+enum backup_flag {
+  BACKUP_IS_RECORDED = 1, /* the volume's log has the snapshot time in its history (B8) */
+  BACKUP_HAS_UNDO = 2,    /* the last consistent image is among the older points (B7) */
+  BACKUP_IS_SNAPSHOT = 4,
+};
+
+/* How many points are kept: the last ones; and one for so many hours, days, weeks, months, years.
+ */
+#define BACKUP_PERIODS 6
+struct backup_keep {
+  uint16_t counts[BACKUP_PERIODS];
+};
+
+/* What the volume did not have right (B9), in sorted ranges. */
+#define BACKUP_DAMAGED_RANGES 224
+struct backup_damage {
+  uint64_t n;
+  struct backup_range {
+    uint64_t sector, count;
+  } ranges[BACKUP_DAMAGED_RANGES];
+};
+
 struct backup_header {
   enum backup_state state;
   struct extents extents;
@@ -33,6 +55,14 @@ struct backup_header {
   uint64_t writer;  /* random, for each backup */
   uint64_t table_hash;
   char uuid[40], name[184]; /* of the volume */
+
+  /* All zero in a header of an earlier release. */
+  uint64_t number;   /* counts the consistent images */
+  uint64_t flags;    /* a set of enum backup_flag */
+  uint64_t verified; /* the extent at which the next update goes on verifying */
+  uint64_t undo_at;  /* on a disk or export: the sector of the older point; or 0 */
+  struct backup_keep keep;
+  struct backup_damage damage;
 };
 
 enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_OF_LATER_RELEASE };
@@ -40,7 +70,18 @@ enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_OF_LATER_RELEASE };
 extern sector_t backup_header_at (const struct io_region *region, bool is_sidecar);
 extern enum backup_found backup_header_read (const struct io_region *region, bool is_sidecar,
                                              struct backup_header *h);
+extern enum backup_found backup_header_decode (const char block[BACKUP_BLOCK],
+                                               struct backup_header *h);
 extern void backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK]);
+
+extern bool backup_keeps_points (const struct backup_header *h);
+
+/* Add the damaged blocks of EXTENT.  If the list is full, the closest ranges become one. */
+extern void backup_damage_add (struct backup_damage *d, struct extents extents,
+                               const struct extent *extent);
+/* How many of these sectors are listed. */
+extern sector_t backup_damage_count (const struct backup_damage *d, sector_t sector,
+                                     sector_t count);
 
 /* True if the file at the canonical PATH has the sidecar of a backup, and none of a leg. */
 extern bool backup_header_in_sidecar (const char *path, struct backup_header *h);

@@ -80,15 +80,6 @@ delta_begin (struct delta *d, struct extents extents, uint64_t *digests)
   return false;
 }
 
-static bool
-is_hole (const struct delta *d, sector_t sector, sector_t count)
-{
-  struct bdev_extent status;
-
-  return dm_mirror_extents (d->v->mirror, sector, count, &status, 1) == 1 && status.zero &&
-         status.length >= count * DM_IO_SECTOR_SIZE;
-}
-
 /* The extent with its digest.  It has its data, too, if that differs from the target's and is to be
  * SENT.
  */
@@ -100,20 +91,28 @@ examine_extent (const struct delta *d, uint64_t index, bool sent, char **error)
 
   if (digest != DIGEST_UNKNOWN && (!sent || digest == d->table[index]))
     return extent_new (index, digest, 0);
-  return is_hole (d, sector, count) ? extent_of_zeroes (d->extents, index) :
-                                      extent_read (d->v->mirror, d->extents, index, error);
+  return extents_are_hole (d->v->mirror, sector, count) ?
+           extent_of_zeroes (d->extents, index) :
+           extent_read (d->v->mirror, d->extents, index, error);
+}
+
+static bool
+differs (const struct delta *d, const struct extent *extent)
+{
+  return d->table[extent->index] != extent->digest || extent_is_damaged (extent);
 }
 
 /* Returns EXTENT if the target lacks it, and enters it in the table; else NULL. */
 static const struct extent *
 send_if_changed (struct delta *d, const struct extent *extent)
 {
-  if (d->table[extent->index] == extent->digest)
+  if (!differs (d, extent))
     return NULL;
-  d->table[extent->index] = extent->digest;
+  d->table[extent->index] = extent_is_damaged (extent) ? DIGEST_UNKNOWN : extent->digest;
   return extent;
 }
 
+/* A damaged extent is sent only with the snapshot, so the target learns the damage of that time. */
 bool
 delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char **error)
 {
@@ -123,8 +122,10 @@ delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char *
     if (tracker_unmark (d->tracker, i)) {
       struct extent *extent = examine_extent (d, i, sent, error);
 
-      ok = extent != NULL && sink (context, sent ? send_if_changed (d, extent) : NULL, error);
-      if (ok && extent->digest != d->table[i])
+      ok = extent != NULL &&
+           sink (context, sent && !extent_is_damaged (extent) ? send_if_changed (d, extent) : NULL,
+                 error);
+      if (ok && differs (d, extent))
         tracker_mark (d->tracker, i);
       g_free (extent);
     }

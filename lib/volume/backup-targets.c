@@ -16,6 +16,19 @@
 /* A backup whose dmioctl has just been killed may not have noticed that yet. */
 #define ENDING_NSEC (2 * NSEC_PER_SEC)
 
+/* A failure that systemd reports so soon after another is that one. */
+#define SAME_FAILURE_NSEC (5 * NSEC_PER_SEC)
+
+#define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
+
+/* In milliseconds since 1970; the newest period comes first, and the oldest takes in all before. */
+#define PERIODS 8
+struct periods {
+  struct period {
+    uint64_t first, last;
+  } each[PERIODS];
+};
+
 struct backup {
   struct backups *all;
   struct backup_status status; /* only the thread that has set is_running changes it */
@@ -25,9 +38,12 @@ struct backup {
 
 struct backups {
   struct volume *v;
-  pthread_mutex_t lock; /* owns the list, and each status; a leaf */
+  bool has_period;      /* this server has begun its own; under the lock of the record */
+  pthread_mutex_t lock; /* owns the rest, and each status; a leaf */
   pthread_cond_t ended;
-  GPtrArray *list; /* struct backup */
+  GPtrArray *list;    /* struct backup */
+  char *failure;      /* the last one that has no recorded target, or NULL */
+  uint64_t failed_at; /* clock_now of the last of any kind, or 0 */
 };
 
 static struct backup *
@@ -118,6 +134,7 @@ backups_free (struct backups *all)
   g_ptr_array_unref (all->list);
   pthread_cond_destroy (&all->ended);
   pthread_mutex_destroy (&all->lock);
+  g_free (all->failure);
   g_free (all);
 }
 
@@ -195,6 +212,60 @@ backup_record (struct backup *b, uint64_t instant, char **error)
   return true;
 }
 
+static struct periods
+parse_periods (const char *history)
+{
+  struct periods p;
+  char *rest = (char *)(history ?: "");
+
+  for (size_t i = 0; i < PERIODS; i++) {
+    p.each[i].first = g_ascii_strtoull (rest, &rest, 16);
+    p.each[i].last = g_ascii_strtoull (rest, &rest, 16);
+  }
+  return p;
+}
+
+static struct period
+join (struct period a, struct period b)
+{
+  return b.last == 0 ? a : (struct period){ MIN (a.first, b.first), MAX (a.last, b.last) };
+}
+
+bool
+backup_note_instant (struct backup *b, uint64_t instant, char **error)
+{
+  const struct period now = { instant / NSEC_PER_MSEC, instant / NSEC_PER_MSEC };
+  char *record = registry_begin (b->all->v->registry);
+  g_autofree char *old = record_get (record, RECORD_BACKUP_HISTORY);
+  g_autoptr (GString) text = g_string_new (NULL);
+  struct periods p = parse_periods (old);
+
+  if (!b->all->has_period) {
+    p.each[PERIODS - 2] = join (p.each[PERIODS - 2], p.each[PERIODS - 1]);
+    memmove (p.each + 1, p.each, sizeof p.each - sizeof *p.each);
+    p.each[0] = now;
+  }
+  p.each[0] = join (p.each[0], now);
+  for (size_t i = 0; i < PERIODS; i++)
+    g_string_append_printf (text, "%011" PRIx64 " %011" PRIx64 " ", p.each[i].first,
+                            p.each[i].last);
+  record_remove (&record, RECORD_BACKUP_HISTORY, NULL);
+  record_add (&record, RECORD_BACKUP_HISTORY, g_strchomp (text->str));
+  b->all->has_period = true;
+  return registry_end (b->all->v->registry, record, error);
+}
+
+bool
+backups_history_has (const char *history, uint64_t instant)
+{
+  const struct periods p = parse_periods (history);
+
+  for (size_t i = 0; i < PERIODS; i++)
+    if (p.each[i].first <= instant / NSEC_PER_MSEC && instant / NSEC_PER_MSEC <= p.each[i].last)
+      return true;
+  return false;
+}
+
 /* A target that was refused does not stay in the list. */
 static void
 release (struct backup *b, const char *failure)
@@ -215,22 +286,50 @@ release (struct backup *b, const char *failure)
   pthread_mutex_unlock (&all->lock);
 }
 
-/* A repeated failure is reported once: a timer may retry every few minutes, and each warning may be
- * a mail.
+/* A repeated failure is no warning: a timer may retry every few minutes, and each warning may be a
+ * mail.  B may be NULL.
  */
+static enum notice_kind
+kind_of_end (struct backups *all, const struct backup *b, const char *failure)
+{
+  const bool is_recorded = b != NULL && b->is_recorded;
+
+  pthread_mutex_lock (&all->lock);
+  const bool is_repeated = g_strcmp0 (failure, is_recorded ? b->status.failure : all->failure) == 0;
+  g_free (all->failure);
+  all->failure = is_recorded ? NULL : g_strdup (failure);
+  all->failed_at = failure != NULL ? clock_now () : 0;
+  pthread_mutex_unlock (&all->lock);
+  return failure == NULL ? NOTICE_BACKUP_DONE :
+         is_repeated     ? NOTICE_BACKUP_FAILED_AGAIN :
+                           NOTICE_BACKUP_FAILED;
+}
+
 void
 backup_end (struct backup *b, const char *failure)
 {
-  const struct notice_sink *sink = &b->all->v->owner.notices;
   const char *target = b->status.target;
 
   delta_end (b->delta);
-  if (failure == NULL)
-    notice (sink, NOTICE_BACKUP_DONE, -1, target, "the backup to '%s' is whole", target);
-  else if (g_strcmp0 (failure, b->status.failure) != 0)
-    notice (sink, NOTICE_BACKUP_FAILED, -1, target, "the backup to '%s' has failed: %s", target,
-            failure);
+  notice (&b->all->v->owner.notices, kind_of_end (b->all, b, failure), -1, target,
+          "the backup to '%s' %s%s", target,
+          failure == NULL ? "is whole" : "has failed: ", failure ?: "");
   release (b, failure);
+}
+
+void
+backups_report_failure (struct backups *all, const char *why)
+{
+  const char *failure = why ?: "the journal of its unit dmio-backup@ shows why";
+
+  pthread_mutex_lock (&all->lock);
+  const bool is_told =
+    why == NULL && all->failed_at != 0 && clock_now () - all->failed_at < SAME_FAILURE_NSEC;
+  all->failed_at = 0;
+  pthread_mutex_unlock (&all->lock);
+  if (!is_told)
+    notice (&all->v->owner.notices, kind_of_end (all, NULL, failure), -1, NULL,
+            "the scheduled backup has failed: %s", failure);
 }
 
 bool

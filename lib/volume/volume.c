@@ -465,3 +465,12 @@ volume_backup_forget (struct volume *v, struct volume_change *change, char **err
 {
   return volume_may_change (v, true, error) && backups_forget (v->backups, change->what, error);
 }
+
+bool
+volume_backup_failed (struct volume *v, struct volume_change *change, char **error)
+{
+  if (!volume_may_change (v, false, error))
+    return false;
+  backups_report_failure (v->backups, *change->what != '\0' ? change->what : NULL);
+  return true;
+}

@@ -163,6 +163,7 @@ extern volume_command volume_scrub_pause;   /* no arguments */
 extern volume_command volume_scrub_resume;  /* no arguments */
 extern volume_command volume_scrub_stop;    /* no arguments */
 extern volume_command volume_backup_forget; /* what */
+extern volume_command volume_backup_failed; /* what: why; empty if that is not known */
 
 /* For backup-targets.h, after volume_start_jobs. */
 extern struct backups *volume_backups (const struct volume *v);

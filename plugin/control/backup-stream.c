@@ -23,6 +23,7 @@
 struct stream {
   struct volume *volume;
   int fd;
+  bool knows_damage; /* its dmioctl does */
   pthread_t thread;
   bool has_ended; /* atomic; the rest belongs to the thread */
 
@@ -60,6 +61,14 @@ send_extent (void *context, const struct extent *extent, char **error)
   const struct stream *s = context;
   struct wire_message message;
 
+  if (extent != NULL && extent_is_damaged (extent)) {
+    if (!s->knows_damage)
+      return refuse (error,
+                     "the volume has damaged blocks; use the dmioctl of the server's release");
+    if (!wire_send (s->fd, (struct wire_message){ WIRE_DAMAGE, .bytes = sizeof extent->damaged },
+                    extent->damaged))
+      return refuse (error, CUT_OFF);
+  }
   if (extent == NULL ?
         poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, 0) <= 0 :
         wire_send (
@@ -123,7 +132,8 @@ freeze (struct stream *s, char **error)
   s->snapshot_time = clock_date ();
   s->stage = DRAINED;
   return delta_freeze (delta, error) && answer (s, s->snapshot_time, 0, error) &&
-         delta_drain (delta, send_extent, s, error) && answer (s, 0, 0, error);
+         delta_drain (delta, send_extent, s, error) &&
+         backup_note_instant (s->backup, s->snapshot_time, error) && answer (s, 0, 0, error);
 }
 
 static bool
@@ -206,11 +216,11 @@ backup_streams_free (struct backup_streams *all)
 }
 
 static void
-start_stream (struct backup_streams *all, int fd)
+start_stream (struct backup_streams *all, int fd, bool knows_damage)
 {
   struct stream *s = g_new (struct stream, 1);
 
-  *s = (struct stream){ all->volume, .fd = fd };
+  *s = (struct stream){ all->volume, fd, .knows_damage = knows_damage };
   if (g_unix_set_fd_nonblocking (fd, FALSE, NULL) &&
       create_thread (&s->thread, stream_thread, s) == 0) {
     g_ptr_array_add (all->list, s);
@@ -236,5 +246,5 @@ backup_streams_add (struct backup_streams *all, struct rpc_call *call, GVariant 
   else if (all->list->len >= MAX_STREAMS)
     rpc_error (call, RPC_FAILED, "%d backups are running; wait for one of them", MAX_STREAMS);
   else if ((fd = rpc_hand_over (call)) != -1)
-    start_stream (all, fd);
+    start_stream (all, fd, g_variant_lookup (params, "damage", "b", NULL));
 }

@@ -139,6 +139,7 @@ static const struct change_method {
   { "scrub_resume", NULL, CHANGE_NO_TO, volume_scrub_resume },
   { "scrub_stop", NULL, CHANGE_NO_TO, volume_scrub_stop },
   { "backup_forget", "target", CHANGE_NO_TO, volume_backup_forget },
+  { "backup_failed", "reason", CHANGE_NO_TO, volume_backup_failed },
 };
 
 struct job {

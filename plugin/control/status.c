@@ -306,6 +306,7 @@ put_record (GVariantBuilder *object, struct volume *volume)
 {
   g_autofree char *record = volume_log (volume) != NULL ? dm_log_record (volume_log (volume)) : NULL;
   g_auto (GStrv) spares = record_spares (record);
+  g_autofree char *history = record_get (record, RECORD_BACKUP_HISTORY);
   GVariantBuilder list = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("av")), settings = MESSAGE_OBJECT;
 
   for (char **spare = spares; *spare != NULL; spare++)
@@ -319,6 +320,7 @@ put_record (GVariantBuilder *object, struct volume *volume)
   message_put (object, "name", message_string (volume_name (volume)));
   message_put (object, "spares", g_variant_builder_end (&list));
   message_put (object, "settings", g_variant_builder_end (&settings));
+  message_put (object, "backup_history", message_string (history != NULL ? history : ""));
 }
 
 static GVariant *

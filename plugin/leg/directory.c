@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/folder-files.h"
 #include "base/clock.h"
 #include "config/refuse.h"
 #include "leg/directory.h"
@@ -280,6 +281,10 @@ directory_remove (struct held *h, const char *name, char **error)
   slot->token = 0;
   if (slot->users == 0)
     close_export (h, slot);
+
+  const int err = path != NULL ? folder_files_remove_all (path) : 0;
+  if (err != 0)
+    return refuse (error, "the snapshots of %s cannot be removed: %s", path, g_strerror (err));
   for (size_t i = 0; path != NULL && i < G_N_ELEMENTS (suffixes); i++) {
     g_autofree char *file = g_strconcat (path, suffixes[i], NULL);
 

@@ -27,6 +27,7 @@
 #include "cluster/survey-format.h"
 #include "leg/keys.h"
 #include "leg/metrics.h"
+#include "leg/points.h"
 #include "leg/questions.h"
 #include "request/listener.h"
 #include "request/reply.h"
@@ -47,6 +48,7 @@ struct client {
   struct block_device *bdev;    /* of that */
   char *name;                   /* of that, with dir= */
   GBytes *answer;
+  struct points *points;        /* if it is for the restore points of the export */
   char **surveyed;              /* the replicas whose logs follow the answer: see cluster/survey-format.h */
   bool is_keys;                 /* the answer is that of KEYS_EXPORT */
   bool has_term;                /* else it can only read, and needs no pass */
@@ -81,6 +83,7 @@ free_client (void *data)
   struct client *client = data;
 
   g_free (client->name);
+  g_free (client->points);
   g_strfreev (client->surveyed);
   g_clear_pointer (&client->answer, g_bytes_unref);
   g_free (client);
@@ -238,6 +241,10 @@ connect_client (struct client *client, const char *name, bool readonly)
   }
 
   client->bdev = export_bdev (client->export);
+  if (leg.directory != NULL && strcmp (name + strlen (client->name), FOLDER_EXPORT) == 0) {
+    client->points = points_new ();
+    return true;
+  }
   answer = export_answer (client->export, strrchr (name, '@') ?: "", !readonly);
   if (answer != NULL) {
     client->answer = g_bytes_new_take (answer, strlen (answer));
@@ -349,7 +356,7 @@ leg_export_description (void *handle)
   g_autofree char *text = NULL;
   struct term_report report;
 
-  if (client->answer != NULL)
+  if (client->answer != NULL || client->points != NULL)
     return ANSWER_DESCRIPTION;
   export_report (client->export, &report);
   if (!client->knows_labels)
@@ -364,7 +371,7 @@ leg_export_description (void *handle)
 static bool
 is_plain (const struct client *client)
 {
-  return client->answer == NULL && !client->is_digests;
+  return client->answer == NULL && client->points == NULL && !client->is_digests;
 }
 
 static unsigned int
@@ -380,6 +387,8 @@ leg_get_size (void *handle)
 
   if (client->is_keys)
     return KEYS_BYTES;
+  if (client->points != NULL)
+    return POINTS_BYTES;
   if (client->surveyed != NULL)
     return (g_strv_length (client->surveyed) + 1) * SURVEY_STRIDE;
   if (client->answer != NULL)
@@ -406,13 +415,13 @@ leg_can_write (void *handle)
 {
   const struct client *client = handle;
 
-  return client->has_term || client->is_keys;
+  return client->has_term || client->is_keys || client->points != NULL;
 }
 
 static int
 leg_can_zero (void *handle)
 {
-  return !((const struct client *) handle)->is_keys;
+  return is_plain (handle);
 }
 
 static int
@@ -529,6 +538,10 @@ leg_pread (void *handle, void *buf, uint32_t count, uint64_t offset, uint32_t fl
 
   if (is_plain (client))
     return run (handle, DM_IO_READ, 0, buf, count, offset);
+  if (client->points != NULL) {
+    points_read (client->points, buf, count, offset);
+    return 0;
+  }
   if (client->surveyed != NULL && offset + count > SURVEY_STRIDE) {
     err = offset % SURVEY_STRIDE + count > SURVEY_STRIDE ? EINVAL :
       surveyor_read_log (leg.surveyor, client->surveyed[offset / SURVEY_STRIDE - 1], buf, count, offset % SURVEY_STRIDE);
@@ -571,15 +584,19 @@ take_order (struct client *client, const void *buf, uint32_t count)
 static int
 leg_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset, uint32_t flags)
 {
-  if (((const struct client *) handle)->is_keys)
+  const struct client *client = handle;
+
+  if (client->is_keys)
     return take_order (handle, buf, count);
+  if (client->points != NULL)
+    return points_write (client->points, client->export, buf, count, offset) ? 0 : -1;
   return run (handle, DM_IO_WRITE, 0, buf, count, offset);
 }
 
 static int
 leg_flush (void *handle, uint32_t flags)
 {
-  if (((const struct client *) handle)->is_keys)
+  if (!is_plain (handle))
     return 0;
   return is_gone (handle) ? -1 : run (handle, DM_IO_FLUSH, 0, NULL, 0, 0);
 }

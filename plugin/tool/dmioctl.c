@@ -116,7 +116,7 @@ static const GOptionEntry create_options[] = {
   { "thick", 0, 0, G_OPTION_ARG_NONE, &options.thick,
     "Allocate the room of the legs now", NULL },
   { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
-    "Copy this raw image, backup or leg to the volume", "IMAGE" },
+    "Copy this raw image, leg, backup, TARGET@POINT or MIRROR@SNAPSHOT to the volume", "IMAGE" },
   { "salvage", 0, 0, G_OPTION_ARG_NONE, &options.salvage,
     "Copy it also if it is a backup or a leg that is not whole", NULL },
   { "log", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &options.logs,
@@ -242,15 +242,31 @@ static const GOptionEntry scrub_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+#define HOOK_OPTIONS \
+  { "exec", 0, 0, G_OPTION_ARG_FILENAME, &options.exec, \
+    "Run this before and after the instant, with freeze or thaw as $1", "COMMAND" }, \
+  { "exec-timeout", 0, 0, G_OPTION_ARG_STRING, &options.exec_timeout, \
+    "End that command after so long (default 2m)", "SECONDS" }
+#define KEEP_OPTION \
+  { "keep", 0, 0, G_OPTION_ARG_STRING, &options.keep, \
+    "From now on keep these older points, such as 24h,7d,4w; or none", "RULE" }
+
+static const GOptionEntry prune_options[] = { KEEP_OPTION, G_OPTION_ENTRY_NULL };
+
+static const GOptionEntry scheduled_options[] = {
+  { "result", 0, 0, G_OPTION_ARG_STRING, &options.result, "Only report that the unit has ended so", "RESULT" },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry backup_options[] = {
-  { "exec", 0, 0, G_OPTION_ARG_FILENAME, &options.exec,
-    "Run this before and after the instant, with freeze or thaw as $1", "COMMAND" },
+  KEEP_OPTION,
+  HOOK_OPTIONS,
   { "full", 0, 0, G_OPTION_ARG_NONE, &options.full,
     "First read all of the last image, to find damage", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take the place although it holds something else, or was changed", NULL },
   { "timeout", 0, 0, G_OPTION_ARG_CALLBACK, set_timeout,
-    "Give up a server that does not answer for so long", "SECONDS" },
+    "Give up a target that does not answer for so long", "SECONDS" },
   G_OPTION_ENTRY_NULL
 };
 
@@ -536,6 +552,21 @@ static const struct command {
     "Make SPEC a raw image of the volume at one instant, while clients go on.  Only what has changed\n"
     "since the last time is sent.  SPEC is a file, which is made if it is missing; a disk; an NBD\n"
     "export; or the address of a machine.  'import' serves the image." },
+  { "backup list", "TARGET", command_backup_list, NULL,
+    "the points of a backup",
+    "Print the number, time, room and file of each point.  'create --from TARGET@POINT' restores one." },
+  { "backup verify", "TARGET", command_backup_verify, NULL,
+    "read all points of a backup",
+    "Compare each point with its digests.  The exit status is 2 if one is damaged." },
+  { "backup prune", "TARGET", command_backup_prune, prune_options,
+    "remove the points that are not to be kept",
+    "Remove the older points that the target's rule, or --keep, does not ask for.  Each backup does so." },
+  { "backup serve", "TARGET", command_backup_serve, NULL,
+    "give a point a read-only URI",
+    "Print a URI for TARGET@POINT, or for the newest point, and serve it until this command is ended." },
+  { "backup scheduled", "NAME", command_backup_scheduled, scheduled_options,
+    "make the backup that NAME.backup asks for",
+    "Make the backup that the file NAME.backup beside the configuration asks for, as the timer does." },
   { "backup forget", "TARGET", command_backup_forget, NULL,
     "show a backup no more",
     "Take a backup out of the status and the metrics.  Its image is not changed." },

@@ -14,6 +14,13 @@
 extern void command_backup (char **arguments);
 extern void command_backup_forget (char **arguments);
 
+/* backup/points.c and scheduled.c. */
+extern void command_backup_list (char **arguments);
+extern void command_backup_verify (char **arguments);
+extern void command_backup_prune (char **arguments);
+extern void command_backup_serve (char **arguments);
+extern void command_backup_scheduled (char **arguments);
+
 /* machines/drain.c and heal.c. */
 extern void command_machine_drain (char **arguments);
 extern void command_heal (char **arguments);

@@ -4,7 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # B2: dmioctl is killed before each of its flushes and renames in turn.  A label that says "whole" is
-# right; and where files can be cloned, it always says so.  Also disks, and a full file system.
+# right; and where files can be cloned, it always says so.  Elsewhere the last image is restored (B7).
+# Also disks, and a full file system.
 
 # shellcheck source=lib/own-mounts.sh
 . "$(dirname "$0")/../lib/own-mounts.sh"
@@ -57,6 +58,9 @@ kill_at_each ()
       cmp -n 8M last "$2" || cmp -n 8M legs/a "$2"
     else
       grep 'has not ended' label.text
+      dmioctl create last --from "$2" restored
+      cmp last restored
+      dmioctl destroy --data --yes last
       broken=$((broken + 1))
     fi
     change "write -P $((byte - 1)) 0 64k"
@@ -88,7 +92,7 @@ done
 # failing CALL ARGUMENT...: dmioctl, for which that system call fails.  What it says is in said.text.
 failing ()
 {
-  ASAN_OPTIONS=detect_leaks=0 bounded strace -o /dev/null -e "trace=$1" -e "inject=$1:error=EPERM" \
+  ASAN_OPTIONS=detect_leaks=0 bounded strace -f -o /dev/null -e "trace=$1" -e "inject=$1:error=EPERM" \
     "${no_aslr[@]}" "$DMIOCTL" "${@:2}" > said.text 2>&1
 }
 

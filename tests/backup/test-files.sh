@@ -60,7 +60,7 @@ sends 0 "$odd"
 exits 0 'target=".*odd \\"name' metrics
 dmioctl backup forget "$odd"
 
-# What is copied is verified.  A block that is lost costs no whole image.
+# What is copied is verified.  A block that is lost keeps its last good content (B9).
 rot ()
 {
   dmioctl stop
@@ -79,10 +79,12 @@ sends 64 image
 cmp image legs/b
 change 'write -P 4 6M 4k'
 rot legs/a legs/b
-exits 1 'cannot be read.*offset 6291456' backup image
+exits 2 '4096 bytes are damaged.*offset 6291456' backup image
+holds image 6291456 4096 3
+exits 0 'damaged: 4096 bytes at offset 6291456' examine image
 exits 0 'image: +whole' examine image
-exits 0 'whole.*last attempt failed.*cannot be read' status
-exits 0 'backup-failed.*cannot be read' events --since 0 --timeout 0
+exits 0 'whole.*last attempt failed.*are damaged' status
+exits 0 'backup-failed.*are damaged' events --since 0 --timeout 0
 change 'write -P 5 6M 4k'
 
 # After a crash, with and without checksums.
@@ -102,7 +104,7 @@ dmioctl scrub start --repair-from 1 --wait
 sends 64 image
 cmp image legs/b
 
-# Changes by others are found by the stamp, or else by --full.
+# Changes by others are found by the stamp.  Without that it is rot, which is mended (B9).
 touch image
 sends 0 image
 scribble image 3000000
@@ -116,9 +118,9 @@ touch -r image stamp
 scribble image 3000000
 touch -r stamp image
 refused 'not whole' import image new
-exits 1 'changed by somebody else' backup --full image
-exits 1 'changed by somebody else' backup image
-sends 64 --overwrite image
+exits 2 'had rotted, and were written again' backup --full image
+cmp image legs/b
+sends 0 image
 scribble image.dmbackup 4100
 exits 1 'cannot be checked.*--overwrite' backup image
 scribble image.dmbackup 30

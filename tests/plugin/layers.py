@@ -70,6 +70,9 @@ GATED = re.compile(r"(?:__)?(dm_bdev_open|bdev_open_begin|file_bdev_open|nbdev_b
 MAY_CALL = {
     "lib/devices/write-gate.c": "bdev_open_begin open open_file_create rename small_file_write"
                                 " symlink truncate unlink",
+    # Restore points, in a directory of their own.
+    "lib/backup/folder-files.c": "open rename unlink",
+    "lib/backup/folder.c": "dm_bdev_open",
     # They only read.
     "lib/config/config-file.c": "fopen",
     "lib/inspect/identity.c": "open",
@@ -88,6 +91,7 @@ MAY_CALL = {
     "plugin/tool/attach/supervisor.c": "open symlink unlink",
     "plugin/tool/attach/kernel.c": "open",
     "plugin/tool/attach/state.c": "open unlink",
+    "plugin/tool/backup/points.c": "unlink",
     "plugin/tool/backup/spool.c": "g_mkstemp unlink",
     "plugin/tool/service/daemon.c": "open rename unlink",
     "plugin/tool/machines/keys.c": "open",

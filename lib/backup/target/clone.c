@@ -13,6 +13,7 @@
 #include <linux/fs.h>
 #include <sys/ioctl.h>
 
+#include "backup/folder-files.h"
 #include "backup/target/target-private.h"
 #include "block-device/file/open-file.h"
 
@@ -77,6 +78,10 @@ static int
 fill (const char *clone, const struct block_device *image)
 {
   struct block_device *bdev = backup_io_open (clone, NULL);
+
+  if (bdev != NULL)
+    folder_files_match (bdev->file->fd, image->file->fd);
+
   const int err =
     bdev == NULL || ioctl (bdev->file->fd, FICLONE, image->file->fd) == -1 ? errno : 0;
 

@@ -42,9 +42,9 @@ submit (const struct io_region *region, struct dm_io_request request, sector_t a
   return -dm_io (&request, 1, &where, NULL);
 }
 
-/* Returns 0 or an errno. */
-static int
-run (const struct io_region *region, enum dm_io_op op, sector_t at, sector_t count, void *data)
+int
+backup_io_run (const struct io_region *region, enum dm_io_op op, sector_t at, sector_t count,
+               void *data)
 {
   struct dm_io_result result = { .error = 0 };
   const int err =
@@ -57,7 +57,7 @@ bool
 backup_io (struct task *task, const struct io_region *region, enum dm_io_op op, sector_t at,
            sector_t count, void *data)
 {
-  return check (task, region, op, run (region, op, at, count, data));
+  return check (task, region, op, backup_io_run (region, op, at, count, data));
 }
 
 static void
@@ -96,7 +96,8 @@ backup_io_write (struct task *task, const struct io_region *image, struct extent
     };
 
     take_slot (&w);
-    if (!check (task, image, DM_IO_WRITE,
+    if (!task_may_continue (task) ||
+        !check (task, image, DM_IO_WRITE,
                 submit (image, request, extent->index * extents.each,
                         extents_sectors (extents, extent->index), extent->data)))
       on_done (1, &w);
@@ -126,7 +127,7 @@ backup_io_digest (struct task *task, const struct io_region *image, struct exten
     return digest_of (NULL, count);
 
   void *data = g_malloc (bytes);
-  const int err = run (image, DM_IO_READ, at, count, data);
+  const int err = backup_io_run (image, DM_IO_READ, at, count, data);
   const uint64_t digest = err == 0 ? digest_of (data, count) : DIGEST_UNKNOWN;
   g_free (data);
   if (err != EIO || bdev_is_away (image->bdev))

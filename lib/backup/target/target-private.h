@@ -32,12 +32,9 @@ extern struct block_device *backup_io_open (const char *path, char **why);
  * metadata.c
  */
 
-extern sector_t backup_metadata_sectors (struct extents extents);
 /* True if the leg server of IMAGE knows it as a member of a mirror (Q1). */
 extern bool backup_is_replica (const struct io_region *image);
 
-/* If the table is damaged, the state becomes BACKUP_NEW. */
-extern bool backup_load_table (struct backup_metadata *m);
 /* These two act in memory.  Extents that are new, or have another size, get no digest. */
 extern bool backup_resize_table (struct backup_metadata *m, struct extents extents);
 extern void backup_set_digest (struct backup_metadata *m, uint64_t index, uint64_t digest);
@@ -61,6 +58,13 @@ extern enum backup_sidecar backup_sidecar_at (const char *path);
  */
 extern bool backup_is_suspect (const struct backup_metadata *m, const struct io_region *image);
 extern bool backup_samples_differ (const struct backup_metadata *m, const struct io_region *image);
+extern bool backup_has_recorded_mtime (const struct backup_metadata *m,
+                                       const struct io_region *image);
+
+/* How many bytes this update is to verify (B9); and verify the next so many. */
+extern uint64_t backup_share (const struct backup_header *h);
+extern bool backup_share_differs (struct backup_metadata *m, const struct io_region *image);
+
 /* Read all of IMAGE.  *CHANGED gets the bytes of the extents that differ; they lose their digests.
  */
 extern bool backup_verify (struct backup_metadata *m, const struct io_region *image,
@@ -76,5 +80,30 @@ extern bool clone_check_names (struct task *task, const char *path);
 extern char *clone_make (struct task *task, const char *path, const struct block_device *image);
 /* The clone and its sidecar are consistent, and replace the image OLD. */
 extern bool clone_promote (struct task *task, const char *path, const struct stat *old);
+
+/*----------------------------------------------------------------------
+ * watch.c
+ */
+
+/* Signs of an outside write to a file or disk during the backup (B5): its mtime has moved between
+ * our own writes, or inotify reports that another program has had it open.
+ */
+struct watch {
+  int file;   /* -1: its mtime shows nothing */
+  int events; /* -1: there are none */
+  uint64_t mtime;
+  unsigned int openers; /* an estimate, since equal events are merged */
+  bool has_sign;
+};
+
+/* Watch BDEV, instead of any image before. */
+extern void watch_image (struct watch *w, struct task *task, const struct block_device *bdev,
+                         bool has_mtime);
+extern void watch_end (const struct watch *w);
+/* True if there has been a sign since watch_image, or one could have been missed.  Each write of
+ * ours is between this and watch_resume.
+ */
+extern bool watch_poll (struct watch *w);
+extern void watch_resume (struct watch *w);
 
 #endif /* DMIO_BACKUP_TARGET_PRIVATE_H */

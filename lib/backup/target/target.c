@@ -11,32 +11,22 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <sys/inotify.h>
-#include <unistd.h>
 
+#include "backup/target/history.h"
 #include "backup/target/target-private.h"
 #include "base/clock.h"
+#include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
+#include "volume/backup-targets.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)
 #define BATCH_EXTENTS 4096
 
 #define OR_OVERWRITE "name another place, or say --overwrite if that may be lost"
-
-/* Signs of an outside write to a file or disk during the backup (B5): its mtime has moved between
- * our own writes, or inotify reports that another program has had it open.
- */
-struct watch {
-  int file;   /* -1: its mtime shows nothing */
-  int events; /* -1: there are none */
-  uint64_t mtime;
-  unsigned int openers; /* an estimate, since equal events are merged */
-  bool has_sign;
-};
 
 struct target {
   struct task *task;
@@ -50,77 +40,16 @@ struct target {
   struct watch watch;      /* likewise */
   bool is_cloned_suspect;  /* the last image had signs of an outside write when it was cloned */
   struct backup_metadata meta;
-  bool is_resized; /* the table has another size than the stored one */
+  struct history *history;
+  struct label last;           /* as it was found; without digests unless it was consistent */
+  struct backup_damage damage; /* of the new image */
+  uint64_t rotten;             /* bytes of the last image that are written again */
+  bool is_resized;             /* the table has another size than the stored one */
   bool is_begun;
   GPtrArray *batch; /* struct extent */
   size_t batch_bytes;
   uint64_t sent;
 };
-
-/*----------------------------------------------------------------------
- * The watch
- */
-
-static uint64_t
-mtime_of (const struct watch *w)
-{
-  struct stat st;
-
-  return w->file != -1 && fstat (w->file, &st) == 0 ? clock_nsec (st.st_mtim) : 0;
-}
-
-/* Each write of ours is between watch_poll and this. */
-static void
-watch_resume (struct watch *w)
-{
-  w->mtime = mtime_of (w);
-}
-
-static void
-watch_end (const struct watch *w)
-{
-  if (w->events != -1)
-    close (w->events);
-}
-
-/* Watch the present image, instead of any before. */
-static void
-watch_image (struct target *t)
-{
-  const struct block_device *bdev = t->image->bdev;
-  struct watch *w = &t->watch;
-
-  watch_end (w);
-  *w = (struct watch){ .file = -1, .events = -1 };
-  if (bdev->file == NULL)
-    return;
-  w->file = t->path != NULL ? bdev->file->fd : -1;
-  w->events = inotify_init1 (IN_NONBLOCK | IN_CLOEXEC);
-  w->has_sign =
-    w->events == -1 || inotify_add_watch (w->events, bdev->name, IN_OPEN | IN_CLOSE) == -1;
-  if (w->has_sign)
-    t->task->report ("%s: cannot be watched for other writers (%m), so all of it is read back; "
-                     "raise fs.inotify.max_user_instances and max_user_watches",
-                     bdev->name);
-  watch_resume (w);
-}
-
-/* True if there has been a sign since watch_image, or one could have been missed. */
-static bool
-watch_poll (struct watch *w)
-{
-  struct inotify_event event; /* that of a file has no name */
-
-  while (w->events != -1 && read (w->events, &event, sizeof event) == sizeof event) {
-    if (event.mask & IN_OPEN)
-      w->openers++;
-    if (event.mask & IN_CLOSE && w->openers > 0)
-      w->openers--;
-    w->has_sign |= (event.mask & (IN_CLOSE_WRITE | IN_Q_OVERFLOW)) != 0;
-  }
-  w->has_sign |= mtime_of (w) != w->mtime;
-  return w->has_sign || w->openers > 0;
-}
 
 /*----------------------------------------------------------------------
  * May the target be taken?
@@ -145,10 +74,10 @@ make_room (struct target *t, struct extents extents, uint64_t tail)
 {
   const struct spec *spec = t->location->dev.spec;
   const uint64_t needed = backup_least_bytes (extents);
-  g_autofree char *name = machine_volume_of (spec->text, REPLICA_LEG), *why = NULL;
+  g_autofree char *why = NULL;
 
-  if (t->location->size >= needed || name == NULL || !g_str_has_suffix (name, MACHINE_BACKUP) ||
-      spec->has_sector || spec->has_count || t->location->size % BACKUP_BLOCK != 0)
+  if (t->location->size >= needed || !machine_is_backup (spec->text) || spec->has_sector ||
+      spec->has_count || t->location->size % BACKUP_BLOCK != 0)
     return true;
   location_close (t->location, t->devices);
   if (!machine_grow (spec->text, MAX (needed, t->location->size + tail), tail, t->o.timeout, &why))
@@ -188,7 +117,7 @@ check_names (const struct target *t, const char *sidecar)
 {
   static const char *const reserved[] = {
     SIDECAR_LOG,     SIDECAR_SUMS,   SIDECAR_SCRUB, SIDECAR_TERM,
-    SIDECAR_REPLICA, BACKUP_SIDECAR, BACKUP_CLONE,
+    SIDECAR_REPLICA, BACKUP_SIDECAR, BACKUP_CLONE,  POINTS_FOLDER,
   };
   struct stat st;
 
@@ -198,6 +127,9 @@ check_names (const struct target *t, const char *sidecar)
                             "names that end with %s are for the files that dmio keeps beside "
                             "others; choose another name",
                             reserved[i]);
+  if (strstr (t->path, POINTS_FOLDER "/") != NULL)
+    return location_fail (t->location,
+                          "is among the restore points of another file; name another place");
   if (t->location->is_missing && lstat (t->path, &st) == 0)
     return location_fail (
       t->location,
@@ -206,6 +138,13 @@ check_names (const struct target *t, const char *sidecar)
     return location_fail (
       t->location, "%s is no regular file, and its label needs that name; move it away", sidecar);
   return clone_check_names (t->task, t->path);
+}
+
+static bool
+is_larger (const struct target *t)
+{
+  return t->meta.header.extents.volume > t->o.extents.volume ||
+         (t->meta.is_sidecar && t->location->size > t->o.extents.volume * DM_IO_SECTOR_SIZE);
 }
 
 /* Why a target with a backup header is not the last backup of this volume, or NULL. */
@@ -219,9 +158,12 @@ why_foreign (const struct target *t)
   if (!t->o.has_made (t->o.context, h->instant) && t->o.name != NULL && h->name[0] != '\0' &&
       strcmp (h->name, t->o.name) != 0)
     return g_strdup_printf ("holds a backup of '%s', of which this mirror may be a copy", h->name);
-  if (h->extents.volume > t->o.extents.volume ||
-      (t->meta.is_sidecar && t->location->size > t->o.extents.volume * DM_IO_SECTOR_SIZE))
+  if (is_larger (t))
     return g_strdup ("is larger than the volume is now");
+  if (h->flags & BACKUP_IS_RECORDED && t->o.history != NULL &&
+      !backups_history_has (t->o.history, h->instant))
+    return g_strdup ("holds a backup that this volume does not continue, as after the import of a "
+                     "stale leg, so it may have the only copy of later writes");
   return NULL;
 }
 
@@ -232,6 +174,11 @@ start_afresh (struct target *t, const char *holds)
   const uint64_t bytes = t->o.extents.volume * DM_IO_SECTOR_SIZE;
   struct location *l = t->location;
 
+  if (history_has_folder (t->history) && history_entries (t->history)->len > 0)
+    return location_fail (l,
+                          "%s, and a new image would spoil its older points; name another place, "
+                          "or delete the directory " POINTS_FOLDER " beside it",
+                          holds ?: "has lost its image or its label");
   if (!location_inspect (l))
     return false;
   if (holds == NULL && backup_is_replica (t->image))
@@ -242,9 +189,13 @@ start_afresh (struct target *t, const char *holds)
   }
   if (l->holds != NULL && !t->o.overwrite)
     return check_room (t, t->o.extents) && location_fail (l, "%s; " OR_OVERWRITE, l->holds);
+  if (t->o.is_known && !t->o.overwrite)
+    return location_fail (l, "the backup that was there has vanished; mount its disk, or say "
+                             "--overwrite to make a new one");
   if (!make_room (t, t->o.extents, 0) || !check_room (t, t->o.extents) || !location_make (l, bytes))
     return false;
   t->meta.header = (struct backup_header){ .state = BACKUP_NEW };
+  history_reload (t->history);
   t->o.broken (t->o.context);
   if (!location_take (l, bytes))
     return false;
@@ -254,7 +205,7 @@ start_afresh (struct target *t, const char *holds)
     if (!location_lock (l, t->devices))
       return false;
   }
-  watch_image (t);
+  watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   if (!backup_resize_table (&t->meta, t->o.extents))
     return false;
   for (uint64_t i = 0; l->is_zero && i < extents_count (t->o.extents); i++)
@@ -287,11 +238,22 @@ is_blank (const struct target *t)
   return contents_are_blank (&data);
 }
 
+/* True if no program can have written to the image: a leg server locks its files. */
+static bool
+is_untouched (const struct target *t)
+{
+  if (t->meta.is_sidecar)
+    return t->meta.header.state == BACKUP_CONSISTENT &&
+           backup_has_recorded_mtime (&t->meta, t->image);
+  return t->meta.header.state != BACKUP_CHANGED && machine_is_backup (t->location->dev.spec->text);
+}
+
 /* The header records an outside write, since the samples of the next backup may miss it. */
 static bool
 check_unchanged (struct target *t)
 {
-  const bool is_suspect = t->o.full || backup_is_suspect (&t->meta, t->image);
+  const bool is_suspect = t->o.full || backup_is_suspect (&t->meta, t->image) ||
+                          backup_share_differs (&t->meta, t->image);
   uint64_t changed = 0;
 
   if (is_suspect && !backup_verify (&t->meta, t->image, &changed))
@@ -300,8 +262,12 @@ check_unchanged (struct target *t)
     return location_fail (
       t->location, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
   if (changed == 0)
-    return true;
+    return task_is_ok (t->task);
   t->o.broken (t->o.context);
+  if (is_untouched (t) && !t->o.overwrite) {
+    t->rotten = changed;
+    return true;
+  }
   if (!take_metadata (t, t->path) || !backup_write_header (&t->meta, BACKUP_CHANGED))
     return false;
   if (!t->o.overwrite)
@@ -325,10 +291,28 @@ resume (struct target *t)
       !check_room (t, extents) || (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
   await_late_writes (t);
-  watch_image (t);
+  watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   t->is_resized = extents.volume != old.volume;
-  return backup_load_table (&t->meta) && check_unchanged (t) &&
-         (!t->is_resized || backup_resize_table (&t->meta, extents));
+  if (!backup_load_table (&t->meta))
+    return false;
+  t->last.header = t->meta.header;
+  if (t->meta.header.state == BACKUP_CONSISTENT)
+    t->last.digests = g_memdup2 (t->meta.digests, extents_count (old) * sizeof *t->meta.digests);
+  return check_unchanged (t) && (!t->is_resized || backup_resize_table (&t->meta, extents));
+}
+
+static bool
+open_history (struct target *t)
+{
+  const struct location *l = t->location;
+
+  t->history =
+    history_open (&t->meta, l->dev.spec, &l->dev.region, l->claim.term.owner, t->o.timeout);
+  if (t->o.keep != NULL && !memory_is_zero (t->o.keep, sizeof *t->o.keep) &&
+      !history_has_folder (t->history))
+    return location_fail (l, "only a file, or a machine with this release, can keep older points; "
+                             "name one, or leave out --keep");
+  return task_is_ok (t->task);
 }
 
 static bool
@@ -341,9 +325,12 @@ take (struct target *t)
     return false;
 
   const bool has_header = backup_find (&t->meta, t->task, t->location->dev.spec, t->image);
-  const bool is_ours = has_header && t->location->size > 0 && (holds = why_foreign (t)) == NULL;
+  const bool is_ours = has_header && t->location->size > 0 &&
+                       ((holds = why_foreign (t)) == NULL || (t->o.overwrite && !is_larger (t)));
 
-  if (!task_is_ok (t->task) ||
+  if (!has_header)
+    t->meta.header = (struct backup_header){ .state = BACKUP_NEW };
+  if (!task_is_ok (t->task) || !open_history (t) ||
       ((!is_ours || t->o.overwrite) && !t->o.may_take (t->o.context, &t->task->error)))
     return false;
   if (!has_header && sidecar != NULL && backup_sidecar_at (sidecar) == SIDECAR_IS_OTHER)
@@ -351,31 +338,41 @@ take (struct target *t)
   return is_ours ? resume (t) : start_afresh (t, holds);
 }
 
+static struct target *
+target_new (struct task *task, const char *text, const struct target_options *options)
+{
+  struct location *l = location_new (task, text, false);
+
+  if (l == NULL)
+    return NULL;
+
+  struct target *t = g_new (struct target, 1);
+  *t = (struct target){ task,
+                        *options,
+                        devices_new (options->timeout, false),
+                        l,
+                        .path = l->type == WHOLE_FILE ? spec_canonical_path (l->dev.spec) : NULL,
+                        .image = &l->dev.region,
+                        .watch.events = -1,
+                        .batch = g_ptr_array_new_with_free_func (g_free) };
+  l->dev.spec->what = "backup";
+  return t;
+}
+
 bool
 target_open (struct target **t, struct task *task, const char *text,
              const struct target_options *options)
 {
-  struct location *l = location_new (task, text, false);
-
-  *t = l != NULL ? g_new (struct target, 1) : NULL;
-  if (l == NULL)
-    return false;
-  **t = (struct target){ task,
-                         *options,
-                         devices_new (options->timeout, false),
-                         l,
-                         .path = l->type == WHOLE_FILE ? spec_canonical_path (l->dev.spec) : NULL,
-                         .image = &l->dev.region,
-                         .watch.events = -1,
-                         .batch = g_ptr_array_new_with_free_func (g_free) };
-  l->dev.spec->what = "backup";
-  return take (*t);
+  *t = target_new (task, text, options);
+  return *t != NULL && take (*t);
 }
 
 void
 target_close (struct target *t)
 {
   watch_end (&t->watch);
+  g_clear_pointer (&t->history, history_free);
+  g_free (t->last.digests);
   backup_close (&t->meta);
   if (t->clone != NULL) {
     location_close (t->clone, t->devices);
@@ -422,7 +419,7 @@ open_clone (struct target *t, const char *path)
     return false;
   t->image = &t->clone->dev.region;
   t->is_cloned_suspect = watch_poll (&t->watch);
-  watch_image (t);
+  watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   return true;
 }
 
@@ -439,10 +436,31 @@ check_sidecar_stays (const struct target *t)
            "its label was moved or deleted meanwhile; put that back, or say --overwrite");
 }
 
+/* The image is about to be written in place.  Says so if no consistent one is left then. */
+static void
+note_loss (const struct target *t, bool had_one)
+{
+  if (t->meta.header.flags & BACKUP_HAS_UNDO)
+    return;
+  if (had_one)
+    t->task->report ("%s: has no room behind the image for what is overwritten, so it is updated "
+                     "in place, and is not whole until that has ended",
+                     t->location->dev.spec->text);
+  t->o.broken (t->o.context);
+}
+
+static bool
+keeps_points (const struct target *t)
+{
+  return backup_keeps_points (&t->meta.header) || t->o.keep != NULL ||
+         history_entries (t->history)->len > 0;
+}
+
 bool
 target_begin (struct target *t)
 {
   const enum backup_state state = t->meta.header.state;
+  const bool had_one = state == BACKUP_CONSISTENT || t->meta.header.flags & BACKUP_HAS_UNDO;
 
   if (t->is_begun)
     return true;
@@ -458,10 +476,13 @@ target_begin (struct target *t)
 
   if (!task_is_ok (t->task) || (clone != NULL && !open_clone (t, clone)))
     return false;
-  if (clone == NULL)
-    t->o.broken (t->o.context);
   if (!take_metadata (t, clone != NULL ? clone : t->path) ||
-      !(has_table ? backup_write_header : backup_rewrite) (&t->meta, BACKUP_WRITING))
+      ((clone == NULL || keeps_points (t)) &&
+       !history_begin (t->history, t->last.digests != NULL ? &t->last : NULL)))
+    return false;
+  if (clone == NULL)
+    note_loss (t, had_one);
+  if (!(has_table ? backup_write_header : backup_rewrite) (&t->meta, BACKUP_WRITING))
     return false;
   watch_poll (&t->watch);
   if (t->path != NULL && !backup_io_resize (t->task, t->image, t->meta.header.extents.volume))
@@ -481,13 +502,26 @@ check_alone (const struct target *t)
                                      "meanwhile; try again with --full");
 }
 
+static bool
+save_batch (struct target *t)
+{
+  const uint64_t flags = t->meta.header.flags;
+
+  if (!history_save (t->history, t->batch))
+    return false;
+  if (t->meta.header.flags == flags)
+    return true;
+  note_loss (t, true);
+  return backup_write_header (&t->meta, BACKUP_WRITING);
+}
+
 /* The new digests become durable with the next batch. */
 bool
 target_flush (struct target *t)
 {
   if (t->batch->len == 0)
     return true;
-  if (!check_alone (t) || !backup_write_table (&t->meta))
+  if (!check_alone (t) || !save_batch (t) || !backup_write_table (&t->meta))
     return false;
   watch_poll (&t->watch);
   if (!backup_io_write (t->task, t->image, t->meta.header.extents, t->batch))
@@ -511,8 +545,30 @@ is_intact (const struct extent *extent, struct extents extents)
     return false;
 
   const sector_t count = extents_sectors (extents, extent->index);
-  return (extent->bytes == 0 || extent->bytes == count * DM_IO_SECTOR_SIZE) &&
+  return ((extent->bytes == 0 && !extent_is_damaged (extent)) ||
+          extent->bytes == count * DM_IO_SECTOR_SIZE) &&
          extent->digest == digest_of (extent->bytes > 0 ? extent->data : NULL, count);
+}
+
+/* Damaged blocks keep what the image has, if that is intact and not just a hole (B9). */
+static void
+keep_last_good (struct target *t, struct extent *extent)
+{
+  const struct extents extents = t->meta.header.extents;
+  const sector_t count = extents_sectors (extents, extent->index);
+  const uint64_t known = t->meta.digests[extent->index];
+  g_autofree char *old = g_malloc (extent->bytes);
+
+  backup_damage_add (&t->damage, extents, extent);
+  if (backup_io_run (t->image, DM_IO_READ, extent->index * extents.each, count, old) != 0 ||
+      (known != DIGEST_UNKNOWN ? known != digest_of (old, count) : t->meta.header.instant == 0))
+    return;
+  for (size_t at = 0, n; at < extent->bytes; at += n) {
+    n = MIN (DM_SUM_BYTES, extent->bytes - at);
+    if (extent_is_damaged_at (extent, at / DM_IO_SECTOR_SIZE) && !memory_is_zero (old + at, n))
+      memcpy (extent->data + at, old + at, n);
+  }
+  extent->digest = digest_of (extent->data, count);
 }
 
 bool
@@ -522,6 +578,8 @@ target_put (struct target *t, struct extent *extent)
   if (!is_intact (extent, t->meta.header.extents))
     return location_fail (
       t->location, "data was damaged on its way there; check the memory, and the disk of TMPDIR");
+  if (extent_is_damaged (extent))
+    keep_last_good (t, extent);
   backup_set_digest (&t->meta, extent->index, DIGEST_UNKNOWN);
   t->batch_bytes += extent->bytes;
   return (t->batch_bytes < BATCH_BYTES && t->batch->len < BATCH_EXTENTS) || target_flush (t);
@@ -553,8 +611,8 @@ target_seal (struct target *t, uint64_t time)
 {
   struct bdev_stamp stamp = { .mtime = 0 };
 
-  if (!target_flush (t) || !check_alone (t) || (!t->is_begun && !take_metadata (t, t->path)) ||
-      !backup_write_table (&t->meta))
+  if ((keeps_points (t) && !target_begin (t)) || !target_flush (t) || !check_alone (t) ||
+      (!t->is_begun && !take_metadata (t, t->path)) || !backup_write_table (&t->meta))
     return false;
 
   const int err = t->path != NULL ? -bdev_stamp (t->image->bdev, &stamp) : 0;
@@ -566,7 +624,69 @@ target_seal (struct target *t, uint64_t time)
     return false;
   t->meta.header.mtime = stamp.mtime;
   t->meta.header.instant = time;
+  t->meta.header.number++;
+  t->meta.header.flags = t->o.history != NULL ? BACKUP_IS_RECORDED : 0;
+  t->meta.header.undo_at = 0;
+  t->meta.header.damage = t->damage;
+  if (t->o.keep != NULL)
+    t->meta.header.keep = *t->o.keep;
   return backup_write_header (&t->meta, BACKUP_CONSISTENT) &&
          (t->clone == NULL ||
           clone_promote (t->task, t->path, &t->location->dev.region.bdev->file->st));
+}
+
+char *
+target_finish (struct target *t)
+{
+  const struct backup_header *h = &t->meta.header;
+
+  history_prune (t->history);
+  if (!task_is_ok (t->task))
+    return g_steal_pointer (&t->task->error);
+  if (h->damage.n > 0)
+    return g_strdup_printf (
+      "%" PRIu64 " bytes are damaged in the volume, the first at offset %" PRIu64
+      ", and keep what the backup had there; 'dmioctl scrub status' lists them",
+      backup_damage_count (&h->damage, 0, h->extents.volume) * DM_IO_SECTOR_SIZE,
+      h->damage.ranges[0].sector * DM_IO_SECTOR_SIZE);
+  if (t->rotten > 0)
+    return g_strdup_printf ("up to %" PRIu64
+                            " bytes of the last image had rotted, and were written again; check "
+                            "its disk, and run 'dmioctl backup verify'",
+                            t->rotten);
+  return history_verify_some (t->history, backup_share (h)) ?
+           NULL :
+           g_strdup ("an older point is damaged");
+}
+
+static bool
+take_for_prune (struct target *t)
+{
+  struct backup_metadata *m = &t->meta;
+
+  if (!location_lock (t->location, t->devices))
+    return false;
+  if (t->location->is_missing || !backup_find (m, t->task, t->location->dev.spec, t->image) ||
+      m->header.flags & BACKUP_IS_SNAPSHOT)
+    return location_fail (t->location, "is no backup; 'dmioctl status' lists those of a mirror");
+  if (t->o.keep != NULL)
+    m->header.keep = *t->o.keep;
+  if (!open_history (t) || (m->is_sidecar && !clone_tidy (t->task, t->path)))
+    return false;
+  /* An older point may be the last that is whole. */
+  backup_is_consistent (m, t->image, false);
+  return task_is_ok (t->task) && location_claim (t->location) &&
+         backup_attach (m, m->is_sidecar ? t->path : NULL, t->image) &&
+         backup_write_header (m, m->header.state);
+}
+
+bool
+target_prune (struct task *task, const char *text, const struct backup_keep *keep,
+              unsigned int *removed)
+{
+  struct target *t = target_new (task, text, &(struct target_options){ .keep = keep });
+
+  *removed = t != NULL && take_for_prune (t) ? history_prune (t->history) : 0;
+  g_clear_pointer (&t, target_close);
+  return task_is_ok (task);
 }

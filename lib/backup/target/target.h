@@ -10,49 +10,7 @@
 #ifndef DMIO_BACKUP_TARGET_H
 #define DMIO_BACKUP_TARGET_H
 
-#include "inspect/backup-header.h"
-#include "offline/offline.h"
-
-/*----------------------------------------------------------------------
- * metadata.c: the header and the table
- */
-
-/* They are in the sidecar of a file, or at the end of any other region. */
-struct backup_metadata {
-  struct task *task;
-  struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
-  bool is_sidecar;
-  struct backup_header header;
-  uint64_t *digests; /* one for each extent; changed by backup_set_digest */
-  bool *unsaved;     /* for each block of the digests */
-};
-
-/* The size of an image with its metadata at the end. */
-extern uint64_t backup_least_bytes (struct extents extents);
-/* Why the image is not consistent. */
-extern const char *backup_flaw (const struct backup_header *h);
-
-/* Read the header of the backup at SPEC, which is open as IMAGE.  False if there is no valid
- * header, or SPEC is a leg, whatever its volume holds.  *M is to be closed in any case.
- */
-extern bool backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
-                         const struct io_region *image);
-extern void backup_close (struct backup_metadata *m);
-
-/* Load the table, and correct the state in memory.  All of IMAGE is compared with the digests if
- * FULL is set, or if a quick check suggests an outside write (B5).
- */
-extern bool backup_is_consistent (struct backup_metadata *m, const struct io_region *image,
-                                  bool full);
-
-/* From here on the metadata is written to the sidecar of the file at PATH, which is made large
- * enough; or, with NULL, to the end of IMAGE.  All writes need this first, and are durable.
- */
-extern bool backup_attach (struct backup_metadata *m, const char *path,
-                           const struct io_region *image);
-/* Write the header and the whole table, where other metadata or none may have been. */
-extern bool backup_rewrite (struct backup_metadata *m, enum backup_state state);
-extern bool backup_erase (struct backup_metadata *m);
+#include "backup/target/metadata.h"
 
 /* clone.c: Complete or remove the clone that an earlier backup to the file at PATH has left. */
 extern bool clone_tidy (struct task *task, const char *path);
@@ -68,6 +26,9 @@ struct target_options {
   struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool full, overwrite;
+  bool is_known;                  /* the mirror has recorded a backup there */
+  const char *history;            /* for backups_history_has; NULL if the server keeps none */
+  const struct backup_keep *keep; /* NULL: as the header says */
   /* True if the mirror has recorded a backup with that snapshot TIME. */
   bool (*has_made) (void *context, uint64_t time);
   /* Called before the last consistent image is lost, or when there turns out to be none. */
@@ -98,5 +59,13 @@ extern bool target_flush (struct target *t);
 
 /* The target has got all of the volume as of that snapshot TIME. */
 extern bool target_seal (struct target *t, uint64_t time);
+/* After that: prune the older points.  Returns NULL, or what is wrong with the target although its
+ * image is consistent (B9), to be freed with g_free.
+ */
+extern char *target_finish (struct target *t);
+
+/* Without a backup: give the target at TEXT this KEEP, unless that is NULL, and prune it. */
+extern bool target_prune (struct task *task, const char *text, const struct backup_keep *keep,
+                          unsigned int *removed);
 
 #endif /* DMIO_BACKUP_TARGET_H */

@@ -7,12 +7,18 @@
 
 #include <config.h>
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include "backup/target/target-private.h"
 #include "base/clock.h"
+#include "block-device/file/open-file.h"
 
 #define RANDOM_SAMPLES 16
+
+#define SHARES 20
+#define MAX_SHARE (UINT64_C (256) << 20)
+#define ROUND_NSEC (NSEC_PER_SEC * 30 * 86400)
 
 static bool
 differs (const struct backup_metadata *m, const struct io_region *image, uint64_t index)
@@ -21,8 +27,8 @@ differs (const struct backup_metadata *m, const struct io_region *image, uint64_
          m->digests[index] != backup_io_digest (m->task, image, m->header.extents, index);
 }
 
-static bool
-has_recorded_mtime (const struct backup_metadata *m, const struct io_region *image)
+bool
+backup_has_recorded_mtime (const struct backup_metadata *m, const struct io_region *image)
 {
   struct stat st;
 
@@ -51,7 +57,43 @@ backup_is_suspect (const struct backup_metadata *m, const struct io_region *imag
 {
   return m->header.state == BACKUP_CHANGED ||
          (m->header.state != BACKUP_CONSISTENT && !bdev_is_on_server (image->bdev)) ||
-         (m->is_sidecar && !has_recorded_mtime (m, image)) || backup_samples_differ (m, image);
+         (m->is_sidecar && !backup_has_recorded_mtime (m, image)) ||
+         backup_samples_differ (m, image);
+}
+
+uint64_t
+backup_share (const struct backup_header *h)
+{
+  const uint64_t bytes = h->extents.volume * DM_IO_SECTOR_SIZE, now = clock_date ();
+  const uint64_t waited = MIN (now - MIN (h->instant, now), ROUND_NSEC);
+  const uint64_t due = (uint64_t)((double)bytes * (double)waited / (double)ROUND_NSEC);
+
+  return MAX (MIN (bytes / SHARES + 1, MAX_SHARE), due);
+}
+
+bool
+backup_share_differs (struct backup_metadata *m, const struct io_region *image)
+{
+  struct backup_header *h = &m->header;
+  const uint64_t share = backup_share (h), n = extents_count (h->extents);
+
+  if (image->bdev->file != NULL) /* it is the medium that rots */
+    posix_fadvise (image->bdev->file->fd, 0, 0, POSIX_FADV_DONTNEED);
+  for (uint64_t i = 0; extents_offset (h->extents, i) < share && task_may_continue (m->task); i++) {
+    h->verified %= n;
+    if (differs (m, image, h->verified++))
+      return true;
+  }
+  return false;
+}
+
+bool
+backup_is_unreadable (const struct backup_metadata *m, const struct io_region *image,
+                      uint64_t index)
+{
+  return m->has_differed &&
+         backup_io_digest (m->task, image, m->header.extents, index) == DIGEST_UNKNOWN &&
+         task_is_ok (m->task);
 }
 
 bool
@@ -61,6 +103,7 @@ backup_verify (struct backup_metadata *m, const struct io_region *image, uint64_
   for (uint64_t i = 0; i < extents_count (m->header.extents) && task_may_continue (m->task); i++)
     if (differs (m, image, i)) {
       backup_set_digest (m, i, DIGEST_UNKNOWN);
+      m->has_differed = true;
       *changed += extents_sectors (m->header.extents, i) * DM_IO_SECTOR_SIZE;
     }
   return task_is_ok (m->task);

@@ -40,6 +40,7 @@ struct run {
   struct spool *spool;
   struct hook hook;
   unsigned int timeout;
+  const struct backup_keep *keep;
 };
 
 /* The name of a target in the status of the mirror. */
@@ -166,7 +167,7 @@ resolve (const char *text, const struct target_options *o)
   if (exports == NULL)
     return g_strdup (text);
 
-  g_autofree char *name = g_strconcat (o->name != NULL ? o->name : o->uuid, MACHINE_BACKUP, NULL);
+  g_autofree char *name = machine_backup_name (o->name != NULL ? o->name : o->uuid);
   char *spec = machine_spec (&m, name, REPLICA_LEG);
   uint64_t size = backup_least_bytes (o->extents);
   uint32_t token;
@@ -195,6 +196,18 @@ has_made (void *run, uint64_t instant)
   return false;
 }
 
+static bool
+is_known (const struct run *r)
+{
+  g_autoptr (GPtrArray) backups = value_get_list (r->status, "backups");
+  g_autofree char *name = escape_name (r->name);
+
+  for (guint i = 0; i < backups->len; i++)
+    if (g_strcmp0 (value_get_string (backups->pdata[i], "target"), name) == 0)
+      return value_get_string (backups->pdata[i], "instant") != NULL;
+  return false;
+}
+
 static void
 undo_target (void *target)
 {
@@ -213,6 +226,9 @@ open_target (struct run *r, const char *text)
     .timeout = r->timeout,
     .full = options.full,
     .overwrite = options.overwrite,
+    .is_known = is_known (r),
+    .history = value_get_string (status, "backup_history"),
+    .keep = r->keep,
     .has_made = has_made,
     .broken = on_broken,
     .may_take = check_no_alias,
@@ -298,24 +314,60 @@ send_spool (const struct run *r)
   progress_clear (&bar);
 }
 
+/* The image is consistent. */
+static void
+finish (const struct run *r, bool is_thawed)
+{
+  g_autofree char *flaw = target_finish (r->target);
+  g_autofree char *failure = flaw == NULL && is_thawed ?
+                               g_strdup ("") :
+                               g_strconcat ("the image is whole, but ",
+                                            is_thawed ? flaw : "--exec has failed to thaw", NULL);
+
+  source_end (r->source, failure);
+  if (!is_thawed)
+    die ("%s", failure);
+  backup_show_result (r->name, &target_metadata (r->target)->header, target_sent (r->target));
+  if (flaw != NULL) {
+    note ("%s", flaw);
+    options.exit_status = BACKUP_EXIT_DAMAGE;
+  }
+}
+
+/* That of the SPEC TEXT goes first. */
+static unsigned int
+choose_timeout (const char *text)
+{
+  AUTO_SPEC *spec = spec_parse_region (text, NULL);
+
+  if (spec != NULL && spec->timeout != 0)
+    return spec->timeout;
+  return options.timeout == FOREVER ? DM_BDEV_TIMEOUT :
+                                      (unsigned int)CLAMP (options.timeout, 1, MAX_TIMEOUT);
+}
+
 void
 command_backup (char **arguments)
 {
   g_autofree char *name = name_target (arguments[0]);
+  g_autofree struct backup_keep *keep = backup_parse_keep ();
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autoptr (GVariant) status = call (stream, "status", no_params ());
   struct run r = {
     .name = name,
     .status = status,
-    .timeout = options.timeout == FOREVER ? DM_BDEV_TIMEOUT :
-                                            (unsigned int)CLAMP (options.timeout, 1, MAX_TIMEOUT),
+    .timeout = choose_timeout (arguments[0]),
+    .keep = keep,
   };
 
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
   r.source = source_begin (stream, name, r.timeout);
+  hook_timeout ();
   check_not_member (&r);
   probe_or_die (arguments[0], r.timeout);
+  if (!nbdev_is_uri (name))
+    watchdog_start (name, r.timeout);
   check_not_volume (&r);
   r.spool = spool_new ();
   open_target (&r, arguments[0]);
@@ -325,8 +377,7 @@ command_backup (char **arguments)
   const bool is_thawed = hook_end (&r.hook);
   send_spool (&r);
   must (target_seal (r.target, instant));
-  source_end (r.source, is_thawed ? "" : "the image is whole, but --exec has failed to thaw");
-  backup_show_result (name, &target_metadata (r.target)->header, target_sent (r.target));
+  finish (&r, is_thawed);
   target_close (r.target);
   spool_free (r.spool);
 }

@@ -13,6 +13,9 @@
 #include "backup/target/target.h"
 #include "tool/progress.h"
 
+/* The exit status if a restore point exists, but has damage (B9). */
+#define BACKUP_EXIT_DAMAGE 2
+
 /* import.c: 'examine' and 'import' of a backup (B3).  Both are false if the SPEC TEXT is no backup.
  * The import makes it the only leg of a new mirror; NAME NULL: with the name of the volume.
  */
@@ -22,6 +25,20 @@ extern bool backup_import (const char *text, const char *name);
 /* show.c: what a backup holds, as text or JSON: after 'backup', and for 'examine'. */
 extern void backup_show_result (const char *target, const struct backup_header *h, uint64_t sent);
 extern void backup_show_header (const char *target, const struct backup_header *h);
+
+/* points.c: the value of --keep, or NULL; to be freed with g_free. */
+extern struct backup_keep *backup_parse_keep (void);
+/* TEXT is a target, perhaps with @POINT.  Returns it, with the export of the backup in the place of
+ * a machine; to be freed with g_free.
+ */
+extern char *backup_resolve (const char *text);
+
+/* watchdog.c: gives up a local target that hangs (P2).  A thread that hangs can keep its process
+ * from ending.  So watchdog_start returns in a child process, and the parent dies if the child
+ * makes no progress for TIMEOUT seconds.  Time does not count while the child waits for others.
+ */
+extern void watchdog_start (const char *target, unsigned int timeout);
+extern void watchdog_excuse (bool waits);
 
 /*----------------------------------------------------------------------
  * source.c: the server, as the source of the data
@@ -34,7 +51,7 @@ typedef void source_sink (void *context, struct extent *extent);
 
 /* STREAM is good for nothing else afterwards.  The server hears of whatever makes dmioctl die. */
 extern struct source *source_begin (GIOStream *stream, const char *target, unsigned int timeout);
-/* The target is consistent.  Frees S; or exits with FAILURE, unless that is empty. */
+/* The target is consistent.  FAILURE is empty, or what the status shows nevertheless.  Frees S. */
 extern void source_end (struct source *s, const char *failure);
 /* The target is not consistent, or is about to be written. */
 extern void source_report_broken (struct source *s);
@@ -52,7 +69,7 @@ extern uint64_t source_freeze (struct source *s);
 extern void source_drain (struct source *s, source_sink *sink, void *context);
 
 /*----------------------------------------------------------------------
- * spool.c: a temporary file for the extents of the snapshot
+ * spool.c: memory and a temporary file for the extents of the snapshot
  */
 
 struct spool;
@@ -78,6 +95,9 @@ struct hook {
   GPid pid; /* of the shell that thaws; 0: there is none */
   int fd;   /* a socket to it */
 };
+
+/* The seconds after which a command is ended. */
+extern unsigned int hook_timeout (void);
 
 /* Exits if COMMAND fails.  With NULL, none of these does anything.  *H has to last for die. */
 extern void hook_freeze (struct hook *h, const char *command);

@@ -11,13 +11,22 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "base/value.h"
 #include "tool/backup/backup.h"
 #include "tool/die.h"
+#include "tool/options.h"
+
+#define DEFAULT_SECONDS 120
+/* The shell takes so long to end a freeze. */
+#define ENDING_SECONDS 8
+#define POLL_USEC 1000
 
 /* $0 is the command, and stdin the socket.  The shell sends "y" when it is ready, and "n" before it
  * thaws.  It receives the process group of the freeze, a line when the freeze has ended, and the
@@ -47,6 +56,33 @@ static const char thaw_script[] =
   "done\n"
   "[ -z \"$group\" ] || { thaw; ends_within 600; }\n"
   "thaw\n";
+
+unsigned int
+hook_timeout (void)
+{
+  uint64_t usec = (uint64_t)DEFAULT_SECONDS * G_USEC_PER_SEC;
+  const char *why =
+    options.exec_timeout != NULL ? value_parse_duration (options.exec_timeout, &usec) : NULL;
+
+  if (why != NULL || usec == 0)
+    die ("--exec-timeout=%s: %s; give a time such as 30s or 5m", options.exec_timeout,
+         why ?: "it is 0");
+  return MIN ((usec + G_USEC_PER_SEC - 1) / G_USEC_PER_SEC, INT32_MAX);
+}
+
+/* False if it has not ended in time. */
+static bool
+await_child (GPid pid, unsigned int seconds, int *status)
+{
+  const uint64_t until = clock_now () + seconds * NSEC_PER_SEC;
+  pid_t ended;
+
+  watchdog_excuse (true);
+  while ((ended = waitpid (pid, status, WNOHANG)) == 0 && clock_now () < until)
+    g_usleep (POLL_USEC);
+  watchdog_excuse (false);
+  return ended != 0;
+}
 
 static void
 undo_freeze (void *hook)
@@ -120,8 +156,13 @@ run_freeze (struct hook *h, const char *script)
   if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, announce_group,
                                h, &pid, -1, -1, -1, &error))
     die ("--exec: %s", error->message);
-  while (waitpid (pid, &status, 0) == -1 && errno == EINTR)
-    continue;
+  if (!await_child (pid, hook_timeout (), &status)) {
+    kill (-pid, SIGTERM);
+    await_child (pid, 1, &status);
+    die ("--exec: the freeze has not ended within %u seconds, so no new image is made; mend it, or "
+         "give a longer --exec-timeout",
+         hook_timeout ());
+  }
   return send (h->fd, "\n", 1, MSG_NOSIGNAL) == 1 && status == 0;
 }
 
@@ -156,8 +197,8 @@ hook_end (struct hook *h)
   if (h->pid == 0)
     return true;
   close (h->fd);
-  while (waitpid (h->pid, &status, 0) == -1 && errno == EINTR)
-    continue;
+  if (!await_child (h->pid, hook_timeout () + ENDING_SECONDS, &status))
+    kill (-h->pid, SIGKILL);
   h->pid = 0;
   if (status != 0)
     note ("--exec: the command has failed to thaw; see to it that nothing stays frozen");

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "backup/target/archive.h"
 #include "tool/backup/backup.h"
 #include "tool/create/create.h"
 #include "tool/disks/member.h"
@@ -133,6 +134,25 @@ adopt (const char *text, struct mirror *mirror)
   g_free (a.path);
 }
 
+/* B8, L9. */
+static void
+check_stands_alone (const char *text)
+{
+  g_autoptr (Archive) a = archive_open (&tool_task, text);
+
+  must (a != NULL);
+
+  const struct backup_header *h = archive_header (a);
+  const char *why =
+    h->flags & BACKUP_IS_SNAPSHOT ? "is a copy of a snapshot" :
+    h->flags & BACKUP_HAS_UNDO    ? "is not whole without its last point" :
+    archive_entries (a)->len > 1  ? "has older points, which writes to it would spoil" :
+    h->damage.n > 0               ? "has blocks that were damaged in the volume" :
+                                    NULL;
+  if (why != NULL)
+    die ("%s: %s; copy it with 'dmioctl create NEW --from' instead", text, why);
+}
+
 bool
 backup_import (const char *text, const char *name)
 {
@@ -140,6 +160,7 @@ backup_import (const char *text, const char *name)
 
   if (!peek (text, options.dry_run, &header))
     return false;
+  check_stands_alone (text);
   if (name == NULL && mirror_check_name (header.name) != NULL)
     die ("%s: is a backup of a mirror without a name that dmioctl can use; give one: dmioctl "
          "import FILE NAME",

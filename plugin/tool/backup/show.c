@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/escape.h"
@@ -13,6 +14,17 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
+
+static GVariant *
+backup_damage_as_variant (const struct backup_damage *d)
+{
+  GVariantBuilder list = MESSAGE_LIST;
+
+  for (const struct backup_range *r = d->ranges; r < d->ranges + d->n; r++)
+    g_variant_builder_add_parsed (&list, "{'offset': <%t>, 'length': <%t>}",
+                                  r->sector * DM_IO_SECTOR_SIZE, r->count * DM_IO_SECTOR_SIZE);
+  return g_variant_builder_end (&list);
+}
 
 /* SENT may be NULL. */
 static GVariant *
@@ -27,6 +39,8 @@ describe (const char *target, const struct backup_header *h, const uint64_t *sen
   message_put (&object, "size", g_variant_new_uint64 (h->extents.volume * DM_IO_SECTOR_SIZE));
   message_put (&object, "whole", g_variant_new_boolean (h->state == BACKUP_CONSISTENT));
   message_put (&object, "instant", h->instant != 0 ? message_time (h->instant) : message_null ());
+  message_put (&object, "point", g_variant_new_uint64 (h->number));
+  message_put (&object, "damaged", backup_damage_as_variant (&h->damage));
   if (sent != NULL)
     message_put (&object, "sent", g_variant_new_uint64 (*sent));
   return g_variant_ref_sink (g_variant_builder_end (&object));
@@ -74,4 +88,10 @@ backup_show_header (const char *target, const struct backup_header *h)
     printf ("image:   whole, as of %s\n", time);
   else
     printf ("image:   not whole: %s\n", backup_flaw (h));
+  if (h->state == BACKUP_WRITING && h->flags & BACKUP_HAS_UNDO)
+    printf ("point:   %" PRIu64 " is whole, as of %s; 'dmioctl create --from' restores it\n",
+            h->number, time);
+  for (const struct backup_range *r = h->damage.ranges; r < h->damage.ranges + h->damage.n; r++)
+    printf ("damaged: %" PRIu64 " bytes at offset %" PRIu64 "\n", r->count * DM_IO_SECTOR_SIZE,
+            r->sector * DM_IO_SECTOR_SIZE);
 }

@@ -45,14 +45,21 @@ report_failure (void *context)
 }
 
 static struct extent *
-receive_extent (const struct source *s, const struct wire_message *m)
+receive_extent (const struct source *s, struct wire_message *m)
 {
+  struct extent head = { .index = 0 };
+
+  if (m->kind == WIRE_DAMAGE && !(wire_receive (s->fd, head.damaged, sizeof head.damaged) &&
+                                  wire_receive (s->fd, m, sizeof *m)))
+    die_of_server ();
+
   const sector_t count = m->a < extents_count (s->extents) ? extents_sectors (s->extents, m->a) : 0;
 
   if (count == 0 || (m->bytes != 0 && m->bytes != count * DM_IO_SECTOR_SIZE))
     die ("the server has sent a piece that the volume does not have");
 
   struct extent *extent = extent_new (m->a, m->b, m->bytes);
+  memcpy (extent->damaged, head.damaged, sizeof head.damaged);
   if (!wire_receive (s->fd, extent->data, extent->bytes))
     die_of_server ();
   return extent;
@@ -74,11 +81,13 @@ check_majority (GIOStream *stream)
 static bool
 await_message (const struct source *s, struct wire_message *m)
 {
+  watchdog_excuse (true);
   while (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->timeout) == 0) {
     g_autoptr (GIOStream) stream = connect_to_server (0);
 
     check_majority (stream);
   }
+  watchdog_excuse (false);
   die_if_interrupted ();
   return wire_receive (s->fd, m, sizeof *m);
 }
@@ -91,7 +100,7 @@ receive_answer (const struct source *s, source_sink *sink, void *context)
   while (await_message (s, &m)) {
     if (m.kind == WIRE_OK)
       return m;
-    if (m.kind != WIRE_EXTENT || sink == NULL) {
+    if ((m.kind != WIRE_EXTENT && m.kind != WIRE_DAMAGE) || sink == NULL) {
       const char *why = m.kind == WIRE_FAILED ? wire_receive_text (s->fd, &m) : NULL;
 
       die ("%s", why != NULL ? why : "the server's answer is not understood");
@@ -123,8 +132,9 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
 
   s->timeout = (int)timeout * 1000;
   check_majority (stream);
-  g_variant_unref (call (stream, "backup_stream",
-                         g_variant_new_parsed ("{'version': <%x>}", (int64_t)WIRE_VERSION)));
+  g_variant_unref (
+    call (stream, "backup_stream",
+          g_variant_new_parsed ("{'version': <%x>, 'damage': <true>}", (int64_t)WIRE_VERSION)));
   s->fd = g_socket_get_fd (g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream)));
   if (!g_unix_set_fd_nonblocking (s->fd, FALSE, NULL))
     die_of_server ();
@@ -136,7 +146,15 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
 void
 source_end (struct source *s, const char *failure)
 {
-  ask (s, (struct wire_message){ WIRE_DONE, .bytes = strlen (failure) }, failure);
+  struct wire_message m;
+
+  send_request (s, (struct wire_message){ WIRE_DONE, .bytes = strlen (failure) }, failure);
+  if (!await_message (s, &m))
+    die_of_server ();
+
+  g_autofree char *answer = wire_receive_text (s->fd, &m);
+  if (g_strcmp0 (answer, failure) != 0)
+    die ("%s", answer ?: "the server's answer is not understood");
   die_forget_undo ();
   g_free (s);
 }
@@ -171,6 +189,7 @@ uint64_t
 source_freeze (struct source *s)
 {
   send_request (s, (struct wire_message){ .kind = WIRE_FREEZE }, NULL);
+  watchdog_excuse (true);
   if (poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, s->timeout) == 0)
     die (
       "the server has not ended its writes within %d seconds; see 'dmioctl status', and try again",

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Holds the extents of the snapshot in a local file without a name, so that the server is rid of
- * them however slow the target is (B4).
+/* Holds the extents of the snapshot in memory, and then in a local file without a name, so that the
+ * server is rid of them however slow the target is (B4).
  */
 
 #include <config.h>
@@ -17,11 +17,15 @@
 #include "tool/backup/backup.h"
 #include "tool/die.h"
 
+#define MEMORY_BYTES (UINT64_C (32) << 20)
+
 struct spool {
   const char *directory;
   int fd;
   uint64_t room; /* when the first extent came */
   uint64_t written, read;
+  GQueue memory; /* struct extent */
+  uint64_t in_memory;
 };
 
 static void __attribute__ ((__noreturn__))
@@ -69,6 +73,11 @@ spool_put (void *spool, struct extent *extent)
   struct spool *s = spool;
   const size_t bytes = sizeof *extent + extent->bytes;
 
+  if (s->in_memory + bytes <= MEMORY_BYTES) {
+    s->in_memory += bytes;
+    g_queue_push_tail (&s->memory, extent);
+    return;
+  }
   if (s->written == 0)
     s->room = spool_room (s);
   s->written += bytes;
@@ -94,13 +103,14 @@ spool_get (struct spool *s)
 {
   struct extent head;
 
-  if (s->read == s->written)
-    return NULL;
+  if (s->memory.length > 0 || s->read == s->written)
+    return g_queue_pop_head (&s->memory);
   read_next (s, &head, sizeof head);
   if (head.bytes > EXTENT_MAX_BYTES)
     die_of (s, EIO);
 
   struct extent *extent = extent_new (head.index, head.digest, head.bytes);
+  *extent = head;
   read_next (s, extent->data, extent->bytes);
   return extent;
 }
@@ -108,5 +118,6 @@ spool_get (struct spool *s)
 void
 spool_show (const struct spool *s, struct progress *bar)
 {
-  progress_show (bar, s->read, s->written, 0);
+  if (s->written > 0)
+    progress_show (bar, s->read, s->written, 0);
 }

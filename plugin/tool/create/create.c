@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/target/archive.h"
 #include "base/value.h"
 #include "cluster/machine.h"
 #include "config/account.h"
@@ -18,6 +19,7 @@
 #include "create/create.h"
 #include "dm-sum/dm-sum.h"
 #include "devices/write-gate.h"
+#include "tool/backup/backup.h"
 #include "tool/create/choose.h"
 #include "tool/create/create.h"
 #include "tool/create/machines.h"
@@ -219,6 +221,16 @@ undo_locations (void *creation)
   creation_undo (c);
 }
 
+static void
+open_image (struct source_image *image, char **targets)
+{
+  probe_or_die (options.from, 0);
+
+  g_autofree char *text = archive_find_at (options.from) != NULL ? backup_resolve (options.from) :
+                                                                   g_strdup (options.from);
+  must (source_image_open (image, text, targets));
+}
+
 void
 command_create (char **arguments)
 {
@@ -235,10 +247,8 @@ command_create (char **arguments)
     check_owner (options.owner);
   if (options.salvage && options.from == NULL)
     die ("--salvage needs --from BACKUP");
-  if (options.from != NULL) {
-    probe_or_die (options.from, 0);
-    must (source_image_open (&c.image, options.from, arguments + 1));
-  }
+  if (options.from != NULL)
+    open_image (&c.image, arguments + 1);
   if (!add_machines (&c, arguments + 1))
     add_locations (&c, mirror, arguments + 1);
   tool_task_add_undo (undo_locations, &c);

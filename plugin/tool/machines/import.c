@@ -125,7 +125,7 @@ import_replicas (const struct inventory *all, const struct machine *m, const cha
                  JsonArray *list)
 {
   const struct inventory_machine *there = inventory_machine (all, m->address);
-  g_autofree char *backup = g_strconcat (name != NULL ? name : "", MACHINE_BACKUP, NULL);
+  g_autofree char *backup = machine_backup_name (name != NULL ? name : "");
 
   if (there->survey == NULL)
     die ("%s", there->error.text);

@@ -1,0 +1,421 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "backup/folder-files.h"
+#include "base/memory.h"
+#include "base/path.h"
+#include "block-device/file/open-file.h"
+#include "dm-mirror/extents.h"
+
+#define BLOCK UINT64_C (4096)
+#define MAX_RESERVE (UINT64_C (1) << 30)
+#define MAX_OFFSET (UINT64_C (1) << 62)
+#define MAPPED_EXTENTS 512
+
+G_STATIC_ASSERT (sizeof (struct folder_message) == DM_IO_SECTOR_SIZE);
+
+struct paths {
+  char *base; /* or NULL */
+  char *folder;
+};
+
+static void
+clear_paths (const struct paths *p)
+{
+  g_free (p->base);
+  g_free (p->folder);
+}
+
+static void
+clear_fd (const int *fd)
+{
+  if (*fd != -1)
+    close (*fd);
+}
+
+#define AUTO_PATHS __attribute__ ((cleanup (clear_paths))) const struct paths
+#define AUTO_FD __attribute__ ((cleanup (clear_fd))) const int
+
+void
+folder_message_swap (struct folder_message *m)
+{
+  struct folder_request *r = &m->request;
+  uint64_t *const numbers[] = { &m->serial, &m->error, &r->op, &r->offset, &r->length, &r->unit };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (numbers); i++)
+    *numbers[i] = GUINT64_TO_LE (*numbers[i]);
+}
+
+static struct paths
+paths_of (const char *location)
+{
+  if (g_str_has_suffix (location, POINTS_FOLDER))
+    return (struct paths){ NULL, g_strdup (location) };
+
+  char *base = realpath (location, NULL) ?: g_strdup (location);
+  return (struct paths){ base, g_strconcat (base, POINTS_FOLDER, NULL) };
+}
+
+static char *
+path_of (const struct paths *p, const char *name)
+{
+  return *name != '\0' ? g_build_filename (p->folder, name, NULL) : g_strdup (p->base ?: "");
+}
+
+static int
+open_named (const struct paths *p, const char *name, int flags)
+{
+  g_autofree char *path = path_of (p, name);
+
+  return open (path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, S_IRUSR | S_IWUSR);
+}
+
+static int
+outcome (int result)
+{
+  return result == -1 ? errno : 0;
+}
+
+/*----------------------------------------------------------------------
+ * Reading
+ */
+
+static int
+read_all (int fd, void *data, uint64_t length, uint64_t offset)
+{
+  for (uint64_t done = 0; done < length;) {
+    const ssize_t n = pread (fd, (char *)data + done, length - done, offset + done);
+
+    if (n <= 0)
+      return n == 0 ? EIO : errno;
+    done += n;
+  }
+  return 0;
+}
+
+static int
+list (const struct paths *p, char *text, uint64_t length)
+{
+  struct stat st;
+
+  memset (text, 0, length);
+  if (p->base != NULL && stat (p->base, &st) == 0 && !S_ISREG (st.st_mode))
+    return EMEDIUMTYPE;
+  if (stat (p->folder, &st) == -1)
+    return errno == ENOENT && p->base != NULL ? 0 : errno;
+
+  DIR *dir = opendir (p->folder);
+  uint64_t used = 0;
+  if (dir == NULL)
+    return errno;
+  errno = 0;
+  for (const struct dirent *entry; used < length && (entry = readdir (dir)) != NULL;)
+    if (entry->d_name[0] != '.')
+      used += snprintf (text + used, length - used, "%s\n", entry->d_name);
+
+  const int err = used < length ? errno : EFBIG;
+  closedir (dir);
+  return err;
+}
+
+static uint64_t
+beyond_reserve (const struct statvfs *fs)
+{
+  const uint64_t available = fs->f_bavail * fs->f_frsize;
+  const uint64_t reserve = MIN (fs->f_blocks * fs->f_frsize / 20, MAX_RESERVE);
+
+  return available - MIN (available, reserve);
+}
+
+/* btrfs refuses a clone between files whose NOCOW flags differ. */
+void
+folder_files_match (int fd, int source)
+{
+  int ours = 0, theirs = 0;
+
+  if (ioctl (source, FS_IOC_GETFLAGS, &theirs) == 0 && ioctl (fd, FS_IOC_GETFLAGS, &ours) == 0 &&
+      (ours ^ theirs) & FS_NOCOW_FL)
+    ioctl (fd, FS_IOC_SETFLAGS, &(int){ ours ^ FS_NOCOW_FL });
+}
+
+static bool
+clone_range (int fd, int source, struct folder_range range)
+{
+  return ioctl (fd, FICLONERANGE,
+                &(struct file_clone_range){ source, range.from, range.length, range.to }) == 0;
+}
+
+static int
+measure_space (const struct paths *p, struct folder_space *space)
+{
+  g_autofree char *directory =
+    access (p->folder, F_OK) == 0 ? g_strdup (p->folder) : g_path_get_dirname (p->folder);
+  AUTO_FD base = open_named (p, FOLDER_BASE, O_RDONLY);
+  AUTO_FD trial = open (directory, O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  struct statvfs fs;
+  struct stat st;
+
+  if (statvfs (directory, &fs) == -1 || stat (directory, &st) == -1)
+    return errno;
+  folder_files_match (trial, base);
+  *space = (struct folder_space){ GUINT64_TO_LE (beyond_reserve (&fs)), GUINT64_TO_LE (st.st_dev),
+                                  clone_range (trial, base,
+                                               (struct folder_range){ .length = fs.f_bsize }) };
+  return 0;
+}
+
+/* A file system without FIEMAP shares nothing, as far as anybody can tell. */
+static int
+measure_room (int fd, uint64_t *room)
+{
+  g_autofree struct fiemap *map =
+    g_malloc0 (sizeof *map + MAPPED_EXTENTS * sizeof *map->fm_extents);
+  uint64_t shared = 0;
+  struct stat st;
+
+  if (fstat (fd, &st) == -1)
+    return errno;
+  *map = (struct fiemap){ .fm_length = FIEMAP_MAX_OFFSET, .fm_extent_count = MAPPED_EXTENTS };
+  while (ioctl (fd, FS_IOC_FIEMAP, map) == 0 && map->fm_mapped_extents > 0)
+    for (const struct fiemap_extent *e = map->fm_extents;
+         e < map->fm_extents + map->fm_mapped_extents; e++) {
+      shared += e->fe_flags & FIEMAP_EXTENT_SHARED ? e->fe_length : 0;
+      map->fm_start = e->fe_logical + e->fe_length;
+    }
+  *room = GUINT64_TO_LE (MAX ((uint64_t)st.st_blocks * DM_IO_SECTOR_SIZE, shared) - shared);
+  return 0;
+}
+
+/* An extent that cannot be read gets DIGEST_UNKNOWN. */
+static int
+take_digests (int fd, const struct folder_request *r, uint64_t *digests)
+{
+  const uint64_t n = r->length / sizeof *digests;
+  struct stat st;
+
+  if (r->unit == 0 || r->unit > EXTENT_MAX_BYTES || n * r->unit > FOLDER_MAX_WORK)
+    return EINVAL;
+  if (fstat (fd, &st) == -1)
+    return errno;
+
+  g_autofree char *data = g_malloc (r->unit);
+  posix_fadvise (fd, r->offset, n * r->unit, POSIX_FADV_DONTNEED);
+  for (uint64_t i = 0, at = r->offset; i < n; i++, at += r->unit) {
+    const uint64_t length = MIN (r->unit, MAX ((uint64_t)st.st_size, at) - at);
+    const off_t next = lseek (fd, at, SEEK_DATA);
+    const bool is_hole = next == -1 ? errno == ENXIO : (uint64_t)next >= at + length;
+
+    digests[i] = length > 0 && (is_hole || read_all (fd, data, length, at) == 0) ?
+                   digest_of (is_hole ? NULL : data, length / DM_IO_SECTOR_SIZE) :
+                   DIGEST_UNKNOWN;
+  }
+  return 0;
+}
+
+/*----------------------------------------------------------------------
+ * Changing
+ */
+
+/* Whoever may read the base may read its restore points, and nobody else. */
+static int
+inherit (int fd, const struct stat *base, bool is_directory)
+{
+  const mode_t mode = base->st_mode & (fchown (fd, base->st_uid, base->st_gid) == 0 ? 0666 : 0600);
+
+  return fchmod (fd, mode | S_IRUSR | S_IWUSR | (is_directory ? (mode & 0444) >> 2 : 0));
+}
+
+/* A folder without a base is never made here: its file system may not be mounted. */
+static int
+create (const struct paths *p, const struct folder_request *r)
+{
+  AUTO_FD base = open_named (p, FOLDER_BASE, O_RDONLY);
+  struct stat st;
+  const bool has_base = base != -1 && fstat (base, &st) == 0;
+
+  if (has_base && mkdir (p->folder, S_IRWXU) == 0) {
+    AUTO_FD folder = open_named (p, ".", O_RDONLY);
+
+    if (folder != -1)
+      inherit (folder, &st, true);
+  }
+  else if (has_base && errno != EEXIST)
+    return errno;
+
+  AUTO_FD fd = open_named (p, r->name, O_RDWR | O_CREAT | O_TRUNC);
+  if (fd == -1)
+    return errno;
+  if (has_base) {
+    inherit (fd, &st, false);
+    folder_files_match (fd, base);
+  }
+  return outcome (ftruncate (fd, r->offset)) ?: -open_file_sync_directory (p->folder);
+}
+
+/* Zeroes become holes.  Writeback begins at once, so that a sync has little left to do. */
+static int
+write_sparse (int fd, const struct folder_request *r, const char *data, uint64_t length,
+              uint64_t offset)
+{
+  struct statvfs fs;
+  struct stat st;
+
+  if (r->keeps_reserve && fstatvfs (fd, &fs) == 0 && beyond_reserve (&fs) < length)
+    return ENOSPC;
+  if (fstat (fd, &st) == -1 ||
+      ((uint64_t)st.st_size < offset + length && ftruncate (fd, offset + length) == -1))
+    return errno;
+  for (uint64_t begin = 0, end; begin < length; begin = end) {
+    const bool is_zero = memory_is_zero (data + begin, MIN (BLOCK, length - begin));
+
+    for (end = begin + BLOCK;
+         end < length && memory_is_zero (data + end, MIN (BLOCK, length - end)) == is_zero;)
+      end += BLOCK;
+    end = MIN (end, length);
+    if (is_zero && fallocate (fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset + begin,
+                              end - begin) == 0)
+      continue;
+
+    const ssize_t n = pwrite (fd, data + begin, end - begin, offset + begin);
+    if (n <= 0)
+      return n == 0 ? ENOSPC : errno;
+    end = begin + n;
+  }
+  sync_file_range (fd, offset, length, SYNC_FILE_RANGE_WRITE);
+  return 0;
+}
+
+static int
+copy (const struct paths *p, int fd, const struct folder_request *r,
+      const struct folder_range *ranges)
+{
+  g_autofree char *data = g_malloc (FOLDER_MAX_DATA);
+  AUTO_FD source = open_named (p, r->other, O_RDONLY);
+  uint64_t work = 0;
+  int err = 0;
+
+  if (source == -1)
+    return errno;
+  for (uint64_t i = 0; i < r->length / sizeof *ranges && err == 0; i++) {
+    const struct folder_range range = { GUINT64_FROM_LE (ranges[i].from),
+                                        GUINT64_FROM_LE (ranges[i].to),
+                                        GUINT64_FROM_LE (ranges[i].length) };
+
+    if (range.length == 0 || range.length > FOLDER_MAX_DATA || range.to > MAX_OFFSET ||
+        (work += range.length) > FOLDER_MAX_WORK)
+      err = EINVAL;
+    else if (!clone_range (fd, source, range))
+      err = read_all (source, data, range.length, range.from) ?:
+              write_sparse (fd, r, data, range.length, range.to);
+  }
+  return err;
+}
+
+static int
+change_name (const struct paths *p, const struct folder_request *r)
+{
+  g_autofree char *path = path_of (p, r->name), *other = path_of (p, r->other);
+
+  if ((r->op == FOLDER_RENAME ? rename (path, other) : unlink (path)) == -1)
+    return r->op == FOLDER_REMOVE && errno == ENOENT ? 0 : errno;
+
+  const int err = -open_file_sync_directory (path);
+  if (r->op == FOLDER_REMOVE && p->base != NULL)
+    rmdir (p->folder); /* if that was its last file */
+  return err;
+}
+
+int
+folder_files_remove_all (const char *location)
+{
+  AUTO_PATHS p = paths_of (location);
+  struct stat st;
+
+  if (lstat (p.folder, &st) == -1)
+    return 0;
+
+  g_autoptr (GDir) dir = g_dir_open (p.folder, 0, NULL);
+  for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
+    g_autofree char *path = path_of (&p, name);
+
+    if (g_regex_match_simple ("\\.[0-9a-f]{11,}\\.img(\\.dm[a-z]+)?$", name, G_REGEX_RAW, 0) &&
+        unlink (path) == -1)
+      return errno;
+  }
+  rmdir (p.folder);
+  return 0;
+}
+
+/*----------------------------------------------------------------------
+ * Requests, which may come from the network
+ */
+
+static bool
+is_name (const char *name, size_t size, bool may_be_base)
+{
+  return strnlen (name, size) < size && *name != '.' && strchr (name, '/') == NULL &&
+         (may_be_base || *name != '\0');
+}
+
+static int
+run_on_file (const struct paths *p, const struct folder_request *r, void *data)
+{
+  AUTO_FD fd = open_named (p, r->name, r->op >= FOLDER_CREATE ? O_RDWR : O_RDONLY);
+
+  if (fd == -1)
+    return errno;
+  switch (r->op) {
+  case FOLDER_ROOM:
+    return r->length == sizeof (uint64_t) ? measure_room (fd, data) : EINVAL;
+  case FOLDER_READ:
+    return read_all (fd, data, r->length, r->offset);
+  case FOLDER_DIGESTS:
+    return take_digests (fd, r, data);
+  case FOLDER_WRITE:
+    return write_sparse (fd, r, data, r->length, r->offset);
+  case FOLDER_COPY:
+    return copy (p, fd, r, data);
+  case FOLDER_SYNC:
+    return outcome (fsync (fd));
+  default:
+    return ENOTSUP;
+  }
+}
+
+int
+folder_files_run (const char *location, const struct folder_request *r, void *data)
+{
+  AUTO_PATHS p = paths_of (location);
+
+  if (!is_name (r->name, sizeof r->name, r->op < FOLDER_CREATE) ||
+      !is_name (r->other, sizeof r->other, r->op != FOLDER_RENAME) || r->offset > MAX_OFFSET)
+    return EINVAL;
+  switch (r->op) {
+  case FOLDER_LIST:
+    return list (&p, data, r->length);
+  case FOLDER_SPACE:
+    return r->length == sizeof (struct folder_space) ? measure_space (&p, data) : EINVAL;
+  case FOLDER_CREATE:
+    return create (&p, r);
+  case FOLDER_RENAME:
+  case FOLDER_REMOVE:
+    return change_name (&p, r);
+  default:
+    return run_on_file (&p, r, data);
+  }
+}

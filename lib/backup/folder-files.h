@@ -1,0 +1,84 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Restore points are files in a folder: FILE.dmpoints beside a leg or the image of a backup, which
+ * is the base file, or a directory with that suffix and no base.  This module carries out requests
+ * on a folder of this machine, for folder.h and for leg servers.  It has no state.
+ */
+
+#ifndef DMIO_BACKUP_FOLDER_FILES_H
+#define DMIO_BACKUP_FOLDER_FILES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* After an export name.  nbdkit-dmio-leg-plugin(1) describes the protocol. */
+#define FOLDER_EXPORT "@points"
+#define FOLDER_MAGIC "DMIO PTS"
+
+#define FOLDER_MAX_DATA (UINT64_C (1) << 20)
+/* One request copies or digests at most so many bytes, to end within a timeout. */
+#define FOLDER_MAX_WORK (UINT64_C (16) << 20)
+
+/* The name of the base file, which is only read. */
+#define FOLDER_BASE ""
+
+/* The protocol has these numbers.  All numbers in the data are little endian. */
+enum folder_op {
+  FOLDER_LIST = 1, /* returns the names, each with a newline */
+  FOLDER_SPACE,    /* returns struct folder_space */
+  FOLDER_ROOM,     /* returns how many bytes the file shares with no other */
+  FOLDER_READ,
+  FOLDER_DIGESTS, /* of extents of UNIT bytes from OFFSET on, as the medium has them */
+
+  /* These change the folder, and return nothing. */
+  FOLDER_CREATE, /* a file of OFFSET zero bytes, in the place of any other */
+  FOLDER_WRITE,
+  FOLDER_COPY, /* each struct folder_range, from the file OTHER; by a clone if possible */
+  FOLDER_SYNC,
+  FOLDER_RENAME, /* to OTHER, durably */
+  FOLDER_REMOVE, /* durably; it need not exist */
+};
+
+struct folder_range {
+  uint64_t from, to, length;
+};
+
+struct folder_space {
+  uint64_t free; /* bytes beyond the reserve */
+  uint64_t device, can_clone;
+};
+
+struct folder_request {
+  uint64_t op, offset;
+  uint64_t length; /* of the data */
+  uint64_t unit;
+  uint64_t keeps_reserve; /* fail with ENOSPC rather than take the last room from the legs */
+  char name[128], other[128];
+};
+
+/* The first sector of a request to a leg server, and of its reply.  The data follows. */
+struct folder_message {
+  char magic[8];
+  uint64_t serial; /* random at first, and one more with each request of the connection */
+  uint64_t error;
+  struct folder_request request;
+  char owner[192]; /* of the term that the leg server has to obey, for a change */
+};
+
+/* Between little endian and the order of this machine. */
+extern void folder_message_swap (struct folder_message *m);
+
+/* LOCATION is the path of the base file, or of a folder without one.  These return 0 or an errno:
+ * EMEDIUMTYPE if the base is no regular file.
+ */
+extern int folder_files_run (const char *location, const struct folder_request *r, void *data);
+/* Remove the snapshots, and the folder unless it has other files. */
+extern int folder_files_remove_all (const char *location);
+
+/* Prepare the empty file FD for clones of the file SOURCE. */
+extern void folder_files_match (int fd, int source);
+
+#endif /* DMIO_BACKUP_FOLDER_FILES_H */

@@ -1,0 +1,353 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "backup/folder.h"
+#include "base/clock.h"
+#include "base/io-thread.h"
+#include "block-device/block-device.h"
+#include "block-device/file/timeout/closer.h"
+#include "block-device/nbd/nbd-uri.h"
+
+#define LIST_BYTES (128 << 10)
+
+struct folder {
+  char *location;
+  struct folder_options o;
+  int failure; /* atomic: of all requests from now on, or 0 */
+
+  pthread_mutex_t lock;      /* owns the rest; held over a request to a leg server; a leaf */
+  struct block_device *bdev; /* the connection, or NULL */
+  uint64_t serial;
+  bool is_changed;
+};
+
+struct folder *
+folder_new (const char *location, struct folder_options options)
+{
+  struct folder *f = g_new (struct folder, 1);
+
+  *f = (struct folder){ g_strdup (location), .o = options };
+  pthread_mutex_init (&f->lock, NULL);
+  return f;
+}
+
+void
+folder_free (struct folder *f)
+{
+  dm_bdev_close (f->bdev);
+  pthread_mutex_destroy (&f->lock);
+  g_free (f->location);
+  g_free (f);
+}
+
+const char *
+folder_location (const struct folder *f)
+{
+  return f->location;
+}
+
+const char *
+folder_strerror (int err)
+{
+  return err == EPROTONOSUPPORT ?
+           "its leg server is too old for restore points, and needs an upgrade" :
+         err == ESHUTDOWN ? "its leg server obeys another host" :
+         err == EBADMSG   ? "it is damaged" :
+                            g_strerror (err);
+}
+
+/*----------------------------------------------------------------------
+ * On this machine, in a thread that may hang (P2)
+ */
+
+struct call {
+  struct work work;
+  unsigned int refs; /* atomic */
+  sem_t done;
+  char *location;
+  int error;
+  struct folder_request request;
+  uint64_t data[];
+};
+
+static void
+unref_call (struct call *c)
+{
+  if (__atomic_sub_fetch (&c->refs, 1, __ATOMIC_ACQ_REL) > 0)
+    return;
+  sem_destroy (&c->done);
+  g_free (c->location);
+  g_free (c);
+}
+
+static void
+run_call (struct work *work)
+{
+  struct call *c = (struct call *)work;
+  struct blocking_call *blocking = closer_call_begin (0);
+  const int err = folder_files_run (c->location, &c->request, c->data);
+
+  closer_call_end (blocking);
+  __atomic_store_n (&c->error, err, __ATOMIC_RELEASE);
+  sem_post (&c->done);
+  unref_call (c);
+}
+
+static int
+run_here (struct folder *f, const struct folder_request *r, void *data)
+{
+  struct call *c = g_malloc (sizeof *c + r->length);
+  int err = ETIMEDOUT;
+
+  *c = (struct call){
+    .work.run = run_call, .refs = 2, .location = g_strdup (f->location), .request = *r
+  };
+  sem_init (&c->done, 0, 0);
+  if (r->op >= FOLDER_CREATE && data != NULL)
+    memcpy (c->data, data, r->length);
+  if (!io_thread_start (&c->work)) {
+    c->refs = 1;
+    err = EAGAIN;
+  }
+  else if (!semaphore_wait (&c->done, clock_now () + f->o.timeout * NSEC_PER_SEC))
+    __atomic_store_n (&f->failure, err, __ATOMIC_RELAXED);
+  else if ((err = __atomic_load_n (&c->error, __ATOMIC_ACQUIRE)) == 0 && r->op < FOLDER_CREATE &&
+           data != NULL)
+    memcpy (data, c->data, r->length);
+  unref_call (c);
+  return err;
+}
+
+/*----------------------------------------------------------------------
+ * On a leg server
+ */
+
+/* M is followed by LENGTH bytes, in whole sectors. */
+static bool
+transfer (const struct folder *f, int direction, struct folder_message *m, uint64_t length)
+{
+  struct io_region where = { f->bdev, 0, 1 + (length + DM_IO_SECTOR_SIZE - 1) / DM_IO_SECTOR_SIZE };
+
+  folder_message_swap (m);
+  const bool ok = dm_io_sync_vm (1, &where, direction, m, NULL) == 0;
+  folder_message_swap (m);
+  return ok;
+}
+
+/* An older leg server ignores the suffix, and serves the export. */
+static int
+connect_to_server (struct folder *f)
+{
+  g_autofree char *uri = nbdev_uri_with_suffix (f->location, FOLDER_EXPORT);
+  struct folder_message m = { .serial = 0 };
+
+  f->bdev = dm_bdev_open (uri, &(struct dm_bdev_options){ .timeout = f->o.timeout }, NULL);
+  if (f->bdev == NULL)
+    return ENOTCONN;
+  if (f->bdev->leg_server != NULL || f->bdev->read_only)
+    return EPROTONOSUPPORT;
+  if (!transfer (f, READ, &m, 0))
+    return ENOTCONN;
+  f->serial = m.serial;
+  return memcmp (m.magic, FOLDER_MAGIC, sizeof m.magic) == 0 ? 0 : EPROTONOSUPPORT;
+}
+
+/* The serial number shows if the device has connected again. */
+static int
+run_there (struct folder *f, const struct folder_request *r, void *data)
+{
+  g_autofree struct folder_message *m = g_malloc0 (2 * sizeof *m + r->length);
+  const bool changes = r->op >= FOLDER_CREATE;
+
+  memcpy (m->magic, FOLDER_MAGIC, sizeof m->magic);
+  m->request = *r;
+  g_strlcpy (m->owner, f->o.owner ?: "", sizeof m->owner);
+  if (changes && data != NULL)
+    memcpy (m + 1, data, r->length);
+
+  pthread_mutex_lock (&f->lock);
+  int err = f->bdev != NULL ? 0 : f->is_changed ? ENOTCONN : connect_to_server (f);
+  f->is_changed |= changes;
+  m->serial = ++f->serial;
+  if (err == 0 && !(transfer (f, WRITE, m, changes ? r->length : 0) &&
+                    transfer (f, READ, m, changes ? 0 : r->length) && m->serial == f->serial))
+    err = ENOTCONN;
+  if (err != 0)
+    g_clear_pointer (&f->bdev, dm_bdev_close);
+  pthread_mutex_unlock (&f->lock);
+
+  if (err == 0 && m->error == 0 && !changes && data != NULL)
+    memcpy (data, m + 1, r->length);
+  return err ?: (int)MIN (m->error, INT_MAX);
+}
+
+/*----------------------------------------------------------------------
+ * Requests
+ */
+
+static int
+run (struct folder *f, struct folder_request r, const char *name, const char *other, void *data)
+{
+  r.keeps_reserve = f->o.keeps_reserve;
+  if (g_strlcpy (r.name, name, sizeof r.name) >= sizeof r.name ||
+      g_strlcpy (r.other, other, sizeof r.other) >= sizeof r.other)
+    return ENAMETOOLONG;
+  if (f->o.run != NULL)
+    return f->o.run (f->o.context, &r, data);
+  if (nbdev_is_uri (f->location))
+    return run_there (f, &r, data);
+  if (f->o.timeout == 0)
+    return folder_files_run (f->location, &r, data);
+  return __atomic_load_n (&f->failure, __ATOMIC_RELAXED) ?: run_here (f, &r, data);
+}
+
+static int
+by_name (const void *a, const void *b)
+{
+  return strcmp (*(char *const *)a, *(char *const *)b);
+}
+
+int
+folder_list (struct folder *f, char ***names)
+{
+  g_autofree char *text = g_malloc0 (LIST_BYTES + 1);
+  const int err =
+    run (f, (struct folder_request){ FOLDER_LIST, .length = LIST_BYTES }, "", "", text);
+
+  *names = g_strsplit (err == 0 ? g_strchomp (text) : "", "\n", -1);
+  qsort (*names, g_strv_length (*names), sizeof **names, by_name);
+  return err;
+}
+
+int
+folder_space (struct folder *f, struct folder_space *space)
+{
+  *space = (struct folder_space){ .free = 0 };
+
+  const int err =
+    run (f, (struct folder_request){ FOLDER_SPACE, .length = sizeof *space }, "", "", space);
+  space->free = GUINT64_FROM_LE (space->free);
+  return err;
+}
+
+int
+folder_room (struct folder *f, const char *name, uint64_t *bytes)
+{
+  uint64_t room = 0;
+  const int err =
+    run (f, (struct folder_request){ FOLDER_ROOM, .length = sizeof room }, name, "", &room);
+
+  *bytes = GUINT64_FROM_LE (room);
+  return err;
+}
+
+static int
+run_in_parts (struct folder *f, enum folder_op op, const char *name, char *data, uint64_t length,
+              uint64_t offset)
+{
+  int err = 0;
+
+  for (uint64_t done = 0; done < length && err == 0; done += FOLDER_MAX_DATA)
+    err = run (
+      f,
+      (struct folder_request){ op, offset + done, .length = MIN (FOLDER_MAX_DATA, length - done) },
+      name, "", data + done);
+  return err;
+}
+
+int
+folder_read (struct folder *f, const char *name, void *data, uint64_t length, uint64_t offset)
+{
+  return run_in_parts (f, FOLDER_READ, name, data, length, offset);
+}
+
+int
+folder_write (struct folder *f, const char *name, const void *data, uint64_t length,
+              uint64_t offset)
+{
+  return run_in_parts (f, FOLDER_WRITE, name, (char *)data, length, offset);
+}
+
+int
+folder_digests (struct folder *f, const char *name, uint64_t unit, uint64_t first, uint64_t n,
+                uint64_t *digests)
+{
+  return run (
+    f, (struct folder_request){ FOLDER_DIGESTS, first * unit, n * sizeof *digests, .unit = unit },
+    name, "", digests);
+}
+
+int
+folder_create (struct folder *f, const char *name, uint64_t size)
+{
+  return run (f, (struct folder_request){ FOLDER_CREATE, .offset = size }, name, "", NULL);
+}
+
+int
+folder_copy (struct folder *f, const char *name, const char *source, const GArray *ranges)
+{
+  struct folder_range part[256];
+  int err = 0;
+
+  for (guint i = 0; i < ranges->len && err == 0;) {
+    size_t n = 0;
+
+    for (uint64_t work = 0;
+         i < ranges->len && n < G_N_ELEMENTS (part) && work + FOLDER_MAX_DATA <= FOLDER_MAX_WORK;
+         i++) {
+      const struct folder_range r = g_array_index (ranges, struct folder_range, i);
+
+      part[n++] = (struct folder_range){ GUINT64_TO_LE (r.from), GUINT64_TO_LE (r.to),
+                                         GUINT64_TO_LE (r.length) };
+      work += r.length;
+    }
+    err = run (f, (struct folder_request){ FOLDER_COPY, .length = n * sizeof *part }, name, source,
+               part);
+  }
+  return err;
+}
+
+int
+folder_sync (struct folder *f, const char *name)
+{
+  return run (f, (struct folder_request){ .op = FOLDER_SYNC }, name, "", NULL);
+}
+
+int
+folder_rename (struct folder *f, const char *name, const char *to)
+{
+  return run (f, (struct folder_request){ .op = FOLDER_RENAME }, name, to, NULL);
+}
+
+int
+folder_remove (struct folder *f, const char *name)
+{
+  return run (f, (struct folder_request){ .op = FOLDER_REMOVE }, name, "", NULL);
+}
+
+GArray *
+folder_ranges_new (void)
+{
+  return g_array_new (FALSE, FALSE, sizeof (struct folder_range));
+}
+
+void
+folder_ranges_add (GArray *ranges, struct folder_range range)
+{
+  struct folder_range *last =
+    ranges->len > 0 ? &g_array_index (ranges, struct folder_range, ranges->len - 1) : NULL;
+
+  if (last != NULL && last->from + last->length == range.from &&
+      last->to + last->length == range.to && last->length + range.length <= FOLDER_MAX_DATA)
+    last->length += range.length;
+  else
+    g_array_append_val (ranges, range);
+}

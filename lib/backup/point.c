@@ -1,0 +1,158 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "backup/point.h"
+
+static uint64_t
+table_bytes (struct extents extents)
+{
+  return extents_count (extents) * sizeof (uint64_t);
+}
+
+uint64_t
+label_bytes (struct extents extents)
+{
+  return (1 + (table_bytes (extents) + BACKUP_BLOCK - 1) / BACKUP_BLOCK) * BACKUP_BLOCK;
+}
+
+bool
+label_matches (const struct label *l, uint64_t index, const void *data)
+{
+  return l->digests[index] == digest_of (data, extents_sectors (l->header.extents, index));
+}
+
+bool
+label_is_zero (const struct label *l, uint64_t index)
+{
+  return label_matches (l, index, NULL);
+}
+
+int
+label_read (struct label *l, struct folder *f, const char *name, uint64_t offset)
+{
+  char block[BACKUP_BLOCK];
+  int err = folder_read (f, name, block, sizeof block, offset);
+
+  l->digests = NULL;
+  if (err != 0)
+    return err;
+  if (backup_header_decode (block, &l->header) != BACKUP_FOUND)
+    return EBADMSG;
+
+  const uint64_t bytes = label_bytes (l->header.extents) - BACKUP_BLOCK;
+  l->digests = g_try_malloc (bytes);
+  err =
+    l->digests != NULL ? folder_read (f, name, l->digests, bytes, offset + BACKUP_BLOCK) : ENOMEM;
+  if (err == 0 && XXH3_64bits (l->digests, table_bytes (l->header.extents)) != l->header.table_hash)
+    err = EBADMSG;
+  if (err != 0)
+    g_clear_pointer (&l->digests, g_free);
+  return err;
+}
+
+int
+label_write (const struct label *l, struct folder *f, const char *name, uint64_t offset)
+{
+  struct backup_header h = l->header;
+  g_autofree char *all = g_try_malloc0 (label_bytes (h.extents));
+
+  if (all == NULL)
+    return ENOMEM;
+  h.table_hash = XXH3_64bits (l->digests, table_bytes (h.extents));
+  backup_header_encode (&h, all);
+  memcpy (all + BACKUP_BLOCK, l->digests, table_bytes (h.extents));
+  return folder_write (f, name, all, label_bytes (h.extents), offset);
+}
+
+void
+point_free (struct point *p)
+{
+  p->clear (p);
+  pthread_mutex_destroy (&p->lock);
+  g_free (p->label.digests);
+  g_free (p->cache);
+  g_free (p);
+}
+
+uint64_t
+point_size (const struct point *p)
+{
+  return p->label.header.extents.volume * DM_IO_SECTOR_SIZE;
+}
+
+/* LENGTH bytes of one extent, from its byte SKIP on. */
+static int
+read_part (struct point *p, uint64_t index, void *data, uint64_t length, uint64_t skip)
+{
+  const uint64_t unit = extents_offset (p->label.header.extents, 1);
+  int err = 0;
+
+  pthread_mutex_lock (&p->lock);
+  if (p->cache == NULL)
+    p->cache = g_malloc (unit);
+  if (p->cached != index + 1) {
+    memset (p->cache, 0, unit);
+    err = label_is_zero (&p->label, index) ? 0 : p->fetch (p, index, p->cache);
+    p->cached = err == 0 ? index + 1 : 0;
+  }
+  memcpy (data, p->cache + skip, length);
+  pthread_mutex_unlock (&p->lock);
+  return err;
+}
+
+int
+point_get (struct point *p, uint64_t index, void *data)
+{
+  return read_part (p, index, data, extents_bytes (p->label.header.extents, index), 0);
+}
+
+static bool
+is_listed (const struct point *p, uint64_t length, uint64_t offset)
+{
+  const sector_t first = offset / DM_IO_SECTOR_SIZE,
+                 last = (offset + length - 1) / DM_IO_SECTOR_SIZE;
+
+  return backup_damage_count (&p->label.header.damage, first, last + 1 - first) > 0;
+}
+
+int
+point_read (struct point *p, void *data, uint64_t length, uint64_t offset)
+{
+  const uint64_t unit = extents_offset (p->label.header.extents, 1);
+  int err = is_listed (p, length, offset) ? EBADMSG : 0;
+
+  for (uint64_t at = offset, n; at < offset + length && (err == 0 || err == EBADMSG); at += n) {
+    n = MIN (unit - at % unit, offset + length - at);
+    err = read_part (p, at / unit, (char *)data + (at - offset), n, at % unit) ?: err;
+  }
+  return err;
+}
+
+static bool
+is_hole (const struct point *p, uint64_t index)
+{
+  const struct extents extents = p->label.header.extents;
+
+  return label_is_zero (&p->label, index) &&
+         !is_listed (p, extents_bytes (extents, index), extents_offset (extents, index));
+}
+
+struct bdev_extent
+point_extent (const struct point *p, uint64_t length, uint64_t offset)
+{
+  const uint64_t unit = extents_offset (p->label.header.extents, 1);
+  const bool zero = is_hole (p, offset / unit);
+  uint64_t end = (offset / unit + 1) * unit;
+
+  while (end < offset + length && is_hole (p, end / unit) == zero)
+    end += unit;
+  return (struct bdev_extent){ .length = MIN (end - offset, length), .hole = zero, .zero = zero };
+}

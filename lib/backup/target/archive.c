@@ -1,0 +1,294 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "backup/target/archive.h"
+#include "backup/target/qcow2.h"
+#include "base/clock.h"
+#include "base/value.h"
+#include "cluster/machine.h"
+#include "inspect/contents.h"
+
+#define ENTRY(entries, i) (&g_array_index (entries, struct history_entry, i))
+#define IN_IMAGE G_MAXUINT
+/* An update or a prune may move an extent between the look at the tables and the read. */
+#define TRIES 4
+
+struct archive {
+  struct task *task;
+  struct spec *spec;
+  struct io_region image;
+  struct backup_metadata meta;
+  struct history *history;
+  GArray *entries;
+};
+
+struct archived {
+  struct point point;
+  struct archive *archive;
+  bool owns_archive;
+  uint64_t number;
+  struct origin {
+    uint64_t offset;
+    guint entry; /* of the history, or IN_IMAGE */
+  } *origins;    /* for each extent */
+};
+
+static bool
+open_image (struct archive *a)
+{
+  g_autofree char *why = NULL;
+
+  a->image.bdev = member_open (a->spec, &why);
+  if (a->image.bdev == NULL) {
+    const int err = errno;
+    g_autofree char *advice = machine_advise (a->spec->text, err);
+
+    return task_fail (a->task, "%s: %s", a->spec->text, advice ?: why ?: g_strerror (err));
+  }
+  a->image = contents_whole (a->image.bdev);
+  return (!a->spec->has_sector && !a->spec->has_count) ||
+         spec_resolve (a->spec, a->image.bdev, &a->image, &a->task->error);
+}
+
+struct archive *
+archive_open (struct task *task, const char *text)
+{
+  g_autoptr (Archive) a = g_new0 (struct archive, 1);
+
+  a->task = task;
+  a->spec = spec_parse_region (text, &task->error);
+  if (a->spec == NULL || !open_image (a))
+    return NULL;
+
+  const bool has_header =
+    backup_find (&a->meta, task, a->spec, &a->image) && backup_load_table (&a->meta);
+  if (!has_header)
+    a->meta.header = (struct backup_header){ .number = 0 };
+  a->history = history_open (&a->meta, a->spec, &a->image, NULL, a->spec->timeout);
+  a->entries = g_array_copy ((GArray *)history_entries (a->history));
+
+  const struct history_entry image = history_entry_of (&a->meta.header);
+  if (a->meta.header.state == BACKUP_CONSISTENT &&
+      (a->entries->len == 0 || !archive_is_image (a, ENTRY (a->entries, a->entries->len - 1))))
+    g_array_append_val (a->entries, image);
+  if (!has_header && a->entries->len == 0)
+    task_fail (
+      task,
+      "%s: is no backup, or its label is damaged; 'dmioctl status' lists the backups of a mirror",
+      text);
+  return task_is_ok (task) ? g_steal_pointer (&a) : NULL;
+}
+
+void
+archive_close (struct archive *a)
+{
+  g_clear_pointer (&a->entries, g_array_unref);
+  g_clear_pointer (&a->history, history_free);
+  backup_close (&a->meta);
+  dm_bdev_close (a->image.bdev);
+  spec_unref (a->spec);
+  g_free (a);
+}
+
+const GArray *
+archive_entries (const struct archive *a)
+{
+  return a->entries;
+}
+
+const struct backup_header *
+archive_header (const struct archive *a)
+{
+  return &a->meta.header;
+}
+
+bool
+archive_is_image (const struct archive *a, const struct history_entry *entry)
+{
+  return a->meta.header.state == BACKUP_CONSISTENT &&
+         strcmp (entry->file, history_entry_of (&a->meta.header).file) == 0;
+}
+
+uint64_t
+archive_room (const struct archive *a, const struct history_entry *entry)
+{
+  uint64_t bytes;
+
+  return folder_room (history_folder (a->history),
+                      archive_is_image (a, entry) ? FOLDER_BASE : entry->file, &bytes) == 0 ?
+           bytes :
+           0;
+}
+
+/*----------------------------------------------------------------------
+ * Points
+ */
+
+/* Of the overlays from the point's own on, the oldest that has an extent wins.  One that cannot be
+ * read is passed over: the digests show where it is missed.
+ */
+static void
+find_origins (const struct archived *p)
+{
+  struct history *h = p->archive->history;
+  const struct extents extents = p->point.label.header.extents;
+  const GArray *entries = history_entries (h);
+
+  for (uint64_t i = 0; i < extents_count (extents); i++)
+    p->origins[i] = (struct origin){ extents_offset (extents, i), IN_IMAGE };
+  history_reload (h);
+  for (guint k = entries->len; k-- > 0 && ENTRY (entries, k)->number >= p->number;) {
+    g_autoptr (Qcow2) q = NULL;
+
+    if (qcow2_open (&q, history_folder (h), ENTRY (entries, k)->file) == 0)
+      for (uint64_t i = 0; i < extents_count (extents); i++)
+        if (qcow2_find (q, i) != QCOW2_IN_BACKING)
+          p->origins[i] = (struct origin){ qcow2_find (q, i), k };
+  }
+}
+
+static const char *
+file_of (const struct archived *p, uint64_t index)
+{
+  const guint entry = p->origins[index].entry;
+
+  return entry == IN_IMAGE ? FOLDER_BASE :
+                             ENTRY (history_entries (p->archive->history), entry)->file;
+}
+
+uint64_t
+archive_origin (const struct point *p, uint64_t index)
+{
+  const struct archived *archived = (const struct archived *)p;
+
+  return ((uint64_t)g_str_hash (file_of (archived, index)) << 32) +
+         archived->origins[index].offset + p->label.digests[index];
+}
+
+static int
+fetch (struct point *point, uint64_t index, void *data)
+{
+  const struct archived *p = (struct archived *)point;
+  const uint64_t bytes = extents_bytes (point->label.header.extents, index);
+  int err = 0;
+
+  for (unsigned int i = 0; i < TRIES; i++) {
+    const uint64_t origin = archive_origin (point, index), offset = p->origins[index].offset;
+
+    memset (data, 0, bytes);
+    err = offset == QCOW2_ZERO ? 0 :
+                                 folder_read (history_folder (p->archive->history),
+                                              file_of (p, index), data, bytes, offset);
+    if (err == 0 && label_matches (&point->label, index, data))
+      return 0;
+    find_origins (p);
+    if (origin == archive_origin (point, index) && (i > 0 || err != ENOTCONN))
+      break;
+  }
+  return err == 0 || err == EIO ? EBADMSG : err;
+}
+
+static void
+clear (struct point *point)
+{
+  const struct archived *p = (struct archived *)point;
+
+  if (p->owns_archive)
+    archive_close (p->archive);
+  g_free (p->origins);
+}
+
+struct point *
+archive_point (struct archive *a, const struct history_entry *entry)
+{
+  struct label label = { .header = a->meta.header };
+  int err = 0;
+
+  if (archive_is_image (a, entry))
+    label.digests =
+      g_memdup2 (a->meta.digests, extents_count (label.header.extents) * sizeof *label.digests);
+  else if ((err = label_read (&label, history_folder (a->history), entry->file, QCOW2_LABEL_AT)) !=
+           0) {
+    task_fail (a->task,
+               "%s: the label of point %" PRIu64
+               " cannot be read: %s; name another point, or copy %s unverified with qemu-img",
+               a->spec->text, entry->number, folder_strerror (err), entry->file);
+    return NULL;
+  }
+
+  struct archived *p = g_new (struct archived, 1);
+  *p = (struct archived){ { label, fetch, clear, .lock = PTHREAD_MUTEX_INITIALIZER },
+                          a,
+                          false,
+                          entry->number,
+                          g_new (struct origin, extents_count (label.header.extents)) };
+  find_origins (p);
+  return &p->point;
+}
+
+const char *
+archive_find_at (const char *text)
+{
+  const char *at = strrchr (text, '@');
+
+  return at != NULL &&
+             g_regex_match_simple ("^@(latest|\\d+|\\d{4}-\\d\\d-\\d\\d[-+:.\\dTZ ]*)$", at,
+                                   G_REGEX_RAW, 0) &&
+             !g_file_test (text, G_FILE_TEST_EXISTS) ?
+           at :
+           NULL;
+}
+
+/* The last second of the day, minute or second that TEXT names; or -1. */
+static int64_t
+parse_time (const char *text)
+{
+  static const char *const rests[] = { "", ":59", "T23:59:59" };
+  g_autoptr (GTimeZone) zone = g_time_zone_new_local ();
+
+  for (size_t i = 0; i < G_N_ELEMENTS (rests); i++) {
+    g_autofree char *whole = g_strconcat (text, rests[i], NULL);
+    g_autoptr (GDateTime) time = g_date_time_new_from_iso8601 (whole, zone);
+
+    if (time != NULL)
+      return g_date_time_to_unix (time);
+  }
+  return -1;
+}
+
+static bool
+is_meant (const struct history_entry *entry, const char *text)
+{
+  uint64_t number;
+
+  if (g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, &number, NULL))
+    return entry->number == number;
+  return value_is (text, "latest") || (int64_t)(entry->instant / NSEC_PER_SEC) <= parse_time (text);
+}
+
+struct point *
+archive_open_point (struct task *task, const char *text)
+{
+  const char *at = archive_find_at (text), *wanted = at != NULL ? at + 1 : "latest";
+  g_autofree char *target = at != NULL ? g_strndup (text, at - text) : g_strdup (text);
+  g_autoptr (Archive) a = archive_open (task, target);
+
+  for (guint i = a != NULL ? a->entries->len : 0; i-- > 0;)
+    if (is_meant (ENTRY (a->entries, i), wanted)) {
+      struct point *p = archive_point (a, ENTRY (a->entries, i));
+
+      if (p != NULL)
+        ((struct archived *)p)->owns_archive = g_steal_pointer (&a) != NULL;
+      return p;
+    }
+  task_fail (task, "%s: has no point '%s'; 'dmioctl backup list' shows the points", target, wanted);
+  return NULL;
+}

@@ -1,0 +1,41 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A backup with all its points, open for reading.  It takes no lock, so updates go on meanwhile.
+ * Errors go to the task.
+ */
+
+#ifndef DMIO_BACKUP_TARGET_ARCHIVE_H
+#define DMIO_BACKUP_TARGET_ARCHIVE_H
+
+#include "backup/target/history.h"
+
+struct archive;
+
+/* TEXT is the SPEC of a target.  NULL if it is no backup. */
+extern struct archive *archive_open (struct task *task, const char *text);
+extern void archive_close (struct archive *a);
+typedef struct archive Archive;
+G_DEFINE_AUTOPTR_CLEANUP_FUNC (Archive, archive_close)
+
+/* struct history_entry, the oldest first.  The image is the last, if it is consistent. */
+extern const GArray *archive_entries (const struct archive *a);
+/* All zero if the header of the image is damaged. */
+extern const struct backup_header *archive_header (const struct archive *a);
+extern bool archive_is_image (const struct archive *a, const struct history_entry *entry);
+/* The bytes that the point shares with no other; 0 if that is not known. */
+extern uint64_t archive_room (const struct archive *a, const struct history_entry *entry);
+
+/* A must outlive the point, and only one point at a time may be read.  NULL after an error. */
+extern struct point *archive_point (struct archive *a, const struct history_entry *entry);
+/* A number that is the same for two such points if they expect the same data at the same place. */
+extern uint64_t archive_origin (const struct point *p, uint64_t index);
+
+/* If TEXT is TARGET@POINT, returns its '@'; else NULL. */
+extern const char *archive_find_at (const char *text);
+/* TEXT is TARGET@POINT, or a target for its newest point.  The result has its own archive. */
+extern struct point *archive_open_point (struct task *task, const char *text);
+
+#endif /* DMIO_BACKUP_TARGET_ARCHIVE_H */

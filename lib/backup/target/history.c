@@ -1,0 +1,347 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "backup/target/history.h"
+#include "backup/target/qcow2.h"
+#include "base/clock.h"
+#include "cluster/machine.h"
+
+#define ENTRY(h, i) (&g_array_index ((h)->entries, struct history_entry, i))
+#define SUFFIX ".qcow2"
+/* A prune commits after so many bytes, so that no sync takes long. */
+#define MERGE_BYTES (UINT64_C (64) << 20)
+
+struct history {
+  struct task *task;
+  struct history_area area;
+  struct folder *folder;
+  bool has_folder;
+  char *image; /* as a backing file */
+  GArray *entries;
+
+  /* During an update: the point that gets what is overwritten, or NULL; and its label, whose
+   * digests are NULL if it is damaged.
+   */
+  struct qcow2 *newest;
+  struct label label;
+};
+
+static struct history_entry
+make_entry (uint64_t number, uint64_t instant)
+{
+  struct history_entry entry = { number, .instant = instant - instant % NSEC_PER_SEC };
+  g_autoptr (GDateTime) time = g_date_time_new_from_unix_utc (instant / NSEC_PER_SEC);
+  g_autofree char *text = g_date_time_format (time, "%Y%m%dT%H%M%SZ");
+
+  g_snprintf (entry.file, sizeof entry.file, "%08" PRIu64 "-%s" SUFFIX, number, text);
+  return entry;
+}
+
+struct history_entry
+history_entry_of (const struct backup_header *h)
+{
+  return make_entry (h->number, h->instant);
+}
+
+/* Other files are none of ours. */
+static void
+add_if_point (GArray *entries, const char *file)
+{
+  char *rest;
+  const uint64_t number = g_ascii_strtoull (file, &rest, 10);
+  g_autofree char *text = *rest == '-' ? g_strndup (rest + 1, strcspn (rest + 1, ".")) : NULL;
+  g_autoptr (GDateTime) time = text != NULL ? g_date_time_new_from_iso8601 (text, NULL) : NULL;
+  const struct history_entry entry =
+    make_entry (number, time != NULL ? g_date_time_to_unix (time) * NSEC_PER_SEC : 0);
+
+  if (strcmp (entry.file, file) == 0)
+    g_array_append_val (entries, entry);
+}
+
+int
+history_reload (struct history *h)
+{
+  g_auto (GStrv) files = NULL;
+  const int err = folder_list (h->folder, &files);
+
+  g_array_set_size (h->entries, 0);
+  for (char **file = files; *file != NULL; file++)
+    add_if_point (h->entries, *file);
+  return err;
+}
+
+static bool
+check (const struct history *h, const char *what, int err)
+{
+  return err == 0 || task_fail (h->task, "%s: %s: %s; %s, and try again",
+                                folder_location (h->folder), what, folder_strerror (err),
+                                bdev_lacks_room (err) ?
+                                  "free some space there, as with 'dmioctl backup prune --keep'" :
+                                  "see 'dmioctl backup verify', mend that");
+}
+
+struct history *
+history_open (struct backup_metadata *m, const struct spec *spec, const struct io_region *image,
+              const char *owner, unsigned int timeout)
+{
+  struct history *h = g_new (struct history, 1);
+  g_autofree char *location = spec->is_uri ? g_strdup (spec->absolute) : spec_canonical_path (spec);
+  g_autofree char *name = spec->is_uri ? g_strdup ("leg.img") : g_path_get_basename (location);
+  const bool is_whole = !spec->has_sector && !spec->has_count;
+  int err = EMEDIUMTYPE;
+
+  *h = (struct history){ m->task,
+                         { m, image },
+                         .image = g_strconcat ("../", name, NULL),
+                         .entries = g_array_new (FALSE, FALSE, sizeof (struct history_entry)) };
+  h->folder =
+    folder_new (location, (struct folder_options){ spec->is_uri ? timeout : 0, .owner = owner });
+  if (is_whole && m->header.undo_at == 0 && (!spec->is_uri || machine_is_backup (spec->text)))
+    err = history_reload (h);
+  h->has_folder = err != EMEDIUMTYPE && err != EPROTONOSUPPORT;
+  if (!h->has_folder) {
+    folder_free (h->folder);
+    h->folder = folder_new (
+      location, (struct folder_options){ .run = history_area_run, .context = &h->area });
+    g_free (h->image);
+    h->image = g_steal_pointer (&location);
+    err = history_reload (h);
+  }
+  check (h, "its older points, in the directory " POINTS_FOLDER " beside it, cannot be listed",
+         err);
+  return h;
+}
+
+void
+history_free (struct history *h)
+{
+  g_clear_pointer (&h->newest, qcow2_free);
+  g_free (h->label.digests);
+  g_array_unref (h->entries);
+  folder_free (h->folder);
+  g_free (h->image);
+  g_free (h);
+}
+
+bool
+history_has_folder (const struct history *h)
+{
+  return h->has_folder;
+}
+
+struct folder *
+history_folder (const struct history *h)
+{
+  return h->folder;
+}
+
+const GArray *
+history_entries (const struct history *h)
+{
+  return h->entries;
+}
+
+static const char *
+backing_of (const struct history *h, guint i)
+{
+  return i + 1 < h->entries->len ? ENTRY (h, i + 1)->file : h->image;
+}
+
+/* Let each point name the next, as it may not after a crash or a rename.  One whose backing file is
+ * gone stays as it is: qemu would read wrong data from another.
+ */
+static int
+link_points (const struct history *h)
+{
+  int err = 0;
+
+  for (guint i = 0; i < h->entries->len && err == 0; i++) {
+    g_autofree char *backing = NULL;
+
+    err = qcow2_get_backing (h->folder, ENTRY (h, i)->file, &backing);
+    if (err == EBADMSG || (err == EIO && i + 2 < h->entries->len)) /* 'verify' tells of it */
+      err = 0;
+    else if (err == 0 && strcmp (backing, backing_of (h, i)) != 0 &&
+             (strchr (backing, '/') != NULL || strcmp (backing, backing_of (h, i + 1)) == 0))
+      err = qcow2_set_backing (h->folder, ENTRY (h, i)->file, backing_of (h, i));
+  }
+  return err;
+}
+
+/*----------------------------------------------------------------------
+ * An update
+ */
+
+static bool
+is_image (const struct history *h, guint i)
+{
+  return strcmp (ENTRY (h, i)->file, history_entry_of (&h->area.meta->header).file) == 0;
+}
+
+static bool
+conclude_saving (struct history *h, int err)
+{
+  struct backup_header *header = &h->area.meta->header;
+
+  if (err == EFBIG && !h->has_folder) {
+    g_clear_pointer (&h->newest, qcow2_free);
+    header->undo_at = 0;
+    err = history_reload (h);
+  }
+  header->flags &= ~(uint64_t)BACKUP_HAS_UNDO;
+  header->flags |= h->newest != NULL ? BACKUP_HAS_UNDO : 0;
+  return check (h, "the last image cannot be kept, so the update does not go on", err);
+}
+
+static int
+add_point (struct history *h, const struct label *last)
+{
+  struct backup_header *header = &h->area.meta->header;
+
+  if (h->entries->len > 0 && is_image (h, h->entries->len - 1))
+    return 0;
+  if (h->entries->len > 0)
+    header->number = MAX (header->number, ENTRY (h, h->entries->len - 1)->number + 1);
+
+  const struct history_entry entry = history_entry_of (header);
+  g_array_append_val (h->entries, entry);
+  return qcow2_create (h->folder, entry.file, last, h->image);
+}
+
+bool
+history_begin (struct history *h, const struct label *last)
+{
+  const struct backup_header *header = &h->area.meta->header;
+  int err = last != NULL ? add_point (h, last) : 0;
+
+  if (header->undo_at != 0 && header->undo_at < header->extents.volume) /* it has grown */
+    err = EFBIG;
+  if (err != 0 || h->entries->len == 0)
+    return conclude_saving (h, err);
+
+  const char *file = ENTRY (h, h->entries->len - 1)->file;
+  label_read (&h->label, h->folder, file, QCOW2_LABEL_AT);
+  return conclude_saving (h, link_points (h) ?: qcow2_open (&h->newest, h->folder, file));
+}
+
+/* An extent that gets back what the point should have is being repaired, for both. */
+bool
+history_save (struct history *h, const GPtrArray *batch)
+{
+  if (h->newest == NULL)
+    return true;
+
+  const struct extents extents = qcow2_extents (h->newest);
+  for (guint i = 0; i < batch->len; i++) {
+    const struct extent *extent = batch->pdata[i];
+    const uint64_t index = extent->index;
+    const bool is_known = h->label.digests != NULL && index < extents_count (extents);
+
+    if (is_known && label_is_zero (&h->label, index))
+      qcow2_add (h->newest, index, QCOW2_ZERO);
+    else if (!is_known || h->label.digests[index] != extent->digest)
+      qcow2_add (h->newest, index,
+                 backup_is_unreadable (h->area.meta, h->area.image, index) ?
+                   QCOW2_ZERO :
+                   extents_offset (extents, index));
+  }
+  return conclude_saving (h, qcow2_commit (h->newest, FOLDER_BASE));
+}
+
+/*----------------------------------------------------------------------
+ * Pruning and verifying
+ */
+
+/* The point before I gets what it has had from I. */
+static int
+hand_down (const struct history *h, guint i)
+{
+  const char *file = ENTRY (h, i)->file, *heir = ENTRY (h, i - 1)->file;
+  g_autoptr (Qcow2) from = NULL, to = NULL;
+  g_autofree char *old = NULL, *backing = NULL;
+  uint64_t pending = 0;
+  int err = qcow2_open (&from, h->folder, file) ?: qcow2_open (&to, h->folder, heir);
+
+  for (uint64_t index = 0; err == 0 && index < extents_count (qcow2_extents (to)); index++) {
+    if (qcow2_find (from, index) == QCOW2_IN_BACKING)
+      continue;
+    qcow2_add (to, index, qcow2_find (from, index));
+    if (extents_offset (qcow2_extents (to), ++pending) % MERGE_BYTES == 0)
+      err = task_may_continue (h->task) ? qcow2_commit (to, file) : EINTR;
+  }
+  err = err ?: qcow2_commit (to, file);
+  err = err ?: qcow2_get_backing (h->folder, heir, &old);
+  err = err ?: qcow2_get_backing (h->folder, file, &backing);
+  return err == 0 && strcmp (old, file) == 0 ? qcow2_set_backing (h->folder, heir, backing) : err;
+}
+
+/* The oldest go first, as that needs no room. */
+unsigned int
+history_prune (struct history *h)
+{
+  const struct backup_header *header = &h->area.meta->header;
+  const struct history_entry image = history_entry_of (header);
+  const guint n = h->has_folder ? h->entries->len : 0;
+  g_autoptr (GArray) all = g_array_copy (h->entries);
+  unsigned int removed = 0;
+
+  if (header->state == BACKUP_CONSISTENT)
+    g_array_append_val (all, image);
+
+  g_autofree bool *is_kept = history_choose (all, &header->keep);
+  int err = n > 0 ? link_points (h) : 0;
+  for (guint k = 0; k < n && k + 1 < all->len && err == 0 && task_may_continue (h->task); k++) {
+    const guint i = k - removed;
+
+    if (is_kept[k])
+      continue;
+    err = (i > 0 ? hand_down (h, i) : 0) ?: folder_remove (h->folder, ENTRY (h, i)->file);
+    if (err == 0) {
+      g_array_remove_index (h->entries, i);
+      removed++;
+    }
+  }
+  check (h, "its older points cannot be pruned", err);
+  return removed;
+}
+
+bool
+history_verify_some (struct history *h, uint64_t most)
+{
+  if (!h->has_folder || h->entries->len == 0)
+    return true;
+
+  const struct history_entry *entry = ENTRY (h, g_random_int_range (0, h->entries->len));
+  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  g_autoptr (Qcow2) q = NULL;
+  struct label l;
+  int err = label_read (&l, h->folder, entry->file, QCOW2_LABEL_AT) ?:
+              qcow2_open (&q, h->folder, entry->file);
+  const uint64_t n = err == 0 ? extents_count (l.header.extents) : 0, first = g_random_int ();
+
+  for (uint64_t i = 0, done = 0; i < n && done < most && err == 0 && task_may_continue (h->task);
+       i++) {
+    const uint64_t index = (first + i) % n, at = qcow2_find (q, index),
+                   bytes = extents_bytes (l.header.extents, index);
+
+    if (at != QCOW2_IN_BACKING && at != QCOW2_ZERO) {
+      err = folder_read (h->folder, entry->file, data, bytes, at) ?:
+              label_matches (&l, index, data)                     ? 0 :
+                                                                    EBADMSG;
+      done += bytes;
+    }
+  }
+  g_free (l.digests);
+  if (err != 0)
+    h->task->report ("%s: point %" PRIu64 " cannot be read: %s; see 'dmioctl backup verify'",
+                     folder_location (h->folder), entry->number, folder_strerror (err));
+  return err == 0;
+}

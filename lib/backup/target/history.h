@@ -1,0 +1,70 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The older points of a backup (B6, B7).  Each is an overlay on the next, and the newest is one on
+ * the image.  So an extent of the image is overwritten only when that overlay has a copy of it.
+ * Errors go to the task.
+ */
+
+#ifndef DMIO_BACKUP_TARGET_HISTORY_H
+#define DMIO_BACKUP_TARGET_HISTORY_H
+
+#include "backup/point.h"
+#include "backup/target/metadata.h"
+
+/* The name of a point's file says this. */
+struct history_entry {
+  uint64_t number, instant; /* in whole seconds, as nsec since 1970 */
+  char file[48];
+};
+
+extern struct history_entry history_entry_of (const struct backup_header *h);
+
+struct history;
+
+/* Of the backup at SPEC, which is open as IMAGE with the metadata M.  These two and the OWNER of
+ * the term, which is NULL for a reader, are used until history_free.  Never NULL.
+ */
+extern struct history *history_open (struct backup_metadata *m, const struct spec *spec,
+                                     const struct io_region *image, const char *owner,
+                                     unsigned int timeout);
+extern void history_free (struct history *h);
+
+/* False for a disk or export, which has at most one older point, during an update. */
+extern bool history_has_folder (const struct history *h);
+extern struct folder *history_folder (const struct history *h);
+
+/* struct history_entry, the oldest first.  history_reload returns 0 or an errno. */
+extern const GArray *history_entries (const struct history *h);
+extern int history_reload (struct history *h);
+
+/* Before an update.  LAST is the label of the image if that was consistent, and else NULL.  Both
+ * keep BACKUP_HAS_UNDO true in the header, in memory.  On a disk or export they do not fail for
+ * want of room, but clear it.  BATCH has the struct extent that are about to be written.
+ */
+extern bool history_begin (struct history *h, const struct label *last);
+extern bool history_save (struct history *h, const GPtrArray *batch);
+
+/* Remove the points that the header does not ask for.  Returns how many. */
+extern unsigned int history_prune (struct history *h);
+
+/* Verify up to MOST bytes of what one of the points has of its own.  False after a report. */
+extern bool history_verify_some (struct history *h, uint64_t most);
+
+/* history-keep.c: TEXT is such as "24h,7d,4w".  Returns NULL, or why it is refused. */
+extern const char *history_parse_keep (const char *text, struct backup_keep *keep);
+/* The text for that, to be freed with g_free. */
+extern char *history_describe_keep (const struct backup_keep *keep);
+/* For each of the ENTRIES: true if it is kept.  To be freed with g_free. */
+extern bool *history_choose (const GArray *entries, const struct backup_keep *keep);
+
+/* history-area.c: a folder in the room between the image and the table of a disk or export. */
+struct history_area {
+  struct backup_metadata *meta;
+  const struct io_region *image;
+};
+extern int history_area_run (void *area, const struct folder_request *r, void *data);
+
+#endif /* DMIO_BACKUP_TARGET_HISTORY_H */

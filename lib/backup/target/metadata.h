@@ -1,0 +1,63 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The header of a backup, and its table of digests (B2).  Errors go to the task (offline.h). */
+
+#ifndef DMIO_BACKUP_TARGET_METADATA_H
+#define DMIO_BACKUP_TARGET_METADATA_H
+
+#include "inspect/backup-header.h"
+#include "offline/offline.h"
+
+/* They are in the sidecar of a file, or at the end of any other region. */
+struct backup_metadata {
+  struct task *task;
+  struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
+  bool is_sidecar;
+  struct backup_header header;
+  uint64_t *digests; /* one for each extent; changed by backup_set_digest */
+  bool *unsaved;     /* for each block of the digests */
+  bool has_differed; /* the image was verified, and does not have all its digests */
+};
+
+extern sector_t backup_metadata_sectors (struct extents extents);
+/* The size of an image with its metadata at the end. */
+extern uint64_t backup_least_bytes (struct extents extents);
+/* Why the image is not consistent. */
+extern const char *backup_flaw (const struct backup_header *h);
+
+/* Read the header of the backup at SPEC, which is open as IMAGE.  False if there is no valid
+ * header, or SPEC is a leg, whatever its volume holds.  *M is to be closed in any case.
+ */
+extern bool backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
+                         const struct io_region *image);
+extern void backup_close (struct backup_metadata *m);
+
+/* If the table is damaged, the state becomes BACKUP_NEW. */
+extern bool backup_load_table (struct backup_metadata *m);
+/* Load the table, and correct the state in memory.  All of IMAGE is compared with the digests if
+ * FULL is set, or if a quick check suggests an outside write (B5).
+ */
+extern bool backup_is_consistent (struct backup_metadata *m, const struct io_region *image,
+                                  bool full);
+
+/* From here on the metadata is written to the sidecar of the file at PATH, which is made large
+ * enough; or, with NULL, to the end of IMAGE.  All writes need this first, and are durable.
+ */
+extern bool backup_attach (struct backup_metadata *m, const char *path,
+                           const struct io_region *image);
+/* Write the header and the whole table, where other metadata or none may have been. */
+extern bool backup_rewrite (struct backup_metadata *m, enum backup_state state);
+extern bool backup_erase (struct backup_metadata *m);
+
+/* True if the image has failed a verification, and this extent has a bad sector. */
+extern bool backup_is_unreadable (const struct backup_metadata *m, const struct io_region *image,
+                                  uint64_t index);
+
+/* AT counts from the start of REGION.  Returns 0 or an errno. */
+extern int backup_io_run (const struct io_region *region, enum dm_io_op op, sector_t at,
+                          sector_t count, void *data);
+
+#endif /* DMIO_BACKUP_TARGET_METADATA_H */

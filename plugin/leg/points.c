@@ -1,0 +1,65 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "leg/points.h"
+
+struct points {
+  struct folder_message reply; /* little endian */
+  uint64_t data[FOLDER_MAX_DATA / sizeof (uint64_t)];
+};
+
+struct points *
+points_new (void)
+{
+  struct points *p = g_new0 (struct points, 1);
+
+  memcpy (p->reply.magic, FOLDER_MAGIC, sizeof p->reply.magic);
+  p->reply.serial = (uint64_t)g_random_int () << 32 | g_random_int ();
+  return p;
+}
+
+static bool
+obeys (struct export *e, const struct folder_message *m)
+{
+  struct term_report report;
+
+  export_report (e, &report);
+  return report.term.number > 0 &&
+         strncmp (report.term.owner, m->owner, sizeof report.term.owner) == 0;
+}
+
+bool
+points_write (struct points *p, struct export *e, const void *data, uint32_t count, uint64_t offset)
+{
+  struct folder_message m;
+
+  if (offset != 0 || count < sizeof m)
+    return false;
+  memcpy (&m, data, sizeof m);
+  folder_message_swap (&m);
+
+  const bool changes = m.request.op >= FOLDER_CREATE;
+  if (m.serial != GUINT64_FROM_LE (p->reply.serial) + 1 ||
+      m.request.length > (changes ? count - sizeof m : sizeof p->data))
+    return false;
+  memcpy (p->data, (const char *)data + sizeof m, count - sizeof m);
+  m.error = changes && !obeys (e, &m) ?
+              ESHUTDOWN :
+              folder_files_run (export_bdev (e)->name, &m.request, p->data);
+  folder_message_swap (&m);
+  p->reply = m;
+  return true;
+}
+
+void
+points_read (const struct points *p, void *data, uint32_t count, uint64_t offset)
+{
+  memcpy (data, (const char *)p + offset, count);
+}

@@ -1,0 +1,248 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The commands for the points of a backup.  They need no server. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "backup/target/archive.h"
+#include "base/clock.h"
+#include "cluster/machine.h"
+#include "control/message.h"
+#include "tool/backup/backup.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/options.h"
+#include "tool/probe.h"
+#include "tool/service/daemon.h"
+#include "tool/task.h"
+#include "tool/tool-private.h"
+
+#define ENTRY(a, i) (&g_array_index (archive_entries (a), struct history_entry, i))
+#define POLL_USEC 50000
+
+struct backup_keep *
+backup_parse_keep (void)
+{
+  struct backup_keep keep;
+  const char *why = options.keep != NULL ? history_parse_keep (options.keep, &keep) : NULL;
+
+  if (why != NULL)
+    die ("--keep %s: %s; say such as 24h,7d,4w, or 10 for the last ten, or none", options.keep,
+         why);
+  return options.keep != NULL ? g_memdup2 (&keep, sizeof keep) : NULL;
+}
+
+char *
+backup_resolve (const char *text)
+{
+  const char *at = archive_find_at (text) ?: text + strlen (text);
+  g_autofree char *target = g_strndup (text, at - text), *name = NULL;
+  AUTO_MACHINE m;
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  g_auto (GStrv) exports = machine_parse (&m, target) ? machine_list (&m, 0, &why) : NULL;
+
+  probe_or_die (target, 0);
+  if (exports == NULL)
+    return g_strdup (text);
+  for (char **line = exports; *line != NULL && mirror_option == NULL; line++) {
+    if (strstr (*line, MACHINE_BACKUP REPLICA_LEG " ") == NULL)
+      continue;
+    if (name != NULL)
+      die ("%s: has several backups, as 'dmioctl list' shows for that address; name the mirror "
+           "with -m",
+           target);
+    name = g_strndup (*line, replica_name_length (*line));
+  }
+  if (mirror_option != NULL)
+    name = machine_backup_name (mirror_option);
+  if (name == NULL)
+    die ("%s: has no backup; name another machine", target);
+
+  g_autofree char *spec = machine_spec (&m, name, REPLICA_LEG);
+  return g_strconcat (spec, at, NULL);
+}
+
+static struct archive *
+open_archive (const char *text)
+{
+  g_autofree char *spec = backup_resolve (text);
+
+  if (archive_find_at (spec) != NULL)
+    die ("%s: this command is for all points; leave out %s", text, archive_find_at (spec));
+
+  struct archive *a = archive_open (&tool_task, spec);
+  must (a != NULL);
+  if (archive_header (a)->state != BACKUP_CONSISTENT)
+    note ("%s: the image is not whole: %s", text,
+          archive_header (a)->state > BACKUP_NEW ? backup_flaw (archive_header (a)) :
+                                                   "its label is damaged");
+  return a;
+}
+
+/* Prints a line that ends in TEXT; or with --json adds an object with KEY to LIST. */
+static void
+show_point (GVariantBuilder *list, const struct archive *a, const struct history_entry *entry,
+            const char *key, GVariant *value, const char *text)
+{
+  g_autoptr (GDateTime) time = g_date_time_new_from_unix_local (entry->instant / NSEC_PER_SEC);
+  g_autofree char *date = g_date_time_format (time, "%FT%T");
+
+  g_variant_builder_add_parsed (list, "{'point': <%t>, 'instant': %v, 'file': %v, %s: %v}",
+                                entry->number, message_time (entry->instant),
+                                message_string (archive_is_image (a, entry) ? NULL : entry->file),
+                                key, value);
+  if (!options.as_json)
+    printf ("%5" PRIu64 "  %s  %s\n", entry->number, date, text);
+}
+
+void
+command_backup_list (char **arguments)
+{
+  g_autoptr (Archive) a = open_archive (arguments[0]);
+  g_auto (GVariantBuilder) list = MESSAGE_LIST;
+  g_autofree char *keep = history_describe_keep (&archive_header (a)->keep);
+
+  if (!options.as_json)
+    printf ("POINT  %-19s  %9s  FILE\n", "TIME", "ROOM");
+  for (guint i = 0; i < archive_entries (a)->len; i++) {
+    const uint64_t room = archive_room (a, ENTRY (a, i));
+    g_autofree char *size = room > 0 ? text_size (room) : g_strdup ("-");
+    g_autofree char *text = g_strdup_printf (
+      "%9s  %s", size, archive_is_image (a, ENTRY (a, i)) ? "the image" : ENTRY (a, i)->file);
+
+    show_point (&list, a, ENTRY (a, i), "room", g_variant_new_uint64 (room), text);
+  }
+  if (options.as_json)
+    value_print (g_variant_builder_end (&list));
+  else
+    printf ("keep: %s\n", keep);
+}
+
+/* Returns what is wrong, or NULL.  GOOD has, for each extent, an origin that was found right. */
+static char *
+verify_point (struct archive *a, const struct history_entry *entry, GArray *good)
+{
+  g_autoptr (Point) p = archive_point (a, entry);
+  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  struct progress bar = { stderr, .what = "verify" };
+  uint64_t bad = 0, first = 0;
+
+  if (p == NULL)
+    return g_steal_pointer (&tool_task.error);
+
+  const struct backup_header *h = &p->label.header;
+  g_array_set_size (good, MAX (good->len, extents_count (h->extents)));
+  for (uint64_t i = 0; i < extents_count (h->extents); i++) {
+    const int err =
+      g_array_index (good, uint64_t, i) == archive_origin (p, i) ? 0 : p->fetch (p, i, data);
+
+    if (err == 0)
+      g_array_index (good, uint64_t, i) = archive_origin (p, i);
+    else if (err != EBADMSG)
+      die ("point %" PRIu64 " cannot be read: %s; mend that, and try again", entry->number,
+           folder_strerror (err));
+    else {
+      first = bad == 0 ? extents_offset (h->extents, i) : first;
+      bad += extents_bytes (h->extents, i);
+    }
+    progress_show (&bar, extents_offset (h->extents, i), point_size (p), 0);
+  }
+  progress_clear (&bar);
+  if (bad > 0)
+    return g_strdup_printf ("up to %" PRIu64 " bytes are damaged, the first at offset %" PRIu64,
+                            bad, first);
+  return h->damage.n == 0 ?
+           NULL :
+           g_strdup_printf ("%" PRIu64 " bytes were damaged in the volume",
+                            backup_damage_count (&h->damage, 0, h->extents.volume) *
+                              DM_IO_SECTOR_SIZE);
+}
+
+void
+command_backup_verify (char **arguments)
+{
+  g_autoptr (Archive) a = open_archive (arguments[0]);
+  g_autoptr (GArray) good = g_array_new (FALSE, TRUE, sizeof (uint64_t));
+  g_auto (GVariantBuilder) list = MESSAGE_LIST;
+  const enum backup_state state = archive_header (a)->state;
+
+  if (archive_entries (a)->len == 0 || (state != BACKUP_CONSISTENT && state != BACKUP_WRITING))
+    options.exit_status = BACKUP_EXIT_DAMAGE;
+  for (guint i = 0; i < archive_entries (a)->len; i++) {
+    g_autofree char *flaw = verify_point (a, ENTRY (a, i), good);
+
+    show_point (&list, a, ENTRY (a, i), "flaw", message_string (flaw), flaw ?: "whole");
+    if (flaw != NULL)
+      options.exit_status = BACKUP_EXIT_DAMAGE;
+  }
+  if (options.as_json)
+    value_print (g_variant_builder_end (&list));
+}
+
+void
+command_backup_prune (char **arguments)
+{
+  g_autofree struct backup_keep *keep = backup_parse_keep ();
+  g_autofree char *spec = backup_resolve (arguments[0]);
+  unsigned int removed;
+
+  must (target_prune (&tool_task, spec, keep, &removed));
+  if (options.as_json)
+    value_print (g_variant_new_parsed ("{'removed': <%u>}", removed));
+  else
+    printf ("%u %s removed\n", removed, removed == 1 ? "point is" : "points are");
+}
+
+/* The socket is in a private directory.  nbdkit would not end while it has a client. */
+void
+command_backup_serve (char **arguments)
+{
+  g_autofree char *spec = backup_resolve (arguments[0]),
+                  *parameter = g_strconcat ("backup=", spec, NULL);
+  g_autofree char *nbdkit = daemon_find_nbdkit (), *plugin = daemon_find_plugin ();
+  g_autoptr (GError) error = NULL;
+  struct point *trial = archive_open_point (&tool_task, spec);
+  GPid pid = 0;
+
+  must (trial != NULL);
+  point_free (trial);
+  die_defer_signals ();
+
+  g_autofree char *directory = g_dir_make_tmp ("dmio-XXXXXX", &error);
+  if (directory == NULL)
+    die ("%s; set TMPDIR to another directory", error->message);
+
+  g_autofree char *socket = g_build_filename (directory, "socket", NULL),
+                  *ready = g_build_filename (directory, "ready", NULL);
+  g_autofree char *uri = mirror_uri (&(struct mirror){ .socket = socket });
+  const char *const argv[] = {
+    nbdkit, "--exit-with-parent", "--threads=1", "-r", "-U", socket, "-P", ready, plugin, parameter,
+    NULL
+  };
+  bool runs =
+    g_spawn_async (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL, NULL, &pid, &error);
+
+  for (; runs && !die_is_interrupted (); runs = waitpid (pid, NULL, WNOHANG) == 0) {
+    if (unlink (ready) == 0) {
+      printf (options.as_json ? "{\"uri\": \"%s\"}\n" : "%s\n", uri);
+      fflush (stdout);
+      note ("it is served read-only until this command is ended");
+    }
+    g_usleep (POLL_USEC);
+  }
+  if (runs && kill (pid, SIGKILL) == 0)
+    waitpid (pid, NULL, 0);
+  unlink (ready);
+  unlink (socket);
+  rmdir (directory);
+  if (!die_is_interrupted ())
+    die ("%s", error != NULL ? error->message : "nbdkit has ended");
+}
