@@ -349,6 +349,8 @@ libdmio_volume_la_SOURCES = \
 	assemble/recognise.c \
 	assemble/scan.c \
 	assemble/scan.h \
+	backup/catalog.c \
+	backup/catalog.h \
 	backup/folder.c \
 	backup/folder.h \
 	backup/point.c \
@@ -446,6 +448,13 @@ libdmio_volume_la_SOURCES = \
 	volume/registry.h \
 	volume/run.c \
 	volume/run.h \
+	volume/snapshots/snapshots-copies.c \
+	volume/snapshots/snapshots-make.c \
+	volume/snapshots/snapshots-places.c \
+	volume/snapshots/snapshots-private.h \
+	volume/snapshots/snapshots-rollback.c \
+	volume/snapshots/snapshots.c \
+	volume/snapshots/snapshots.h \
 	volume/start.c \
 	volume/stats.c \
 	volume/stats.h \

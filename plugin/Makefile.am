@@ -169,6 +169,7 @@ dmioctl_SOURCES = \
 	tool/backup/points.c \
 	tool/backup/scheduled.c \
 	tool/backup/show.c \
+	tool/backup/snapshot.c \
 	tool/backup/source.c \
 	tool/backup/spool.c \
 	tool/backup/watchdog.c \

@@ -44,6 +44,7 @@
 #include "request/reply.h"
 #include "request/request.h"
 #include "inspect/stack.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/volume.h"
 
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
@@ -210,10 +211,10 @@ dmio_cleanup (void)
 static void
 dmio_unload (void)
 {
-  g_clear_pointer (&dmio.point, point_free);
-  g_free (dmio.backup);
   volume_free (dmio.volume);
   clients_remove_all ();        /* nbdkit does not call .close for connections that are left */
+  g_clear_pointer (&dmio.point, point_free);
+  g_free (dmio.backup);
   unaligned_end ();
   log_unroute ();
 }
@@ -358,7 +359,18 @@ dmio_export_description (void *handle)
 static int
 dmio_list_exports (int readonly, int is_tls, struct nbdkit_exports *exports)
 {
-  return nbdkit_add_export (exports, "", dmio_export_description (NULL));
+  int r = nbdkit_add_export (exports, "", dmio_export_description (NULL));
+
+  shutdown_enter ();
+  AUTO_SNAPSHOTS_STATUS status = snapshots_get_status (volume_snapshots (dmio.volume));
+  shutdown_leave (true);
+  for (guint i = 0; i < status.list->len && r == 0; i++) {
+    const struct catalog_entry *e = &g_array_index (status.list, struct snapshot_status, i).entry;
+    g_autofree char *name = g_strconcat (CATALOG_EXPORT, catalog_files (e).stem, NULL);
+
+    r = catalog_is_readable (e) ? nbdkit_add_export (exports, name, NULL) : 0;
+  }
+  return r;
 }
 
 static const char *
@@ -371,10 +383,25 @@ dmio_default_export (int readonly, int is_tls)
 static bool
 admit (struct connection *c)
 {
-  c->point = dmio.point;
-  if (c->point == NULL)
+  const char *name = nbdkit_export_name ();
+  struct snapshots *snapshots = volume_snapshots (dmio.volume);
+  char *error = NULL;
+
+  if (dmio.point != NULL)
+    c->point = dmio.point;
+  else if (name != NULL && g_str_has_prefix (name, CATALOG_EXPORT))
+    c->point = snapshots_open (snapshots, name + strlen (CATALOG_EXPORT), &error);
+  else if (snapshots_enter (snapshots, &error))
     dm_mirror_client_init_born (dmio.mirror, &c->client, dm_mirror_asks_birth (dmio.mirror) ? peer_birth () : 0);
-  return true;
+  return check (error == NULL, &error) == 0;
+}
+
+static void
+free_connection (void *handle)
+{
+  if (point_of (handle) != dmio.point)
+    point_free (point_of (handle));
+  free (handle);
 }
 
 static void *
@@ -401,7 +428,7 @@ dmio_open (int readonly)
     return NULL;
   }
   const struct client who = peer_describe ();
-  clients_add (client, &who);
+  clients_add (client, free_connection, &who);
   return client;
 }
 
@@ -409,8 +436,10 @@ static void
 dmio_close (void *handle)
 {
   shutdown_enter ();
-  if (point_of (handle) == NULL)
+  if (point_of (handle) == NULL) {
     dm_mirror_client_end (dmio.mirror, handle);
+    snapshots_leave (volume_snapshots (dmio.volume));
+  }
   shutdown_leave (true);
   clients_remove (handle);
   shutdown_remove_client ();

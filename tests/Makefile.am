@@ -127,11 +127,15 @@ unit_tests = \
 # Tests of the plugin, with real servers and clients.
 plugin_tests = \
 	backup/test-disks.sh \
+	backup/test-faults.sh \
 	backup/test-files.sh \
+	backup/test-history.sh \
 	backup/test-hung-leg.sh \
 	backup/test-instant.sh \
 	backup/test-mistakes.sh \
 	backup/test-servers.sh \
+	backup/test-snapshot-machines.sh \
+	backup/test-snapshots.sh \
 	compat/test-stored.sh \
 	$(disk_tests) \
 	integrity/test-disks.sh \
@@ -244,6 +248,7 @@ plugin_tests = \
 	plugin/test-failing-region.sh \
 	clients/test-fio-verify.sh \
 	clients/test-hangup.sh \
+	clients/test-luks.sh \
 	plugin/test-health.sh \
 	plugin/test-hung-checkpoint.sh \
 	plugin/test-hung-commands.sh \
@@ -390,6 +395,9 @@ long_tests = \
 long_tests += \
 	$(disk_long_tests) \
 	backup/test-disks.sh \
+	backup/test-faults.sh \
+	backup/test-snapshot-machines.sh \
+	clients/test-luks.sh \
 	compat/test-labels.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \

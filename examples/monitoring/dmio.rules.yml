@@ -181,6 +181,26 @@ groups:
           summary: The device of the mirror {{ or $labels.mirror $labels.instance }} holds swap or /var.
           description: "'dmioctl status' says what to do."
 
+      - alert: DmioSnapshotCopying
+        expr: dmio_problem{cause="snapshot-copying"}
+        for: 1h
+        annotations:
+          summary: Snapshots of the mirror {{ or $labels.mirror $labels.instance }} lack a copy.
+          description: "'dmioctl status' says what to do."
+
+      - alert: DmioSnapshotDegraded
+        expr: dmio_problem{cause="snapshot-degraded"}
+        annotations:
+          summary: A snapshot of the mirror {{ or $labels.mirror $labels.instance }} is damaged or cannot be copied.
+          description: "'dmioctl status' says what to do."
+
+      - alert: DmioRollingBack
+        expr: dmio_problem{cause="rolling-back"}
+        for: 1h
+        annotations:
+          summary: The rollback of the mirror {{ or $labels.mirror $labels.instance }} has not ended.
+          description: "'dmioctl status' says what to do."
+
   # Early signs, in a mirror that may be healthy.
   - name: dmio-trends
     rules:

@@ -14,8 +14,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* After an export name.  nbdkit-dmio-leg-plugin(1) describes the protocol. */
-#define FOLDER_EXPORT "@points"
+/* After an export name, and before any text: a process opens each URI only once.
+ * nbdkit-dmio-leg-plugin(1) describes the protocol. */
+#define FOLDER_EXPORT "@points="
 #define FOLDER_MAGIC "DMIO PTS"
 
 #define FOLDER_MAX_DATA (UINT64_C (1) << 20)

@@ -146,7 +146,8 @@ transfer (const struct folder *f, int direction, struct folder_message *m, uint6
 static int
 connect_to_server (struct folder *f)
 {
-  g_autofree char *uri = nbdev_uri_with_suffix (f->location, FOLDER_EXPORT);
+  g_autofree char *suffix = g_strdup_printf (FOLDER_EXPORT "%08x", g_random_int ());
+  g_autofree char *uri = nbdev_uri_with_suffix (f->location, suffix);
   struct folder_message m = { .serial = 0 };
 
   f->bdev = dm_bdev_open (uri, &(struct dm_bdev_options){ .timeout = f->o.timeout }, NULL);

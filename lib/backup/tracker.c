@@ -24,6 +24,7 @@ struct tracker {
   struct extents extents;
   uint8_t *marks;            /* atomic */
   struct snapshot *snapshot; /* or NULL */
+  bool is_written;           /* atomic */
 };
 
 struct trackers *
@@ -72,6 +73,8 @@ trackers_end_write (struct trackers *all, sector_t sector, sector_t count)
     for (uint64_t i = sector / t->extents.each, end = extent_after (t, sector + count); i < end;
          i++)
       tracker_mark (t, i);
+    if (t->snapshot != NULL)
+      __atomic_store_n (&t->is_written, true, __ATOMIC_RELAXED);
   }
   gate_leave (&all->gate);
 }
@@ -103,12 +106,12 @@ tracker_free (struct tracker *t)
 }
 
 struct snapshot *
-tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m)
+tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m, struct snapshot_saver saver)
 {
   uint8_t *none = g_malloc0 (extents_count (t->extents));
 
   gate_shut (&t->all->gate);
-  t->snapshot = snapshot_new (m, t->extents, t->marks);
+  t->snapshot = snapshot_new (m, t->extents, t->marks, saver);
   t->marks = none;
   gate_open (&t->all->gate);
   return t->snapshot;
@@ -138,6 +141,12 @@ bool
 tracker_unmark (struct tracker *t, uint64_t index)
 {
   return __atomic_exchange_n (&t->marks[index], 0, __ATOMIC_SEQ_CST) != 0;
+}
+
+bool
+tracker_was_written (struct tracker *t)
+{
+  return __atomic_exchange_n (&t->is_written, false, __ATOMIC_RELAXED);
 }
 
 uint64_t

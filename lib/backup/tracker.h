@@ -19,13 +19,21 @@
  */
 struct snapshot;
 
+/* Keeps an extent elsewhere, in the place of that memory.  False with *ERROR abandons the snapshot.
+ */
+struct snapshot_saver {
+  bool (*save) (void *context, uint64_t index, char **error);
+  void *context;
+};
+
 /* No write may be under way during these two.  WANTED has a byte for each extent, 0 or 1, and
  * belongs to the snapshot.  S may be NULL. */
-extern struct snapshot *snapshot_new (struct dm_mirror *m, struct extents extents, uint8_t *wanted);
+extern struct snapshot *snapshot_new (struct dm_mirror *m, struct extents extents, uint8_t *wanted,
+                                      struct snapshot_saver saver);
 extern void snapshot_free (struct snapshot *s);
 
-/* Before a write to the extent, by any thread.  May read the legs. */
-extern void snapshot_preserve (struct snapshot *s, uint64_t index);
+/* Before a write to the extent, by any thread.  May read the legs.  False once it is abandoned. */
+extern bool snapshot_preserve (struct snapshot *s, uint64_t index);
 
 /* For the reader: the extents, in any order; then NULL.  NULL with *ERROR if it was abandoned. */
 extern struct extent *snapshot_take (struct snapshot *s, char **error);
@@ -47,13 +55,17 @@ extern void trackers_end_write (struct trackers *all, sector_t sector, sector_t 
  * extents are marked.  tracker_free takes NULL. */
 extern struct tracker *tracker_new (struct trackers *all, struct extents extents);
 extern void tracker_free (struct tracker *t);
-/* A snapshot of the marked extents, which lose their marks.  It belongs to the tracker. */
-extern struct snapshot *tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m);
+/* A snapshot of the marked extents, which lose their marks.  It belongs to the tracker.  SAVER may
+ * be all zero. */
+extern struct snapshot *tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m,
+                                                struct snapshot_saver saver);
 extern void tracker_end_snapshot (struct tracker *t);
 
 extern void tracker_mark (struct tracker *t, uint64_t index);
 /* False if it had no mark.  Any write that a later read of the extent misses will mark it again. */
 extern bool tracker_unmark (struct tracker *t, uint64_t index);
+/* During a snapshot: true if a write has ended since the last call. */
+extern bool tracker_was_written (struct tracker *t);
 extern uint64_t tracker_count_marks (const struct tracker *t);
 
 #endif /* DMIO_BACKUP_TRACKER_H */

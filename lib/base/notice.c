@@ -140,6 +140,18 @@ static const struct {
     "759dddc55238471c8162d1ecc853539c" },
   [NOTICE_BACKUP_FAILED_AGAIN] = { "backup-failed-again", G_LOG_LEVEL_MESSAGE,
     "4f94fce3259747078b0d48bc0805df92" },
+  [NOTICE_SNAPSHOT_DONE] = { "snapshot-done", G_LOG_LEVEL_MESSAGE,
+    "417f4b08ef974b439a38c2f53487abab" },
+  [NOTICE_SNAPSHOT_FAILED] = { "snapshot-failed", G_LOG_LEVEL_WARNING,
+    "d0c1f0417b0c48829e8886aae334a425" },
+  [NOTICE_SNAPSHOT_DELETED] = { "snapshot-deleted", G_LOG_LEVEL_MESSAGE,
+    "0feca9eeff2c43aba9328a721441776b" },
+  [NOTICE_SNAPSHOT_DEGRADED] = { "snapshot-degraded", G_LOG_LEVEL_WARNING,
+    "c5a8b6f3e64b42cf8804380fe62cfe8c" },
+  [NOTICE_SNAPSHOT_OK] = { "snapshot-ok", G_LOG_LEVEL_MESSAGE,
+    "962377e9eba7492da99b968329fada35" },
+  [NOTICE_ROLLED_BACK] = { "rolled-back", G_LOG_LEVEL_MESSAGE,
+    "3964204cf3fb4435814109687b34955e" },
 };
 
 const char *

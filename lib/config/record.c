@@ -40,8 +40,8 @@ has_key (const char *line, const char *key)
   return g_str_has_prefix (line, key) && line[strlen (key)] == '=';
 }
 
-static char **
-values_of (const char *record, const char *key)
+char **
+record_values (const char *record, const char *key)
 {
   g_auto (GStrv) lines = lines_of (record);
   GPtrArray *values = g_ptr_array_new ();
@@ -56,7 +56,7 @@ values_of (const char *record, const char *key)
 char *
 record_get (const char *record, const char *key)
 {
-  g_auto (GStrv) values = values_of (record, key);
+  g_auto (GStrv) values = record_values (record, key);
 
   return g_strdup (values[0]);
 }
@@ -72,19 +72,13 @@ record_has (const char *record, const char *key, const char *value)
 char **
 record_spares (const char *record)
 {
-  return values_of (record, RECORD_SPARE);
+  return record_values (record, RECORD_SPARE);
 }
 
 char **
 record_log_disks (const char *record)
 {
-  return values_of (record, RECORD_COPY);
-}
-
-char **
-record_backups (const char *record)
-{
-  return values_of (record, RECORD_BACKUP);
+  return record_values (record, RECORD_COPY);
 }
 
 void
@@ -119,7 +113,7 @@ digest_of (const char *id)
 bool
 record_has_location (const char *record, const char *id)
 {
-  g_auto (GStrv) locations = values_of (record, LOCATION);
+  g_auto (GStrv) locations = record_values (record, LOCATION);
   g_autofree char *digest = digest_of (id);
 
   return g_strv_contains ((const char *const *)locations, digest);
@@ -128,7 +122,7 @@ record_has_location (const char *record, const char *id)
 void
 record_add_location (char **record, const char *id)
 {
-  g_auto (GStrv) locations = values_of (*record, LOCATION);
+  g_auto (GStrv) locations = record_values (*record, LOCATION);
   g_autofree char *digest = digest_of (id);
 
   if (g_strv_contains ((const char *const *)locations, digest))
@@ -160,6 +154,7 @@ record_disinherit (char **record, const char *name)
   record_remove (record, LOCATION, NULL);
   record_remove (record, RECORD_SPARE, NULL);
   record_remove (record, RECORD_BACKUP, NULL);
+  record_remove (record, RECORD_SNAPSHOT_DIR, NULL);
   record_remove (record, RECORD_COPY, NULL);
   record_forget_identities (record, RECORD_COPY);
   record_forget_identities (record, RECORD_DISK);

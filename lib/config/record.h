@@ -18,6 +18,11 @@
 #define RECORD_MACHINE "machine"
 #define RECORD_BACKUP "backup"
 #define RECORD_BACKUP_HISTORY "backup-history"
+#define RECORD_SNAPSHOT "snapshot"
+/* A folder for snapshots that belongs to no leg. */
+#define RECORD_SNAPSHOT_DIR "snapshot-dir"
+/* The name of the snapshot to which the volume is being rolled back (B10). */
+#define RECORD_ROLLBACK "rollback"
 #define RECORD_COPY "copy"
 #define RECORD_DISK "disk"
 #define RECORD_RUN "run"
@@ -49,8 +54,8 @@ extern char **record_spares (const char *record);
  * away.
  */
 extern char **record_log_disks (const char *record);
-/* The values that backup-targets.c keeps. */
-extern char **record_backups (const char *record);
+/* All values of KEY. */
+extern char **record_values (const char *record, const char *key);
 /* True if a leg is or was at the location ID, a spec_id. */
 extern bool record_has_location (const char *record, const char *id);
 /* An id for these functions that stands for the location ID with that IDENTITY at it. */

@@ -195,6 +195,8 @@ source_leg_open (struct source_image *image, const struct spec *log, char *const
 
   if (membership != NULL && record_has (membership->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     flaw = "'dmioctl create' has not finished it";
+  else if (membership != NULL && record_has (membership->log.record, RECORD_ROLLBACK, NULL))
+    flaw = "its rollback to a snapshot has not ended";
   else if (slot >= 0 ? membership->log.super.legs[slot].is_new : leg->is_uri)
     flaw = NEVER_IN_SYNC;
   if (flaw != NULL && !image->salvage)

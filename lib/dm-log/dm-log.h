@@ -300,6 +300,7 @@ enum dm_log_feature {
   DM_LOG_OWN_CHECKSUMS = 1,     /* no server writes a leg behind the back of its own copy (E6) */
   DM_LOG_NEW_CLIENTS = 2,       /* a client that is younger than the term has lost nothing (Q3) */
   DM_LOG_DISK_LABELS = 4,       /* disks have their label twice, and a partition table (L10) */
+  DM_LOG_ROLLBACK = 8,          /* only while the volume is being rolled back (B10) */
 };
 #define DM_LOG_FEATURES UINT32_C (7)
 
@@ -308,6 +309,8 @@ extern uint32_t dm_log_features (struct dm_log *log);
 
 /* Give it all.  Durable when it returns 0.  -EIO: no copy can be written; then they are recorded when one can. */
 extern int dm_log_upgrade (struct dm_log *log);
+/* Likewise for DM_LOG_ROLLBACK, which is not among those. */
+extern int dm_log_set_rollback (struct dm_log *log, bool is_set);
 
 /* The name of a feature, and a sentence about what it brings. */
 extern const char *dm_log_feature_name (enum dm_log_feature feature);

@@ -45,13 +45,26 @@ dm_log_features (struct dm_log *log)
   return set;
 }
 
-int
-dm_log_upgrade (struct dm_log *log)
+static int
+change (struct dm_log *log, uint32_t cleared, uint32_t set)
 {
   pthread_mutex_lock (&log->lock);
-  log->super_wanted += log->features != DM_LOG_FEATURES;
-  log->features = DM_LOG_FEATURES;
+  const uint32_t wanted = (log->features & ~cleared) | set;
+  log->super_wanted += log->features != wanted;
+  log->features = wanted;
   const int r = log_commit (log, false);
   pthread_mutex_unlock (&log->lock);
   return r;
+}
+
+int
+dm_log_upgrade (struct dm_log *log)
+{
+  return change (log, 0, DM_LOG_FEATURES);
+}
+
+int
+dm_log_set_rollback (struct dm_log *log, bool is_set)
+{
+  return change (log, DM_LOG_ROLLBACK, is_set ? DM_LOG_ROLLBACK : 0);
 }

@@ -463,7 +463,7 @@ log_decode_super (const void *block, struct log_super *super,
   memset (super, 0, sizeof *super);
   super->version = log_block_version (block);
   super->features = super->version > LOG_PLAIN_VERSION ? get32 (block, AT_FEATURES) : 0;
-  if (super->features & ~DM_LOG_FEATURES)
+  if (super->features & ~(DM_LOG_FEATURES | DM_LOG_ROLLBACK))
     return LOG_UNKNOWN;
   memcpy (super->uuid, (const char *) block + AT_UUID, LOG_UUID);
   super->sequence = get64 (block, AT_SEQUENCE);

@@ -141,7 +141,8 @@ delta_marked_bytes (const struct delta *d)
 bool
 delta_freeze (struct delta *d, char **error)
 {
-  d->snapshot = tracker_begin_snapshot (d->tracker, d->v->mirror);
+  d->snapshot =
+    tracker_begin_snapshot (d->tracker, d->v->mirror, (struct snapshot_saver){ .save = NULL });
   return dm_mirror_sectors (d->v->mirror) == d->extents.volume ||
          refuse (error, "the volume has grown meanwhile; try again");
 }

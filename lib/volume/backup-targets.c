@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "config/record.h"
 #include "volume/backup-targets.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"
 
 /* A backup whose dmioctl has just been killed may not have noticed that yet. */
@@ -116,7 +117,7 @@ backups_new (struct volume *v)
 {
   struct backups *all = g_new (struct backups, 1);
   g_autofree char *record = dm_log_record (v->log);
-  g_auto (GStrv) lines = record_backups (record);
+  g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
 
   *all = (struct backups){ v, .list = g_ptr_array_new () };
   pthread_mutex_init (&all->lock, NULL);
@@ -170,8 +171,8 @@ find (const struct backups *all, const char *target)
   return NULL;
 }
 
-struct backup *
-backup_begin (struct backups *all, const char *target, char **error)
+static struct backup *
+take (struct backups *all, const char *target, char **error)
 {
   const uint64_t until = clock_now () + ENDING_NSEC;
   struct backup *b;
@@ -187,6 +188,18 @@ backup_begin (struct backups *all, const char *target, char **error)
   if (is_taken)
     refuse (error, "a backup to '%s' is running; wait for it, or end its dmioctl", target);
   return is_taken ? NULL : b;
+}
+
+struct backup *
+backup_begin (struct backups *all, const char *target, char **error)
+{
+  if (!snapshots_enter (all->v->snapshots, error))
+    return NULL;
+
+  struct backup *b = take (all, target, error);
+  if (b == NULL)
+    snapshots_leave (all->v->snapshots);
+  return b;
 }
 
 struct delta *
@@ -311,6 +324,7 @@ backup_end (struct backup *b, const char *failure)
   const char *target = b->status.target;
 
   delta_end (b->delta);
+  snapshots_leave (b->all->v->snapshots);
   notice (&b->all->v->owner.notices, kind_of_end (b->all, b, failure), -1, target,
           "the backup to '%s' %s%s", target,
           failure == NULL ? "is whole" : "has failed: ", failure ?: "");
@@ -335,7 +349,7 @@ backups_report_failure (struct backups *all, const char *why)
 bool
 backups_forget (struct backups *all, const char *target, char **error)
 {
-  struct backup *b = backup_begin (all, target, error);
+  struct backup *b = take (all, target, error);
 
   if (b == NULL)
     return false;

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "dm-mirror/monitor/health.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"
 
 #define NO_EVENT NOTICE_KINDS
@@ -51,6 +52,9 @@ static const struct {
   [HEALTH_STATE_UNWRITABLE] = { NOTICE_STATE_UNWRITABLE, NOTICE_STATE_WRITTEN, HERE_UNLOGGED },
   [HEALTH_DEVICE_FAILED] = { NOTICE_DEVICE_FAILED, NOTICE_DEVICE_OK, HERE },
   [HEALTH_DEVICE_MISUSED] = { NOTICE_DEVICE_MISUSED, NOTICE_DEVICE_OK, HERE },
+  [HEALTH_SNAPSHOT_COPYING] = { NO_EVENT, NO_EVENT, LIBRARY },
+  [HEALTH_SNAPSHOT_DEGRADED] = { NOTICE_SNAPSHOT_DEGRADED, NOTICE_SNAPSHOT_OK, HERE },
+  [HEALTH_ROLLING_BACK] = { NO_EVENT, NO_EVENT, LIBRARY },
 };
 
 struct health_events {
@@ -160,6 +164,8 @@ describe_end (const struct dm_mirror_status *status, const struct health_problem
     return g_strdup ("the device that had failed is gone");
   if (problem->cause == HEALTH_DEVICE_MISUSED)
     return g_strdup ("the device holds nothing that its server needs any more");
+  if (problem->cause == HEALTH_SNAPSHOT_DEGRADED)
+    return g_strdup ("no snapshot is degraded any more");
   if (!is_back (status, problem))
     return NULL;
   return g_strdup_printf ("%s %d (%s) can be reached again",
@@ -223,6 +229,7 @@ check_health (void *context)
     scrub_damage_changed (h->v->scrub);
   h->damage_version = status.damage_version;
   reach_review (h->v->reach, &status);
+  snapshots_review (h->v->snapshots, &status);
   health_clear (&h->last);
   h->last = now;
   dm_mirror_status_clear (&status);

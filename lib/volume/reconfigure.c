@@ -21,6 +21,7 @@
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -144,6 +145,7 @@ follow_leg (struct volume *v, int slot, struct command_context *cmd)
   registry_update (v->registry);
   returns_review (v->returns);
   quorum_remark_on_leg (v, slot, cmd);
+  snapshots_follow_legs (v->snapshots);
   return true;
 }
 
@@ -370,8 +372,12 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
-  if (!dm_mirror_may_remove (v->mirror, slot, error) || !pass_vote (v, slot, cmd, error) ||
-      !log_files_remove_sidecar (v->files, id, cmd, error))
+  if (!dm_mirror_may_remove (v->mirror, slot, error))
+    return false;
+  if (!snapshots_can_spare (v->snapshots, slot, error)) /* a replace just waits for copies */
+    return cmd != NULL && *error == NULL &&
+           refuse (error, "a snapshot is being made or copied; try again when that has ended");
+  if (!pass_vote (v, slot, cmd, error) || !log_files_remove_sidecar (v->files, id, cmd, error))
     return false;
 
   const bool ok = legs_remove (v->legs, slot, error);

@@ -24,8 +24,9 @@ enum { ID, LOCATION, FIRST, HOST, WORDS };
 
 struct run {
   struct volume *v;
-  char **found; /* the words of a run that is unbroken so far, or NULL */
-  char *id;
+  char **found;   /* the words of a run that is unbroken so far, or NULL */
+  char *id;       /* atomic */
+  GSList *former; /* ids that other threads may still read */
   uint64_t first_term;
   char *text;      /* for the record */
   bool is_pending; /* atomic: the record still has the run of another location */
@@ -128,7 +129,7 @@ run_begin (struct run *run, const char *location, const struct term *term)
 const char *
 run_id (const struct run *run)
 {
-  return run != NULL ? run->id : NULL;
+  return run != NULL ? __atomic_load_n (&run->id, __ATOMIC_ACQUIRE) : NULL;
 }
 
 uint64_t
@@ -150,6 +151,18 @@ run_use (struct run *run)
   }
   __atomic_store_n (&run->is_pending, false, __ATOMIC_RELEASE);
   return true;
+}
+
+bool
+run_renew (struct run *run, char **error)
+{
+  if (run_id (run) == NULL)
+    return true;
+
+  char *id = new_id ();
+  g_autofree char *text = g_strconcat (id, strchr (run->text, ' '), NULL);
+  run->former = g_slist_prepend (run->former, __atomic_exchange_n (&run->id, id, __ATOMIC_ACQ_REL));
+  return (run_use (run) || refuse (error, "the log cannot be written")) && store (run, text, error);
 }
 
 void
@@ -182,6 +195,7 @@ run_free (struct run *run)
 {
   g_strfreev (run->found);
   g_free (run->id);
+  g_slist_free_full (run->former, g_free);
   g_free (run->text);
   g_free (run);
 }

@@ -36,6 +36,9 @@ extern uint64_t run_first_term (const struct run *run);
  */
 extern bool run_use (struct run *run);
 
+/* The volume is about to be rolled back, so a new run begins.  For one thread at a time. */
+extern bool run_renew (struct run *run, char **error);
+
 /* The server is about to end, and has no device.  With a majority, record that (Q12). */
 extern void run_note_stop (struct run *run);
 

@@ -32,8 +32,6 @@
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
-#define RECONNECT_WINDOW_NSEC (120 * NSEC_PER_SEC)
-
 /* What the start has seen; that is reported only if it succeeds. */
 struct findings {
   struct application members;
@@ -552,7 +550,8 @@ make_mirror (struct volume *v, const struct findings *found, char **error)
     .has_no_clients = p->maintenance,
     .quorum = p->quorum,
     .resync_rate = p->resync_rate,
-    .reconnect_window = p->has_reconnect_window ? p->reconnect_window : RECONNECT_WINDOW_NSEC,
+    .reconnect_window =
+      p->has_reconnect_window ? p->reconnect_window : VOLUME_RECONNECT_WINDOW_NSEC,
     .new_clients_after = p->has_reconnect_window ? 0 : v->claimed_at,
     .pause = v->owner.pause != NULL && !p->readonly ? pause_request : NULL,
     .admit = admit,

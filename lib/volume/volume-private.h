@@ -51,9 +51,12 @@ struct volume {
   bool ends_replace;    /* atomic: a thread is completing or cancelling a replace */
   struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
-  struct reach *reach;     /* likewise, with a majority log */
-  struct backups *backups; /* likewise, if there is a log */
+  struct reach *reach;         /* likewise, with a majority log */
+  struct backups *backups;     /* likewise, if there is a log */
+  struct snapshots *snapshots; /* likewise */
 };
+
+#define VOLUME_RECONNECT_WINDOW_NSEC (120 * NSEC_PER_SEC)
 
 #define VOLUME_QUORUM_OF_ONE                                                                       \
   "a write is acknowledged when one leg has it, so the loss of that machine can lose it; three "   \

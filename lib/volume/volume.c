@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The life of a volume, its requests, and the commands of the scrub and of backups. */
+/* The life of a volume, its requests, and the commands of the scrub and of restore points. */
 
 #include <config.h>
 
@@ -19,6 +19,7 @@
 #include "volume/members/spares.h"
 #include "volume/registry.h"
 #include "volume/run.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
@@ -92,6 +93,10 @@ volume_start_jobs (struct volume *v, char **error)
 
   v->scrub = scrub_new (v->mirror, v->log, v->labels, v->scheduler, &v->owner);
   v->reach = reach_new (v);
+  if (v->log != NULL) {
+    v->snapshots = snapshots_new (v);
+    scrub_set_extra (v->scrub, snapshots_scrub, v->snapshots);
+  }
   v->health = health_events_new (v, timeout);
   if (v->log != NULL)
     v->backups = backups_new (v);
@@ -165,6 +170,7 @@ volume_free (struct volume *v)
   if (v->scrub != NULL)
     scrub_close (v->scrub);
   g_clear_pointer (&v->backups, backups_free);
+  snapshots_stop (v->snapshots);
   trackers_free (v->trackers);
   spares_stop (v->spares);
   returns_stop (v->returns);
@@ -179,6 +185,7 @@ volume_free (struct volume *v)
   dm_sum_free (v->sums);
   registry_stop (v->registry);
   dm_log_free (v->log);
+  g_clear_pointer (&v->snapshots, snapshots_free);
   g_clear_pointer (&v->reach, reach_free);
   g_clear_pointer (&v->closing, closing_free);
   g_clear_pointer (&v->spares, spares_free);
@@ -472,5 +479,44 @@ volume_backup_failed (struct volume *v, struct volume_change *change, char **err
   if (!volume_may_change (v, false, error))
     return false;
   backups_report_failure (v->backups, *change->what != '\0' ? change->what : NULL);
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * Snapshots
+ */
+
+struct snapshots *
+volume_snapshots (const struct volume *v)
+{
+  return v->snapshots;
+}
+
+bool
+volume_snapshot_create (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) &&
+         snapshots_create (v->snapshots, change->what, change->to, &change->cmd, error);
+}
+
+bool
+volume_snapshot_delete (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) &&
+         snapshots_delete (v->snapshots, change->what, &change->cmd, error);
+}
+
+bool
+volume_snapshot_rollback (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) &&
+         snapshots_roll_back (v->snapshots, change->what, error);
+}
+
+bool
+volume_snapshot_list (struct volume *v, struct volume_change *change, char **error)
+{
+  if (v->snapshots != NULL)
+    snapshots_measure (v->snapshots);
   return true;
 }

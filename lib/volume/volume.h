@@ -165,6 +165,14 @@ extern volume_command volume_scrub_stop;    /* no arguments */
 extern volume_command volume_backup_forget; /* what */
 extern volume_command volume_backup_failed; /* what: why; empty if that is not known */
 
+extern volume_command volume_snapshot_create;   /* what, to (a directory, or NULL), cmd */
+extern volume_command volume_snapshot_delete;   /* what, cmd */
+extern volume_command volume_snapshot_rollback; /* what */
+extern volume_command volume_snapshot_list;     /* no arguments */
+
+/* For snapshots.h, after volume_start_jobs; NULL with log=none. */
+extern struct snapshots *volume_snapshots (const struct volume *v);
+
 /* For backup-targets.h, after volume_start_jobs. */
 extern struct backups *volume_backups (const struct volume *v);
 extern struct backup *volume_backup_begin (struct volume *v, const char *target, char **error);

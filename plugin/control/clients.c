@@ -15,6 +15,7 @@
 
 struct connection {
   void *handle;
+  GDestroyNotify end;
   struct client client;
   uint64_t since; /* clock_date */
 };
@@ -27,14 +28,14 @@ free_connection (void *data)
 {
   struct connection *c = data;
 
-  free (c->handle);
+  c->end (c->handle);
   g_free (c);
 }
 
 void
-clients_add (void *handle, const struct client *client)
+clients_add (void *handle, GDestroyNotify end, const struct client *client)
 {
-  const struct connection new = { handle, *client, clock_date () };
+  const struct connection new = { handle, end, *client, clock_date () };
 
   pthread_mutex_lock (&lock);
   g_queue_push_tail (&connections, g_memdup2 (&new, sizeof new));
@@ -44,14 +45,17 @@ clients_add (void *handle, const struct client *client)
 void
 clients_remove (void *handle)
 {
+  struct connection *found = NULL;
+
   pthread_mutex_lock (&lock);
   for (GList *l = connections.head; l != NULL; l = l->next)
     if (((const struct connection *)l->data)->handle == handle) {
-      free_connection (l->data);
+      found = l->data;
       g_queue_delete_link (&connections, l);
       break;
     }
   pthread_mutex_unlock (&lock);
+  g_clear_pointer (&found, free_connection); /* that may wait */
 }
 
 void

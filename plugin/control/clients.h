@@ -20,8 +20,8 @@ struct client {
   char address[64]; /* of its host, over TCP; or empty */
 };
 
-/* HANDLE identifies the connection.  This module takes it over, and frees it with free. */
-extern void clients_add (void *handle, const struct client *client);
+/* HANDLE identifies the connection.  This module takes it over, and frees it with END. */
+extern void clients_add (void *handle, GDestroyNotify end, const struct client *client);
 extern void clients_remove (void *handle);
 extern void clients_remove_all (void);
 

@@ -140,6 +140,10 @@ static const struct change_method {
   { "scrub_stop", NULL, CHANGE_NO_TO, volume_scrub_stop },
   { "backup_forget", "target", CHANGE_NO_TO, volume_backup_forget },
   { "backup_failed", "reason", CHANGE_NO_TO, volume_backup_failed },
+  { "snapshot_create", "name", CHANGE_MAY_HAVE_TO, volume_snapshot_create },
+  { "snapshot_delete", "name", CHANGE_NO_TO, volume_snapshot_delete },
+  { "snapshot_list", NULL, CHANGE_NO_TO, volume_snapshot_list },
+  { "snapshot_rollback", "name", CHANGE_NO_TO, device_roll_back },
 };
 
 struct job {

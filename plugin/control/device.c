@@ -119,3 +119,15 @@ device_as_variant (const struct volume *volume, pid_t *relay)
   message_put (&object, "failure", message_string (a.failure));
   return g_variant_builder_end (&object);
 }
+
+bool
+device_roll_back (struct volume *v, struct volume_change *change, char **error)
+{
+  AUTO_ATTACHMENT a;
+
+  read_attachment (v, &a);
+  if (a.device != NULL)
+    return refuse (
+      error, "the volume is attached as %s; unmount it, and use 'dmioctl detach' first", a.device);
+  return volume_snapshot_rollback (v, change, error);
+}

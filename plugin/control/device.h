@@ -27,4 +27,7 @@ extern void device_note_stop (struct volume *volume);
 /* For the status: an object or null, floating.  *RELAY is set to the process that is its client. */
 extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
 
+/* volume_snapshot_rollback, unless a device is attached (B10). */
+extern volume_command device_roll_back;
+
 #endif /* DMIO_CONTROL_DEVICE_H */

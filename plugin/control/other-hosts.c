@@ -28,7 +28,8 @@
 #define MAX_REPLY (256 << 10)
 
 static const char *const methods[] = {
-  "status", "replace", "remove", "spare_add", "spare_remove", "enlarge", NULL,
+  "status",  "replace",         "remove",          "spare_add",     "spare_remove",
+  "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", NULL,
 };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 
@@ -67,9 +68,10 @@ is_like_voter (struct volume *volume, const char *text)
 static bool
 is_allowed (struct volume *volume, const char *key, GVariant *value)
 {
-  return strcmp (key, "size") == 0 || (g_strv_contains (address_keys, key) &&
-                                       g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
-                                       is_like_voter (volume, g_variant_get_string (value, NULL)));
+  return strcmp (key, "size") == 0 || strcmp (key, "name") == 0 ||
+         (g_strv_contains (address_keys, key) &&
+          g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
+          is_like_voter (volume, g_variant_get_string (value, NULL)));
 }
 
 /* Returns the request for the control socket; or NULL. */

@@ -21,6 +21,7 @@
 #include "config/record.h"
 #include "volume/run.h"
 #include "volume/scrub/scrub.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/stats.h"
 
 static double
@@ -300,6 +301,38 @@ backups_as_variant (struct volume *volume)
   return g_variant_builder_end (&list);
 }
 
+static GVariant *
+snapshots_as_variant (struct volume *volume)
+{
+  AUTO_SNAPSHOTS_STATUS status = snapshots_get_status (volume_snapshots (volume));
+  GVariantBuilder all = MESSAGE_OBJECT, list = MESSAGE_LIST, places = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("av"));
+
+  for (guint i = 0; i < status.list->len; i++) {
+    const struct snapshot_status *s = &g_array_index (status.list, struct snapshot_status, i);
+    g_autofree char *export = g_strconcat (CATALOG_EXPORT, catalog_files (&s->entry).stem, NULL);
+    GVariantBuilder object = MESSAGE_OBJECT;
+
+    message_put (&object, "name", message_string (s->entry.name));
+    message_put (&object, "id", g_variant_new_uint64 (s->entry.id));
+    message_put (&object, "instant", message_time (s->entry.id * (NSEC_PER_SEC / 1000)));
+    message_put (&object, "state", message_string (s->state));
+    message_put (&object, "size", g_variant_new_uint64 (s->entry.sectors * DM_IO_SECTOR_SIZE));
+    message_put (&object, "copies", g_variant_new_uint64 (s->copies));
+    message_put (&object, "room", s->room >= 0 ? g_variant_new_uint64 (s->room) : message_null ());
+    message_put (&object, "export", message_string (export));
+    g_variant_builder_add_value (&list, g_variant_builder_end (&object));
+  }
+  for (char **location = status.locations; *location != NULL && status.list->len > 0; location++)
+    g_variant_builder_add (&places, "v", message_name (*location));
+  message_put (&all, "list", g_variant_builder_end (&list));
+  message_put (&all, "places", g_variant_builder_end (&places));
+  message_put (&all, "rollback", message_string (status.rollback));
+  message_put (&all, "left", g_variant_new_uint64 (status.left));
+  message_put (&all, "failure", message_string (status.failure));
+  message_put (&all, "to_copy", g_variant_new_uint64 (status.to_copy));
+  return g_variant_builder_end (&all);
+}
+
 /* What the log records besides the members. */
 static void
 put_record (GVariantBuilder *object, struct volume *volume)
@@ -363,6 +396,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
   message_put (&object, "backups", backups_as_variant (volume));
+  message_put (&object, "snapshots", snapshots_as_variant (volume));
   message_put (&object, "version", message_string (PACKAGE_VERSION));
   message_put (&object, "run_id", message_string (run_id (volume_run (volume))));
   message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));

@@ -241,7 +241,7 @@ connect_client (struct client *client, const char *name, bool readonly)
   }
 
   client->bdev = export_bdev (client->export);
-  if (leg.directory != NULL && strcmp (name + strlen (client->name), FOLDER_EXPORT) == 0) {
+  if (leg.directory != NULL && g_str_has_prefix (name + strlen (client->name), FOLDER_EXPORT)) {
     client->points = points_new ();
     return true;
   }

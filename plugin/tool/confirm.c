@@ -60,8 +60,8 @@ confirm (const char *warning, const char *question)
   return terminal != NULL;
 }
 
-static void
-print_remarks (GVariant *result)
+void
+confirm_print_remarks (GVariant *result)
 {
   g_autoptr (GPtrArray) remarks = value_get_list (result, "remarks");
 
@@ -92,6 +92,6 @@ call_confirmed (GIOStream *stream, const char *method, GVariant *params, const c
     g_variant_unref (result);
     result = call_with (stream, method, given, yes_means);
   }
-  print_remarks (result);
+  confirm_print_remarks (result);
   return result;
 }

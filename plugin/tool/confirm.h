@@ -24,4 +24,7 @@ extern bool confirm (const char *warning, const char *question);
 extern GVariant *call_confirmed (GIOStream *stream, const char *method, GVariant *params,
                                  const char *yes_means);
 
+/* Print the remarks of such a RESULT. */
+extern void confirm_print_remarks (GVariant *result);
+
 #endif /* DMIO_TOOL_CONFIRM_H */

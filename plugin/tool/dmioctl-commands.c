@@ -355,6 +355,18 @@ print_scrub_and_health (GVariant *status)
   status_print_health (status);
 }
 
+static bool
+has_damaged_snapshot (GVariant *status)
+{
+  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
+  g_autoptr (GPtrArray) list = value_get_list (snapshots, "list");
+
+  for (guint i = 0; i < list->len; i++)
+    if (g_strcmp0 (value_get_string (list->pdata[i], "state"), "damaged") == 0)
+      return true;
+  return false;
+}
+
 void
 command_scrub_start (char **unused)
 {
@@ -375,7 +387,7 @@ command_scrub_start (char **unused)
     status = scrub_await_end (stream, status, options.timeout);
   print_result (status, options.wait ? print_scrub_and_health : scrub_print);
   damage = value_get_list (status, "damage");
-  options.exit_status = options.wait && damage->len > 0 ? EXIT_DAMAGE : 0;
+  options.exit_status = options.wait && (damage->len > 0 || has_damaged_snapshot (status)) ? EXIT_DAMAGE : 0;
 }
 
 /* As with zpool, the mirror has to be named. */

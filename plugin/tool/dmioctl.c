@@ -270,6 +270,18 @@ static const GOptionEntry backup_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry snapshot_options[] = {
+  HOOK_OPTIONS,
+  { "dir", 0, 0, G_OPTION_ARG_FILENAME, &options.directory,
+    "From now on keep a copy of each snapshot there, as a mirror of disks needs", "DIRECTORY" },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry snapshot_delete_options[] = {
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "Give up a rollback to it that cannot end", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry upgrade_options[] = {
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what it would bring", NULL },
@@ -371,7 +383,7 @@ static const struct command {
     "wait meanwhile.  Other clients are cut off, and can connect again." },
   { "uri", "[MIRROR]", command_uri, NULL,
     "where NBD clients connect",
-    "Print the URI of a mirror, for qemu, nbdcopy and other clients." },
+    "Print the URI of a mirror, or of MIRROR@SNAPSHOT, for qemu, nbdcopy and other clients." },
   { "attach", "[MIRROR]", command_attach, attach_options,
     "make the block device /dev/dmio/NAME",
     "Make the block device /dev/dmio/NAME, with systemd also at each boot.  While the server is\n"
@@ -547,6 +559,20 @@ static const struct command {
   { "scrub status", "[MIRROR]", command_scrub_status, NULL,
     "how far the scrub is, and what it has found",
     "Show how far the scrub is, what the last one has found, and where legs differ." },
+  { "snapshot create", "[SNAP]", command_snapshot_create, snapshot_options,
+    "keep the volume as it is now",
+    "Keep the volume as it is at this instant, beside each leg, while clients go on.  SNAP is a name, or\n"
+    "MIRROR@NAME; without it, the time.  'uri MIRROR@NAME' and 'create --from MIRROR@NAME' read it." },
+  { "snapshot list", "[MIRROR]", command_snapshot_list, NULL,
+    "the snapshots, and their room",
+    "Print the time, state and copies of each snapshot, and the room that deleting a copy would free." },
+  { "snapshot delete", "SNAP", command_snapshot_delete, snapshot_delete_options,
+    "delete a snapshot",
+    "Delete a snapshot.  No other depends on it." },
+  { "snapshot rollback", "SNAP", command_snapshot_rollback, stop_options,
+    "set the volume back to a snapshot",
+    "Verify a snapshot, and write what differs from it to the volume, which must have no client and no\n"
+    "device.  All snapshots stay.  This asks, or wants --yes, and goes on after a crash." },
   { "backup", "SPEC", command_backup, backup_options,
     "bring an image of the volume up to date",
     "Make SPEC a raw image of the volume at one instant, while clients go on.  Only what has changed\n"
@@ -633,7 +659,7 @@ describe_commands (void)
     { "create", "Mirrors" }, { "machine add", "Machines" },
     { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
     { "rate", "Recovery" }, { "log", "Copies of the log" }, { "integrity on", "Checksums and scrubs" },
-    { "backup", "Backups" }, { "help", "Help" },
+    { "snapshot create", "Snapshots and backups" }, { "help", "Help" },
   };
   GString *text = g_string_new ("Commands:\n");
   size_t i, group = 0;

@@ -23,7 +23,7 @@ struct dmioctl_options {
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
   char *copies;
-  char *keep, *exec_timeout, *result;
+  char *keep, *exec_timeout, *result, *directory;
   gboolean thick, data, ignore_rescue;
   char *method;    /* the command as the server calls it: "log_add" for 'log add' */
   int exit_status; /* for a command that returns */

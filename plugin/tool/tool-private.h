@@ -21,6 +21,12 @@ extern void command_backup_prune (char **arguments);
 extern void command_backup_serve (char **arguments);
 extern void command_backup_scheduled (char **arguments);
 
+/* backup/snapshot.c */
+extern void command_snapshot_create (char **arguments);
+extern void command_snapshot_list (char **unused);
+extern void command_snapshot_delete (char **arguments);
+extern void command_snapshot_rollback (char **arguments);
+
 /* machines/drain.c and heal.c. */
 extern void command_machine_drain (char **arguments);
 extern void command_heal (char **arguments);

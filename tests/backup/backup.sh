@@ -43,3 +43,46 @@ scribble ()
 {
   printf scribble | dd "of=$1" bs=1 "seek=$2" conv=notrunc,fsync status=none
 }
+
+# decay FILE OFFSET: the medium changes by itself, so the times stay.
+decay ()
+{
+  touch -r "$1" stamp
+  scribble "$1" "$2"
+  touch -r stamp "$1"
+}
+
+# restores SOURCE FILE [OPTION...]: 'create --from SOURCE' gives these bytes.
+restores ()
+{
+  dmioctl create restored --from "$1" "${@:3}" restored.img
+  cmp "$2" restored.img
+  dmioctl destroy --data --yes restored
+}
+
+# snapshot_is NAME FILE: so the server of m serves it.
+snapshot_is ()
+{
+  bounded qemu-img compare -f raw -F raw "$(dmioctl uri "m@$1")" "$2"
+}
+
+# snapshots_are TEXT: the name, state and copies of each.
+snapshots_are ()
+{
+  [ "$(dmioctl snapshot list --json m | jq -r '.[] | .name, .state, .copies' | xargs)" = "$1" ]
+}
+
+has_problem ()
+{
+  status m '.health.problems[].cause' | grep -x "$1"
+}
+
+# mount_new DIRECTORY SIZE TYPE: a file system in DIRECTORY.disk.
+mount_new ()
+{
+  make_regions "$2" "$1.disk"
+  "mkfs.$3" -q "$1.disk"
+  mkdir "$1"
+  mount -o loop "$1.disk" "$1" || skip "this machine cannot mount $3"
+  at_exit "umount -l $(printf %q "$tmp/$1")"
+}

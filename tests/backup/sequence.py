@@ -5,6 +5,7 @@
 
 sequence.py write URI STATE    makes STATE.LANE when that runs, and ends when there is STATE.stop
 sequence.py check IMAGE BEFORE AFTER
+sequence.py lap STATE          waits until each cell has been written again
 
 Each lane is a connection that waits for one write before it sends the next.  The cells of the
 lanes alternate, and some cross the border of a piece.  STATE has the last acknowledged number of
@@ -16,6 +17,7 @@ import pathlib
 import struct
 import sys
 import threading
+import time
 
 LANES = 3
 CELL = 12288
@@ -61,6 +63,12 @@ def write(uri, state):
     sys.exit("\n".join(errors) or None)
 
 
+def lap(state):
+    begin = numbers(state)
+    while any(now <= then + CELLS for now, then in zip(numbers(state), begin)):
+        time.sleep(0.02)
+
+
 def check(path, before, after):
     image = pathlib.Path(path).read_bytes()
     for lane, (least, most) in enumerate(zip(numbers(before), numbers(after))):
@@ -74,4 +82,4 @@ def check(path, before, after):
 
 
 if __name__ == "__main__":
-    {"write": write, "check": check}[sys.argv[1]](*sys.argv[2:])
+    {"write": write, "check": check, "lap": lap}[sys.argv[1]](*sys.argv[2:])

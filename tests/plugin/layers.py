@@ -40,7 +40,7 @@ LAYERS = [
 FOLDERS = {
     "lib/block-device/file": "timeout",
     "lib/dm-mirror": "members io repair monitor",
-    "lib/volume": "members scrub",
+    "lib/volume": "members scrub snapshots",
     "plugin/tool": "attach backup create disks machines service status",
 }
 MOST_FILES = 30  # in a directory, beside those of tests/lint/exempt

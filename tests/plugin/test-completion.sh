@@ -35,7 +35,7 @@ offers ()
 }
 
 offers 'dmioctl ' add attach backup create destroy detach events examine fail grow heal help import integrity key keygen label list log \
-       machine metrics move pause rate remove rename replace restart resume scrub set spare start status stop upgrade uri wait
+       machine metrics move pause rate remove rename replace restart resume scrub set snapshot spare start status stop upgrade uri wait
 offers 'dmioctl re' remove rename replace restart resume
 offers 'dmioctl help r' rate remove rename replace restart resume
 offers 'dmioctl log ' add list move remove

@@ -436,7 +436,9 @@ stop_server
 
 # The table has every cause, and each was seen; disks/test-labels.sh has the one that needs a disk,
 # names/test-device.sh those that need a mirror with a name, and names/test-cluster-quorum.sh that of machines.
-for cause in no-takeover label-damaged device-failed device-misused state-unwritable; do
+# backup/test-snapshots.sh has those of snapshots.
+for cause in no-takeover label-damaged device-failed device-misused state-unwritable \
+  snapshot-copying snapshot-degraded rolling-back; do
   seen[$cause]=yes
   grep -F "cause=\"$cause\"" "$rules"
 done

@@ -251,7 +251,7 @@ archive_find_at (const char *text)
 static int64_t
 parse_time (const char *text)
 {
-  static const char *const rests[] = { "", ":59", "T23:59:59" };
+  static const char *const rests[] = { "", ":59", " 23:59:59" };
   g_autoptr (GTimeZone) zone = g_time_zone_new_local ();
 
   for (size_t i = 0; i < G_N_ELEMENTS (rests); i++) {

@@ -44,6 +44,9 @@ static const struct {
   [HEALTH_STATE_UNWRITABLE] = { "state-unwritable", HEALTH_WARNING, false },
   [HEALTH_DEVICE_FAILED] = { "device-failed", HEALTH_CRITICAL, false },
   [HEALTH_DEVICE_MISUSED] = { "device-misused", HEALTH_WARNING, false },
+  [HEALTH_SNAPSHOT_COPYING] = { "snapshot-copying", HEALTH_WARNING, true },
+  [HEALTH_SNAPSHOT_DEGRADED] = { "snapshot-degraded", HEALTH_WARNING, false },
+  [HEALTH_ROLLING_BACK] = { "rolling-back", HEALTH_CRITICAL, true },
 };
 
 const char *
@@ -171,20 +174,23 @@ assess_device (struct health *health, const struct dm_mirror_leg_status *leg, st
 
 static void
 assess_space (struct health *health, const struct dm_mirror_leg_status *leg, struct subject about,
-              bool is_refusing)
+              const struct dm_mirror_status *status)
 {
-  if (is_refusing && (leg->is_low || leg->was_full))
+  const char *advice = status->concerns[DM_MIRROR_SPACE_ADVICE] ?: "";
+
+  if (status->refusing != NULL && (leg->is_low || leg->was_full))
     add (health, HEALTH_SPACE_LOW, about,
-         "is short of space: free some there, as no trim is done now either");
+         "is short of space: free some there, as no trim is done now either%s", advice);
   else if (leg->is_low)
     add (
       health, HEALTH_SPACE_LOW, about,
       "is on a file system with only %" PRIu64 " MiB free (%" PRIu64
-      " %%), and writes to new blocks fail when it is full: free space there, or trim the volume",
-      leg->space.free >> 20, leg->space.free / MAX (leg->space.size / 100, 1));
+      " %%), and writes to new blocks fail when it is full: free space there, or trim the volume%s",
+      leg->space.free >> 20, leg->space.free / MAX (leg->space.size / 100, 1), advice);
   else if (leg->was_full)
     add (health, HEALTH_SPACE_LOW, about,
-         "has had no room for a write: free space there, raise its quota, or trim the volume");
+         "has had no room for a write: free space there, raise its quota, or trim the volume%s",
+         advice);
 }
 
 static void
@@ -213,7 +219,7 @@ assess_legs (struct health *health, const struct dm_mirror_status *status)
 
     assess_state (health, status, leg, about);
     assess_device (health, leg, about, status->timeout);
-    assess_space (health, leg, about, status->refusing != NULL);
+    assess_space (health, leg, about, status);
     if (leg->replaces >= 0)
       assess_replace (health, status, leg, about);
   }
@@ -390,6 +396,9 @@ assess_concerns (struct health *health, const struct dm_mirror_status *status)
     { DM_MIRROR_STATE_UNWRITABLE, HEALTH_STATE_UNWRITABLE },
     { DM_MIRROR_DEVICE_FAILED, HEALTH_DEVICE_FAILED },
     { DM_MIRROR_DEVICE_MISUSED, HEALTH_DEVICE_MISUSED },
+    { DM_MIRROR_SNAPSHOT_COPYING, HEALTH_SNAPSHOT_COPYING },
+    { DM_MIRROR_SNAPSHOT_DEGRADED, HEALTH_SNAPSHOT_DEGRADED },
+    { DM_MIRROR_ROLLING_BACK, HEALTH_ROLLING_BACK },
   };
 
   for (size_t i = 0; i < G_N_ELEMENTS (rows); i++)

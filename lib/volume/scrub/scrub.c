@@ -34,6 +34,8 @@ struct scrub {
   struct labels *labels;
   const struct notice_sink *sink;
   struct job *job;
+  scrub_extra *extra; /* or NULL */
+  void *extra_context;
   struct scrub_files *files; /* the job's, as long as that can run */
 
   /* Owns the rest.  Not held while legs are compared or files written.  The locks of the events,
@@ -45,6 +47,7 @@ struct scrub {
   bool enabled;               /* by scrub_continue or a command */
   bool waiting;               /* the last try has found nothing that can be compared */
   bool log_verified;          /* in this scrub, since the server started */
+  bool extra_begun;           /* likewise */
   unsigned int generation;    /* grows when a scrub begins or ends */
   uint64_t compare_at, save_at;
   uint64_t running_since, compared; /* without a break; and the bytes since then */
@@ -214,6 +217,27 @@ compare_step (struct scrub *s)
     count_step (s, r, count * DM_IO_SECTOR_SIZE, found);
 }
 
+/* Called with the lock, which it drops.  False if this scrub is to end. */
+static bool
+extra_step (struct scrub *s)
+{
+  struct scrub_step step = { .is_first = !s->extra_begun };
+  const unsigned int generation = s->generation;
+
+  s->extra_begun = true;
+  pthread_mutex_unlock (&s->lock);
+  const bool has_more = s->extra (s->extra_context, &step);
+  pthread_mutex_lock (&s->lock);
+  if (generation != s->generation)
+    return true;
+  s->record.now.different += step.repaired + step.lost;
+  s->record.now.repaired += step.repaired;
+  s->record.now.differences += step.repaired + step.lost > 0;
+  if (s->record.rate > 0)
+    s->compare_at = clock_now () + step.read * NSEC_PER_SEC / s->record.rate;
+  return has_more || s->record.state != SCRUB_RUNNING;
+}
+
 /* Called with the lock, which it drops.  What the log should hold is known, so it is repaired in
  * any scrub.
  */
@@ -263,7 +287,7 @@ scrub_job (void *context)
       verify_log (s);
     else if (s->record.now.done < volume_bytes (s))
       compare_step (s);
-    else
+    else if (s->extra == NULL || !extra_step (s))
       end_scrub (s, "has ended");
   }
   const uint64_t next = MIN (next_step_at (s), s->save_at);
@@ -328,6 +352,7 @@ scrub_start (struct scrub *s, uint64_t rate, bool repair, int from, char **error
     s->generation++;
     s->waiting = false;
     s->log_verified = false;
+    s->extra_begun = false;
     s->compare_at = JOB_NOW;
     notice (s->sink, NOTICE_SCRUB_BEGUN, -1, NULL,
             "scrub has begun: all regions in sync are read and compared%s",
@@ -416,6 +441,13 @@ scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct labels *labels,
   pthread_cond_init (&s->was_saved, NULL);
   dm_mirror_restore_damage (mirror, &s->record.damage);
   return s;
+}
+
+void
+scrub_set_extra (struct scrub *s, scrub_extra *extra, void *context)
+{
+  s->extra = extra;
+  s->extra_context = context;
 }
 
 void

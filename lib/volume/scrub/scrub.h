@@ -48,4 +48,14 @@ extern struct scrub_record *scrub_get_record (struct scrub *s, bool *waiting);
 /* In bytes of the volume per second; 0 if it is not running, or that is not known yet. */
 extern uint64_t scrub_rate (struct scrub *s);
 
+/* What else a scrub verifies, after the legs.  The function does one step, counts its bytes, and
+ * returns false after the last.  To be set before the scheduler starts.
+ */
+struct scrub_step {
+  bool is_first;
+  uint64_t read, repaired, lost;
+};
+typedef bool scrub_extra (void *context, struct scrub_step *step);
+extern void scrub_set_extra (struct scrub *s, scrub_extra *extra, void *context);
+
 #endif /* DMIO_VOLUME_SCRUB_H */

@@ -33,6 +33,13 @@ extern struct backup_keep *backup_parse_keep (void);
  */
 extern char *backup_resolve (const char *text);
 
+/* snapshot.c: TEXT is MIRROR@SNAPSHOT.  The first is false if it is rather a file, or a point of a
+ * backup.
+ */
+extern bool snapshot_is_meant (const char *text);
+extern struct point *snapshot_open (const char *text);
+extern void snapshot_print_uri (const char *text);
+
 /* watchdog.c: gives up a local target that hangs (P2).  A thread that hangs can keep its process
  * from ending.  So watchdog_start returns in a child process, and the parent dies if the child
  * makes no progress for TIMEOUT seconds.  Time does not count while the child waits for others.

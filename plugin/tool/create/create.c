@@ -224,6 +224,10 @@ undo_locations (void *creation)
 static void
 open_image (struct source_image *image, char **targets)
 {
+  if (snapshot_is_meant (options.from)) {
+    must (source_image_of_point (image, options.from, snapshot_open (options.from)));
+    return;
+  }
   probe_or_die (options.from, 0);
 
   g_autofree char *text = archive_find_at (options.from) != NULL ? backup_resolve (options.from) :

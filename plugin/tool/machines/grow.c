@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include "control/message.h"
+#include "tool/confirm.h"
 #include "tool/create/create.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
@@ -23,10 +24,7 @@ report (GVariant *status, const char *why)
   if (status == NULL)
     die ("%s", why);
 
-  g_autoptr (GPtrArray) remarks = value_get_list (status, "remarks");
-  for (unsigned int i = 0; i < remarks->len; i++)
-    if (g_variant_is_of_type (remarks->pdata[i], G_VARIANT_TYPE_STRING))
-      note ("%s", g_variant_get_string (remarks->pdata[i], NULL));
+  confirm_print_remarks (status);
 }
 
 static bool
@@ -42,13 +40,8 @@ static GVariant *
 grow_elsewhere (const struct mirror *mirror, GVariant *params)
 {
   g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
-  const struct inventory_volume *v = known_volume (all, mirror);
+  const struct inventory_volume *v = known_volume_or_die (all, mirror);
   g_autofree char *why = NULL;
-
-  if (v == NULL)
-    die ("there is no volume '%s', here or on the known machines that answer; 'dmioctl list' shows "
-         "them",
-         mirror->name);
 
   g_autoptr (Callee) callee = callee_open (v, &why);
   GVariant *status = callee != NULL ? callee_call (callee, "enlarge", params, &why) : NULL;
@@ -67,14 +60,11 @@ GVariant *
 grow_to_size (void)
 {
   const uint64_t size = MIN (create_parse_size (), INT64_MAX);
-  g_autoptr (Mirror) mirror = socket_path != NULL   ? NULL :
-                              mirror_option != NULL ? mirror_new (mirror_option) :
-                                                      mirror_choose (NULL);
+  g_autoptr (Mirror) mirror = known_mirror_elsewhere ();
   GVariantBuilder params = MESSAGE_OBJECT;
 
   message_put (&params, "size", g_variant_new_int64 ((int64_t)size));
-  if (mirror != NULL && (!g_file_test (mirror->config, G_FILE_TEST_EXISTS) ||
-                         (mirror_is_shared (mirror) && rpc_client_is_stopped (mirror))))
+  if (mirror != NULL)
     return grow_elsewhere (mirror, g_variant_builder_end (&params));
 
   g_autoptr (GIOStream) stream = connect_to_server (0);

@@ -172,7 +172,7 @@ add_spares_and_backups (struct users *u, const struct inventory *all)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const char *record = ((const struct inventory_volume *)all->volumes->pdata[i])->log->record;
-    g_auto (GStrv) spares = record_spares (record), backups = record_backups (record);
+    g_auto (GStrv) spares = record_spares (record), backups = record_values (record, RECORD_BACKUP);
 
     for (char **spare = spares; *spare != NULL; spare++)
       add_address (u, *spare);

@@ -13,9 +13,11 @@
 #include "config/config-file.h"
 #include "config/refuse.h"
 #include "tool/die.h"
+#include "tool/dmioctl-server.h"
 #include "tool/machines/known.h"
 #include "tool/names.h"
 #include "tool/options.h"
+#include "tool/rpc-client.h"
 
 /* A leg server takes a second to find that a replica hangs, and Nagios waits for ten in all. */
 #define LEAST_SECONDS 2
@@ -255,4 +257,30 @@ known_find (const struct inventory *all, const char *text)
       m = inventory_machine (all, k->address);
   }
   return m;
+}
+
+const struct inventory_volume *
+known_volume_or_die (const struct inventory *all, const struct mirror *mirror)
+{
+  const struct inventory_volume *v = known_volume (all, mirror);
+
+  if (v == NULL)
+    die ("there is no volume '%s', here or on the known machines that answer; 'dmioctl list' shows "
+         "them",
+         mirror->name);
+  return v;
+}
+
+struct mirror *
+known_mirror_elsewhere (void)
+{
+  if (socket_path != NULL)
+    return NULL;
+
+  g_autoptr (Mirror) mirror =
+    mirror_option != NULL ? mirror_new (mirror_option) : mirror_choose (NULL);
+  return !g_file_test (mirror->config, G_FILE_TEST_EXISTS) ||
+             (mirror_is_shared (mirror) && rpc_client_is_stopped (mirror)) ?
+           g_steal_pointer (&mirror) :
+           NULL;
 }

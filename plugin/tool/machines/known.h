@@ -50,6 +50,12 @@ struct mirror;
 extern const struct inventory_volume *known_volume (const struct inventory *all,
                                                     const struct mirror *mirror);
 
+extern const struct inventory_volume *known_volume_or_die (const struct inventory *all,
+                                                           const struct mirror *mirror);
+
+/* The mirror that the user means, if only the machines can tell where its server is; else NULL. */
+extern struct mirror *known_mirror_elsewhere (void);
+
 /* Exit if ALL has seen clones of the volume UUID; if that is NULL, of any volume. */
 extern void known_refuse_clones (const struct inventory *all, const char *uuid);
 

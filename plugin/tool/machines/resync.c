@@ -30,6 +30,14 @@ resync_lacks_sums (GVariant *status)
   return value_get_number (integrity, "copies") < value_get_number (integrity, "all");
 }
 
+static uint64_t
+snapshots_to_copy (GVariant *status)
+{
+  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
+
+  return value_get_number (snapshots, "to_copy");
+}
+
 /* The status shows no progress while a copy of the checksums is made. */
 static int64_t
 patience (GVariant *status)
@@ -48,7 +56,7 @@ count_left (GVariant *status, bool *is_copying)
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
   g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
   g_autoptr (GVariant) health = value_get_object (status, "health");
-  uint64_t left = value_get_number (integrity, "to_fill");
+  uint64_t left = value_get_number (integrity, "to_fill") + snapshots_to_copy (status);
 
   *is_copying = false;
   for (unsigned int i = 0; i < legs->len; i++)

@@ -8,7 +8,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "backup/folder-files.h"
 #include "config/config-file.h"
+#include "config/record.h"
 #include "devices/write-gate.h"
 #include "inspect/sidecar.h"
 #include "inspect/state-file.h"
@@ -149,6 +151,16 @@ remove_seen (const char *path, const struct stat *seen)
          g_strerror (err));
 }
 
+static void
+remove_snapshots (const char *location)
+{
+  const int err = folder_files_remove_all (location);
+
+  if (err != 0)
+    die ("%s: its snapshots cannot be deleted: %s; mend that, and give this command again",
+         location, g_strerror (err));
+}
+
 /* PATH may be NULL. */
 static void
 remove_if (const char *path, mode_t type)
@@ -200,11 +212,17 @@ delete_files (const struct mirror *mirror, const char *uuid)
   for (unsigned int i = 0; i < legs->len; i++)
     if (is_own_leg (&f, inspect (f.seen, legs->pdata[i])))
       check_unused (legs->pdata[i]);
+
+  g_auto (GStrv) directories =
+    record_values (f.log != NULL ? f.log->log.record : NULL, RECORD_SNAPSHOT_DIR);
+  for (char **directory = directories; *directory != NULL; directory++)
+    remove_snapshots (*directory);
   for (unsigned int i = 0; i < legs->len; i++) {
     const struct spec *spec = legs->pdata[i];
     const struct inspection *leg = inspect (f.seen, spec);
 
     if (is_own_leg (&f, leg)) {
+      remove_snapshots (leg->medium->path);
       remove_seen (leg->medium->path, &leg->medium->st);
       continue;
     }

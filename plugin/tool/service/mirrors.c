@@ -204,6 +204,11 @@ command_destroy (char **arguments)
 void
 command_uri (char **arguments)
 {
+  if (arguments[0] != NULL && strchr (arguments[0], '@') != NULL) {
+    snapshot_print_uri (arguments[0]);
+    return;
+  }
+
   g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
 
   register_print_uri (mirror);

@@ -59,6 +59,10 @@ static const struct {
       "Bring it back, or else forget it, and add another:", "spare remove SPARE" } },
   { "state-unwritable", { NULL, "Make room in its file system, or make that writable.", NULL } },
   { "device-failed", { "The volume itself is unharmed.", "Unmount it, and then:", "attach" } },
+  { "snapshot-copying", { NULL, "Nothing, once all legs are in sync:", "wait" } },
+  { "snapshot-degraded",
+    { "The volume itself is unharmed.", "Mend that, or delete the snapshot:", "snapshot list" } },
+  { "rolling-back", { "Clients are refused.", "Mend what fails, if anything, and then:", "wait" } },
 };
 
 static bool

@@ -1,0 +1,195 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "backup/catalog.h"
+#include "config/record.h"
+
+#define ID "%011" PRIx64
+#define IMAGE ".img"
+
+static int
+by_id (const void *a, const void *b)
+{
+  const uint64_t x = ((const struct catalog_entry *)a)->id,
+                 y = ((const struct catalog_entry *)b)->id;
+
+  return (x > y) - (x < y);
+}
+
+/* A line is "ID STATE SECTORS NAME". */
+GArray *
+catalog_read (const char *record)
+{
+  GArray *catalog = g_array_new (TRUE, TRUE, sizeof (struct catalog_entry));
+  g_auto (GStrv) lines = record_values (record, RECORD_SNAPSHOT);
+
+  for (char **line = lines; *line != NULL; line++) {
+    g_auto (GStrv) words = g_strsplit (*line, " ", -1);
+
+    if (g_strv_length (words) == 4 && *words[1] != '\0' &&
+        (*words[3] == '\0' || catalog_check_name (words[3], NULL))) {
+      struct catalog_entry e = { g_ascii_strtoull (words[0], NULL, 16), (unsigned char)*words[1],
+                                 g_ascii_strtoull (words[2], NULL, 16), "" };
+
+      g_strlcpy (e.name, words[3], sizeof e.name);
+      g_array_append_val (catalog, e);
+    }
+  }
+  g_array_sort (catalog, by_id);
+  return catalog;
+}
+
+static char *
+line_of (const struct catalog_entry *e)
+{
+  return g_strdup_printf (ID " %c %" PRIx64 " %s", e->id, (int)e->state, e->sectors,
+                          e->state != CATALOG_DELETED ? e->name : "");
+}
+
+void
+catalog_write (char **record, const struct catalog_entry *e)
+{
+  const struct catalog_entry was = catalog_find (*record, NULL, e->id);
+  g_autofree char *old = line_of (&was), *line = line_of (e);
+
+  record_remove (record, RECORD_SNAPSHOT, old);
+  if (e->state != CATALOG_NONE)
+    record_add (record, RECORD_SNAPSHOT, line);
+}
+
+struct catalog_entry
+catalog_find (const char *record, const char *name, uint64_t id)
+{
+  g_autoptr (GArray) catalog = catalog_read (record);
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (name != NULL ? *name != '\0' && strcmp (e->name, name) == 0 : e->id == id)
+      return *e;
+  return (struct catalog_entry){ .state = CATALOG_NONE };
+}
+
+bool
+catalog_check_name (const char *name, char **error)
+{
+  const size_t n = strspn (name, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-");
+
+  return (g_ascii_isalnum (*name) && name[n] == '\0' && n <= CATALOG_NAME_MAX) ||
+         refuse (error,
+                 "the name of a snapshot has up to %d letters, digits, '.', '_' and '-', and "
+                 "begins with a letter or digit; choose another",
+                 CATALOG_NAME_MAX);
+}
+
+struct catalog_files
+catalog_files (const struct catalog_entry *e)
+{
+  struct catalog_files f;
+
+  g_snprintf (f.stem, sizeof f.stem, "%s." ID, e->name, e->id);
+  g_snprintf (f.image, sizeof f.image, "%s" IMAGE, f.stem);
+  g_snprintf (f.label, sizeof f.label, "%s" BACKUP_SIDECAR, f.image);
+  g_snprintf (f.new_label, sizeof f.new_label, "%s" BACKUP_CLONE, f.image);
+  return f;
+}
+
+bool
+catalog_owns_file (const struct catalog_entry *e, const char *file)
+{
+  g_autofree char *image = g_strndup (file, path_stem_length (file)),
+                  *end = g_strdup_printf ("." ID IMAGE, e->id);
+
+  return g_str_has_suffix (image, end);
+}
+
+int
+catalog_read_label (struct label *l, struct folder *f, const struct catalog_entry *e)
+{
+  const int err = label_read (l, f, catalog_files (e).label, 0);
+
+  if (err != 0 || (l->header.number == e->id && l->header.extents.volume == e->sectors))
+    return err;
+  g_clear_pointer (&l->digests, g_free);
+  return EBADMSG;
+}
+
+/*----------------------------------------------------------------------
+ * Reading
+ */
+
+struct copies {
+  struct point point;
+  struct catalog_files files;
+  GPtrArray *folders;
+  guint good; /* the one that has answered last */
+};
+
+/* A second round connects again to leg servers that were restarted.  A part counts as damaged only
+ * if all that have the file have answered.
+ */
+static int
+fetch (struct point *point, uint64_t index, void *data)
+{
+  struct copies *c = (struct copies *)point;
+  const struct extents extents = point->label.header.extents;
+  int worst = ENOTCONN;
+
+  for (unsigned int round = 0; round < 2 && worst == ENOTCONN; round++) {
+    worst = ENOENT;
+    for (guint i = 0; i < c->folders->len; i++, c->good = (c->good + 1) % c->folders->len) {
+      const int err = folder_read (c->folders->pdata[c->good], c->files.image, data,
+                                   extents_bytes (extents, index), extents_offset (extents, index));
+
+      if (err == 0 && label_matches (&point->label, index, data))
+        return 0;
+      if (err == ENOTCONN || err == ETIMEDOUT)
+        worst = err;
+      else if (worst == ENOENT && (err == 0 || err == EIO))
+        worst = EBADMSG;
+    }
+  }
+  return worst;
+}
+
+static void
+clear (struct point *point)
+{
+  g_ptr_array_unref (((struct copies *)point)->folders);
+}
+
+struct point *
+catalog_open (const struct catalog_entry *e, char *const *locations, unsigned int timeout,
+              char **error)
+{
+  if (!catalog_is_readable (e)) {
+    refuse (error, "%s; see 'dmioctl snapshot list'",
+            e->state == CATALOG_BEGUN ? "that snapshot is incomplete" :
+                                        "there is no such snapshot");
+    return NULL;
+  }
+
+  struct copies *c = g_new (struct copies, 1);
+  int err = ENOENT;
+  *c = (struct copies){ { .fetch = fetch, .clear = clear, .lock = PTHREAD_MUTEX_INITIALIZER },
+                        catalog_files (e),
+                        .folders = g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
+  for (; *locations != NULL; locations++)
+    g_ptr_array_add (c->folders,
+                     folder_new (*locations, (struct folder_options){ .timeout = timeout }));
+  for (; c->good < c->folders->len; c->good++)
+    if ((err = catalog_read_label (&c->point.label, c->folders->pdata[c->good], e)) == 0)
+      return &c->point;
+  refuse (error,
+          "no copy of snapshot '%s' can be read (%s); bring back the directory " POINTS_FOLDER
+          " that had it, or delete it",
+          e->name, folder_strerror (err));
+  point_free (&c->point);
+  return NULL;
+}

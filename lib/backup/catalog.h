@@ -1,0 +1,68 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The snapshots of a volume, as the record of its log lists them, and the reading of one (B6).  A
+ * copy of a snapshot is a raw image and its label, in a folder.  Nothing here has state.
+ */
+
+#ifndef DMIO_BACKUP_CATALOG_H
+#define DMIO_BACKUP_CATALOG_H
+
+#include "backup/point.h"
+
+/* The export of a snapshot has this before its stem. */
+#define CATALOG_EXPORT "snapshot/"
+#define CATALOG_NAME_MAX 63
+
+/* The record stores these letters. */
+enum catalog_state {
+  CATALOG_NONE = 0,
+  CATALOG_BEGUN = 'b', /* it is being made, or that was interrupted */
+  CATALOG_WHOLE = 'w',
+  CATALOG_DAMAGED = 'x', /* some part is right in no copy */
+  CATALOG_DELETED = 'd', /* some files may be left; it has no name */
+};
+
+struct catalog_entry {
+  uint64_t id; /* when it was begun, in milliseconds since 1970 */
+  enum catalog_state state;
+  sector_t sectors;
+  char name[CATALOG_NAME_MAX + 1];
+};
+
+#define FOR_EACH_SNAPSHOT(entry, catalog)                                                          \
+  for (const struct catalog_entry *(entry) = (void *)(catalog)->data;                              \
+       (entry)->state != CATALOG_NONE; (entry)++)
+
+static inline bool
+catalog_is_readable (const struct catalog_entry *e)
+{
+  return e->state == CATALOG_WHOLE || e->state == CATALOG_DAMAGED;
+}
+
+/* The entries, the oldest first. */
+extern GArray *catalog_read (const char *record);
+/* Replace the entry with that id; with CATALOG_NONE, by none. */
+extern void catalog_write (char **record, const struct catalog_entry *e);
+
+/* The entry with that name, or with that id if NAME is NULL.  All zero if there is none. */
+extern struct catalog_entry catalog_find (const char *record, const char *name, uint64_t id);
+extern bool catalog_check_name (const char *name, char **error);
+
+/* The stem is NAME.ID. */
+struct catalog_files {
+  char stem[84], image[96], label[112], new_label[112];
+};
+extern struct catalog_files catalog_files (const struct catalog_entry *e);
+extern bool catalog_owns_file (const struct catalog_entry *e, const char *file);
+
+/* Returns 0 or an errno. */
+extern int catalog_read_label (struct label *l, struct folder *f, const struct catalog_entry *e);
+
+/* Reads from whichever of the folders at LOCATIONS has the right data.  NULL with *ERROR. */
+extern struct point *catalog_open (const struct catalog_entry *e, char *const *locations,
+                                   unsigned int timeout, char **error);
+
+#endif /* DMIO_BACKUP_CATALOG_H */

@@ -1,0 +1,300 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Gives each place a right copy of each snapshot.  A place takes the digests of its copy, and gets
+ * the extents that are wrong: in a scrub, and for a new copy.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "volume/snapshots/snapshots-private.h"
+
+#define SURVEY_NSEC (300 * NSEC_PER_SEC)
+
+int
+copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label)
+{
+  const struct catalog_files files = catalog_files (e);
+  int err = folder_sync (f, files.image);
+
+  err = err ?: folder_create (f, files.new_label, 0);
+  err = err ?: label_write (label, f, files.new_label, 0);
+  err = err ?: folder_sync (f, files.new_label);
+  return err ?: folder_rename (f, files.new_label, files.label);
+}
+
+static uint64_t
+batch_at (const struct point *p, uint64_t first)
+{
+  const struct extents extents = p->label.header.extents;
+
+  return MIN (FOLDER_MAX_WORK / extents_offset (extents, 1), extents_count (extents) - first);
+}
+
+/* One batch of extents.  One that no copy has right is written as it is only to a NEW copy. */
+static int
+repair_batch (struct point *p, struct folder *f, const char *image, uint64_t first, bool is_new,
+              struct scrub_step *found)
+{
+  const struct extents extents = p->label.header.extents;
+  const uint64_t n = batch_at (p, first);
+  g_autofree uint64_t *digests = g_new (uint64_t, n);
+  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  int err = folder_digests (f, image, extents_offset (extents, 1), first, n, digests);
+  bool is_written = false;
+
+  for (uint64_t i = first; i < first + n && err == 0; i++) {
+    const uint64_t bytes = extents_bytes (extents, i);
+
+    found->read += label_is_zero (&p->label, i) ? 0 : bytes;
+    if (digests[i - first] == p->label.digests[i])
+      continue;
+    err = point_get (p, i, data);
+
+    const bool is_lost = err == EBADMSG;
+    if (err == 0 || is_lost)
+      err =
+        is_lost && !is_new ? 0 : folder_write (f, image, data, bytes, extents_offset (extents, i));
+    *(is_lost || err != 0 ? &found->lost : &found->repaired) += bytes;
+    is_written = true;
+  }
+  return err == 0 && is_written ? folder_sync (f, image) : err;
+}
+
+/*----------------------------------------------------------------------
+ * New copies
+ */
+
+/* What the place has already, in a NEWER snapshot or in its leg, is cloned from there.  That is
+ * only a guess, as the leg is being written.
+ */
+static void
+clone_batch (const struct snapshots *s, const struct point *p, struct folder *f, const char *image,
+             uint64_t first, const struct label *newer, const char *newer_image)
+{
+  const struct extents extents = p->label.header.extents;
+  const uint64_t shared = newer->digests != NULL && newer->header.extents.each == extents.each ?
+                            extents_count (newer->header.extents) :
+                            0;
+  g_autoptr (GArray) from_newer = folder_ranges_new (), from_leg = folder_ranges_new ();
+
+  for (uint64_t i = first; i < first + batch_at (p, first); i++) {
+    const struct folder_range range = { extents_offset (extents, i), extents_offset (extents, i),
+                                        extents_bytes (extents, i) };
+    const uint64_t digest = p->label.digests[i];
+
+    if (label_is_zero (&p->label, i))
+      continue;
+    if (i < shared && newer->digests[i] == digest)
+      folder_ranges_add (from_newer, range);
+    else if ((digest_by_sums (s->v->mirror, i * extents.each, extents_sectors (extents, i)) ?:
+                digest) == digest)
+      folder_ranges_add (from_leg, range);
+  }
+  folder_copy (f, image, newer_image, from_newer);
+  folder_copy (f, image, FOLDER_BASE, from_leg);
+}
+
+static bool
+is_wanted (const struct snapshots *s, const struct catalog_entry *e, const struct place *place)
+{
+  const struct catalog_entry now = snapshots_find (s, NULL, e->id);
+
+  return catalog_is_readable (&now) && snapshots_may_go_on (s, NULL) &&
+         (place->slot < 0 || dm_mirror_get_slots (s->v->mirror).in_sync >> place->slot & 1);
+}
+
+/* An image that has only lost its label may be the only one, so it is neither emptied nor removed.
+ */
+static int
+fill (struct snapshots *s, struct point *p, const struct place *place,
+      const struct catalog_entry *e, const struct catalog_entry *newer)
+{
+  const struct catalog_files files = catalog_files (e);
+  const bool is_new = !g_strv_contains ((const char *const *)place->files, files.image);
+  g_autoptr (Folder) f = place_open (s, place, false);
+  struct label similar = { .digests = NULL };
+  struct scrub_step found = { .lost = 0 };
+  int err =
+    is_new ? folder_remove (f, files.label) ?: folder_create (f, files.image, point_size (p)) : 0;
+
+  catalog_read_label (&similar, f, newer);
+  for (uint64_t i = 0; i < extents_count (p->label.header.extents) && err == 0;
+       i += batch_at (p, i)) {
+    if (is_new)
+      clone_batch (s, p, f, files.image, i, &similar, catalog_files (newer).image);
+    err = is_wanted (s, e, place) ? repair_batch (p, f, files.image, i, is_new, &found) : ECANCELED;
+    __atomic_store_n (&s->copied, extents_offset (p->label.header.extents, i), __ATOMIC_RELAXED);
+  }
+  g_free (similar.digests);
+  if (err == 0 && found.lost > 0)
+    snapshots_set_state (s, e->id, CATALOG_DAMAGED, NULL);
+  err = err ?: copies_seal (f, e, &p->label);
+  if ((err != 0 && is_new) || *snapshots_find (s, NULL, e->id).name == '\0') {
+    folder_remove (f, files.new_label);
+    folder_remove (f, files.label);
+    folder_remove (f, files.image);
+  }
+  __atomic_store_n (&s->copied, 0, __ATOMIC_RELAXED);
+  return err != 0 && is_wanted (s, e, place) ? err : 0;
+}
+
+/* The newest first, since that is most like the leg.  The survey reports one without any copy. */
+static void
+fill_place (struct snapshots *s, const struct place *place, const GArray *catalog, char **failure)
+{
+  const struct catalog_entry *newer = NULL;
+
+  for (guint i = catalog->len; i-- > 0;) {
+    const struct catalog_entry *e = &g_array_index (catalog, struct catalog_entry, i);
+    g_autofree char *why = NULL;
+    g_autoptr (Point) p =
+      place_lacks (place, e) && is_wanted (s, e, place) ? snapshots_open_entry (s, e, &why) : NULL;
+    const int err = p != NULL ? fill (s, p, place, e, newer ?: e) : 0;
+
+    if (err != 0 || why != NULL)
+      refuse (failure, "snapshot '%s' cannot be copied to %s: %s", e->name, place->location,
+              why ?: folder_strerror (err));
+    else if (p != NULL)
+      g_array_unref (places_survey (s));
+    newer = catalog_is_readable (e) ? e : newer;
+  }
+}
+
+uint64_t
+copies_job (void *context)
+{
+  struct snapshots *s = context;
+  g_autoptr (GArray) catalog = snapshots_catalog (s), places = places_survey (s);
+  g_autofree char *failure = NULL;
+  bool is_troubled = false;
+
+  FOR_EACH_PLACE (p, places) {
+    if (p->is_ready && !s->v->params.readonly)
+      fill_place (s, p, catalog, &failure);
+    is_troubled |= p->error != 0;
+  }
+  snapshots_set_text (s, &s->copy_failure, failure);
+  pthread_mutex_lock (&s->lock);
+  const bool is_space_low = s->is_space_low;
+  pthread_mutex_unlock (&s->lock);
+  if (is_space_low || failure != NULL)
+    snapshots_measure (s);
+  else
+    dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SPACE_ADVICE, NULL);
+  s->retry_nsec =
+    is_troubled || failure != NULL ? CLAMP (2 * s->retry_nsec, NSEC_PER_SEC, SURVEY_NSEC) : 0;
+  return catalog->len > 0 ? clock_now () + (s->retry_nsec ?: SURVEY_NSEC) : JOB_NEVER;
+}
+
+/*----------------------------------------------------------------------
+ * The scrub
+ */
+
+struct scrubbing {
+  struct catalog_entry entry;
+  struct point *point; /* NULL if no label can be read */
+  GPtrArray *folders;
+  uint64_t next, repaired, lost;
+};
+
+void
+copies_end_scrub (struct snapshots *s)
+{
+  if (s->scrubbing == NULL)
+    return;
+  g_clear_pointer (&s->scrubbing->point, point_free);
+  g_ptr_array_unref (s->scrubbing->folders);
+  g_clear_pointer (&s->scrubbing, g_free);
+}
+
+static struct scrubbing *
+scrubbing_new (struct snapshots *s, const struct catalog_entry *e)
+{
+  g_autoptr (GArray) places = places_survey (s);
+  struct scrubbing *b = g_new (struct scrubbing, 1);
+
+  *b =
+    (struct scrubbing){ *e, snapshots_open_entry (s, e, NULL),
+                        .folders = g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
+  FOR_EACH_PLACE (p, places)
+    if (p->is_ready && place_has (p, e))
+      g_ptr_array_add (b->folders, place_open (s, p, false));
+  return b;
+}
+
+static int
+repair_label (const struct scrubbing *b, struct folder *f, struct scrub_step *step)
+{
+  struct label label;
+  const int err = catalog_read_label (&label, f, &b->entry);
+
+  g_free (label.digests);
+  if (err != EBADMSG && err != EIO)
+    return err;
+  step->repaired += BACKUP_BLOCK;
+  return copies_seal (f, &b->entry, &b->point->label);
+}
+
+/* False when it has ended. */
+static bool
+scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
+{
+  for (guint i = b->point != NULL ? b->folders->len : 0; i-- > 0;) {
+    struct folder *f = b->folders->pdata[i];
+    const int err =
+      (b->next == 0 ? repair_label (b, f, step) : 0) ?:
+        repair_batch (b->point, f, catalog_files (&b->entry).image, b->next, false, step);
+
+    if (err != 0 && err != ENOENT)
+      notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DEGRADED, -1, b->entry.name,
+              "scrub: the copy of snapshot '%s' at %s cannot be verified or repaired: %s",
+              b->entry.name, folder_location (f), folder_strerror (err));
+    if (err != 0)
+      g_ptr_array_remove_index (b->folders, i);
+  }
+  b->repaired += step->repaired;
+  b->lost += step->lost;
+  return b->point != NULL &&
+         (b->next += batch_at (b->point, b->next)) < extents_count (b->point->label.header.extents);
+}
+
+static void
+conclude (struct snapshots *s, const struct scrubbing *b)
+{
+  const bool is_damaged = b->point == NULL || b->lost > 0 || b->point->label.header.damage.n > 0;
+
+  if (b->repaired + b->lost > 0)
+    notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, b->entry.name,
+            "scrub: in the copies of snapshot '%s', %" PRIu64 " bytes are repaired, and %" PRIu64
+            " cannot be",
+            b->entry.name, b->repaired, b->lost);
+  if (b->folders->len > 0)
+    snapshots_set_state (s, b->entry.id, is_damaged ? CATALOG_DAMAGED : CATALOG_WHOLE, NULL);
+  snapshots_follow_legs (s);
+}
+
+bool
+snapshots_scrub (void *snapshots, struct scrub_step *step)
+{
+  struct snapshots *s = snapshots;
+  struct scrubbing *b = step->is_first ? NULL : s->scrubbing;
+
+  if (b != NULL && scrub_batch (s, b, step))
+    return true;
+  if (b != NULL)
+    conclude (s, b);
+
+  const uint64_t last = b != NULL ? b->entry.id : 0;
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+  copies_end_scrub (s);
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->id > last && catalog_is_readable (e) && s->scrubbing == NULL)
+      s->scrubbing = scrubbing_new (s, e);
+  return s->scrubbing != NULL;
+}

@@ -1,0 +1,339 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Where the copies of snapshots are, and what follows from that for health and for legs. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "cluster/machine.h"
+#include "volume/snapshots/snapshots-private.h"
+
+static void
+clear_place (void *place)
+{
+  g_free (((struct place *)place)->location);
+  g_strfreev (((struct place *)place)->files);
+}
+
+static GArray *
+new_places (void)
+{
+  GArray *places = g_array_new (TRUE, TRUE, sizeof (struct place));
+
+  g_array_set_clear_func (places, clear_place);
+  return places;
+}
+
+static void
+add_place (GArray *places, struct place p)
+{
+  FOR_EACH_PLACE (other, places)
+    if (strcmp (other->location, p.location) == 0)
+      return;
+  p.location = g_strdup (p.location);
+  p.files = g_strdupv (p.files);
+  g_array_append_val (places, p);
+}
+
+/* Touches none of them. */
+static GArray *
+find_places (const struct snapshots *s)
+{
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  g_autofree char *record = dm_log_record (s->v->log);
+  g_auto (GStrv) directories = record_values (record, RECORD_SNAPSHOT_DIR);
+  GArray *places = new_places ();
+
+  dm_mirror_get_status (s->v->mirror, status);
+  for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
+       leg++) {
+    const char *id = dm_mirror_leg_id (s->v->mirror, leg->slot);
+    AUTO_SPEC *spec = spec_parse_region (id, NULL);
+    g_autofree char *replica = machine_volume_of (id, REPLICA_LEG);
+
+    if (spec != NULL && spec->sector == 0 &&
+        (spec->is_uri ? replica != NULL : !path_is_among_devices (spec->absolute)))
+      add_place (places, (struct place){ spec->absolute, leg->slot,
+                                         leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable,
+                                         .is_successor = leg->replaces >= 0 });
+  }
+  dm_mirror_status_clear (status);
+  for (char **directory = directories; *directory != NULL; directory++)
+    add_place (places, (struct place){ *directory, -1, .is_ready = true });
+  return places;
+}
+
+GArray *
+places_get (struct snapshots *s)
+{
+  GArray *places = NULL;
+
+  pthread_mutex_lock (&s->lock);
+  if (s->places != NULL) {
+    places = new_places ();
+    FOR_EACH_PLACE (p, s->places)
+      add_place (places, *p);
+  }
+  pthread_mutex_unlock (&s->lock);
+  return places ?: find_places (s);
+}
+
+char **
+places_locations (struct snapshots *s)
+{
+  g_autoptr (GArray) places = places_get (s);
+  g_autoptr (GStrvBuilder) locations = g_strv_builder_new ();
+
+  for (int is_ready = 1; is_ready >= 0; is_ready--)
+    FOR_EACH_PLACE (p, places)
+      if (p->is_ready == is_ready)
+        g_strv_builder_add (locations, p->location);
+  return g_strv_builder_end (locations);
+}
+
+static bool
+has_file (const struct place *p, const char *name)
+{
+  return p->files != NULL && g_strv_contains ((const char *const *)p->files, name);
+}
+
+bool
+place_has (const struct place *p, const struct catalog_entry *e)
+{
+  const struct catalog_files files = catalog_files (e);
+
+  return has_file (p, files.image) && has_file (p, files.label);
+}
+
+bool
+place_lacks (const struct place *p, const struct catalog_entry *e)
+{
+  return catalog_is_readable (e) && !p->is_former && !place_has (p, e);
+}
+
+unsigned int
+places_count (const GArray *places, const struct catalog_entry *e)
+{
+  unsigned int n = 0;
+
+  FOR_EACH_PLACE (p, places)
+    n += place_has (p, e);
+  return n;
+}
+
+struct folder *
+place_open (const struct snapshots *s, const struct place *p, bool is_urgent)
+{
+  return folder_new (p->location, (struct folder_options){
+                                    is_urgent ? s->timeout : MAX (s->timeout, DM_BDEV_TIMEOUT),
+                                    claim_term (s->v->claim)->owner, .keeps_reserve = true });
+}
+
+/*----------------------------------------------------------------------
+ * A survey
+ */
+
+/* Files that the catalog does not know stay: they may be of another history (L8).  So does a whole
+ * copy of a snapshot that was interrupted.  False if a file may be left.
+ */
+static bool
+tidy (struct folder *f, const struct place *p, const GArray *catalog, uint64_t making_id)
+{
+  bool ok = p->is_ready;
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DELETED ||
+        (e->state == CATALOG_BEGUN && e->id != making_id && !place_has (p, e)))
+      for (char **file = p->files; ok && *file != NULL; file++)
+        ok = !catalog_owns_file (e, *file) || folder_remove (f, *file) == 0;
+  return ok;
+}
+
+static bool
+is_needed (const struct place *former, const GArray *places, const GArray *catalog)
+{
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    bool is_elsewhere = false;
+
+    FOR_EACH_PLACE (p, places)
+      is_elsewhere |= !p->is_former && place_has (p, e);
+    if (place_has (former, e) && !is_elsewhere)
+      return true;
+  }
+  return false;
+}
+
+/* The first thing that the user has to act on, or NULL. */
+static char *
+describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog, bool *is_lacking)
+{
+  char *fault = NULL;
+  bool is_wanted = false;
+
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    if (!catalog_is_readable (e))
+      continue;
+    if (fault == NULL && places_count (places, e) == 0)
+      refuse (&fault,
+              "no copy of snapshot '%s' is found: bring back its leg or directory " POINTS_FOLDER
+              ", or delete it",
+              e->name);
+    else if (fault == NULL && e->state == CATALOG_DAMAGED)
+      refuse (&fault,
+              "snapshot '%s' has damaged blocks: 'dmioctl create --salvage --from' saves the rest; "
+              "then delete it",
+              e->name);
+    FOR_EACH_PLACE (p, places) {
+      is_wanted |= place_lacks (p, e);
+      *is_lacking |=
+        place_lacks (p, e) && !p->is_successor && p->error == 0 && places_count (places, e) > 0;
+      if (fault == NULL && p->error != 0)
+        refuse (&fault, "the snapshots at %s cannot be listed: %s", p->location,
+                folder_strerror (p->error));
+    }
+  }
+  pthread_mutex_lock (&s->lock);
+  if (!is_wanted)
+    g_clear_pointer (&s->copy_failure, g_free);
+  *is_lacking &= s->copy_failure == NULL && !s->v->params.readonly;
+  fault = fault ?: g_strdup (s->copy_failure);
+  pthread_mutex_unlock (&s->lock);
+  return fault;
+}
+
+static void
+publish (struct snapshots *s, GArray *places, const GArray *catalog)
+{
+  bool is_lacking = false;
+  g_autofree char *fault = describe_fault (s, places, catalog, &is_lacking);
+
+  pthread_mutex_lock (&s->lock);
+  g_clear_pointer (&s->places, g_array_unref);
+  s->places = places;
+  pthread_mutex_unlock (&s->lock);
+  dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SNAPSHOT_DEGRADED, fault);
+  dm_mirror_set_concern (
+    s->v->mirror, DM_MIRROR_SNAPSHOT_COPYING,
+    is_lacking ? "snapshots lack a copy until all legs are in sync and have got theirs" : NULL);
+}
+
+GArray *
+places_survey (struct snapshots *s)
+{
+  pthread_mutex_lock (&s->survey_lock);
+  pthread_mutex_lock (&s->lock);
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+  const uint64_t making_id = s->making_id;
+  pthread_mutex_unlock (&s->lock);
+
+  g_autoptr (GArray) before = places_get (s), found = find_places (s);
+  GArray *places = new_places ();
+  const bool may_change = !s->v->params.readonly && snapshots_may_go_on (s, NULL);
+  bool is_tidy = may_change;
+
+  FOR_EACH_PLACE (p, found) {
+    g_autoptr (Folder) f = place_open (s, p, true);
+
+    p->error = p->is_ready ? folder_list (f, &p->files) : 0;
+    p->is_ready = p->is_ready && p->error == 0;
+    if (p->error == EMEDIUMTYPE)
+      continue;
+    is_tidy &= may_change && tidy (f, p, catalog, making_id);
+    add_place (places, *p);
+  }
+  FOR_EACH_PLACE (p, before)
+    if (is_needed (p, places, catalog))
+      add_place (places, (struct place){ p->location, -1, .is_former = true, .files = p->files });
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DELETED && is_tidy && e->id != making_id)
+      snapshots_set_state (s, e->id, CATALOG_NONE, NULL); /* or the next survey does */
+  publish (s, places, catalog);
+  pthread_mutex_unlock (&s->survey_lock);
+  return places_get (s);
+}
+
+/*----------------------------------------------------------------------
+ * Legs
+ */
+
+static bool
+has_any (const struct snapshots *s)
+{
+  g_autofree char *record = s != NULL ? dm_log_record (s->v->log) : NULL;
+
+  return record_has (record, RECORD_SNAPSHOT, NULL);
+}
+
+void
+snapshots_review (struct snapshots *s, const struct dm_mirror_status *status)
+{
+  uint64_t seen = 0;
+  bool is_low = false;
+
+  if (s == NULL)
+    return;
+  for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
+       leg++) {
+    seen = seen * 31 + leg->since + leg->state + (leg->unreachable ? DM_MIRROR_STATES : 0) + 1;
+    is_low |= leg->is_low || leg->was_full;
+  }
+  pthread_mutex_lock (&s->lock);
+  const bool is_news = seen != s->legs_seen || is_low != s->is_space_low;
+  s->legs_seen = seen;
+  s->is_space_low = is_low;
+  pthread_mutex_unlock (&s->lock);
+  if (is_news && has_any (s))
+    job_schedule (s->copier, JOB_NOW);
+}
+
+void
+snapshots_follow_legs (struct snapshots *s)
+{
+  if (!has_any (s))
+    return;
+  g_array_unref (places_survey (s));
+  job_schedule (s->copier, JOB_NOW);
+}
+
+bool
+snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
+{
+  if (!has_any (s))
+    return true;
+
+  g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
+  const int next = dm_mirror_find_replacement (s->v->mirror, slot);
+  const struct place *old = NULL, *successor = NULL;
+
+  FOR_EACH_PLACE (p, places) {
+    old = p->slot == (int)slot ? p : old;
+    successor = next >= 0 && p->slot == next ? p : successor;
+  }
+  pthread_mutex_lock (&s->lock);
+  g_autofree char *failure = g_strdup (s->copy_failure);
+  const bool is_making = s->making_id != 0;
+  pthread_mutex_unlock (&s->lock);
+
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    const unsigned int others = places_count (places, e) - (old != NULL && place_has (old, e));
+
+    if (successor != NULL && place_lacks (successor, e) && places_count (places, e) > 0) {
+      if (successor->error != 0 || failure != NULL)
+        refuse (error, "its snapshots have to follow first: %s",
+                failure ?: folder_strerror (successor->error));
+      return false;
+    }
+    if (old != NULL && catalog_is_readable (e) && others == 0 &&
+        (place_has (old, e) || !old->is_ready))
+      return refuse (error,
+                     "no other place has a copy of snapshot '%s'; delete that, or first give it a "
+                     "place with 'dmioctl snapshot create --dir'",
+                     e->name);
+  }
+  return !is_making || old == NULL;
+}

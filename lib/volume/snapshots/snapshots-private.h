@@ -1,0 +1,99 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* What the files of struct snapshots share. */
+
+#ifndef DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_PRIVATE_H
+#define DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_PRIVATE_H
+
+#include "base/clock.h"
+#include "config/record.h"
+#include "volume/registry.h"
+#include "volume/snapshots/snapshots.h"
+#include "volume/volume-private.h"
+
+struct place {
+  char *location;    /* for folder_new */
+  int slot;          /* of its leg; or -1 */
+  bool is_ready;     /* it answers, and its leg is in sync */
+  bool is_successor; /* its leg is to replace another */
+  bool is_former;    /* its leg has moved away or left, so it is only read */
+  int error;         /* of the listing, or 0 */
+  char **files;
+};
+
+#define FOR_EACH_PLACE(p, places)                                                                  \
+  for (struct place * (p) = (void *)(places)->data; (p)->location != NULL; (p)++)
+
+struct snapshots {
+  struct volume *v;
+  unsigned int timeout; /* seconds for which a client may wait for a place */
+  struct job *maker, *copier, *roller;
+  uint64_t cut_off_until; /* clock_now until which a client of an earlier server may return */
+  bool is_stopping;       /* atomic, as are the next three */
+  uint64_t left, copied;
+  struct making *making;       /* handed to the maker */
+  struct scrubbing *scrubbing; /* the scrub's */
+  uint64_t retry_nsec;         /* the copier's */
+
+  /* In this order, and before the lock of the record.  The first two are held over I/O. */
+  pthread_mutex_t command_lock, survey_lock;
+
+  pthread_mutex_t lock; /* owns the rest; only that of the log is taken under it */
+  GArray *places;       /* as they were seen last */
+  GHashTable *rooms;    /* bytes by id */
+  uint64_t making_id;   /* or 0 */
+  char *failure, *copy_failure;
+  unsigned int users;
+  bool is_closed;     /* to users, until a rollback is recorded */
+  uint64_t legs_seen; /* a digest of their states */
+  bool is_space_low;
+};
+
+/* snapshots.c */
+
+extern GArray *snapshots_catalog (const struct snapshots *s);
+extern struct catalog_entry snapshots_find (const struct snapshots *s, const char *name,
+                                            uint64_t id);
+/* False also if the snapshot has been deleted, unless STATE is CATALOG_NONE. */
+extern bool snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_state state,
+                                 char **error);
+/* Set a text that the lock owns to a copy of TEXT, which may be NULL. */
+extern void snapshots_set_text (struct snapshots *s, char **field, const char *text);
+extern bool snapshots_may_go_on (const struct snapshots *s, char **error);
+extern struct point *snapshots_open_entry (struct snapshots *s, const struct catalog_entry *e,
+                                           char **error);
+
+/* snapshots-places.c.  The arrays have struct place, and are the caller's. */
+
+/* List the places, remove the files of deleted snapshots, and set the health. */
+extern GArray *places_survey (struct snapshots *s);
+/* As they were seen last; and their locations, those that have answered first. */
+extern GArray *places_get (struct snapshots *s);
+extern char **places_locations (struct snapshots *s);
+
+extern bool place_has (const struct place *p, const struct catalog_entry *e);
+extern bool place_lacks (const struct place *p, const struct catalog_entry *e);
+extern unsigned int places_count (const GArray *places, const struct catalog_entry *e);
+/* IS_URGENT: clients wait for it. */
+extern struct folder *place_open (const struct snapshots *s, const struct place *p, bool is_urgent);
+
+/* snapshots-copies.c */
+
+/* Make the image durable, and then give it its label.  Returns 0 or an errno. */
+extern int copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label);
+extern void copies_end_scrub (struct snapshots *s);
+extern job_fn copies_job;
+
+/* snapshots-make.c */
+extern job_fn make_job;
+
+/* snapshots-rollback.c */
+extern void rollback_start (struct snapshots *s);
+extern void rollback_stop (struct snapshots *s);
+extern bool rollback_end (struct snapshots *s, char **error);
+extern job_fn rollback_job;
+
+#endif /* DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_PRIVATE_H */

@@ -1,0 +1,74 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The snapshots of a running volume (B6, B10).  The log's record lists them, and each place has a
+ * copy of each.  A place is the folder beside a leg that is a file or on a machine, or a directory
+ * that the user has given.  Any thread can call these functions, except for the first three.  False
+ * or NULL comes with a message in *ERROR.
+ */
+
+#ifndef DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_H
+#define DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_H
+
+#include "backup/catalog.h"
+
+struct snapshots;
+struct volume;
+
+/* For a volume with a log.  No job runs after snapshots_stop, which takes NULL. */
+extern struct snapshots *snapshots_new (struct volume *v);
+extern void snapshots_stop (struct snapshots *s);
+extern void snapshots_free (struct snapshots *s);
+
+/* These two return when they are recorded; a job does the rest.  DIRECTORY may be NULL. */
+extern bool snapshots_create (struct snapshots *s, const char *name, const char *directory,
+                              struct command_context *cmd, char **error);
+extern bool snapshots_roll_back (struct snapshots *s, const char *name, char **error);
+/* With cmd->overwrite, a rollback to it is given up. */
+extern bool snapshots_delete (struct snapshots *s, const char *name, struct command_context *cmd,
+                              char **error);
+/* Find out, for the status, which copies there are and how much room they take. */
+extern void snapshots_measure (struct snapshots *s);
+
+/* STEM is that of catalog_files.  The point does not need S. */
+extern struct point *snapshots_open (struct snapshots *s, const char *stem, char **error);
+
+struct snapshot_status {
+  struct catalog_entry entry;
+  const char *state; /* "making", "incomplete", "whole", "damaged" or "missing" */
+  unsigned int copies;
+  int64_t room; /* the most bytes that a copy shares with nothing, when last measured; or -1 */
+};
+
+struct snapshots_status {
+  GArray *list; /* struct snapshot_status */
+  char **locations;
+  char *rollback;   /* the name of the snapshot, or NULL */
+  char *failure;    /* why the last snapshot or rollback has not ended, or NULL */
+  uint64_t left;    /* bytes that either has to go through */
+  uint64_t to_copy; /* bytes, for places that lack a copy */
+};
+
+/* Waits for no I/O.  S may be NULL. */
+extern struct snapshots_status snapshots_get_status (struct snapshots *s);
+extern void snapshots_status_clear (struct snapshots_status *status);
+#define AUTO_SNAPSHOTS_STATUS                                                                      \
+  __attribute__ ((cleanup (snapshots_status_clear))) struct snapshots_status
+
+/* Around a client's or a backup's use of the volume, which a rollback excludes.  S may be NULL. */
+extern bool snapshots_enter (struct snapshots *s, char **error);
+extern void snapshots_leave (struct snapshots *s);
+
+/* For the watcher of the mirror, which does not wait; and after a leg was added or moved. */
+extern void snapshots_review (struct snapshots *s, const struct dm_mirror_status *status);
+extern void snapshots_follow_legs (struct snapshots *s);
+/* False if a snapshot needs the leg in SLOT; without a message while it is being copied from it. */
+extern bool snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error);
+
+/* A scrub_extra, which verifies and repairs all copies. */
+struct scrub_step;
+extern bool snapshots_scrub (void *snapshots, struct scrub_step *step);
+
+#endif /* DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_H */

@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Snapshots on machines: from any host, without a machine, and through a drain and a takeover.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=backup/backup.sh
+. "$srcdir/backup/backup.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+for machine in x y z spare; do
+  boot $machine
+done
+on here
+random_file first $((8 * 1048576))
+dmioctl create m --from first "$(at x)" "$(at y)" "$(at z)"
+dmioctl wait
+dmioctl snapshot create one
+same first {x,y,z}/m/leg.img.dmpoints/one.*.img
+change 'write -P 1 1M 100k'
+cp x/m/leg.img second
+
+on there
+dmioctl machine add "$(at x)" "$(at y)" "$(at z)" "$(at spare)"
+dmioctl snapshot create m@brief
+dmioctl snapshot delete m@brief
+restores m@one first
+
+on here
+kill_named x
+change 'write -P 1 1M 4k'
+snapshot_is one first
+dmioctl snapshot create two
+snapshots_are 'one whole 2 two whole 2'
+rm -r x/m
+boot x
+dmioctl wait
+dmioctl status --check
+same second x/m/leg.img.dmpoints/two.*.img
+scribble y/m/leg.img.dmpoints/one.*.img 5000000
+dmioctl scrub start --wait
+same first {x,y}/m/leg.img.dmpoints/one.*.img
+dmioctl stop m
+
+on there
+dmioctl machine drain "$(at y)"
+same first spare/m/leg.img.dmpoints/one.*.img
+[ ! -e y/m ]
+dmioctl snapshot create m@stopped
+dmioctl import "$(at x)"
+dmioctl start m
+dmioctl snapshot rollback --yes one
+serves m first
+snapshot_is stopped second
+dmioctl destroy --data --yes m
+[ -z "$(find x z spare -name '*.img*')" ]
+for machine in x y z spare; do
+  stop_named $machine
+done
