@@ -213,7 +213,7 @@ take_digests (int fd, const struct folder_request *r, uint64_t *digests)
   if (fstat (fd, &st) == -1)
     return errno;
 
-  g_autofree char *data = g_malloc (r->unit);
+  g_autofree char *data = g_new (char, r->unit);
   posix_fadvise (fd, r->offset, n * r->unit, POSIX_FADV_DONTNEED);
   for (uint64_t i = 0, at = r->offset; i < n; i++, at += r->unit) {
     const uint64_t length = MIN (r->unit, MAX ((uint64_t)st.st_size, at) - at);
@@ -304,7 +304,7 @@ static int
 copy (const struct paths *p, int fd, const struct folder_request *r,
       const struct folder_range *ranges)
 {
-  g_autofree char *data = g_malloc (FOLDER_MAX_DATA);
+  g_autofree char *data = g_new (char, FOLDER_MAX_DATA);
   AUTO_FD source = open_named (p, r->other, O_RDONLY);
   uint64_t work = 0;
   int err = 0;

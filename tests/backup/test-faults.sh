@@ -178,4 +178,7 @@ for case in ${DMIO_CASES:-ext4 xfs btrfs machines}; do
   echo "$case: $made snapshots and ${#attempts[@]} backups, with $((round / 3)) faults"
   dmioctl destroy m
   rm -r at
+  for disk in "${disks[@]}"; do
+    [ "$case" != machines ] || stop_named "$disk"
+  done
 done

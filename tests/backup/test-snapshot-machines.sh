@@ -52,6 +52,7 @@ dmioctl stop m
 on there
 dmioctl machine drain "$(at y)"
 same first spare/m/leg.img.dmpoints/one.*.img
+dmioctl machine prune --yes
 [ ! -e y/m ]
 dmioctl snapshot create m@stopped
 dmioctl import "$(at x)"

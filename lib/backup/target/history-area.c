@@ -31,7 +31,7 @@ static int
 copy (const struct history_area *a, const struct folder_request *r,
       const struct folder_range *ranges)
 {
-  g_autofree void *data = g_malloc (FOLDER_MAX_DATA);
+  g_autofree char *data = g_new (char, FOLDER_MAX_DATA);
   int err = 0;
 
   for (uint64_t i = 0; i < r->length / sizeof *ranges && err == 0; i++) {

@@ -320,7 +320,7 @@ history_verify_some (struct history *h, uint64_t most)
     return true;
 
   const struct history_entry *entry = ENTRY (h, g_random_int_range (0, h->entries->len));
-  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
   g_autoptr (Qcow2) q = NULL;
   struct label l;
   int err = label_read (&l, h->folder, entry->file, QCOW2_LABEL_AT) ?:

@@ -158,7 +158,7 @@ static int
 write_refcounts (struct folder *f, const char *name, struct layout at, uint64_t end)
 {
   const uint64_t bytes = divide_up (end + 1, BACKUP_BLOCK * CHAR_BIT) * BACKUP_BLOCK;
-  g_autofree uint8_t *bits = g_malloc0 (bytes);
+  g_autofree uint8_t *bits = g_new0 (uint8_t, bytes);
 
   memset (bits, 0xff, end / CHAR_BIT);
   bits[end / CHAR_BIT] = (1U << end % CHAR_BIT) - 1;
@@ -173,7 +173,7 @@ qcow2_create (struct folder *f, const char *name, const struct label *label, con
 {
   const struct layout at = layout_of (label->header.extents);
   const uint64_t bytes = (at.refblocks - at.l1) * at.cluster;
-  g_autofree uint64_t *l1 = g_malloc0 (bytes);
+  g_autofree uint64_t *l1 = g_new0 (uint64_t, bytes / sizeof *l1);
   uint64_t *reftable = l1 + (at.reftable - at.l1) * at.cluster / sizeof *l1;
 
   for (uint64_t i = at.l2; i < at.data; i++)

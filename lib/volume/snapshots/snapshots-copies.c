@@ -44,7 +44,7 @@ repair_batch (struct point *p, struct folder *f, const char *image, uint64_t fir
   const struct extents extents = p->label.header.extents;
   const uint64_t n = batch_at (p, first);
   g_autofree uint64_t *digests = g_new (uint64_t, n);
-  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
   int err = folder_digests (f, image, extents_offset (extents, 1), first, n, digests);
   bool is_written = false;
 

@@ -243,7 +243,7 @@ verify (struct snapshots *s, const char *name, char **error)
 {
   const struct catalog_entry e = snapshots_find (s, name, 0);
   g_autoptr (Point) p = snapshots_open_entry (s, &e, error);
-  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
 
   for (uint64_t at = 0; p != NULL && at < point_size (p);) {
     const struct bdev_extent run =

@@ -131,7 +131,7 @@ static char *
 verify_point (struct archive *a, const struct history_entry *entry, GArray *good)
 {
   g_autoptr (Point) p = archive_point (a, entry);
-  g_autofree void *data = g_malloc (EXTENT_MAX_BYTES);
+  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
   struct progress bar = { stderr, .what = "verify" };
   uint64_t bad = 0, first = 0;
 
