@@ -355,6 +355,8 @@ libdmio_volume_la_SOURCES = \
 	backup/folder.h \
 	backup/point.c \
 	backup/point.h \
+	backup/replicas.c \
+	backup/replicas.h \
 	backup/snapshot.c \
 	backup/tracker.c \
 	backup/tracker.h \

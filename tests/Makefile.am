@@ -133,6 +133,7 @@ plugin_tests = \
 	backup/test-hung-leg.sh \
 	backup/test-instant.sh \
 	backup/test-mistakes.sh \
+	backup/test-room.sh \
 	backup/test-servers.sh \
 	backup/test-snapshot-machines.sh \
 	backup/test-snapshots.sh \
@@ -396,6 +397,7 @@ long_tests += \
 	$(disk_long_tests) \
 	backup/test-disks.sh \
 	backup/test-faults.sh \
+	backup/test-room.sh \
 	backup/test-snapshot-machines.sh \
 	clients/test-luks.sh \
 	compat/test-labels.sh \

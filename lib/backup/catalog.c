@@ -101,6 +101,15 @@ catalog_files (const struct catalog_entry *e)
 }
 
 bool
+catalog_has_copy (const struct catalog_entry *e, char *const *files)
+{
+  const struct catalog_files own = catalog_files (e);
+
+  return files != NULL && g_strv_contains ((const char *const *)files, own.image) &&
+         g_strv_contains ((const char *const *)files, own.label);
+}
+
+bool
 catalog_owns_file (const struct catalog_entry *e, const char *file)
 {
   g_autofree char *image = g_strndup (file, path_stem_length (file)),

@@ -56,6 +56,8 @@ struct catalog_files {
   char stem[84], image[96], label[112], new_label[112];
 };
 extern struct catalog_files catalog_files (const struct catalog_entry *e);
+/* FILES are those of a folder, or NULL. */
+extern bool catalog_has_copy (const struct catalog_entry *e, char *const *files);
 extern bool catalog_owns_file (const struct catalog_entry *e, const char *file);
 
 /* Returns 0 or an errno. */

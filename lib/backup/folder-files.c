@@ -184,7 +184,7 @@ static int
 measure_room (int fd, uint64_t *room)
 {
   g_autofree struct fiemap *map =
-    g_malloc0 (sizeof *map + MAPPED_EXTENTS * sizeof *map->fm_extents);
+    (struct fiemap *)g_new0 (struct fiemap_extent, 1 + MAPPED_EXTENTS);
   uint64_t shared = 0;
   struct stat st;
 
@@ -225,6 +225,40 @@ take_digests (int fd, const struct folder_request *r, uint64_t *digests)
                    DIGEST_UNKNOWN;
   }
   return 0;
+}
+
+/* A pin is a shared lock on a byte of the directory above the folder, which may not exist yet. */
+static int
+lock_pin (const char *location, uint64_t number, int command, int *fd)
+{
+  AUTO_PATHS p = paths_of (location);
+  g_autofree char *directory = g_path_get_dirname (p.folder),
+                  *name = g_path_get_basename (p.folder);
+  struct flock lock = { command == F_OFD_GETLK ? F_WRLCK : F_RDLCK,
+                        .l_start = ((uint64_t)g_str_hash (name) << 30) + number % (1 << 30),
+                        .l_len = 1 };
+
+  if (*fd == -1)
+    *fd = open (directory, O_RDONLY | O_CLOEXEC);
+  if (*fd == -1 || fcntl (*fd, command, &lock) == -1)
+    return errno;
+  return command == F_OFD_GETLK && lock.l_type != F_UNLCK ? EBUSY : 0;
+}
+
+int
+folder_files_pin (const char *location, uint64_t number, int *fd)
+{
+  return lock_pin (location, number, F_OFD_SETLK, fd);
+}
+
+static int
+test_pin (const char *location, uint64_t number)
+{
+  int fd = -1;
+  const int err = lock_pin (location, number, F_OFD_GETLK, &fd);
+
+  clear_fd (&fd);
+  return err;
 }
 
 /*----------------------------------------------------------------------
@@ -410,6 +444,8 @@ folder_files_run (const char *location, const struct folder_request *r, void *da
     return list (&p, data, r->length);
   case FOLDER_SPACE:
     return r->length == sizeof (struct folder_space) ? measure_space (&p, data) : EINVAL;
+  case FOLDER_TEST_PIN:
+    return test_pin (location, r->offset);
   case FOLDER_CREATE:
     return create (&p, r);
   case FOLDER_RENAME:

@@ -32,7 +32,9 @@ enum folder_op {
   FOLDER_SPACE,    /* returns struct folder_space */
   FOLDER_ROOM,     /* returns how many bytes the file shares with no other */
   FOLDER_READ,
-  FOLDER_DIGESTS, /* of extents of UNIT bytes from OFFSET on, as the medium has them */
+  FOLDER_DIGESTS,  /* of extents of UNIT bytes from OFFSET on, as the medium has them */
+  FOLDER_PIN,      /* the point with the number OFFSET is being read, until the connection ends */
+  FOLDER_TEST_PIN, /* fails with EBUSY then */
 
   /* These change the folder, and return nothing. */
   FOLDER_CREATE, /* a file of OFFSET zero bytes, in the place of any other */
@@ -78,6 +80,9 @@ extern void folder_message_swap (struct folder_message *m);
 extern int folder_files_run (const char *location, const struct folder_request *r, void *data);
 /* Remove the snapshots, and the folder unless it has other files. */
 extern int folder_files_remove_all (const char *location);
+
+/* FOLDER_PIN, which lasts until *FD is closed.  That is -1 at first. */
+extern int folder_files_pin (const char *location, uint64_t number, int *fd);
 
 /* Prepare the empty file FD for clones of the file SOURCE. */
 extern void folder_files_match (int fd, int source);

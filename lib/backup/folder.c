@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "backup/folder.h"
 #include "base/clock.h"
@@ -21,6 +22,7 @@
 struct folder {
   char *location;
   struct folder_options o;
+  int pins;    /* see folder_files_pin */
   int failure; /* atomic: of all requests from now on, or 0 */
 
   pthread_mutex_t lock;      /* owns the rest; held over a request to a leg server; a leaf */
@@ -34,7 +36,7 @@ folder_new (const char *location, struct folder_options options)
 {
   struct folder *f = g_new (struct folder, 1);
 
-  *f = (struct folder){ g_strdup (location), .o = options };
+  *f = (struct folder){ g_strdup (location), options, .pins = -1 };
   pthread_mutex_init (&f->lock, NULL);
   return f;
 }
@@ -43,6 +45,8 @@ void
 folder_free (struct folder *f)
 {
   dm_bdev_close (f->bdev);
+  if (f->pins != -1)
+    close (f->pins);
   pthread_mutex_destroy (&f->lock);
   g_free (f->location);
   g_free (f);
@@ -284,6 +288,21 @@ folder_digests (struct folder *f, const char *name, uint64_t unit, uint64_t firs
   return run (
     f, (struct folder_request){ FOLDER_DIGESTS, first * unit, n * sizeof *digests, .unit = unit },
     name, "", digests);
+}
+
+int
+folder_pin (struct folder *f, uint64_t number)
+{
+  if (f->o.run == NULL && !nbdev_is_uri (f->location))
+    return folder_files_pin (f->location, number, &f->pins);
+  return run (f, (struct folder_request){ FOLDER_PIN, .offset = number }, "", "", NULL);
+}
+
+bool
+folder_is_pinned (struct folder *f, uint64_t number)
+{
+  return run (f, (struct folder_request){ FOLDER_TEST_PIN, .offset = number }, "", "", NULL) ==
+         EBUSY;
 }
 
 int

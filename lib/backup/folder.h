@@ -48,6 +48,10 @@ extern int folder_read (struct folder *f, const char *name, void *data, uint64_t
 extern int folder_digests (struct folder *f, const char *name, uint64_t unit, uint64_t first,
                            uint64_t n, uint64_t *digests);
 
+/* Until folder_free, the point with that NUMBER is not to be pruned.  For one thread. */
+extern int folder_pin (struct folder *f, uint64_t number);
+extern bool folder_is_pinned (struct folder *f, uint64_t number);
+
 extern int folder_create (struct folder *f, const char *name, uint64_t size);
 extern int folder_write (struct folder *f, const char *name, const void *data, uint64_t length,
                          uint64_t offset);

@@ -23,6 +23,7 @@ struct source_image {
   struct point *point;      /* if it is a restore point: that is read instead */
   struct io_region region;  /* else its whole blocks */
   uint64_t size;            /* bytes; a file can end within a sector */
+  bool is_raw;              /* it is no leg and no restore point */
   char *holds;              /* see contents_describe */
 };
 

@@ -65,7 +65,11 @@ use_backup (struct source_image *image)
 {
   struct backup_metadata meta;
   const bool found = backup_find (&meta, image->task, image->spec, &image->region);
-  const char *flaw = !found && meta.is_sidecar ? "its label is damaged" : NULL;
+  const char *flaw = !found && (meta.is_sidecar ||
+                                (machine_is_backup (image->spec->text) && !image->spec->has_count &&
+                                 !backup_is_replica (&image->region))) ?
+                       "its label is damaged" :
+                       NULL;
 
   const bool is_interrupted =
     found && meta.header.flags & BACKUP_HAS_UNDO && meta.header.state != BACKUP_CHANGED;
@@ -73,8 +77,6 @@ use_backup (struct source_image *image)
   if (found && !backup_is_consistent (&meta, &image->region, true))
     flaw = backup_flaw (&meta.header);
   backup_close (&meta);
-  if (is_interrupted)
-    image_report (image, "%s, so the one before it is copied", flaw);
   if (task_is_ok (image->task) &&
       (is_interrupted || (found && flaw == NULL && meta.header.damage.n > 0)))
     return use_point (image, archive_open_point (image->task, image->spec->text));
@@ -136,6 +138,7 @@ use_leg_or_raw (struct source_image *image, char *const *targets)
 {
   AUTO_SPEC *log = source_leg_find_log (image);
 
+  image->is_raw = log == NULL;
   if (log == NULL)
     return task_is_ok (image->task) && check_raw (image);
   dm_bdev_close (g_steal_pointer (&image->region.bdev));
@@ -198,8 +201,9 @@ struct copy {
   const struct source_image *image;
   struct volume *volume;
   bool is_zero;
-  uint64_t end; /* of the image, in whole blocks unless the volume ends before */
-  GArray *lost; /* uint64_t: the offsets of the blocks that no leg of the source has right */
+  uint64_t end;        /* of the image, in whole blocks unless the volume ends before */
+  uint64_t *label_end; /* of the last block that is not zero, if that is a backup header; else 0 */
+  GArray *lost;        /* uint64_t: the offsets of the blocks that no leg of the source has right */
 };
 
 /* DATA NULL: zeroes. */
@@ -308,6 +312,15 @@ is_zero_block (const char *buffer, uint64_t at, uint64_t length)
   return memory_is_zero (buffer + at, MIN (BLOCK, length - at));
 }
 
+static bool
+ends_backup (const char *block, uint64_t end)
+{
+  struct backup_header h;
+
+  return backup_header_decode (block, &h) == BACKUP_FOUND && h.mtime == 0 &&
+         !(h.flags & BACKUP_IS_SNAPSHOT) && backup_least_bytes (h.extents) <= end;
+}
+
 /* One request for each run of data, and of zeroes. */
 static bool
 copy_range (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
@@ -322,6 +335,9 @@ copy_range (const struct copy *c, char *buffer, uint64_t offset, uint64_t length
     for (end = begin + BLOCK; end < length && is_zero_block (buffer, end, length) == zero;)
       end += BLOCK;
     end = MIN (end, length);
+    if (!zero)
+      *c->label_end =
+        end % BLOCK == 0 && ends_backup (buffer + end - BLOCK, offset + end) ? offset + end : 0;
     if (!put (c, zero ? NULL : buffer + begin, offset + begin, end - begin))
       return false;
   }
@@ -386,8 +402,9 @@ source_image_copy (const struct source_image *image, struct volume *volume, bool
 {
   const uint64_t size = dm_mirror_sectors (volume_mirror (volume)) * DM_IO_SECTOR_SIZE;
   g_autoptr (GArray) lost = g_array_new (FALSE, FALSE, sizeof (uint64_t));
+  uint64_t label_end = 0;
   const struct copy c = {
-    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), lost,
+    image, volume, is_zero, MIN ((image->size + BLOCK - 1) / BLOCK * BLOCK, size), &label_end, lost,
   };
   char *buffer = g_aligned_alloc (1, READ_BYTES, BLOCK);
   bool ok =
@@ -404,6 +421,12 @@ source_image_copy (const struct source_image *image, struct volume *volume, bool
   }
   image->task->progress (0, 0);
   g_aligned_free (buffer);
+  if (ok && label_end != 0 && image->is_raw && !image->salvage)
+    return image_fail (
+      image,
+      "seems to be a backup that was enlarged, which hides its label; add ,count=%" PRIu64
+      " to restore that, or say --salvage to copy all as it is",
+      label_end / DM_IO_SECTOR_SIZE);
   if (ok && image->source.volume != NULL)
     source_leg_report (image);
   return ok && pass_on_damage (&c);

@@ -22,7 +22,7 @@
 
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
 
-/* In milliseconds since 1970; the newest period comes first, and the oldest takes in all before. */
+/* In milliseconds since 1970; the newest period comes first. */
 #define PERIODS 8
 struct periods {
   struct period {
@@ -238,12 +238,6 @@ parse_periods (const char *history)
   return p;
 }
 
-static struct period
-join (struct period a, struct period b)
-{
-  return b.last == 0 ? a : (struct period){ MIN (a.first, b.first), MAX (a.last, b.last) };
-}
-
 bool
 backup_note_instant (struct backup *b, uint64_t instant, char **error)
 {
@@ -254,11 +248,10 @@ backup_note_instant (struct backup *b, uint64_t instant, char **error)
   struct periods p = parse_periods (old);
 
   if (!b->all->has_period) {
-    p.each[PERIODS - 2] = join (p.each[PERIODS - 2], p.each[PERIODS - 1]);
     memmove (p.each + 1, p.each, sizeof p.each - sizeof *p.each);
     p.each[0] = now;
   }
-  p.each[0] = join (p.each[0], now);
+  p.each[0] = (struct period){ MIN (p.each[0].first, now.first), MAX (p.each[0].last, now.last) };
   for (size_t i = 0; i < PERIODS; i++)
     g_string_append_printf (text, "%011" PRIx64 " %011" PRIx64 " ", p.each[i].first,
                             p.each[i].last);
@@ -269,14 +262,14 @@ backup_note_instant (struct backup *b, uint64_t instant, char **error)
 }
 
 bool
-backups_history_has (const char *history, uint64_t instant)
+backups_history_has (const char *history, uint64_t instant, uint64_t recorded)
 {
   const struct periods p = parse_periods (history);
 
   for (size_t i = 0; i < PERIODS; i++)
     if (p.each[i].first <= instant / NSEC_PER_MSEC && instant / NSEC_PER_MSEC <= p.each[i].last)
       return true;
-  return false;
+  return instant < recorded && instant / NSEC_PER_MSEC < p.each[PERIODS - 1].first;
 }
 
 /* A target that was refused does not stay in the list. */

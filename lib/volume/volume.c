@@ -517,6 +517,6 @@ bool
 volume_snapshot_list (struct volume *v, struct volume_change *change, char **error)
 {
   if (v->snapshots != NULL)
-    snapshots_measure (v->snapshots);
+    snapshots_refresh (v->snapshots);
   return true;
 }

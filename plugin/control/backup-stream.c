@@ -53,30 +53,40 @@ break_off (const struct stream *s, const struct wire_message *message, char **er
   return refuse (error, "%s", why != NULL ? why : "the client does not follow the protocol");
 }
 
-/* A dmioctl that fails sends the reason, and stops reading.  Without EXTENT, only check for that.
- */
+/* A dmioctl that fails sends the reason, and stops reading. */
+static bool
+hear_interruptions (const struct stream *s, bool is_cut_off, char **error)
+{
+  struct wire_message message;
+
+  while (is_cut_off || poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, 0) > 0) {
+    if (!wire_receive (s->fd, &message, sizeof message))
+      return refuse (error, CUT_OFF);
+    if (!(message.kind == WIRE_BREAKING ? backup_record (s->backup, 0, error) :
+                                          break_off (s, &message, error)))
+      return false;
+  }
+  return true;
+}
+
+/* A delta_sink. */
 static bool
 send_extent (void *context, const struct extent *extent, char **error)
 {
   const struct stream *s = context;
-  struct wire_message message;
+  const bool is_damaged = extent != NULL && extent_is_damaged (extent);
 
-  if (extent != NULL && extent_is_damaged (extent)) {
-    if (!s->knows_damage)
-      return refuse (error,
-                     "the volume has damaged blocks; use the dmioctl of the server's release");
-    if (!wire_send (s->fd, (struct wire_message){ WIRE_DAMAGE, .bytes = sizeof extent->damaged },
-                    extent->damaged))
-      return refuse (error, CUT_OFF);
-  }
-  if (extent == NULL ?
-        poll (&(struct pollfd){ s->fd, .events = POLLIN }, 1, 0) <= 0 :
-        wire_send (
-          s->fd, (struct wire_message){ WIRE_EXTENT, extent->index, extent->digest, extent->bytes },
-          extent->data))
-    return true;
-  return wire_receive (s->fd, &message, sizeof message) ? break_off (s, &message, error) :
-                                                          refuse (error, CUT_OFF);
+  if (is_damaged && !s->knows_damage)
+    return refuse (error, "the volume has damaged blocks; use the dmioctl of the server's release");
+
+  bool ok = !is_damaged ||
+            wire_send (s->fd, (struct wire_message){ WIRE_DAMAGE, .bytes = sizeof extent->damaged },
+                       extent->damaged);
+  if (ok && extent != NULL)
+    ok = wire_send (
+      s->fd, (struct wire_message){ WIRE_EXTENT, extent->index, extent->digest, extent->bytes },
+      extent->data);
+  return hear_interruptions (s, !ok, error);
 }
 
 static bool
@@ -161,8 +171,9 @@ serve_one (struct stream *s, char **error)
     return sweep (s, m.kind == WIRE_COPY, error);
   if (m.kind == WIRE_FREEZE && s->stage == TRACKING)
     return freeze (s, error);
-  if (m.kind == WIRE_BROKEN && s->stage != NEW)
-    return backup_record (s->backup, 0, error) && answer (s, 0, 0, error);
+  if ((m.kind == WIRE_BROKEN || m.kind == WIRE_BREAKING) && s->stage != NEW)
+    return backup_record (s->backup, 0, error) &&
+           (m.kind == WIRE_BREAKING || answer (s, 0, 0, error));
   if (m.kind == WIRE_DONE && s->stage == DRAINED)
     return finish (s, &m, error);
   return break_off (s, &m, error);

@@ -83,7 +83,7 @@ free_client (void *data)
   struct client *client = data;
 
   g_free (client->name);
-  g_free (client->points);
+  g_clear_pointer (&client->points, points_free);
   g_strfreev (client->surveyed);
   g_clear_pointer (&client->answer, g_bytes_unref);
   g_free (client);

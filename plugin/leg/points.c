@@ -7,12 +7,14 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "leg/points.h"
 
 struct points {
   struct folder_message reply; /* little endian */
   uint64_t data[FOLDER_MAX_DATA / sizeof (uint64_t)];
+  int pins;
 };
 
 struct points *
@@ -22,7 +24,16 @@ points_new (void)
 
   memcpy (p->reply.magic, FOLDER_MAGIC, sizeof p->reply.magic);
   p->reply.serial = (uint64_t)g_random_int () << 32 | g_random_int ();
+  p->pins = -1;
   return p;
+}
+
+void
+points_free (struct points *p)
+{
+  if (p->pins != -1)
+    close (p->pins);
+  g_free (p);
 }
 
 static bool
@@ -50,9 +61,12 @@ points_write (struct points *p, struct export *e, const void *data, uint32_t cou
       m.request.length > (changes ? count - sizeof m : sizeof p->data))
     return false;
   memcpy (p->data, (const char *)data + sizeof m, count - sizeof m);
-  m.error = changes && !obeys (e, &m) ?
-              ESHUTDOWN :
-              folder_files_run (export_bdev (e)->name, &m.request, p->data);
+  if (m.request.op == FOLDER_PIN)
+    m.error = folder_files_pin (export_bdev (e)->name, m.request.offset, &p->pins);
+  else
+    m.error = changes && !obeys (e, &m) ?
+                ESHUTDOWN :
+                folder_files_run (export_bdev (e)->name, &m.request, p->data);
   folder_message_swap (&m);
   p->reply = m;
   return true;

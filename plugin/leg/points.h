@@ -15,9 +15,9 @@
 
 #define POINTS_BYTES (sizeof (struct folder_message) + FOLDER_MAX_DATA)
 
-/* To be freed with g_free. */
 struct points;
 extern struct points *points_new (void);
+extern void points_free (struct points *p);
 
 /* False if that is not the next request of this connection. */
 extern bool points_write (struct points *p, struct export *e, const void *data, uint32_t count,

@@ -50,15 +50,16 @@ keeps_history ()
   points_are 1 2 3
   (($(jq '.[0].room' points.json) < 400000))
 
-  # A point stays readable while updates move its extents.
+  # A point stays readable while an update moves its extents, and would prune it.
   rm -f served
-  "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" backup serve "$target@3" > served &
+  "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" backup serve "$target@1" > served &
   serving=$!
   wait_for test -s served
   point 4
-  bounded qemu-img compare -f raw -F raw "$(< served)" was.3
+  bounded qemu-img compare -f raw -F raw "$(< served)" was.1
   kill "$serving"
   wait "$serving"
+  dmioctl backup prune "$target"
   points_are 2 3 4
   restores "$target@2" was.2
   exits 1 'no point' create new --from "$target@2001-01-01" new
@@ -95,6 +96,16 @@ exits 1 'older points.*--from' import image new
 mv image aside
 exits 1 'spoil its older points' backup --overwrite image
 mv aside image
+scribble image.dmbackup 30
+exits 1 'label is damaged.*--overwrite' backup image
+point 4 --overwrite
+points_are 2 4
+for suffix in '' .dmbackup .dmpoints; do
+  cp -a "image$suffix" "renamed$suffix"
+done
+exits 2 'would misread' backup verify renamed
+dmioctl backup prune renamed
+dmioctl backup verify renamed
 dmioctl backup prune --keep none image
 [ ! -e image.dmpoints ]
 [ "$(od -An -td8 -j8 -N8 image.dmbackup)" -eq 1 ]

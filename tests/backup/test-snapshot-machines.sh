@@ -50,8 +50,15 @@ same first {x,y}/m/leg.img.dmpoints/one.*.img
 dmioctl stop m
 
 on there
+rm -r {y,z}/m/leg.img.dmpoints
+exits 2 'only copy of snapshot' machine check "$(at x)"
+dmioctl heal
+same first {y,z}/m/leg.img.dmpoints/one.*.img
 dmioctl machine drain "$(at y)"
 same first spare/m/leg.img.dmpoints/one.*.img
+rm {x,z,spare}/m/leg.img.dmpoints/two.*
+exits 0 "no leg has its snapshot 'two'" machine prune --yes
+dmioctl snapshot delete m@two
 dmioctl machine prune --yes
 [ ! -e y/m ]
 dmioctl snapshot create m@stopped

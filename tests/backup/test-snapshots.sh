@@ -55,6 +55,7 @@ same first legs/c.dmpoints/one.*.img
 same second legs/{b,c}.dmpoints/three.*.img
 
 # Damage in all copies is never served.
+change 'write -P 5 0 4k'
 for leg in b c; do
   scribble legs/$leg.dmpoints/three.*.img 100
 done

@@ -61,9 +61,8 @@ open_image (struct archive *a)
 struct archive *
 archive_open (struct task *task, const char *text)
 {
-  g_autoptr (Archive) a = g_new0 (struct archive, 1);
+  g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = task }, sizeof *a);
 
-  a->task = task;
   a->spec = spec_parse_region (text, &task->error);
   if (a->spec == NULL || !open_image (a))
     return NULL;
@@ -79,6 +78,10 @@ archive_open (struct task *task, const char *text)
   if (a->meta.header.state == BACKUP_CONSISTENT &&
       (a->entries->len == 0 || !archive_is_image (a, ENTRY (a->entries, a->entries->len - 1))))
     g_array_append_val (a->entries, image);
+  if (a->meta.header.state != BACKUP_CONSISTENT && (has_header || a->entries->len > 0))
+    task->report ("%s: only older points can be used, as %s", text,
+                  a->meta.header.state > BACKUP_NEW ? backup_flaw (&a->meta.header) :
+                                                      "its label is damaged");
   if (!has_header && a->entries->len == 0)
     task_fail (
       task,
@@ -117,6 +120,17 @@ archive_is_image (const struct archive *a, const struct history_entry *entry)
          strcmp (entry->file, history_entry_of (&a->meta.header).file) == 0;
 }
 
+bool
+archive_is_linked (const struct archive *a, const struct history_entry *entry)
+{
+  const GArray *entries = history_entries (a->history);
+
+  for (guint i = 0; i < entries->len; i++)
+    if (ENTRY (entries, i)->number == entry->number)
+      return history_is_linked (a->history, i);
+  return true;
+}
+
 uint64_t
 archive_room (const struct archive *a, const struct history_entry *entry)
 {
@@ -145,10 +159,11 @@ find_origins (const struct archived *p)
   for (uint64_t i = 0; i < extents_count (extents); i++)
     p->origins[i] = (struct origin){ extents_offset (extents, i), IN_IMAGE };
   history_reload (h);
-  for (guint k = entries->len; k-- > 0 && ENTRY (entries, k)->number >= p->number;) {
+  for (guint k = entries->len; k-- > 0;) {
     g_autoptr (Qcow2) q = NULL;
 
-    if (qcow2_open (&q, history_folder (h), ENTRY (entries, k)->file) == 0)
+    if (ENTRY (entries, k)->number >= p->number &&
+        qcow2_open (&q, history_folder (h), ENTRY (entries, k)->file) == 0)
       for (uint64_t i = 0; i < extents_count (extents); i++)
         if (qcow2_find (q, i) != QCOW2_IN_BACKING)
           p->origins[i] = (struct origin){ qcow2_find (q, i), k };
@@ -212,6 +227,7 @@ archive_point (struct archive *a, const struct history_entry *entry)
   struct label label = { .header = a->meta.header };
   int err = 0;
 
+  folder_pin (history_folder (a->history), entry->number); /* or a prune makes reads fail */
   if (archive_is_image (a, entry))
     label.digests =
       g_memdup2 (a->meta.digests, extents_count (label.header.extents) * sizeof *label.digests);

@@ -25,6 +25,8 @@ extern const GArray *archive_entries (const struct archive *a);
 /* All zero if the header of the image is damaged. */
 extern const struct backup_header *archive_header (const struct archive *a);
 extern bool archive_is_image (const struct archive *a, const struct history_entry *entry);
+/* See history_is_linked. */
+extern bool archive_is_linked (const struct archive *a, const struct history_entry *entry);
 /* The bytes that the point shares with no other; 0 if that is not known. */
 extern uint64_t archive_room (const struct archive *a, const struct history_entry *entry);
 

@@ -32,6 +32,7 @@ struct history {
    */
   struct qcow2 *newest;
   struct label label;
+  bool may_lose;
 };
 
 static struct history_entry
@@ -155,25 +156,55 @@ backing_of (const struct history *h, guint i)
   return i + 1 < h->entries->len ? ENTRY (h, i + 1)->file : h->image;
 }
 
-/* Let each point name the next, as it may not after a crash or a rename.  One whose backing file is
- * gone stays as it is: qemu would read wrong data from another.
+bool
+history_is_linked (const struct history *h, guint index)
+{
+  return !h->has_folder ||
+         qcow2_has_backing (h->folder, ENTRY (h, index)->file, backing_of (h, index));
+}
+
+static bool
+is_damage (int err)
+{
+  return err == EBADMSG || err == EIO;
+}
+
+/* Let each point name the next, as it may not after a crash, a rename or rot.  One whose backing
+ * file is gone stays as it is: qemu would read wrong data from another.  'verify' tells of that,
+ * and of one that cannot be read.
  */
 static int
 link_points (const struct history *h)
 {
   int err = 0;
 
-  for (guint i = 0; i < h->entries->len && err == 0; i++) {
+  for (guint i = 0; i < h->entries->len && (err == 0 || is_damage (err)); i++) {
     g_autofree char *backing = NULL;
 
-    err = qcow2_get_backing (h->folder, ENTRY (h, i)->file, &backing);
-    if (err == EBADMSG || (err == EIO && i + 2 < h->entries->len)) /* 'verify' tells of it */
-      err = 0;
-    else if (err == 0 && strcmp (backing, backing_of (h, i)) != 0 &&
-             (strchr (backing, '/') != NULL || strcmp (backing, backing_of (h, i + 1)) == 0))
+    if (history_is_linked (h, i) ||
+        (err = qcow2_get_backing (h->folder, ENTRY (h, i)->file, &backing)) != 0)
+      continue;
+    if (strchr (backing, '/') != NULL || !g_str_has_suffix (backing, SUFFIX) ||
+        strcmp (backing, backing_of (h, i)) == 0 || strcmp (backing, backing_of (h, i + 1)) == 0)
       err = qcow2_set_backing (h->folder, ENTRY (h, i)->file, backing_of (h, i));
   }
-  return err;
+  return is_damage (err) ? 0 : err;
+}
+
+bool
+history_guess_header (const struct history *h, struct backup_header *header)
+{
+  const struct history_entry *newest = ENTRY (h, h->entries->len - 1);
+  struct label l;
+
+  if (!check (h, "its newest point cannot be read either",
+              label_read (&l, h->folder, newest->file, QCOW2_LABEL_AT)))
+    return false;
+  g_free (l.digests);
+  *header = (struct backup_header){ BACKUP_NEW, l.header.extents, .number = newest->number + 1,
+                                    .flags = BACKUP_HAS_UNDO, .keep = l.header.keep };
+  header->keep.counts[0] = MAX (header->keep.counts[0], h->entries->len + 1);
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -190,12 +221,17 @@ static bool
 conclude_saving (struct history *h, int err)
 {
   struct backup_header *header = &h->area.meta->header;
+  const bool is_only = h->entries->len == 1 && !backup_keeps_points (header);
 
-  if (err == EFBIG && !h->has_folder) {
+  if (h->has_folder ? bdev_lacks_room (err) && is_only && h->may_lose : err == EFBIG) {
     g_clear_pointer (&h->newest, qcow2_free);
-    header->undo_at = 0;
-    err = history_reload (h);
+    err = folder_remove (h->folder, ENTRY (h, 0)->file) ?: history_reload (h);
   }
+  else if (bdev_lacks_room (err) && is_only)
+    task_fail (h->task,
+               "%s: what the update overwrites cannot be kept: %s; free some space there, or say "
+               "--overwrite to do without the last image until the update has ended",
+               folder_location (h->folder), g_strerror (err));
   header->flags &= ~(uint64_t)BACKUP_HAS_UNDO;
   header->flags |= h->newest != NULL ? BACKUP_HAS_UNDO : 0;
   return check (h, "the last image cannot be kept, so the update does not go on", err);
@@ -217,11 +253,12 @@ add_point (struct history *h, const struct label *last)
 }
 
 bool
-history_begin (struct history *h, const struct label *last)
+history_begin (struct history *h, const struct label *last, bool may_lose)
 {
   const struct backup_header *header = &h->area.meta->header;
   int err = last != NULL ? add_point (h, last) : 0;
 
+  h->may_lose = may_lose;
   if (header->undo_at != 0 && header->undo_at < header->extents.volume) /* it has grown */
     err = EFBIG;
   if (err != 0 || h->entries->len == 0)
@@ -301,12 +338,17 @@ history_prune (struct history *h)
   for (guint k = 0; k < n && k + 1 < all->len && err == 0 && task_may_continue (h->task); k++) {
     const guint i = k - removed;
 
-    if (is_kept[k])
+    if (is_kept[k] || folder_is_pinned (h->folder, ENTRY (h, i)->number))
       continue;
     err = (i > 0 ? hand_down (h, i) : 0) ?: folder_remove (h->folder, ENTRY (h, i)->file);
     if (err == 0) {
       g_array_remove_index (h->entries, i);
       removed++;
+    }
+    else if (is_damage (err)) {
+      h->task->report ("%s: point %" PRIu64 " stays for now, as it or the one before it is damaged",
+                       folder_location (h->folder), ENTRY (h, i)->number);
+      err = 0;
     }
   }
   check (h, "its older points cannot be pruned", err);

@@ -41,13 +41,20 @@ extern const GArray *history_entries (const struct history *h);
 extern int history_reload (struct history *h);
 
 /* Before an update.  LAST is the label of the image if that was consistent, and else NULL.  Both
- * keep BACKUP_HAS_UNDO true in the header, in memory.  On a disk or export they do not fail for
- * want of room, but clear it.  BATCH has the struct extent that are about to be written.
+ * keep BACKUP_HAS_UNDO true in the header, in memory.  On a disk or export, or with MAY_LOSE and no
+ * history, they do not fail for want of room, but clear it.  BATCH has the struct extent that are
+ * about to be written.
  */
-extern bool history_begin (struct history *h, const struct label *last);
+extern bool history_begin (struct history *h, const struct label *last, bool may_lose);
 extern bool history_save (struct history *h, const GPtrArray *batch);
 
-/* Remove the points that the header does not ask for.  Returns how many. */
+/* For an image without a header: one that continues the newest point, and prunes none. */
+extern bool history_guess_header (const struct history *h, struct backup_header *header);
+
+/* True if qemu would find the tables of the point at INDEX, and the right backing file. */
+extern bool history_is_linked (const struct history *h, guint index);
+
+/* Remove the points that the header does not ask for, and that nobody reads.  Returns how many. */
 extern unsigned int history_prune (struct history *h);
 
 /* Verify up to MOST bytes of what one of the points has of its own.  False after a report. */

@@ -260,15 +260,20 @@ store_header (const struct backup_metadata *m, char block[BACKUP_BLOCK])
 }
 
 bool
-backup_write_header (struct backup_metadata *m, enum backup_state state)
+backup_store_header (const struct backup_metadata *m)
 {
-  struct backup_header *h = &m->header;
   char block[BACKUP_BLOCK];
 
-  h->state = state;
-  h->table_hash = state == BACKUP_CONSISTENT ? hash_table (m) : 0;
-  backup_header_encode (h, block);
+  backup_header_encode (&m->header, block);
   return store_header (m, block);
+}
+
+bool
+backup_write_header (struct backup_metadata *m, enum backup_state state)
+{
+  m->header.state = state;
+  m->header.table_hash = state == BACKUP_CONSISTENT ? hash_table (m) : 0;
+  return backup_store_header (m);
 }
 
 /* Scattered changes touch many blocks of the table, so a distant server gets them in one batch. */

@@ -25,6 +25,8 @@ struct backup_metadata {
 extern sector_t backup_metadata_sectors (struct extents extents);
 /* The size of an image with its metadata at the end. */
 extern uint64_t backup_least_bytes (struct extents extents);
+/* True if the leg server of IMAGE knows it as a member of a mirror (Q1). */
+extern bool backup_is_replica (const struct io_region *image);
 /* Why the image is not consistent. */
 extern const char *backup_flaw (const struct backup_header *h);
 

@@ -110,15 +110,17 @@ read_header (struct folder *f, const char *name, struct header *h, struct extent
 {
   char block[BACKUP_BLOCK];
   struct backup_header label;
-  const int err = folder_read (f, name, h, sizeof *h, 0) ?:
-                    folder_read (f, name, block, sizeof block, QCOW2_LABEL_AT);
+  const int err = folder_read (f, name, h, sizeof *h, 0);
 
-  if (err != 0)
+  if (err == EIO)
+    *h = (struct header){ .magic = 0 };
+  else if (err != 0)
     return err;
   *extents = (struct extents){ GUINT64_FROM_BE (h->size) / DM_IO_SECTOR_SIZE,
                                (UINT64_C (1) << GUINT32_FROM_BE (h->cluster_bits) % 32) /
                                  DM_IO_SECTOR_SIZE };
-  if (backup_header_decode (block, &label) == BACKUP_FOUND)
+  if (folder_read (f, name, block, sizeof block, QCOW2_LABEL_AT) == 0 &&
+      backup_header_decode (block, &label) == BACKUP_FOUND)
     *extents = label.extents;
   else if (!extents_are_valid (*extents) || h->l1_at != header_of (*extents, "").l1_at)
     return EBADMSG;
@@ -136,12 +138,51 @@ qcow2_get_backing (struct folder *f, const char *name, char **backing)
   return err;
 }
 
+/* A table of BYTES whose entries lead to the clusters from FIRST up to END. */
+static uint64_t *
+new_table (struct layout at, uint64_t first, uint64_t end, uint64_t flags, uint64_t *bytes)
+{
+  *bytes = divide_up ((end - first) * sizeof (uint64_t), BACKUP_BLOCK) * BACKUP_BLOCK;
+
+  uint64_t *table = g_new0 (uint64_t, *bytes / sizeof *table);
+  for (uint64_t i = first; i < end; i++)
+    table[i - first] = GUINT64_TO_BE (i * at.cluster | flags);
+  return table;
+}
+
+/* With the tables that never change. */
 static int
 write_header (struct folder *f, const char *name, struct extents extents, const char *backing)
 {
   const struct header h = header_of (extents, backing);
+  const struct layout at = layout_of (extents);
+  uint64_t l1_bytes, reftable_bytes;
+  g_autofree uint64_t *l1 = new_table (at, at.l2, at.data, COPIED, &l1_bytes);
+  g_autofree uint64_t *reftable = new_table (at, at.refblocks, at.l2, 0, &reftable_bytes);
+  int err = folder_write (f, name, l1, l1_bytes, at.l1 * at.cluster);
 
-  return folder_write (f, name, &h, sizeof h, 0) ?: folder_sync (f, name);
+  err = err ?: folder_write (f, name, reftable, reftable_bytes, at.reftable * at.cluster);
+  err = err ?: folder_write (f, name, &h, sizeof h, 0);
+  return err ?: folder_sync (f, name);
+}
+
+bool
+qcow2_has_backing (struct folder *f, const char *name, const char *backing)
+{
+  struct extents extents;
+  struct header found;
+  uint64_t bytes;
+
+  if (read_header (f, name, &found, &extents) != 0)
+    return false;
+
+  const struct header h = header_of (extents, backing);
+  const struct layout at = layout_of (extents);
+  g_autofree uint64_t *l1 = new_table (at, at.l2, at.data, COPIED, &bytes);
+  g_autofree char *stored = g_new (char, bytes);
+  return memcmp (&h, &found, sizeof h) == 0 &&
+         folder_read (f, name, stored, bytes, at.l1 * at.cluster) == 0 &&
+         memcmp (l1, stored, bytes) == 0;
 }
 
 int
@@ -172,18 +213,9 @@ int
 qcow2_create (struct folder *f, const char *name, const struct label *label, const char *backing)
 {
   const struct layout at = layout_of (label->header.extents);
-  const uint64_t bytes = (at.refblocks - at.l1) * at.cluster;
-  g_autofree uint64_t *l1 = g_new0 (uint64_t, bytes / sizeof *l1);
-  uint64_t *reftable = l1 + (at.reftable - at.l1) * at.cluster / sizeof *l1;
-
-  for (uint64_t i = at.l2; i < at.data; i++)
-    l1[i - at.l2] = GUINT64_TO_BE (i * at.cluster | COPIED);
-  for (uint64_t i = at.refblocks; i < at.l2; i++)
-    reftable[i - at.refblocks] = GUINT64_TO_BE (i * at.cluster);
-
   int err = folder_create (f, TEMPORARY, at.data * at.cluster);
+
   err = err ?: label_write (label, f, TEMPORARY, QCOW2_LABEL_AT);
-  err = err ?: folder_write (f, TEMPORARY, l1, bytes, at.l1 * at.cluster);
   err = err ?: write_refcounts (f, TEMPORARY, at, at.data);
   err = err ?: write_header (f, TEMPORARY, label->header.extents, backing);
   err = err ?: folder_rename (f, TEMPORARY, name);

@@ -26,6 +26,8 @@ extern int qcow2_create (struct folder *f, const char *name, const struct label 
                          const char *backing);
 /* *BACKING is to be freed with g_free. */
 extern int qcow2_get_backing (struct folder *f, const char *name, char **backing);
+/* These two also cover the rest of the header, and the L1 table. */
+extern bool qcow2_has_backing (struct folder *f, const char *name, const char *backing);
 extern int qcow2_set_backing (struct folder *f, const char *name, const char *backing);
 
 /* *Q is to be freed in any case. */

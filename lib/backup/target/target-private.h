@@ -32,14 +32,13 @@ extern struct block_device *backup_io_open (const char *path, char **why);
  * metadata.c
  */
 
-/* True if the leg server of IMAGE knows it as a member of a mirror (Q1). */
-extern bool backup_is_replica (const struct io_region *image);
-
 /* These two act in memory.  Extents that are new, or have another size, get no digest. */
 extern bool backup_resize_table (struct backup_metadata *m, struct extents extents);
 extern void backup_set_digest (struct backup_metadata *m, uint64_t index, uint64_t digest);
 
 extern bool backup_write_header (struct backup_metadata *m, enum backup_state state);
+/* As it is in memory, with the hash of the table that was read. */
+extern bool backup_store_header (const struct backup_metadata *m);
 extern bool backup_write_table (struct backup_metadata *m);
 /* False if another backup has written the header since. */
 extern bool backup_is_ours (const struct backup_metadata *m);

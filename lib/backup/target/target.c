@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -161,7 +162,8 @@ why_foreign (const struct target *t)
   if (is_larger (t))
     return g_strdup ("is larger than the volume is now");
   if (h->flags & BACKUP_IS_RECORDED && t->o.history != NULL &&
-      !backups_history_has (t->o.history, h->instant))
+      !t->o.has_made (t->o.context, h->instant) &&
+      !backups_history_has (t->o.history, h->instant, t->o.recorded))
     return g_strdup ("holds a backup that this volume does not continue, as after the import of a "
                      "stale leg, so it may have the only copy of later writes");
   return NULL;
@@ -178,7 +180,7 @@ start_afresh (struct target *t, const char *holds)
     return location_fail (l,
                           "%s, and a new image would spoil its older points; name another place, "
                           "or delete the directory " POINTS_FOLDER " beside it",
-                          holds ?: "has lost its image or its label");
+                          holds ?: "has lost its image");
   if (!location_inspect (l))
     return false;
   if (holds == NULL && backup_is_replica (t->image))
@@ -189,7 +191,7 @@ start_afresh (struct target *t, const char *holds)
   }
   if (l->holds != NULL && !t->o.overwrite)
     return check_room (t, t->o.extents) && location_fail (l, "%s; " OR_OVERWRITE, l->holds);
-  if (t->o.is_known && !t->o.overwrite)
+  if (t->o.recorded != 0 && !t->o.overwrite)
     return location_fail (l, "the backup that was there has vanished; mount its disk, or say "
                              "--overwrite to make a new one");
   if (!make_room (t, t->o.extents, 0) || !check_room (t, t->o.extents) || !location_make (l, bytes))
@@ -258,7 +260,8 @@ check_unchanged (struct target *t)
 
   if (is_suspect && !backup_verify (&t->meta, t->image, &changed))
     return false;
-  if (t->meta.header.state == BACKUP_NEW && !t->o.overwrite && !is_blank (t))
+  if (t->meta.header.state == BACKUP_NEW && !(t->meta.header.flags & BACKUP_HAS_UNDO) &&
+      !t->o.overwrite && !is_blank (t))
     return location_fail (
       t->location, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
   if (changed == 0)
@@ -312,7 +315,37 @@ open_history (struct target *t)
       !history_has_folder (t->history))
     return location_fail (l, "only a file, or a machine with this release, can keep older points; "
                              "name one, or leave out --keep");
+  if (!history_has_folder (t->history) && machine_is_backup (l->dev.spec->text) &&
+      t->meta.header.undo_at == 0 &&
+      (backup_keeps_points (&t->meta.header) || t->meta.header.flags & BACKUP_HAS_UNDO))
+    return location_fail (l, "%s", folder_strerror (EPROTONOSUPPORT));
   return task_is_ok (t->task);
+}
+
+static bool
+has_log (const struct target *t)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  AUTO_SPEC *log = member_find_log (all, t->location->dev.spec, NULL);
+
+  return log != NULL;
+}
+
+/* The image has lost its label, but older points need it.  It gets one without digests. */
+static bool
+recover_label (struct target *t)
+{
+  struct backup_header *h = &t->meta.header;
+
+  if (!t->o.overwrite)
+    return location_fail (t->location, "its label is damaged or missing; say --overwrite to go on "
+                                       "without the newest point, and with the older ones");
+  if (!history_guess_header (t->history, h))
+    return false;
+  if (h->extents.volume > t->o.extents.volume)
+    return start_afresh (t, "is larger than the volume is now");
+  return backup_resize_table (&t->meta, h->extents) && take_metadata (t, t->path) &&
+         backup_rewrite (&t->meta, BACKUP_NEW) && resume (t);
 }
 
 static bool
@@ -333,6 +366,9 @@ take (struct target *t)
   if (!task_is_ok (t->task) || !open_history (t) ||
       ((!is_ours || t->o.overwrite) && !t->o.may_take (t->o.context, &t->task->error)))
     return false;
+  if (!has_header && t->location->size > 0 && history_entries (t->history)->len > 0 &&
+      !backup_is_replica (t->image) && !has_log (t))
+    return recover_label (t);
   if (!has_header && sidecar != NULL && backup_sidecar_at (sidecar) == SIDECAR_IS_OTHER)
     holds = g_strdup_printf ("%s is no valid label", sidecar);
   return is_ours ? resume (t) : start_afresh (t, holds);
@@ -443,7 +479,7 @@ note_loss (const struct target *t, bool had_one)
   if (t->meta.header.flags & BACKUP_HAS_UNDO)
     return;
   if (had_one)
-    t->task->report ("%s: has no room behind the image for what is overwritten, so it is updated "
+    t->task->report ("%s: has no room for what is overwritten, so it is updated "
                      "in place, and is not whole until that has ended",
                      t->location->dev.spec->text);
   t->o.broken (t->o.context);
@@ -453,7 +489,8 @@ static bool
 keeps_points (const struct target *t)
 {
   return backup_keeps_points (&t->meta.header) || t->o.keep != NULL ||
-         history_entries (t->history)->len > 0;
+         history_entries (t->history)->len > 0 ||
+         folder_is_pinned (history_folder (t->history), t->meta.header.number);
 }
 
 bool
@@ -478,7 +515,8 @@ target_begin (struct target *t)
     return false;
   if (!take_metadata (t, clone != NULL ? clone : t->path) ||
       ((clone == NULL || keeps_points (t)) &&
-       !history_begin (t->history, t->last.digests != NULL ? &t->last : NULL)))
+       !history_begin (t->history, t->last.digests != NULL ? &t->last : NULL,
+                       t->o.overwrite && t->o.keep == NULL)))
     return false;
   if (clone == NULL)
     note_loss (t, had_one);
@@ -673,11 +711,24 @@ take_for_prune (struct target *t)
     m->header.keep = *t->o.keep;
   if (!open_history (t) || (m->is_sidecar && !clone_tidy (t->task, t->path)))
     return false;
-  /* An older point may be the last that is whole. */
+  return location_claim (t->location) &&
+         backup_attach (m, m->is_sidecar ? t->path : NULL, t->image);
+}
+
+/* An older point may be the last that is whole.  The header comes last, since it may need room. */
+static unsigned int
+prune (struct target *t)
+{
+  struct backup_metadata *m = &t->meta;
+  const struct backup_header header = m->header;
+
   backup_is_consistent (m, t->image, false);
-  return task_is_ok (t->task) && location_claim (t->location) &&
-         backup_attach (m, m->is_sidecar ? t->path : NULL, t->image) &&
-         backup_write_header (m, m->header.state);
+
+  const unsigned int removed = history_prune (t->history);
+  m->header = header;
+  if (t->o.keep != NULL && task_is_ok (t->task))
+    backup_store_header (m);
+  return removed;
 }
 
 bool
@@ -686,7 +737,7 @@ target_prune (struct task *task, const char *text, const struct backup_keep *kee
 {
   struct target *t = target_new (task, text, &(struct target_options){ .keep = keep });
 
-  *removed = t != NULL && take_for_prune (t) ? history_prune (t->history) : 0;
+  *removed = t != NULL && take_for_prune (t) ? prune (t) : 0;
   g_clear_pointer (&t, target_close);
   return task_is_ok (task);
 }

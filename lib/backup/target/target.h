@@ -26,8 +26,8 @@ struct target_options {
   struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool full, overwrite;
-  bool is_known;                  /* the mirror has recorded a backup there */
-  const char *history;            /* for backups_history_has; NULL if the server keeps none */
+  uint64_t recorded;   /* the time of the backup that the mirror has recorded there, or 0 */
+  const char *history; /* for backups_history_has; NULL if the server keeps none */
   const struct backup_keep *keep; /* NULL: as the header says */
   /* True if the mirror has recorded a backup with that snapshot TIME. */
   bool (*has_made) (void *context, uint64_t time);

@@ -25,6 +25,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "base/path.h"
 #include "block-device/file/file-bdev.h"
 
 #define ZFS_SUPER_MAGIC 0x2fc12fc1
@@ -313,6 +314,15 @@ file_is_thick (struct block_device *bdev)
   return fstat (((struct file_bdev *) bdev)->fd, &st) == 0 && st.st_blocks * 512 >= st.st_size;
 }
 
+static bool
+has_snapshots (const struct file_bdev *f)
+{
+  g_autofree char *link = g_strdup_printf ("/proc/self/fd/%d", f->fd), *path = g_file_read_link (link, NULL);
+  g_autofree char *folder = g_strconcat (path, POINTS_FOLDER, NULL);
+
+  return folder != NULL && access (folder, F_OK) == 0;
+}
+
 /* Where nothing is overwritten in place, each write needs room. */
 static struct bdev_space
 file_space (struct block_device *bdev)
@@ -325,7 +335,8 @@ file_space (struct block_device *bdev)
       fstatfs (f->fd, &fs) == -1)
     return (struct bdev_space) { 0 };
 
-  const bool copies = (unsigned long) fs.f_type == BTRFS_SUPER_MAGIC || (unsigned long) fs.f_type == ZFS_SUPER_MAGIC;
+  const bool copies = (unsigned long) fs.f_type == BTRFS_SUPER_MAGIC || (unsigned long) fs.f_type == ZFS_SUPER_MAGIC ||
+                      ((unsigned long) fs.f_type == XFS_SUPER_MAGIC && has_snapshots (f));
   return (struct bdev_space) {
     .size = (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize,
     .free = fs.f_bavail * fs.f_frsize,

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 
 #include "volume/snapshots/snapshots-private.h"
 
@@ -36,10 +37,23 @@ batch_at (const struct point *p, uint64_t first)
   return MIN (FOLDER_MAX_WORK / extents_offset (extents, 1), extents_count (extents) - first);
 }
 
+/* True if the volume still has the extent as the snapshot should. */
+static bool
+get_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index, void *data)
+{
+  g_autofree char *why = NULL;
+  g_autofree struct extent *extent = extent_read (m, p->label.header.extents, index, &why);
+  const bool has = extent != NULL && extent->digest == p->label.digests[index];
+
+  if (has)
+    memcpy (data, extent->data, extent->bytes);
+  return has;
+}
+
 /* One batch of extents.  One that no copy has right is written as it is only to a NEW copy. */
 static int
-repair_batch (struct point *p, struct folder *f, const char *image, uint64_t first, bool is_new,
-              struct scrub_step *found)
+repair_batch (const struct snapshots *s, struct point *p, struct folder *f, const char *image,
+              uint64_t first, bool is_new, struct scrub_step *found)
 {
   const struct extents extents = p->label.header.extents;
   const uint64_t n = batch_at (p, first);
@@ -55,6 +69,8 @@ repair_batch (struct point *p, struct folder *f, const char *image, uint64_t fir
     if (digests[i - first] == p->label.digests[i])
       continue;
     err = point_get (p, i, data);
+    if (err != 0 && get_from_volume (s->v->mirror, p, i, data))
+      err = 0;
 
     const bool is_lost = err == EBADMSG;
     if (err == 0 || is_lost)
@@ -128,7 +144,8 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
        i += batch_at (p, i)) {
     if (is_new)
       clone_batch (s, p, f, files.image, i, &similar, catalog_files (newer).image);
-    err = is_wanted (s, e, place) ? repair_batch (p, f, files.image, i, is_new, &found) : ECANCELED;
+    err =
+      is_wanted (s, e, place) ? repair_batch (s, p, f, files.image, i, is_new, &found) : ECANCELED;
     __atomic_store_n (&s->copied, extents_offset (p->label.header.extents, i), __ATOMIC_RELAXED);
   }
   g_free (similar.digests);
@@ -249,7 +266,7 @@ scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
     struct folder *f = b->folders->pdata[i];
     const int err =
       (b->next == 0 ? repair_label (b, f, step) : 0) ?:
-        repair_batch (b->point, f, catalog_files (&b->entry).image, b->next, false, step);
+        repair_batch (s, b->point, f, catalog_files (&b->entry).image, b->next, false, step);
 
     if (err != 0 && err != ENOENT)
       notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DEGRADED, -1, b->entry.name,

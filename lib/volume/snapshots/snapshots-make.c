@@ -128,6 +128,21 @@ is_source (const struct making *m, const struct copy *c, const struct piece *p)
          !extents_have_damage (m->mirror, sector, count);
 }
 
+/* Rot in a leg is cloned, too.  A copy is read back only if no other could make up for that. */
+static bool
+is_trusted (const struct making *m, const struct copy *c, const struct piece *p)
+{
+  uint64_t digests[PIECE_EXTENTS];
+
+  for (const struct copy *other = m->copies; other < m->copies + m->n; other++)
+    if (other != c && error_of (other) == 0)
+      return true;
+  return dm_mirror_count_legs (m->mirror) == 1 ||
+         (folder_digests (c->folder, m->files.image, extents_offset (m->label.header.extents, 1),
+                          p->first, p->n, digests) == 0 &&
+          memcmp (digests, m->label.digests + p->first, p->n * sizeof *digests) == 0);
+}
+
 /* From its own leg if that is right all the time, and can be read; else from the volume. */
 static bool
 copy_piece (struct making *m, struct copy *c, struct piece *p, const GArray *ranges, char **error)
@@ -136,7 +151,7 @@ copy_piece (struct making *m, struct copy *c, struct piece *p, const GArray *ran
   int err =
     is_source (m, c, p) ? folder_copy (c->folder, m->files.image, FOLDER_BASE, ranges) : EIO;
 
-  if (err == EIO || (err == 0 && !is_source (m, c, p))) {
+  if (err == EIO || (err == 0 && !(is_source (m, c, p) && is_trusted (m, c, p)))) {
     err = c->slot < 0 || dm_mirror_get_slots (m->mirror).answering >> c->slot & 1 ? 0 : ENOTCONN;
     for (uint64_t i = 0; i < p->n && err == 0; i++) {
       if (label_is_zero (&m->label, p->first + i))
@@ -270,10 +285,8 @@ holds_any (const struct place *p, const GArray *catalog)
 
 /* Directories that hold no snapshot are forgotten, unless one is missing that they may have. */
 static bool
-add_directory (struct snapshots *s, const char *directory, char **error)
+add_directory (struct snapshots *s, const char *directory, const char *location, char **error)
 {
-  g_autofree char *location =
-    g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL);
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
   bool are_all_found = true;
 
@@ -296,6 +309,18 @@ add_directory (struct snapshots *s, const char *directory, char **error)
   record_remove (&record, RECORD_SNAPSHOT_DIR, location);
   record_add (&record, RECORD_SNAPSHOT_DIR, location);
   return registry_end (s->v->registry, record, error);
+}
+
+static void
+forget_directory (struct snapshots *s, const char *location)
+{
+  char *record = registry_begin (s->v->registry);
+  g_autofree char *why = NULL;
+
+  record_remove (&record, RECORD_SNAPSHOT_DIR, location);
+  if (!registry_end (s->v->registry, record, &why))
+    owner_error (&s->v->owner, "%s may stay a place for snapshots: %s", location, why);
+  g_array_unref (places_survey (s));
 }
 
 static struct making *
@@ -461,9 +486,16 @@ snapshots_create (struct snapshots *s, const char *name, const char *directory,
   if (!snapshots_enter (s, error))
     return false;
   pthread_mutex_lock (&s->command_lock);
+  g_autofree char *record = dm_log_record (s->v->log),
+                  *location =
+                    g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL);
+  g_auto (GStrv) known = record_values (record, RECORD_SNAPSHOT_DIR);
+  const bool is_new = location != NULL && !g_strv_contains ((const char *const *)known, location);
   const bool ok = may_create (s, name, error) &&
-                  (directory == NULL || add_directory (s, directory, error)) &&
+                  (directory == NULL || add_directory (s, directory, location, error)) &&
                   begin (s, name, cmd, error);
+  if (!ok && is_new)
+    forget_directory (s, location);
   pthread_mutex_unlock (&s->command_lock);
   if (!ok)
     snapshots_leave (s);

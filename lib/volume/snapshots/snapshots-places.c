@@ -60,6 +60,8 @@ find_places (const struct snapshots *s)
         (spec->is_uri ? replica != NULL : !path_is_among_devices (spec->absolute)))
       add_place (places, (struct place){ spec->absolute, leg->slot,
                                          leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable,
+                                         (leg->is_low || leg->was_full) && !leg->unreachable &&
+                                           leg->oldest_request < NSEC_PER_SEC,
                                          .is_successor = leg->replaces >= 0 });
   }
   dm_mirror_status_clear (status);
@@ -96,18 +98,10 @@ places_locations (struct snapshots *s)
   return g_strv_builder_end (locations);
 }
 
-static bool
-has_file (const struct place *p, const char *name)
-{
-  return p->files != NULL && g_strv_contains ((const char *const *)p->files, name);
-}
-
 bool
 place_has (const struct place *p, const struct catalog_entry *e)
 {
-  const struct catalog_files files = catalog_files (e);
-
-  return has_file (p, files.image) && has_file (p, files.label);
+  return catalog_has_copy (e, p->files);
 }
 
 bool
@@ -144,7 +138,7 @@ place_open (const struct snapshots *s, const struct place *p, bool is_urgent)
 static bool
 tidy (struct folder *f, const struct place *p, const GArray *catalog, uint64_t making_id)
 {
-  bool ok = p->is_ready;
+  bool ok = p->is_listed;
 
   FOR_EACH_SNAPSHOT (e, catalog)
     if (e->state == CATALOG_DELETED ||
@@ -239,8 +233,10 @@ places_survey (struct snapshots *s)
   FOR_EACH_PLACE (p, found) {
     g_autoptr (Folder) f = place_open (s, p, true);
 
-    p->error = p->is_ready ? folder_list (f, &p->files) : 0;
-    p->is_ready = p->is_ready && p->error == 0;
+    p->is_listed |= p->is_ready;
+    p->error = p->is_listed ? folder_list (f, &p->files) : 0;
+    p->is_listed &= p->error == 0;
+    p->is_ready &= p->is_listed;
     if (p->error == EMEDIUMTYPE)
       continue;
     is_tidy &= may_change && tidy (f, p, catalog, making_id);
@@ -314,6 +310,9 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
     old = p->slot == (int)slot ? p : old;
     successor = next >= 0 && p->slot == next ? p : successor;
   }
+  /* A dead machine must not keep its vote.  'machine prune' spares what only it has. */
+  if (next >= 0 && (old == NULL || !old->is_listed))
+    return true;
   pthread_mutex_lock (&s->lock);
   g_autofree char *failure = g_strdup (s->copy_failure);
   const bool is_making = s->making_id != 0;
@@ -329,7 +328,7 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
       return false;
     }
     if (old != NULL && catalog_is_readable (e) && others == 0 &&
-        (place_has (old, e) || !old->is_ready))
+        (place_has (old, e) || !old->is_listed))
       return refuse (error,
                      "no other place has a copy of snapshot '%s'; delete that, or first give it a "
                      "place with 'dmioctl snapshot create --dir'",

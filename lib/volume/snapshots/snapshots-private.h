@@ -18,6 +18,7 @@ struct place {
   char *location;    /* for folder_new */
   int slot;          /* of its leg; or -1 */
   bool is_ready;     /* it answers, and its leg is in sync */
+  bool is_listed;    /* the same, or its leg is short of space, which a deletion has to free */
   bool is_successor; /* its leg is to replace another */
   bool is_former;    /* its leg has moved away or left, so it is only read */
   int error;         /* of the listing, or 0 */
@@ -62,6 +63,7 @@ extern bool snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_
                                  char **error);
 /* Set a text that the lock owns to a copy of TEXT, which may be NULL. */
 extern void snapshots_set_text (struct snapshots *s, char **field, const char *text);
+extern void snapshots_measure (struct snapshots *s);
 extern bool snapshots_may_go_on (const struct snapshots *s, char **error);
 extern struct point *snapshots_open_entry (struct snapshots *s, const struct catalog_entry *e,
                                            char **error);

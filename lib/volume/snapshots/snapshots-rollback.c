@@ -14,7 +14,7 @@
 #include "volume/run.h"
 #include "volume/snapshots/snapshots-private.h"
 
-/* The last server has ended in order, and has cut off no client. */
+/* The term of a server that has ended in order, when no client could return. */
 #define RECORD_NO_CLIENTS "no-clients"
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
 /* The end of a connection is noticed a moment after its client has ended. */
@@ -54,27 +54,20 @@ show (struct snapshots *s, const char *failure)
   dm_mirror_set_concern (s->v->mirror, DM_MIRROR_ROLLING_BACK, text);
 }
 
-static bool
-has_clients (const struct snapshots *s)
-{
-  return !s->v->params.readonly && !s->v->params.maintenance;
-}
-
 /* A client that was cut off before the oldest snapshot knows nothing that a rollback takes back. */
 void
 rollback_start (struct snapshots *s)
 {
   const struct params *p = &s->v->params;
-  g_autofree char *record = dm_log_record (s->v->log), *why = NULL;
-  const bool was_quiet = record_has (record, RECORD_NO_CLIENTS, NULL);
+  g_autofree char *record = dm_log_record (s->v->log),
+                  *last = g_strdup_printf ("%" PRIu64, claim_number (s->v->claim) - 1);
+  const bool was_quiet = record_has (record, RECORD_NO_CLIENTS, last);
 
   if (record_has (record, RECORD_SNAPSHOT, NULL) && !was_quiet &&
       !record_has (record, RECORD_ROLLBACK, NULL))
     s->cut_off_until =
       clock_now () + (p->has_reconnect_window ? p->reconnect_window : VOLUME_RECONNECT_WINDOW_NSEC);
-  if (was_quiet && has_clients (s) && !store (s, RECORD_NO_CLIENTS, NULL, &why))
-    owner_error (&s->v->owner, "after a crash, a rollback may not wait for clients to return: %s",
-                 why);
+
   if (!record_has (record, RECORD_ROLLBACK, NULL) &&
       !(dm_log_features (s->v->log) & DM_LOG_ROLLBACK))
     return;
@@ -87,10 +80,11 @@ void
 rollback_stop (struct snapshots *s)
 {
   g_autofree char *record = dm_log_record (s->v->log), *why = NULL;
+  g_autofree char *term = g_strdup_printf ("%" PRIu64, claim_number (s->v->claim));
 
-  if (record_has (record, RECORD_SNAPSHOT, NULL) && has_clients (s) && s->users == 0 &&
+  if (record_has (record, RECORD_SNAPSHOT, NULL) && !s->v->params.readonly && s->users == 0 &&
       clock_now () >= s->cut_off_until && !claim_is_lost (s->v->claim) &&
-      dm_log_may_read (s->v->log, 0, 0) && !store (s, RECORD_NO_CLIENTS, "yes", &why))
+      dm_log_may_read (s->v->log, 0, 0) && !store (s, RECORD_NO_CLIENTS, term, &why))
     owner_message (&s->v->owner, "a rollback will have to wait for reconnect-window=, as %s", why);
 }
 
@@ -238,6 +232,53 @@ rollback_job (void *context)
  * The command
  */
 
+/* A rollback that runs out of room leaves nothing to serve.  It needs room where it fills holes,
+ * and where a leg shares its blocks with a snapshot.
+ */
+static bool
+check_room (struct snapshots *s, const struct point *p, char **error)
+{
+  const struct extents extents = p->label.header.extents;
+  g_autoptr (GArray) places = places_survey (s);
+  uint64_t written = 0, filled = 0, freed = 0;
+
+  for (uint64_t i = 0; i < extents_count (extents); i++) {
+    const sector_t sector = i * extents.each, count = extents_sectors (extents, i);
+    const uint64_t known = digest_by_sums (s->v->mirror, sector, count),
+                   bytes = extents_bytes (extents, i);
+
+    if (known != DIGEST_UNKNOWN ? known == p->label.digests[i] :
+                                  volume_has (s->v->mirror, extents, i, p->label.digests[i]))
+      continue;
+    *(label_is_zero (&p->label, i) ? &freed : &written) += bytes;
+    filled += extents_are_hole (s->v->mirror, sector, count) ? bytes : 0;
+  }
+
+  g_autoptr (GHashTable) taken = g_hash_table_new (NULL, NULL); /* bytes, by local file system */
+  FOR_EACH_PLACE (place, places) {
+    g_autoptr (Folder) f = place_open (s, place, false);
+    struct folder_space space;
+    uint64_t own;
+
+    if (place->slot < 0 || !place->is_ready || folder_space (f, &space) != 0 ||
+        folder_room (f, FOLDER_BASE, &own) != 0)
+      continue;
+
+    void *key = *place->location == '/' ? GSIZE_TO_POINTER (space.device) : place;
+    const uint64_t needed =
+      GPOINTER_TO_SIZE (g_hash_table_lookup (taken, key)) +
+      (space.can_clone ? written - MIN (written, own) : filled - MIN (filled, freed));
+    g_hash_table_insert (taken, key, GSIZE_TO_POINTER (needed));
+    if (needed > space.free)
+      return refuse (
+        error,
+        "the rollback needs about %" PRIu64
+        " MiB more room at %s, so nothing was changed; free that, as by deleting later snapshots",
+        ((needed - space.free) >> 20) + 1, place->location);
+  }
+  return true;
+}
+
 static bool
 verify (struct snapshots *s, const char *name, char **error)
 {
@@ -258,7 +299,7 @@ verify (struct snapshots *s, const char *name, char **error)
         name, at, folder_strerror (err));
     at += run.length;
   }
-  return p != NULL;
+  return p != NULL && check_room (s, p, error);
 }
 
 static bool

@@ -170,7 +170,7 @@ void
 snapshots_measure (struct snapshots *s)
 {
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
-  g_autofree char *text = NULL;
+  g_autofree char *record = dm_log_record (s->v->log), *text = NULL;
   GHashTable *rooms = g_hash_table_new (NULL, NULL);
   const char *largest = NULL;
   uint64_t most = 0, room;
@@ -183,6 +183,8 @@ snapshots_measure (struct snapshots *s)
         continue;
       if (room >= GPOINTER_TO_SIZE (g_hash_table_lookup (rooms, GSIZE_TO_POINTER (e->id))))
         g_hash_table_insert (rooms, GSIZE_TO_POINTER (e->id), GSIZE_TO_POINTER (room));
+      if (record_has (record, RECORD_ROLLBACK, e->name))
+        continue;
       if (largest == NULL || room > most)
         largest = e->name;
       most = MAX (most, room);
@@ -195,6 +197,13 @@ snapshots_measure (struct snapshots *s)
   if (largest != NULL)
     text = g_strdup_printf ("; or delete a snapshot, of which '%s' is the largest", largest);
   dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SPACE_ADVICE, text);
+}
+
+void
+snapshots_refresh (struct snapshots *s)
+{
+  snapshots_measure (s);
+  job_schedule (s->copier, JOB_NOW);
 }
 
 /* Locked. */

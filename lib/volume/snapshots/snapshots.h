@@ -29,8 +29,9 @@ extern bool snapshots_roll_back (struct snapshots *s, const char *name, char **e
 /* With cmd->overwrite, a rollback to it is given up. */
 extern bool snapshots_delete (struct snapshots *s, const char *name, struct command_context *cmd,
                               char **error);
-/* Find out, for the status, which copies there are and how much room they take. */
-extern void snapshots_measure (struct snapshots *s);
+/* Find out, for the status, which copies there are and how much room they take; and have the
+ * missing ones made. */
+extern void snapshots_refresh (struct snapshots *s);
 
 /* STEM is that of catalog_files.  The point does not need S. */
 extern struct point *snapshots_open (struct snapshots *s, const char *stem, char **error);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/escape.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
@@ -196,16 +197,20 @@ has_made (void *run, uint64_t instant)
   return false;
 }
 
-static bool
-is_known (const struct run *r)
+static uint64_t
+recorded_instant (const struct run *r)
 {
   g_autoptr (GPtrArray) backups = value_get_list (r->status, "backups");
   g_autofree char *name = escape_name (r->name);
 
   for (guint i = 0; i < backups->len; i++)
-    if (g_strcmp0 (value_get_string (backups->pdata[i], "target"), name) == 0)
-      return value_get_string (backups->pdata[i], "instant") != NULL;
-  return false;
+    if (g_strcmp0 (value_get_string (backups->pdata[i], "target"), name) == 0) {
+      g_autoptr (GDateTime) time =
+        g_date_time_new_from_iso8601 (value_get_string (backups->pdata[i], "instant") ?: "", NULL);
+
+      return time != NULL ? g_date_time_to_unix (time) * NSEC_PER_SEC : 0;
+    }
+  return 0;
 }
 
 static void
@@ -226,7 +231,7 @@ open_target (struct run *r, const char *text)
     .timeout = r->timeout,
     .full = options.full,
     .overwrite = options.overwrite,
-    .is_known = is_known (r),
+    .recorded = recorded_instant (r),
     .history = value_get_string (status, "backup_history"),
     .keep = r->keep,
     .has_made = has_made,

@@ -80,10 +80,6 @@ open_archive (const char *text)
 
   struct archive *a = archive_open (&tool_task, spec);
   must (a != NULL);
-  if (archive_header (a)->state != BACKUP_CONSISTENT)
-    note ("%s: the image is not whole: %s", text,
-          archive_header (a)->state > BACKUP_NEW ? backup_flaw (archive_header (a)) :
-                                                   "its label is damaged");
   return a;
 }
 
@@ -159,6 +155,9 @@ verify_point (struct archive *a, const struct history_entry *entry, GArray *good
   if (bad > 0)
     return g_strdup_printf ("up to %" PRIu64 " bytes are damaged, the first at offset %" PRIu64,
                             bad, first);
+  if (!archive_is_linked (a, entry))
+    return g_strdup ("its data is whole, but qemu-img would misread it and older points; 'dmioctl "
+                     "backup prune' mends that");
   return h->damage.n == 0 ?
            NULL :
            g_strdup_printf ("%" PRIu64 " bytes were damaged in the volume",

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "backup/catalog.h"
+#include "backup/replicas.h"
 #include "base/escape.h"
 #include "control/message.h"
 #include "inspect/mounted.h"
@@ -154,11 +155,13 @@ named (const char *name)
 static GVariant *
 with_directory (GVariant *params)
 {
-  g_autofree char *path = path_absolute (options.directory, NULL), *spec = spec_quote (path, "");
+  g_autofree char *given = path_absolute (options.directory, NULL), *spec = spec_quote (given, "");
   g_autoptr (GPtrArray) below = g_ptr_array_new_with_free_func (g_free);
 
   probe_or_die (spec, 0);
-  if (*options.directory == '\0' || !g_file_test (path, G_FILE_TEST_IS_DIR))
+
+  g_autofree char *path = realpath (given, NULL);
+  if (*options.directory == '\0' || path == NULL || !g_file_test (path, G_FILE_TEST_IS_DIR))
     die ("--dir %s: is no directory; make it, or name another", options.directory);
   mounted_find_mirrors (path, below);
   if (server_mirror () != NULL &&
@@ -325,15 +328,10 @@ locate_on_machines (const struct mirror *mirror, const char *name, GStrvBuilder 
 
   for (guint i = 0; i < v->legs->len; i++) {
     const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
-    g_autofree char *text =
-      leg->is_found ?
-        machine_spec (&(struct machine){ leg->place.machine->address, .options = (char *)"" },
-                      leg->place.replica->name, REPLICA_LEG) :
-        NULL;
-    AUTO_SPEC *spec = text != NULL ? spec_parse_region (text, NULL) : NULL;
+    g_autofree char *location = leg->is_found ? replicas_location (leg->place) : NULL;
 
-    if (spec != NULL)
-      g_strv_builder_add (locations, spec->absolute);
+    if (location != NULL)
+      g_strv_builder_add (locations, location);
   }
   return catalog_find (v->log->record, name, 0);
 }

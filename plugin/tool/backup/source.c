@@ -26,6 +26,7 @@ struct source {
   int fd;
   int timeout; /* msec */
   struct extents extents;
+  bool is_copying;
 };
 
 static void __attribute__ ((__noreturn__))
@@ -162,7 +163,10 @@ source_end (struct source *s, const char *failure)
 void
 source_report_broken (struct source *s)
 {
-  ask (s, (struct wire_message){ .kind = WIRE_BROKEN }, NULL);
+  if (s->is_copying)
+    send_request (s, (struct wire_message){ .kind = WIRE_BREAKING }, NULL);
+  else
+    ask (s, (struct wire_message){ .kind = WIRE_BROKEN }, NULL);
 }
 
 uint64_t
@@ -182,7 +186,11 @@ uint64_t
 source_copy (struct source *s, source_sink *sink, void *context)
 {
   send_request (s, (struct wire_message){ .kind = WIRE_COPY }, NULL);
-  return receive_answer (s, sink, context).a;
+  s->is_copying = true;
+
+  const uint64_t left = receive_answer (s, sink, context).a;
+  s->is_copying = false;
+  return left;
 }
 
 uint64_t

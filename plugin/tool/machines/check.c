@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "backup/replicas.h"
 #include "base/escape.h"
 #include "cluster/switch-off.h"
 #include "config/config-file.h"
@@ -37,6 +38,25 @@ configured_quorum (const struct inventory_volume *v)
   return MIN (most, DM_IO_MAX_REGIONS);
 }
 
+static void
+check_snapshots (GPtrArray *reasons, const struct inventory_volume *v,
+                 const struct inventory_machine *m)
+{
+  const struct inventory_place at = { m,
+                                      m->survey != NULL ? survey_find (m->survey, v->name) : NULL };
+  g_autofree char *name = at.replica != NULL ? replicas_find_only_copy (v, at) : NULL;
+
+  if (name == NULL)
+    return;
+
+  const struct objection o = {
+    g_strdup (v->name), "needed",
+    g_strdup_printf ("volume '%s' needs it for the only copy of snapshot '%s'; use 'dmioctl heal'",
+                     v->name, name)
+  };
+  g_ptr_array_add (reasons, g_memdup2 (&o, sizeof o));
+}
+
 /* Returns the reasons against it. */
 static GPtrArray *
 ask (const char *text)
@@ -51,7 +71,11 @@ ask (const char *text)
     die ("'%s' is neither an address such as nbds://HOST nor the id of a known machine; see "
          "'dmioctl machine list --json'",
          text);
-  return switch_off_check (all, machine, configured_quorum);
+
+  GPtrArray *reasons = switch_off_check (all, machine, configured_quorum);
+  for (guint i = 0; i < all->volumes->len && reasons->len == 0; i++)
+    check_snapshots (reasons, all->volumes->pdata[i], machine);
+  return reasons;
 }
 
 static char *

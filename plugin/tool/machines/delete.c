@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backup/replicas.h"
+#include "base/path.h"
 #include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
@@ -139,6 +141,23 @@ note_obstacles (const struct inventory *all, const struct inventory_machine *onl
   }
 }
 
+/* B10. */
+static bool
+has_only_snapshot (const struct inventory *all, struct inventory_place at)
+{
+  const struct inventory_volume *v = leftover_kind (all, at) == LEFTOVER_RETIRED ?
+                                       inventory_volume (all, survey_uuid (at.replica)) :
+                                       NULL;
+  g_autofree char *name = v != NULL ? replicas_find_only_copy (v, at) : NULL;
+
+  if (name != NULL)
+    note (
+      "%s on %s stays, as no leg has its snapshot '%s'; copy its directory leg.img" POINTS_FOLDER
+      " to a leg, or delete that snapshot",
+      at.replica->name, at.machine->address, name);
+  return name != NULL;
+}
+
 void
 command_machine_prune (char **arguments)
 {
@@ -173,7 +192,7 @@ command_machine_prune (char **arguments)
 
     if (at.replica == NULL)
       note ("%s on %s has changed meanwhile, and stays", old.replica->name, old.machine->address);
-    else if (delete_leftover (all, at))
+    else if (!has_only_snapshot (all, at) && delete_leftover (all, at))
       report_deleted (all, at, list);
   }
   if (options.as_json)

@@ -10,11 +10,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backup/replicas.h"
 #include "config/record.h"
 #include "config/refuse.h"
 #include "control/message.h"
 #include "offline/offline.h"
 #include "tool/die.h"
+#include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
 #include "tool/machines/resync.h"
@@ -134,6 +136,24 @@ refuse_full (const struct lack *lack, char **error)
 }
 
 static bool
+is_whole (const struct inventory_volume *v)
+{
+  return inventory_is_whole (v) && !replicas_lack_snapshot (v);
+}
+
+/* A server that runs may not have noticed what its snapshots lack. */
+static struct callee *
+open_server (const struct inventory_volume *v, char **error)
+{
+  g_autoptr (Callee) c = callee_open (v, error);
+  g_autoptr (GVariant) status = c != NULL && replicas_lack_snapshot (v) ?
+                                  callee_call (c, "snapshot_list", no_params (), error) :
+                                  NULL;
+
+  return *error == NULL ? g_steal_pointer (&c) : NULL;
+}
+
+static bool
 heal (const struct inventory_volume *v, char **error)
 {
   g_autoptr (GPtrArray) without_room = find_without_room (v);
@@ -151,7 +171,7 @@ heal (const struct inventory_volume *v, char **error)
   if (lack.other != NULL && !lack.can_resync && v->server == NULL)
     return refuse_other (&lack, error);
 
-  g_autoptr (Callee) c = callee_open (v, error);
+  g_autoptr (Callee) c = open_server (v, error);
   if (c != NULL && without_room->len > 0)
     return resync_await (c, is_complete_on_machines, &lack, error) && refuse_full (&lack, error);
   if (c != NULL && lack.other != NULL && callee_is_own (c))
@@ -169,8 +189,8 @@ heal_if_needed (const struct inventory_volume *was, bool is_stale, GVariantBuild
 
   if (v == NULL)
     refuse (&why, "it is not found any more; see 'dmioctl machine list'");
-  else if (!inventory_is_whole (v))
-    heal (v, &why);
+  else if (!is_whole (v) && heal (v, &why) && replicas_lack_snapshot (v))
+    refuse (&why, "a leg lacks a snapshot; see whether its machine has room, and this release");
   resync_report (list, was, "is whole", NULL, why);
 }
 
@@ -187,9 +207,9 @@ command_heal (char **arguments)
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
 
-    if (name != NULL ? strcmp (v->name, name) == 0 :
-                       !inventory_is_whole (v) &&
-                         !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    if (name != NULL ?
+          strcmp (v->name, name) == 0 :
+          !is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
       heal_if_needed (v, n++ > 0, &list);
   }
   if (name != NULL && n == 0)

@@ -1,0 +1,24 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Which machines have the snapshots of a volume, without its server.  These functions wait for the
+ * machines, unless the volume has no snapshot.  Strings are to be freed with g_free.
+ */
+
+#ifndef DMIO_BACKUP_REPLICAS_H
+#define DMIO_BACKUP_REPLICAS_H
+
+#include "cluster/inventory.h"
+
+/* For folder_new. */
+extern char *replicas_location (struct inventory_place at);
+
+/* True if a leg that was found lacks a snapshot that another has. */
+extern bool replicas_lack_snapshot (const struct inventory_volume *v);
+
+/* The name of a snapshot that may be AT, and is on no other leg of V; or NULL. */
+extern char *replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at);
+
+#endif /* DMIO_BACKUP_REPLICAS_H */
