@@ -55,14 +55,15 @@ find_places (const struct snapshots *s)
     const char *id = dm_mirror_leg_id (s->v->mirror, leg->slot);
     AUTO_SPEC *spec = spec_parse_region (id, NULL);
     g_autofree char *replica = machine_volume_of (id, REPLICA_LEG);
+    const bool is_low = leg->is_low || leg->was_full;
 
     if (spec != NULL && spec->sector == 0 &&
         (spec->is_uri ? replica != NULL : !path_is_among_devices (spec->absolute)))
-      add_place (places, (struct place){ spec->absolute, leg->slot,
-                                         leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable,
-                                         (leg->is_low || leg->was_full) && !leg->unreachable &&
-                                           leg->oldest_request < NSEC_PER_SEC,
-                                         .is_successor = leg->replaces >= 0 });
+      add_place (places,
+                 (struct place){ spec->absolute, leg->slot,
+                                 leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable,
+                                 is_low && !leg->unreachable && leg->oldest_request < NSEC_PER_SEC,
+                                 is_low, .is_successor = leg->replaces >= 0 });
   }
   dm_mirror_status_clear (status);
   for (char **directory = directories; *directory != NULL; directory++)

@@ -19,6 +19,7 @@ struct place {
   int slot;          /* of its leg; or -1 */
   bool is_ready;     /* it answers, and its leg is in sync */
   bool is_listed;    /* the same, or its leg is short of space, which a deletion has to free */
+  bool is_low;       /* its leg is short of space */
   bool is_successor; /* its leg is to replace another */
   bool is_former;    /* its leg has moved away or left, so it is only read */
   int error;         /* of the listing, or 0 */

@@ -183,7 +183,7 @@ snapshots_measure (struct snapshots *s)
         continue;
       if (room >= GPOINTER_TO_SIZE (g_hash_table_lookup (rooms, GSIZE_TO_POINTER (e->id))))
         g_hash_table_insert (rooms, GSIZE_TO_POINTER (e->id), GSIZE_TO_POINTER (room));
-      if (record_has (record, RECORD_ROLLBACK, e->name))
+      if (!p->is_low || record_has (record, RECORD_ROLLBACK, e->name))
         continue;
       if (largest == NULL || room > most)
         largest = e->name;
