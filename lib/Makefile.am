@@ -454,6 +454,7 @@ libdmio_volume_la_SOURCES = \
 	volume/snapshots/snapshots-make.c \
 	volume/snapshots/snapshots-places.c \
 	volume/snapshots/snapshots-private.h \
+	volume/snapshots/snapshots-restore.c \
 	volume/snapshots/snapshots-rollback.c \
 	volume/snapshots/snapshots.c \
 	volume/snapshots/snapshots.h \

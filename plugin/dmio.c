@@ -142,6 +142,7 @@ static struct {
 struct connection {
   struct dm_mirror_client client; /* first, so that the handle is that, too */
   struct point *point;          /* what it reads in the place of the volume, or NULL */
+  bool is_local;
 };
 
 /* HANDLE may be NULL. */
@@ -428,6 +429,7 @@ dmio_open (int readonly)
     return NULL;
   }
   const struct client who = peer_describe ();
+  client->is_local = who.uid != -1;
   clients_add (client, free_connection, &who);
   return client;
 }
@@ -438,7 +440,7 @@ dmio_close (void *handle)
   shutdown_enter ();
   if (point_of (handle) == NULL) {
     dm_mirror_client_end (dmio.mirror, handle);
-    snapshots_leave (volume_snapshots (dmio.volume));
+    snapshots_leave_client (volume_snapshots (dmio.volume), ((struct connection *)handle)->is_local);
   }
   shutdown_leave (true);
   clients_remove (handle);

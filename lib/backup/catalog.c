@@ -14,6 +14,7 @@
 
 #define ID "%011" PRIx64
 #define IMAGE ".img"
+#define MAX_COMBINED_BLOCKS 8
 
 static int
 by_id (const void *a, const void *b)
@@ -140,6 +141,28 @@ struct copies {
   guint good; /* the one that has answered last */
 };
 
+/* DATA and OTHER are two wrong copies of an extent.  They may have rotted in different blocks. */
+static bool
+combine (const struct label *l, uint64_t index, char *data, const char *other)
+{
+  const uint64_t bytes = extents_bytes (l->header.extents, index);
+  g_autofree char *own = g_memdup2 (data, bytes);
+  uint64_t offsets[MAX_COMBINED_BLOCKS + 1];
+  unsigned int n = 0;
+
+  for (uint64_t at = 0; at < bytes && n <= MAX_COMBINED_BLOCKS; at += DM_SUM_BYTES)
+    if (memcmp (own + at, other + at, MIN (DM_SUM_BYTES, bytes - at)) != 0)
+      offsets[n++] = at;
+  for (unsigned int choice = n <= MAX_COMBINED_BLOCKS ? 1U << n : 0; choice-- > 0;) {
+    for (unsigned int i = 0; i < n; i++)
+      memcpy (data + offsets[i], (choice >> i & 1 ? other : own) + offsets[i],
+              MIN (DM_SUM_BYTES, bytes - offsets[i]));
+    if (label_matches (l, index, data))
+      return true;
+  }
+  return false;
+}
+
 /* A second round connects again to leg servers that were restarted.  A part counts as damaged only
  * if all that have the file have answered.
  */
@@ -148,6 +171,7 @@ fetch (struct point *point, uint64_t index, void *data)
 {
   struct copies *c = (struct copies *)point;
   const struct extents extents = point->label.header.extents;
+  g_autofree char *wrong = NULL;
   int worst = ENOTCONN;
 
   for (unsigned int round = 0; round < 2 && worst == ENOTCONN; round++) {
@@ -156,8 +180,11 @@ fetch (struct point *point, uint64_t index, void *data)
       const int err = folder_read (c->folders->pdata[c->good], c->files.image, data,
                                    extents_bytes (extents, index), extents_offset (extents, index));
 
-      if (err == 0 && label_matches (&point->label, index, data))
+      if (err == 0 && (label_matches (&point->label, index, data) ||
+                       (wrong != NULL && combine (&point->label, index, data, wrong))))
         return 0;
+      if (err == 0 && wrong == NULL)
+        wrong = g_memdup2 (data, extents_bytes (extents, index));
       if (err == ENOTCONN || err == ETIMEDOUT)
         worst = err;
       else if (worst == ENOENT && (err == 0 || err == EIO))

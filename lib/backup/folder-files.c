@@ -181,23 +181,35 @@ measure_space (const struct paths *p, struct folder_space *space)
 
 /* A file system without FIEMAP shares nothing, as far as anybody can tell. */
 static int
-measure_room (int fd, uint64_t *room)
+measure_room (int fd, const struct folder_request *r, uint64_t *room)
 {
   g_autofree struct fiemap *map =
     (struct fiemap *)g_new0 (struct fiemap_extent, 1 + MAPPED_EXTENTS);
-  uint64_t shared = 0;
+  const uint64_t end = r->offset + MIN (r->unit ?: MAX_OFFSET, MAX_OFFSET);
+  uint64_t own = 0;
   struct stat st;
 
   if (fstat (fd, &st) == -1)
     return errno;
-  *map = (struct fiemap){ .fm_length = FIEMAP_MAX_OFFSET, .fm_extent_count = MAPPED_EXTENTS };
-  while (ioctl (fd, FS_IOC_FIEMAP, map) == 0 && map->fm_mapped_extents > 0)
+  for (uint64_t at = r->offset; at < end;) {
+    *map = (struct fiemap){ at, end - at, r->unit != 0 ? FIEMAP_FLAG_SYNC : 0,
+                            .fm_extent_count = MAPPED_EXTENTS };
+    if (ioctl (fd, FS_IOC_FIEMAP, map) == -1) {
+      own = r->unit == 0 ? (uint64_t)st.st_blocks * DM_IO_SECTOR_SIZE :
+                           MIN ((uint64_t)lseek (fd, r->offset, SEEK_HOLE), end) - r->offset;
+      break;
+    }
     for (const struct fiemap_extent *e = map->fm_extents;
          e < map->fm_extents + map->fm_mapped_extents; e++) {
-      shared += e->fe_flags & FIEMAP_EXTENT_SHARED ? e->fe_length : 0;
-      map->fm_start = e->fe_logical + e->fe_length;
+      const uint64_t begin = MAX (e->fe_logical, at);
+
+      at = MIN (e->fe_logical + e->fe_length, end);
+      own += e->fe_flags & FIEMAP_EXTENT_SHARED || at < begin ? 0 : at - begin;
     }
-  *room = GUINT64_TO_LE (MAX ((uint64_t)st.st_blocks * DM_IO_SECTOR_SIZE, shared) - shared);
+    if (map->fm_mapped_extents < MAPPED_EXTENTS)
+      break;
+  }
+  *room = GUINT64_TO_LE (own);
   return 0;
 }
 
@@ -415,7 +427,7 @@ run_on_file (const struct paths *p, const struct folder_request *r, void *data)
     return errno;
   switch (r->op) {
   case FOLDER_ROOM:
-    return r->length == sizeof (uint64_t) ? measure_room (fd, data) : EINVAL;
+    return r->length == sizeof (uint64_t) ? measure_room (fd, r, data) : EINVAL;
   case FOLDER_READ:
     return read_all (fd, data, r->length, r->offset);
   case FOLDER_DIGESTS:

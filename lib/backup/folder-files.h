@@ -30,7 +30,7 @@
 enum folder_op {
   FOLDER_LIST = 1, /* returns the names, each with a newline */
   FOLDER_SPACE,    /* returns struct folder_space */
-  FOLDER_ROOM,     /* returns how many bytes the file shares with no other */
+  FOLDER_ROOM,     /* returns the bytes that only this file has; or of UNIT bytes at OFFSET */
   FOLDER_READ,
   FOLDER_DIGESTS,  /* of extents of UNIT bytes from OFFSET on, as the medium has them */
   FOLDER_PIN,      /* the point with the number OFFSET is being read, until the connection ends */

@@ -134,12 +134,20 @@ run_here (struct folder *f, const struct folder_request *r, void *data)
  * On a leg server
  */
 
-/* M is followed by LENGTH bytes, in whole sectors. */
+/* M is followed by LENGTH bytes, in whole sectors.  A long write may arrive in parts, in any order;
+ * so its first sector is sent last.
+ */
 static bool
 transfer (const struct folder *f, int direction, struct folder_message *m, uint64_t length)
 {
   struct io_region where = { f->bdev, 0, 1 + (length + DM_IO_SECTOR_SIZE - 1) / DM_IO_SECTOR_SIZE };
 
+  if (direction == WRITE && length >= DM_IO_PAGE_SIZE) {
+    if (dm_io_sync_vm (1, &(struct io_region){ f->bdev, 1, where.count - 1 }, WRITE, m + 1, NULL) !=
+        0)
+      return false;
+    where.count = 1;
+  }
   folder_message_swap (m);
   const bool ok = dm_io_sync_vm (1, &where, direction, m, NULL) == 0;
   folder_message_swap (m);
@@ -244,11 +252,12 @@ folder_space (struct folder *f, struct folder_space *space)
 }
 
 int
-folder_room (struct folder *f, const char *name, uint64_t *bytes)
+folder_room (struct folder *f, const char *name, uint64_t length, uint64_t offset, uint64_t *bytes)
 {
   uint64_t room = 0;
   const int err =
-    run (f, (struct folder_request){ FOLDER_ROOM, .length = sizeof room }, name, "", &room);
+    run (f, (struct folder_request){ FOLDER_ROOM, offset, sizeof room, .unit = length }, name, "",
+         &room);
 
   *bytes = GUINT64_FROM_LE (room);
   return err;

@@ -41,7 +41,10 @@ extern const char *folder_strerror (int err);
 /* *NAMES is sorted, and to be freed with g_strfreev in any case. */
 extern int folder_list (struct folder *f, char ***names);
 extern int folder_space (struct folder *f, struct folder_space *space);
-extern int folder_room (struct folder *f, const char *name, uint64_t *bytes);
+
+/* With LENGTH 0, of the whole file. */
+extern int folder_room (struct folder *f, const char *name, uint64_t length, uint64_t offset,
+                        uint64_t *bytes);
 extern int folder_read (struct folder *f, const char *name, void *data, uint64_t length,
                         uint64_t offset);
 /* Of N extents of UNIT bytes, from the extent FIRST on. */

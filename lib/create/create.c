@@ -155,7 +155,8 @@ choose_size (struct creation *c)
   const uint64_t asked = MAX (c->wanted, c->image.size);
   const struct location *file = smallest_leg (c, true, 0), *fixed = smallest_leg (c, false, asked);
   const uint64_t room = fixed != NULL ? room_of (fixed, asked) : UINT64_MAX;
-  uint64_t unit = DM_IO_SECTOR_SIZE, ample = file != NULL ? file->size : UINT64_MAX, least;
+  uint64_t unit = c->image.has_4k_sectors ? DM_IO_PAGE_SIZE : DM_IO_SECTOR_SIZE;
+  uint64_t ample = file != NULL ? file->size : UINT64_MAX, least;
 
   for (unsigned int i = 0; i < c->num_legs; i++) {
     unit = MAX (unit, LOCATION (c, i)->block_size);
@@ -292,7 +293,8 @@ creation_make (const struct creation *c)
   if (!own_volume_open (&own, parameters))
     task_fail (c->task, "%s", own.error);
   else if (!own.fills ||
-           (fill (c, own.volume) && volume_filled (own.volume, c->is_thick, &c->task->error)))
+           (fill (c, own.volume) &&
+            volume_filled (own.volume, c->is_thick, c->image.has_4k_sectors, &c->task->error)))
     uuid = g_strdup (dm_log_uuid (volume_log (own.volume)));
   g_clear_pointer (&own.volume, volume_free);
   for (unsigned int i = 0; i < own.messages->len && uuid == NULL; i++)

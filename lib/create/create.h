@@ -24,6 +24,7 @@ struct source_image {
   struct io_region region;  /* else its whole blocks */
   uint64_t size;            /* bytes; a file can end within a sector */
   bool is_raw;              /* it is no leg and no restore point */
+  bool has_4k_sectors;      /* its partition table needs the same in the copy */
   char *holds;              /* see contents_describe */
 };
 

@@ -48,6 +48,7 @@ use_point (struct source_image *image, struct point *point)
 {
   image->point = point;
   image->size = point != NULL ? point_size (point) : 0;
+  image->has_4k_sectors = point != NULL && point->label.header.flags & BACKUP_HAS_4K_SECTORS;
   return point != NULL;
 }
 
@@ -59,17 +60,30 @@ source_image_of_point (struct source_image *image, const char *text, struct poin
          (image->spec = spec_parse_region (text, &image->task->error)) != NULL;
 }
 
+/* A process opens each export only once. */
+static bool
+use_archive (struct source_image *image, const char *text)
+{
+  dm_bdev_close (g_steal_pointer (&image->region.bdev));
+  if (!use_point (image, archive_open_point (image->task, text)))
+    return false;
+  image->region = archive_target (image->point);
+  return true;
+}
+
 /* True if the image is a backup that may be copied.  Its metadata is left out. */
 static bool
 use_backup (struct source_image *image)
 {
   struct backup_metadata meta;
   const bool found = backup_find (&meta, image->task, image->spec, &image->region);
-  const char *flaw = !found && (meta.is_sidecar ||
-                                (machine_is_backup (image->spec->text) && !image->spec->has_count &&
-                                 !backup_is_replica (&image->region))) ?
-                       "its label is damaged" :
-                       NULL;
+  const char *flaw =
+    !found && (meta.is_sidecar ||
+               backup_header_read (&image->region, false, &meta.header) == BACKUP_DAMAGED ||
+               (machine_is_backup (image->spec->text) && !image->spec->has_count &&
+                !backup_is_replica (&image->region))) ?
+      "its label is damaged" :
+      NULL;
 
   const bool is_interrupted =
     found && meta.header.flags & BACKUP_HAS_UNDO && meta.header.state != BACKUP_CHANGED;
@@ -77,9 +91,8 @@ use_backup (struct source_image *image)
   if (found && !backup_is_consistent (&meta, &image->region, true))
     flaw = backup_flaw (&meta.header);
   backup_close (&meta);
-  if (task_is_ok (image->task) &&
-      (is_interrupted || (found && flaw == NULL && meta.header.damage.n > 0)))
-    return use_point (image, archive_open_point (image->task, image->spec->text));
+  if (task_is_ok (image->task) && (is_interrupted || (found && flaw == NULL)))
+    return use_archive (image, image->spec->text);
   if (flaw != NULL && (!image->salvage || !task_is_ok (image->task)))
     return image_fail (
       image,
@@ -145,6 +158,8 @@ use_leg_or_raw (struct source_image *image, char *const *targets)
   if (!source_leg_open (image, log, targets))
     return task_is_ok (image->task) && (open_locked (image, NULL) || image_fail (image, "%m"));
   image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
+  image->has_4k_sectors =
+    dm_mirror_block_size (volume_mirror (image->source.volume)) == DM_IO_PAGE_SIZE;
   return true;
 }
 
@@ -157,7 +172,7 @@ source_image_open (struct source_image *image, const char *text, char *const *ta
   if (archive_find_at (text) != NULL) {
     g_autofree char *target = g_strndup (text, archive_find_at (text) - text);
 
-    return source_image_of_point (image, target, archive_open_point (task, text));
+    return use_archive (image, text) && source_image_of_point (image, target, image->point);
   }
   image->spec = parse_image (text, &error);
   if (image->spec == NULL)
@@ -190,7 +205,8 @@ source_image_open (struct source_image *image, const char *text, char *const *ta
 void
 source_image_close (struct source_image *image)
 {
-  dm_bdev_close (image->region.bdev);
+  if (image->point == NULL)
+    dm_bdev_close (image->region.bdev);
   own_volume_clear (&image->source);
   g_clear_pointer (&image->point, point_free);
   spec_unref (image->spec);

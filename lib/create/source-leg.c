@@ -203,6 +203,11 @@ source_leg_open (struct source_image *image, const struct spec *log, char *const
     return image_fail (
       image, "%s, so any part of the volume may be old or missing; name another leg, or " SALVAGE,
       flaw);
+  if (membership != NULL && record_has (membership->log.record, RECORD_SNAPSHOT, NULL))
+    image_report (
+      image,
+      "its snapshots are not copied; to keep one, name its image in the directory " POINTS_FOLDER
+      " beside the leg");
   if (flaw == NULL && slot >= 0 && member_was_changed (leg, &membership->log.legs[slot]))
     flaw = "its size or time has changed since a server had it";
 

@@ -96,8 +96,10 @@ backup_header_decode (const char block[BACKUP_BLOCK], struct backup_header *h)
   struct stored_header s;
 
   memcpy (&s, block, sizeof s);
-  if (memcmp (s.magic, MAGIC, sizeof s.magic) != 0 || GUINT64_FROM_LE (s.hash) != hash_header (&s))
+  if (memcmp (s.magic, MAGIC, sizeof s.magic) != 0)
     return BACKUP_NOT_FOUND;
+  if (GUINT64_FROM_LE (s.hash) != hash_header (&s))
+    return BACKUP_DAMAGED;
 
   const uint64_t state = GUINT64_FROM_LE (s.state);
   if (GUINT64_FROM_LE (s.format) > FORMAT_POINTS || state < BACKUP_NEW || state > BACKUP_CHANGED)
@@ -115,14 +117,14 @@ backup_header_decode (const char block[BACKUP_BLOCK], struct backup_header *h)
 
   const bool is_valid = extents_are_valid (h->extents) && g_uuid_string_is_valid (h->uuid) &&
                         g_utf8_validate (h->name, -1, NULL) && decode_rest (&s, h);
-  return is_valid ? BACKUP_FOUND : BACKUP_NOT_FOUND;
+  return is_valid ? BACKUP_FOUND : BACKUP_DAMAGED;
 }
 
 void
 backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK])
 {
   const bool is_plain = !backup_keeps_points (h) && h->damage.n == 0 &&
-                        !(h->flags & (BACKUP_HAS_UNDO | BACKUP_IS_SNAPSHOT));
+                        !(h->flags & (BACKUP_HAS_UNDO | BACKUP_IS_SNAPSHOT | BACKUP_HAS_POINTS));
   struct stored_header s = {
     .format = GUINT64_TO_LE (is_plain ? FORMAT_PLAIN : FORMAT_POINTS),
     .state = GUINT64_TO_LE (h->state),

@@ -29,6 +29,8 @@ enum backup_flag {
   BACKUP_IS_RECORDED = 1, /* the volume's log has the snapshot time in its history (B8) */
   BACKUP_HAS_UNDO = 2,    /* the last consistent image is among the older points (B7) */
   BACKUP_IS_SNAPSHOT = 4,
+  BACKUP_HAS_POINTS = 8,      /* some stay for their readers, whatever the rule says */
+  BACKUP_HAS_4K_SECTORS = 16, /* as the clients of the volume saw it */
 };
 
 /* How many points are kept: the last ones; and one for so many hours, days, weeks, months, years.
@@ -65,7 +67,7 @@ struct backup_header {
   struct backup_damage damage;
 };
 
-enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_OF_LATER_RELEASE };
+enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_DAMAGED, BACKUP_OF_LATER_RELEASE };
 
 extern sector_t backup_header_at (const struct io_region *region, bool is_sidecar);
 extern enum backup_found backup_header_read (const struct io_region *region, bool is_sidecar,

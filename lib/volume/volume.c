@@ -117,7 +117,7 @@ volume_start_jobs (struct volume *v, char **error)
 
 /* The disks come first: 'dmioctl create' may reuse a disk that is marked as unfinished. */
 bool
-volume_filled (struct volume *v, bool is_thick, char **error)
+volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **error)
 {
   if (!labels_write_scrub (v->labels, ""))
     return refuse (error, "the label of a disk cannot be written; name another disk");
@@ -130,6 +130,10 @@ volume_filled (struct volume *v, bool is_thick, char **error)
   }
   if (is_thick)
     record_add (&record, RECORD_THICK, "yes");
+  if (has_4k_sectors) {
+    record_remove (&record, RECORD_SECTOR_SIZE, NULL);
+    record_add (&record, RECORD_SECTOR_SIZE, "4096");
+  }
   return registry_end (v->registry, record, error);
 }
 

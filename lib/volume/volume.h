@@ -58,7 +58,7 @@ extern bool volume_start_jobs (struct volume *v, char **error);
  * IS_THICK is recorded.  Before that, volume_spoil makes reads of the checksum block at SECTOR fail
  * until it is written again; it needs checksums.
  */
-extern bool volume_filled (struct volume *v, bool is_thick, char **error);
+extern bool volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **error);
 extern bool volume_spoil (struct volume *v, sector_t sector);
 
 /* Stop in order, and close everything.  No request or command may be under way.  V may be NULL. */

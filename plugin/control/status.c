@@ -353,6 +353,7 @@ put_record (GVariantBuilder *object, struct volume *volume)
   message_put (object, "name", message_string (volume_name (volume)));
   message_put (object, "spares", g_variant_builder_end (&list));
   message_put (object, "settings", g_variant_builder_end (&settings));
+  message_put (object, "sector_size", g_variant_new_uint64 (dm_mirror_block_size (volume_mirror (volume))));
   message_put (object, "backup_history", message_string (history != NULL ? history : ""));
 }
 
@@ -377,6 +378,8 @@ status_as_variant (struct volume *volume)
   struct dm_mirror *mirror = volume_mirror (volume);
   struct dm_mirror_status status;
   GVariantBuilder object = MESSAGE_OBJECT;
+  /* These come first, so that the health has the result of one that has just ended. */
+  GVariant *scrub = status_scrub_as_variant (volume, false), *snapshots = snapshots_as_variant (volume);
   pid_t relay;
 
   dm_mirror_get_status (mirror, &status);
@@ -391,12 +394,12 @@ status_as_variant (struct volume *volume)
   message_put (&object, "paused", g_variant_new_boolean (dm_mirror_is_paused (mirror)));
   message_put (&object, "log", log_as_variant (&status));
   message_put (&object, "integrity", integrity_as_variant (&status));
-  message_put (&object, "scrub", status_scrub_as_variant (volume, false));
+  message_put (&object, "scrub", scrub);
   message_put (&object, "health", health_as_variant (&status));
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
   message_put (&object, "backups", backups_as_variant (volume));
-  message_put (&object, "snapshots", snapshots_as_variant (volume));
+  message_put (&object, "snapshots", snapshots);
   message_put (&object, "version", message_string (PACKAGE_VERSION));
   message_put (&object, "run_id", message_string (run_id (volume_run (volume))));
   message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));

@@ -51,14 +51,17 @@ points_write (struct points *p, struct export *e, const void *data, uint32_t cou
 {
   struct folder_message m;
 
+  if (offset >= sizeof m) {
+    memcpy ((char *)p + offset, data, count);
+    return true;
+  }
   if (offset != 0 || count < sizeof m)
     return false;
   memcpy (&m, data, sizeof m);
   folder_message_swap (&m);
 
   const bool changes = m.request.op >= FOLDER_CREATE;
-  if (m.serial != GUINT64_FROM_LE (p->reply.serial) + 1 ||
-      m.request.length > (changes ? count - sizeof m : sizeof p->data))
+  if (m.serial != GUINT64_FROM_LE (p->reply.serial) + 1 || m.request.length > sizeof p->data)
     return false;
   memcpy (p->data, (const char *)data + sizeof m, count - sizeof m);
   if (m.request.op == FOLDER_PIN)

@@ -84,6 +84,7 @@ dmioctl create m --from data legs/a legs/b
 boot vault
 target=$(at vault) image=vault/m.dmbackup/leg.img
 keeps_history
+dmioctl backup --exec "! ${no_aslr[*]} ${DMIOCTL@Q} backup prune ${target@Q}" "$target"
 stop_named vault
 target=image image=image
 keeps_history
@@ -100,9 +101,13 @@ scribble image.dmbackup 30
 exits 1 'label is damaged.*--overwrite' backup image
 point 4 --overwrite
 points_are 2 4
+exits 0 'keep: 1000' backup list image
 for suffix in '' .dmbackup .dmpoints; do
   cp -a "image$suffix" "renamed$suffix"
 done
+exits 2 'would misread' backup verify renamed
+dmioctl backup prune renamed
+scribble renamed.dmpoints/*.qcow2 $((4 * 65536 + 5))
 exits 2 'would misread' backup verify renamed
 dmioctl backup prune renamed
 dmioctl backup verify renamed
@@ -130,6 +135,8 @@ exits 0 'keep: 2' backup list image
 dmioctl backup scheduled --result success m
 dmioctl backup scheduled --result signal m
 [ "$(failures)" -eq 2 ]
+echo keep=7d >> "$settings"
+exits 1 'keep= already' backup scheduled m
 
 # A stale leg does not take the backup back in time.
 dmioctl stop
@@ -140,7 +147,7 @@ dmioctl destroy m
 rm -r legs
 mv stale legs
 dmioctl import legs/b
-exits 1 'does not continue' backup image
+exits 1 'does not continue.*--overwrite' backup image
 dmioctl backup --overwrite image
 restores image@3 was.3
 dmioctl stop

@@ -78,3 +78,23 @@ exits 1 'does not answer within 2 seconds' backup --exec '[ $1 = thaw ] || fsfre
 exits 0 'backup-failed.*does not answer' events --since 0 --timeout 0
 fsfreeze -u usb
 dmioctl stop
+
+# A rollback keeps holes, and a copy keeps the size of the sectors.
+dmioctl destroy m
+truncate -s 120M disk.img
+new_disk disk disk.img
+# shellcheck disable=SC2154
+losetup --sector-size 4096 "$disk"
+dmioctl create m --size 1M "$disk" thin
+change 'write -P 1 0 4k' 'write -P 1 512k 4k'
+dmioctl snapshot create one
+change 'write -P 2 0 4k' 'write -P 2 512k 8k'
+dmioctl snapshot rollback --yes one
+[ "$(du -k thin | cut -f1)" -eq 8 ]
+dmioctl backup copy
+for source in m@one copy; do
+  dmioctl create new --from "$source" new
+  [ "$(status new .sector_size)" -eq 4096 ]
+  dmioctl destroy --data --yes new
+done
+dmioctl stop

@@ -69,6 +69,20 @@ serves m first
 snapshot_is stopped second
 dmioctl destroy --data --yes m
 [ -z "$(find x z spare -name '*.img*')" ]
+
+# The labels of a large volume do not fit one request of NBD.
+dmioctl create large --size 12G "$(at x)" "$(at y)" "$(at z)"
+for byte in 1 2; do
+  bounded qemu-io -f raw -c "write -P $byte 11G 3M" "$(dmioctl uri large)"
+  dmioctl snapshot create "large@$byte"
+  dmioctl -m large backup --keep 2 "$(at spare)"
+done
+dmioctl snapshot rollback --yes large@1
+dmioctl create copy --from "$(at spare)@1" copy
+for name in large copy; do
+  bounded qemu-io -f raw -c 'read -P 1 11G 3M' "$(dmioctl uri $name)"
+  dmioctl stop $name
+done
 for machine in x y z spare; do
   stop_named $machine
 done

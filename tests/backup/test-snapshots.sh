@@ -33,6 +33,7 @@ exits 1 'copy of a snapshot' import legs/a.dmpoints/one.*.img new
 
 # Each copy has rotted somewhere else.
 scribble legs/a.dmpoints/one.*.img 100
+scribble legs/b.dmpoints/one.*.img 9000
 scribble legs/b.dmpoints/one.*.img 3000000
 scribble legs/a.dmpoints/one.*.dmbackup 4100
 snapshot_is one first
@@ -81,6 +82,8 @@ serves m first
 dmioctl restart
 dmioctl snapshot rollback --yes two
 same second legs/b legs/c
+change 'read 0 4k'
+exits 1 'may have cut off a client' snapshot rollback --yes one
 crash_server
 dmioctl start
 exits 1 'may have cut off a client' snapshot rollback --yes one

@@ -25,6 +25,7 @@ struct archive {
   struct task *task;
   struct spec *spec;
   struct io_region image;
+  struct block_device *lock; /* of a disk, which can keep no point for its reader; or NULL */
   struct backup_metadata meta;
   struct history *history;
   GArray *entries;
@@ -96,6 +97,7 @@ archive_close (struct archive *a)
   g_clear_pointer (&a->entries, g_array_unref);
   g_clear_pointer (&a->history, history_free);
   backup_close (&a->meta);
+  dm_bdev_close (a->lock);
   dm_bdev_close (a->image.bdev);
   spec_unref (a->spec);
   g_free (a);
@@ -120,11 +122,19 @@ archive_is_image (const struct archive *a, const struct history_entry *entry)
          strcmp (entry->file, history_entry_of (&a->meta.header).file) == 0;
 }
 
+void
+archive_pin_all (const struct archive *a)
+{
+  for (guint i = 0; i < a->entries->len; i++)
+    folder_pin (history_folder (a->history), ENTRY (a->entries, i)->number);
+}
+
 bool
 archive_is_linked (const struct archive *a, const struct history_entry *entry)
 {
   const GArray *entries = history_entries (a->history);
 
+  history_reload (a->history);
   for (guint i = 0; i < entries->len; i++)
     if (ENTRY (entries, i)->number == entry->number)
       return history_is_linked (a->history, i);
@@ -137,7 +147,7 @@ archive_room (const struct archive *a, const struct history_entry *entry)
   uint64_t bytes;
 
   return folder_room (history_folder (a->history),
-                      archive_is_image (a, entry) ? FOLDER_BASE : entry->file, &bytes) == 0 ?
+                      archive_is_image (a, entry) ? FOLDER_BASE : entry->file, 0, 0, &bytes) == 0 ?
            bytes :
            0;
 }
@@ -158,6 +168,7 @@ find_origins (const struct archived *p)
 
   for (uint64_t i = 0; i < extents_count (extents); i++)
     p->origins[i] = (struct origin){ extents_offset (extents, i), IN_IMAGE };
+  folder_pin (history_folder (h), p->number); /* also on a new connection */
   history_reload (h);
   for (guint k = entries->len; k-- > 0;) {
     g_autoptr (Qcow2) q = NULL;
@@ -186,6 +197,12 @@ archive_origin (const struct point *p, uint64_t index)
 
   return ((uint64_t)g_str_hash (file_of (archived, index)) << 32) +
          archived->origins[index].offset + p->label.digests[index];
+}
+
+struct io_region
+archive_target (const struct point *p)
+{
+  return ((const struct archived *)p)->archive->image;
 }
 
 static int
@@ -227,7 +244,9 @@ archive_point (struct archive *a, const struct history_entry *entry)
   struct label label = { .header = a->meta.header };
   int err = 0;
 
-  folder_pin (history_folder (a->history), entry->number); /* or a prune makes reads fail */
+  if (!history_has_folder (a->history) && !a->spec->is_uri && a->lock == NULL)
+    a->lock = inspect_open_with (a->spec->device,
+                                 (struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
   if (archive_is_image (a, entry))
     label.digests =
       g_memdup2 (a->meta.digests, extents_count (label.header.extents) * sizeof *label.digests);

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A backup with all its points, open for reading.  It takes no lock, so updates go on meanwhile.
- * Errors go to the task.
+/* A backup with all its points, open for reading.  Updates go on meanwhile, unless a point on a
+ * disk is read. Errors go to the task.
  */
 
 #ifndef DMIO_BACKUP_TARGET_ARCHIVE_H
@@ -25,6 +25,9 @@ extern const GArray *archive_entries (const struct archive *a);
 /* All zero if the header of the image is damaged. */
 extern const struct backup_header *archive_header (const struct archive *a);
 extern bool archive_is_image (const struct archive *a, const struct history_entry *entry);
+/* No point is pruned until archive_close. */
+extern void archive_pin_all (const struct archive *a);
+
 /* See history_is_linked. */
 extern bool archive_is_linked (const struct archive *a, const struct history_entry *entry);
 /* The bytes that the point shares with no other; 0 if that is not known. */
@@ -34,6 +37,9 @@ extern uint64_t archive_room (const struct archive *a, const struct history_entr
 extern struct point *archive_point (struct archive *a, const struct history_entry *entry);
 /* A number that is the same for two such points if they expect the same data at the same place. */
 extern uint64_t archive_origin (const struct point *p, uint64_t index);
+
+/* The target of such a point, which keeps it open. */
+extern struct io_region archive_target (const struct point *p);
 
 /* If TEXT is TARGET@POINT, returns its '@'; else NULL. */
 extern const char *archive_find_at (const char *text);

@@ -15,8 +15,6 @@
 #include "base/clock.h"
 #include "base/value.h"
 
-#define MAX_POINTS 1000
-
 /* Two times are in the same period if the format shows them alike. */
 static const struct {
   const char *unit, *format;
@@ -45,8 +43,8 @@ history_parse_keep (const char *text, struct backup_keep *keep)
       return "each part is a positive number, alone or with h, d, w, m or y";
     if (keep->counts[i] != 0)
       return "a unit is there twice";
-    if (count > MAX_POINTS || (all += count) > MAX_POINTS)
-      return "at most " G_STRINGIFY (MAX_POINTS) " points can be kept";
+    if (count > HISTORY_MAX_POINTS || (all += count) > HISTORY_MAX_POINTS)
+      return "at most " G_STRINGIFY (HISTORY_MAX_POINTS) " points can be kept";
     keep->counts[i] = count;
   }
   return all == 0 ? "it is empty" : NULL;

@@ -156,11 +156,20 @@ backing_of (const struct history *h, guint i)
   return i + 1 < h->entries->len ? ENTRY (h, i + 1)->file : h->image;
 }
 
-bool
-history_is_linked (const struct history *h, guint index)
+static bool
+has_backing (const struct history *h, guint index)
 {
   return !h->has_folder ||
          qcow2_has_backing (h->folder, ENTRY (h, index)->file, backing_of (h, index));
+}
+
+bool
+history_is_linked (const struct history *h, guint index)
+{
+  g_autoptr (Qcow2) q = NULL;
+
+  return has_backing (h, index) && qcow2_open (&q, h->folder, ENTRY (h, index)->file) == 0 &&
+         !qcow2_is_changed (q);
 }
 
 static bool
@@ -181,7 +190,7 @@ link_points (const struct history *h)
   for (guint i = 0; i < h->entries->len && (err == 0 || is_damage (err)); i++) {
     g_autofree char *backing = NULL;
 
-    if (history_is_linked (h, i) ||
+    if (has_backing (h, i) ||
         (err = qcow2_get_backing (h->folder, ENTRY (h, i)->file, &backing)) != 0)
       continue;
     if (strchr (backing, '/') != NULL || !g_str_has_suffix (backing, SUFFIX) ||
@@ -201,9 +210,9 @@ history_guess_header (const struct history *h, struct backup_header *header)
               label_read (&l, h->folder, newest->file, QCOW2_LABEL_AT)))
     return false;
   g_free (l.digests);
-  *header = (struct backup_header){ BACKUP_NEW, l.header.extents, .number = newest->number + 1,
-                                    .flags = BACKUP_HAS_UNDO, .keep = l.header.keep };
-  header->keep.counts[0] = MAX (header->keep.counts[0], h->entries->len + 1);
+  *header =
+    (struct backup_header){ BACKUP_NEW, l.header.extents, .number = newest->number + 1,
+                            .flags = BACKUP_HAS_UNDO, .keep.counts = { HISTORY_MAX_POINTS } };
   return true;
 }
 
@@ -318,6 +327,26 @@ hand_down (const struct history *h, guint i)
   err = err ?: qcow2_get_backing (h->folder, heir, &old);
   err = err ?: qcow2_get_backing (h->folder, file, &backing);
   return err == 0 && strcmp (old, file) == 0 ? qcow2_set_backing (h->folder, heir, backing) : err;
+}
+
+void
+history_mend_tables (const struct history *h)
+{
+  for (guint i = 0; i < h->entries->len && task_may_continue (h->task); i++) {
+    g_autoptr (Qcow2) q = NULL;
+
+    if (qcow2_open (&q, h->folder, ENTRY (h, i)->file) == 0 && qcow2_is_changed (q))
+      check (h, "a point cannot be mended", qcow2_commit (q, FOLDER_BASE));
+  }
+}
+
+bool
+history_has_reader (const struct history *h)
+{
+  for (guint i = 0; i < h->entries->len; i++)
+    if (folder_is_pinned (h->folder, ENTRY (h, i)->number))
+      return true;
+  return false;
 }
 
 /* The oldest go first, as that needs no room. */

@@ -14,6 +14,8 @@
 #include "backup/point.h"
 #include "backup/target/metadata.h"
 
+#define HISTORY_MAX_POINTS 1000
+
 /* The name of a point's file says this. */
 struct history_entry {
   uint64_t number, instant; /* in whole seconds, as nsec since 1970 */
@@ -53,6 +55,11 @@ extern bool history_guess_header (const struct history *h, struct backup_header 
 
 /* True if qemu would find the tables of the point at INDEX, and the right backing file. */
 extern bool history_is_linked (const struct history *h, guint index);
+
+/* Clear the entries of the L2 tables that have rotted. */
+extern void history_mend_tables (const struct history *h);
+
+extern bool history_has_reader (const struct history *h);
 
 /* Remove the points that the header does not ask for, and that nobody reads.  Returns how many. */
 extern unsigned int history_prune (struct history *h);

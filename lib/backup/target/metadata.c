@@ -162,11 +162,16 @@ backup_load_table (struct backup_metadata *m)
 {
   const uint64_t blocks = table_blocks (m->header.extents);
 
-  if (!backup_resize_table (m, m->header.extents) ||
-      !backup_io (m->task, &m->region, DM_IO_READ, table_at (m), blocks * BACKUP_SECTORS,
-                  m->digests))
+  if (!backup_resize_table (m, m->header.extents))
     return false;
-  if (m->header.state == BACKUP_CONSISTENT && hash_table (m) != m->header.table_hash) {
+
+  const int err =
+    backup_io_run (&m->region, DM_IO_READ, table_at (m), blocks * BACKUP_SECTORS, m->digests);
+  if (err != 0 && (err != EIO || !read_header (m, &(struct backup_header){ .number = 0 })))
+    return task_fail (m->task, "%s: cannot be read: %s; mend that, and try again",
+                      m->region.bdev->name, g_strerror (err));
+  if (err != 0 ||
+      (m->header.state == BACKUP_CONSISTENT && hash_table (m) != m->header.table_hash)) {
     m->task->report ("%s: the digests in the label are damaged", m->region.bdev->name);
     m->header.state = BACKUP_NEW;
   }

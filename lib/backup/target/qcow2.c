@@ -224,6 +224,20 @@ qcow2_create (struct folder *f, const char *name, const struct label *label, con
   return err;
 }
 
+static void
+set_entry (struct qcow2 *q, uint64_t index, uint64_t entry)
+{
+  q->l2[index] = GUINT64_TO_BE (entry);
+  q->changed = MIN (q->changed, index);
+  q->changed_end = MAX (q->changed_end, index + 1);
+}
+
+bool
+qcow2_is_changed (const struct qcow2 *q)
+{
+  return q->changed_end > 0;
+}
+
 static int
 load (struct qcow2 *q)
 {
@@ -241,7 +255,9 @@ load (struct qcow2 *q)
   err = q->l2 != NULL ? folder_read (q->folder, q->name, q->l2, bytes, q->at.l2 * q->at.cluster) :
                         ENOMEM;
   for (uint64_t i = 0; i < n && err == 0; i++)
-    if (qcow2_find (q, i) != QCOW2_ZERO)
+    if (qcow2_find (q, i) == QCOW2_IN_BACKING && q->l2[i] != 0)
+      set_entry (q, i, 0);
+    else if (qcow2_find (q, i) != QCOW2_ZERO)
       q->end = MAX (q->end, qcow2_find (q, i) / q->at.cluster + 1);
   return err;
 }
@@ -291,9 +307,7 @@ qcow2_add (struct qcow2 *q, uint64_t index, uint64_t from)
 
   if (qcow2_find (q, index) != QCOW2_IN_BACKING)
     return;
-  q->l2[index] = GUINT64_TO_BE (from == QCOW2_ZERO ? READS_ZERO : to | COPIED);
-  q->changed = MIN (q->changed, index);
-  q->changed_end = MAX (q->changed_end, index + 1);
+  set_entry (q, index, from == QCOW2_ZERO ? READS_ZERO : to | COPIED);
   if (from != QCOW2_ZERO) {
     folder_ranges_add (q->ranges,
                        (struct folder_range){ from, to, extents_bytes (q->extents, index) });

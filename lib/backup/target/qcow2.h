@@ -45,4 +45,7 @@ extern uint64_t qcow2_find (const struct qcow2 *q, uint64_t index);
 extern void qcow2_add (struct qcow2 *q, uint64_t index, uint64_t from);
 extern int qcow2_commit (struct qcow2 *q, const char *source);
 
+/* True if there is something to commit: after qcow2_open, entries that had rotted. */
+extern bool qcow2_is_changed (const struct qcow2 *q);
+
 #endif /* DMIO_BACKUP_TARGET_QCOW2_H */

@@ -169,6 +169,28 @@ why_foreign (const struct target *t)
   return NULL;
 }
 
+static bool
+spare_history (const struct target *t, const char *holds)
+{
+  struct location *l = t->location;
+
+  if (l->size == 0 || t->meta.header.extents.volume == 0)
+    return location_fail (l,
+                          "%s, and a new image would spoil its older points; name another place, "
+                          "or delete the directory " POINTS_FOLDER " beside it",
+                          holds ?: "has lost its image");
+  if (is_larger (t))
+    return location_fail (
+      l,
+      "is larger than the volume is now; name another place, or grow the volume to %" PRIu64
+      " bytes and say --overwrite, which keeps the older points",
+      MAX (t->meta.header.extents.volume * DM_IO_SECTOR_SIZE, t->meta.is_sidecar ? l->size : 0));
+  return location_fail (l,
+                        "%s; name another place, or say --overwrite to add to its points, which "
+                        "are then pruned by its rule",
+                        holds);
+}
+
 /* HOLDS is what a backup header or a sidecar has shown to be there, or NULL. */
 static bool
 start_afresh (struct target *t, const char *holds)
@@ -177,10 +199,7 @@ start_afresh (struct target *t, const char *holds)
   struct location *l = t->location;
 
   if (history_has_folder (t->history) && history_entries (t->history)->len > 0)
-    return location_fail (l,
-                          "%s, and a new image would spoil its older points; name another place, "
-                          "or delete the directory " POINTS_FOLDER " beside it",
-                          holds ?: "has lost its image");
+    return spare_history (t, holds);
   if (!location_inspect (l))
     return false;
   if (holds == NULL && backup_is_replica (t->image))
@@ -291,7 +310,8 @@ resume (struct target *t)
   if (!t->meta.is_sidecar)
     g_clear_pointer (&t->path, g_free);
   if (!make_room (t, extents, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
-      !check_room (t, extents) || (t->path != NULL && !clone_tidy (t->task, t->path)))
+      !check_room (t, extents) || !location_claim (t->location) ||
+      (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
   await_late_writes (t);
   watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
@@ -343,7 +363,10 @@ recover_label (struct target *t)
   if (!history_guess_header (t->history, h))
     return false;
   if (h->extents.volume > t->o.extents.volume)
-    return start_afresh (t, "is larger than the volume is now");
+    return spare_history (t, NULL);
+  if (t->o.keep == NULL)
+    t->task->report (
+      "the rule was lost with the label, so all points are kept until you give --keep");
   return backup_resize_table (&t->meta, h->extents) && take_metadata (t, t->path) &&
          backup_rewrite (&t->meta, BACKUP_NEW) && resume (t);
 }
@@ -663,7 +686,9 @@ target_seal (struct target *t, uint64_t time)
   t->meta.header.mtime = stamp.mtime;
   t->meta.header.instant = time;
   t->meta.header.number++;
-  t->meta.header.flags = t->o.history != NULL ? BACKUP_IS_RECORDED : 0;
+  t->meta.header.flags = (t->o.history != NULL ? BACKUP_IS_RECORDED : 0) |
+                         (t->o.has_4k_sectors ? BACKUP_HAS_4K_SECTORS : 0) |
+                         (history_has_reader (t->history) ? BACKUP_HAS_POINTS : 0);
   t->meta.header.undo_at = 0;
   t->meta.header.damage = t->damage;
   if (t->o.keep != NULL)
@@ -725,7 +750,9 @@ prune (struct target *t)
   backup_is_consistent (m, t->image, false);
 
   const unsigned int removed = history_prune (t->history);
+  history_mend_tables (t->history);
   m->header = header;
+  m->header.flags |= history_has_reader (t->history) ? BACKUP_HAS_POINTS : 0;
   if (t->o.keep != NULL && task_is_ok (t->task))
     backup_store_header (m);
   return removed;

@@ -25,7 +25,7 @@ struct target_options {
   const char *uuid, *name; /* of the volume; name may be NULL */
   struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
-  bool full, overwrite;
+  bool has_4k_sectors, full, overwrite;
   uint64_t recorded;   /* the time of the backup that the mirror has recorded there, or 0 */
   const char *history; /* for backups_history_has; NULL if the server keeps none */
   const struct backup_keep *keep; /* NULL: as the header says */

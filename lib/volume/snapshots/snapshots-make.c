@@ -338,6 +338,7 @@ making_new (struct snapshots *s, const char *name, const GArray *places)
   m->files = catalog_files (&m->entry);
   *h = (struct backup_header){ BACKUP_CONSISTENT, extents_choose (m->entry.sectors, PIECE_SECTORS),
                                .number = m->entry.id, .flags = BACKUP_IS_SNAPSHOT };
+  h->flags |= dm_mirror_block_size (m->mirror) == DM_IO_PAGE_SIZE ? BACKUP_HAS_4K_SECTORS : 0;
   g_strlcpy (h->uuid, dm_log_uuid (s->v->log), sizeof h->uuid);
   g_strlcpy (h->name, s->v->params.name ?: "", sizeof h->name);
   m->label.digests = g_new0 (uint64_t, extents_count (h->extents));

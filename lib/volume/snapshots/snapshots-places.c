@@ -149,6 +149,20 @@ tidy (struct folder *f, const struct place *p, const GArray *catalog, uint64_t m
   return ok;
 }
 
+bool
+places_remove (struct snapshots *s, const struct catalog_entry *e)
+{
+  g_autoptr (GArray) places = find_places (s);
+  bool any = false;
+
+  FOR_EACH_PLACE (p, places) {
+    g_autoptr (Folder) f = place_open (s, p, true);
+
+    any |= p->is_low && folder_remove (f, catalog_files (e).image) == 0;
+  }
+  return any;
+}
+
 static bool
 is_needed (const struct place *former, const GArray *places, const GArray *catalog)
 {
@@ -180,8 +194,8 @@ describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog
               e->name);
     else if (fault == NULL && e->state == CATALOG_DAMAGED)
       refuse (&fault,
-              "snapshot '%s' has damaged blocks: 'dmioctl create --salvage --from' saves the rest; "
-              "then delete it",
+              "snapshot '%s' has damaged blocks: if a scrub with all legs cannot mend them, "
+              "'dmioctl create --salvage --from' saves the rest; then delete it",
               e->name);
     FOR_EACH_PLACE (p, places) {
       is_wanted |= place_lacks (p, e);

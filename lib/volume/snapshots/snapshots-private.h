@@ -33,8 +33,8 @@ struct snapshots {
   struct volume *v;
   unsigned int timeout; /* seconds for which a client may wait for a place */
   struct job *maker, *copier, *roller;
-  uint64_t cut_off_until; /* clock_now until which a client of an earlier server may return */
-  bool is_stopping;       /* atomic, as are the next three */
+
+  bool is_stopping; /* atomic, as are the next three */
   uint64_t left, copied;
   struct making *making;       /* handed to the maker */
   struct scrubbing *scrubbing; /* the scrub's */
@@ -49,8 +49,9 @@ struct snapshots {
   uint64_t making_id;   /* or 0 */
   char *failure, *copy_failure;
   unsigned int users;
-  bool is_closed;     /* to users, until a rollback is recorded */
-  uint64_t legs_seen; /* a digest of their states */
+  uint64_t cut_off_until; /* clock_now until which a client may return */
+  bool is_closed;         /* to users, until a rollback is recorded */
+  uint64_t legs_seen;     /* a digest of their states */
   bool is_space_low;
 };
 
@@ -77,6 +78,9 @@ extern GArray *places_survey (struct snapshots *s);
 extern GArray *places_get (struct snapshots *s);
 extern char **places_locations (struct snapshots *s);
 
+/* Remove the images beside legs that are short of space.  False if there are none. */
+extern bool places_remove (struct snapshots *s, const struct catalog_entry *e);
+
 extern bool place_has (const struct place *p, const struct catalog_entry *e);
 extern bool place_lacks (const struct place *p, const struct catalog_entry *e);
 extern unsigned int places_count (const GArray *places, const struct catalog_entry *e);
@@ -92,6 +96,10 @@ extern job_fn copies_job;
 
 /* snapshots-make.c */
 extern job_fn make_job;
+
+/* snapshots-restore.c: false if the volume could not become P; and make it so, durably. */
+extern bool restore_check (struct snapshots *s, struct point *p, char **error);
+extern bool restore_volume (struct snapshots *s, struct point *p, char **error);
 
 /* snapshots-rollback.c */
 extern void rollback_start (struct snapshots *s);

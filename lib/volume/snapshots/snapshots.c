@@ -132,6 +132,20 @@ snapshots_open (struct snapshots *s, const char *stem, char **error)
   return NULL;
 }
 
+/* On btrfs, the log itself may need the room of the snapshot. */
+static bool
+record_deletion (struct snapshots *s, const struct catalog_entry *e, char **error)
+{
+  g_autofree char *why = NULL;
+
+  if (snapshots_set_state (s, e->id, CATALOG_DELETED, &why))
+    return true;
+  if (!places_remove (s, e))
+    return refuse (error, "%s", why);
+  return snapshots_set_state (s, e->id, CATALOG_DELETED, NULL) ||
+         refuse (error, "its room is freed, but %s; repeat this when the legs are back", why);
+}
+
 static bool
 delete_locked (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
 {
@@ -144,8 +158,7 @@ delete_locked (struct snapshots *s, const char *name, struct command_context *cm
   if (is_needed && !cmd->overwrite)
     return refuse (error, "the volume is being rolled back to it; mend what keeps that from "
                           "ending, or say --force to serve the volume half rolled back");
-  if ((is_needed && !rollback_end (s, error)) ||
-      !snapshots_set_state (s, e.id, CATALOG_DELETED, error))
+  if ((is_needed && !rollback_end (s, error)) || !record_deletion (s, &e, error))
     return false;
   notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DELETED, -1, name, "snapshot '%s' is deleted",
           name);
@@ -179,7 +192,7 @@ snapshots_measure (struct snapshots *s)
     g_autoptr (Folder) f = place_open (s, p, false);
 
     FOR_EACH_SNAPSHOT (e, catalog) {
-      if (!place_has (p, e) || folder_room (f, catalog_files (e).image, &room) != 0)
+      if (!place_has (p, e) || folder_room (f, catalog_files (e).image, 0, 0, &room) != 0)
         continue;
       if (room >= GPOINTER_TO_SIZE (g_hash_table_lookup (rooms, GSIZE_TO_POINTER (e->id))))
         g_hash_table_insert (rooms, GSIZE_TO_POINTER (e->id), GSIZE_TO_POINTER (room));

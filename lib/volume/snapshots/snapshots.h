@@ -62,6 +62,9 @@ extern void snapshots_status_clear (struct snapshots_status *status);
 extern bool snapshots_enter (struct snapshots *s, char **error);
 extern void snapshots_leave (struct snapshots *s);
 
+/* The same for a client.  nbdkit does not tell whether it has ended or was cut off. */
+extern void snapshots_leave_client (struct snapshots *s, bool is_local);
+
 /* For the watcher of the mirror, which does not wait; and after a leg was added or moved. */
 extern void snapshots_review (struct snapshots *s, const struct dm_mirror_status *status);
 extern void snapshots_follow_legs (struct snapshots *s);

@@ -229,6 +229,7 @@ open_target (struct run *r, const char *text)
     .extents = extents_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
                                value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
     .timeout = r->timeout,
+    .has_4k_sectors = value_get_number (status, "sector_size") == DM_IO_PAGE_SIZE,
     .full = options.full,
     .overwrite = options.overwrite,
     .recorded = recorded_instant (r),

@@ -173,6 +173,7 @@ command_backup_verify (char **arguments)
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
   const enum backup_state state = archive_header (a)->state;
 
+  archive_pin_all (a);
   if (archive_entries (a)->len == 0 || (state != BACKUP_CONSISTENT && state != BACKUP_WRITING))
     options.exit_status = BACKUP_EXIT_DAMAGE;
   for (guint i = 0; i < archive_entries (a)->len; i++) {

@@ -74,6 +74,7 @@ run (const struct mirror *mirror)
   g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
   g_autoptr (GPtrArray) entries = config_file_read (path, &why);
   g_autoptr (GStrvBuilder) argv = g_strv_builder_new ();
+  g_autoptr (GHashTable) seen = g_hash_table_new (g_str_hash, g_str_equal);
   const char *target = "";
 
   if (entries == NULL)
@@ -83,10 +84,12 @@ run (const struct mirror *mirror)
   for (guint i = 0; i < entries->len; i++) {
     const struct config_entry *entry = entries->pdata[i];
 
+    if (!g_hash_table_add (seen, entry->key) &&
+        (strcmp (entry->key, "target") == 0 || g_strv_contains (option_keys, entry->key)))
+      die ("%s:%u: there is a %s= already; make one line of them", path, entry->line, entry->key);
     if (strcmp (entry->key, "target") != 0)
       add_entry (argv, path, entry);
-    else if (*target != '\0')
-      die ("%s:%u: there is a target already; remove one of them", path, entry->line);
+
     else
       target = entry->value;
   }
