@@ -184,7 +184,7 @@ static int
 measure_room (int fd, const struct folder_request *r, uint64_t *room)
 {
   g_autofree struct fiemap *map =
-    (struct fiemap *)g_new0 (struct fiemap_extent, 1 + MAPPED_EXTENTS);
+    memory_new (sizeof *map + MAPPED_EXTENTS * sizeof *map->fm_extents);
   const uint64_t end = r->offset + MIN (r->unit ?: MAX_OFFSET, MAX_OFFSET);
   uint64_t own = 0;
   struct stat st;
@@ -225,7 +225,7 @@ take_digests (int fd, const struct folder_request *r, uint64_t *digests)
   if (fstat (fd, &st) == -1)
     return errno;
 
-  g_autofree char *data = g_new (char, r->unit);
+  g_autofree char *data = memory_new (r->unit);
   posix_fadvise (fd, r->offset, n * r->unit, POSIX_FADV_DONTNEED);
   for (uint64_t i = 0, at = r->offset; i < n; i++, at += r->unit) {
     const uint64_t length = MIN (r->unit, MAX ((uint64_t)st.st_size, at) - at);
@@ -350,7 +350,7 @@ static int
 copy (const struct paths *p, int fd, const struct folder_request *r,
       const struct folder_range *ranges)
 {
-  g_autofree char *data = g_new (char, FOLDER_MAX_DATA);
+  g_autofree char *data = memory_new (FOLDER_MAX_DATA);
   AUTO_FD source = open_named (p, r->other, O_RDONLY);
   uint64_t work = 0;
   int err = 0;

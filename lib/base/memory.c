@@ -263,3 +263,9 @@ memory_to_vectors (struct dm_io_memory *mem, uint64_t length,
   mem->offset = 0;
   mem->ptr.bvec = vectors;
 }
+
+void *
+memory_new (size_t length)
+{
+  return g_malloc0 (length);
+}

@@ -61,6 +61,9 @@ extern void memory_copy_out (struct memory_cursor cursor, void *buffer,
 extern void memory_copy_in (struct memory_cursor cursor, const void *buffer,
                             uint64_t length);
 
+/* g_malloc0, for a buffer that is g_autofree: the analyser would take that for a leak. */
+extern void *memory_new (size_t length);
+
 /* Are all LENGTH bytes, at least one, zero? */
 static inline bool
 memory_is_zero (const void *data, size_t length)

@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "backup/target/history.h"
+#include "base/memory.h"
 
 static int
 transfer (const struct history_area *a, enum dm_io_op op, const char *name, void *data,
@@ -31,7 +32,7 @@ static int
 copy (const struct history_area *a, const struct folder_request *r,
       const struct folder_range *ranges)
 {
-  g_autofree char *data = g_new (char, FOLDER_MAX_DATA);
+  g_autofree char *data = memory_new (FOLDER_MAX_DATA);
   int err = 0;
 
   for (uint64_t i = 0; i < r->length / sizeof *ranges && err == 0; i++) {

@@ -12,6 +12,7 @@
 #include "backup/target/history.h"
 #include "backup/target/qcow2.h"
 #include "base/clock.h"
+#include "base/memory.h"
 #include "cluster/machine.h"
 
 #define ENTRY(h, i) (&g_array_index ((h)->entries, struct history_entry, i))
@@ -391,7 +392,7 @@ history_verify_some (struct history *h, uint64_t most)
     return true;
 
   const struct history_entry *entry = ENTRY (h, g_random_int_range (0, h->entries->len));
-  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
+  g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
   g_autoptr (Qcow2) q = NULL;
   struct label l;
   int err = label_read (&l, h->folder, entry->file, QCOW2_LABEL_AT) ?:

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "backup/target/qcow2.h"
+#include "base/memory.h"
 
 #define MAGIC UINT32_C (0x514649fb)
 #define BACKING_FORMAT UINT32_C (0xe2792aca)
@@ -122,7 +123,7 @@ read_header (struct folder *f, const char *name, struct header *h, struct extent
   if (folder_read (f, name, block, sizeof block, QCOW2_LABEL_AT) == 0 &&
       backup_header_decode (block, &label) == BACKUP_FOUND)
     *extents = label.extents;
-  else if (!extents_are_valid (*extents) || h->l1_at != header_of (*extents, "").l1_at)
+  else if (err != 0 || !extents_are_valid (*extents) || h->l1_at != header_of (*extents, "").l1_at)
     return EBADMSG;
   return 0;
 }
@@ -144,7 +145,7 @@ new_table (struct layout at, uint64_t first, uint64_t end, uint64_t flags, uint6
 {
   *bytes = divide_up ((end - first) * sizeof (uint64_t), BACKUP_BLOCK) * BACKUP_BLOCK;
 
-  uint64_t *table = g_new0 (uint64_t, *bytes / sizeof *table);
+  uint64_t *table = memory_new (*bytes);
   for (uint64_t i = first; i < end; i++)
     table[i - first] = GUINT64_TO_BE (i * at.cluster | flags);
   return table;
@@ -179,7 +180,7 @@ qcow2_has_backing (struct folder *f, const char *name, const char *backing)
   const struct header h = header_of (extents, backing);
   const struct layout at = layout_of (extents);
   g_autofree uint64_t *l1 = new_table (at, at.l2, at.data, COPIED, &bytes);
-  g_autofree char *stored = g_new (char, bytes);
+  g_autofree char *stored = memory_new (bytes);
   return memcmp (&h, &found, sizeof h) == 0 &&
          folder_read (f, name, stored, bytes, at.l1 * at.cluster) == 0 &&
          memcmp (l1, stored, bytes) == 0;
@@ -199,7 +200,7 @@ static int
 write_refcounts (struct folder *f, const char *name, struct layout at, uint64_t end)
 {
   const uint64_t bytes = divide_up (end + 1, BACKUP_BLOCK * CHAR_BIT) * BACKUP_BLOCK;
-  g_autofree uint8_t *bits = g_new0 (uint8_t, bytes);
+  g_autofree uint8_t *bits = memory_new (bytes);
 
   memset (bits, 0xff, end / CHAR_BIT);
   bits[end / CHAR_BIT] = (1U << end % CHAR_BIT) - 1;

@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "volume/snapshots/snapshots-private.h"
 
 #define SURVEY_NSEC (300 * NSEC_PER_SEC)
@@ -58,7 +59,7 @@ repair_batch (const struct snapshots *s, struct point *p, struct folder *f, cons
   const struct extents extents = p->label.header.extents;
   const uint64_t n = batch_at (p, first);
   g_autofree uint64_t *digests = g_new (uint64_t, n);
-  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
+  g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
   int err = folder_digests (f, image, extents_offset (extents, 1), first, n, digests);
   bool is_written = false;
 

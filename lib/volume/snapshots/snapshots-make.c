@@ -489,11 +489,13 @@ snapshots_create (struct snapshots *s, const char *name, const char *directory,
   pthread_mutex_lock (&s->command_lock);
   g_autofree char *record = dm_log_record (s->v->log),
                   *location =
-                    g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL);
+                    directory != NULL ?
+                      g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL) :
+                      NULL;
   g_auto (GStrv) known = record_values (record, RECORD_SNAPSHOT_DIR);
   const bool is_new = location != NULL && !g_strv_contains ((const char *const *)known, location);
   const bool ok = may_create (s, name, error) &&
-                  (directory == NULL || add_directory (s, directory, location, error)) &&
+                  (location == NULL || add_directory (s, directory, location, error)) &&
                   begin (s, name, cmd, error);
   if (!ok && is_new)
     forget_directory (s, location);

@@ -106,7 +106,7 @@ restore_extent (const struct restoring *r, uint64_t index, char **error)
   if (now != NULL && now->digest == digest && !extent_is_damaged (now))
     return true;
 
-  g_autofree char *data = g_new0 (char, bytes);
+  g_autofree char *data = memory_new (bytes);
   const int err = is_zero (r, index) ? 0 : point_get (r->point, index, data);
   if (err != 0)
     return refuse (error, "the snapshot cannot be read: %s", folder_strerror (err));

@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 
+#include "base/memory.h"
 #include "volume/run.h"
 #include "volume/snapshots/snapshots-private.h"
 
@@ -186,7 +187,7 @@ verify (struct snapshots *s, const char *name, char **error)
 {
   const struct catalog_entry e = snapshots_find (s, name, 0);
   g_autoptr (Point) p = snapshots_open_entry (s, &e, error);
-  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
+  g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
 
   for (uint64_t at = 0; p != NULL && at < point_size (p);) {
     const struct bdev_extent run =

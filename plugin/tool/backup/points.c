@@ -14,6 +14,7 @@
 
 #include "backup/target/archive.h"
 #include "base/clock.h"
+#include "base/memory.h"
 #include "cluster/machine.h"
 #include "control/message.h"
 #include "tool/backup/backup.h"
@@ -127,7 +128,7 @@ static char *
 verify_point (struct archive *a, const struct history_entry *entry, GArray *good)
 {
   g_autoptr (Point) p = archive_point (a, entry);
-  g_autofree char *data = g_new (char, EXTENT_MAX_BYTES);
+  g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
   struct progress bar = { stderr, .what = "verify" };
   uint64_t bad = 0, first = 0;
 
