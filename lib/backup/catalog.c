@@ -191,7 +191,7 @@ fetch (struct point *point, uint64_t index, void *data)
         worst = EBADMSG;
     }
   }
-  return worst;
+  return wrong != NULL && worst != EBADMSG ? EHOSTDOWN : worst;
 }
 
 static void

@@ -387,7 +387,8 @@ change_name (const struct paths *p, const struct folder_request *r)
 }
 
 int
-folder_files_remove_all (const char *location)
+folder_files_remove_all (const char *location, bool (*stays) (const char *path, const char *uuid),
+                         const char *uuid)
 {
   AUTO_PATHS p = paths_of (location);
   struct stat st;
@@ -400,7 +401,7 @@ folder_files_remove_all (const char *location)
     g_autofree char *path = path_of (&p, name);
 
     if (g_regex_match_simple ("\\.[0-9a-f]{11,}\\.img(\\.dm[a-z]+)?$", name, G_REGEX_RAW, 0) &&
-        unlink (path) == -1)
+        (stays == NULL || !stays (path, uuid)) && unlink (path) == -1)
       return errno;
   }
   rmdir (p.folder);

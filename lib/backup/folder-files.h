@@ -78,8 +78,10 @@ extern void folder_message_swap (struct folder_message *m);
  * EMEDIUMTYPE if the base is no regular file.
  */
 extern int folder_files_run (const char *location, const struct folder_request *r, void *data);
-/* Remove the snapshots, and the folder unless it has other files. */
-extern int folder_files_remove_all (const char *location);
+/* Remove the snapshots, and the folder unless it has other files.  STAYS may be NULL. */
+extern int folder_files_remove_all (const char *location,
+                                    bool (*stays) (const char *path, const char *uuid),
+                                    const char *uuid);
 
 /* FOLDER_PIN, which lasts until *FD is closed.  That is -1 at first. */
 extern int folder_files_pin (const char *location, uint64_t number, int *fd);

@@ -64,6 +64,7 @@ folder_strerror (int err)
   return err == EPROTONOSUPPORT ?
            "its leg server is too old for restore points, and needs an upgrade" :
          err == ESHUTDOWN ? "its leg server obeys another host" :
+         err == EHOSTDOWN ? "it is damaged, and another copy does not answer" :
          err == EBADMSG   ? "it is damaged" :
                             g_strerror (err);
 }

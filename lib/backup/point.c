@@ -72,6 +72,21 @@ label_write (const struct label *l, struct folder *f, const char *name, uint64_t
   return folder_write (f, name, all, label_bytes (h.extents), offset);
 }
 
+uint64_t
+digest_window_get (struct digest_window *w, struct folder *f, const char *name,
+                   struct extents extents, uint64_t index)
+{
+  const uint64_t unit = extents_offset (extents, 1);
+
+  if (index - w->first >= w->n) {
+    w->first = index;
+    w->n = MIN (FOLDER_MAX_WORK / unit, extents_count (extents) - index);
+    if (folder_digests (f, name, unit, index, w->n, w->digests) != 0)
+      memset (w->digests, 0, sizeof w->digests);
+  }
+  return w->digests[index - w->first];
+}
+
 void
 point_free (struct point *p)
 {

@@ -27,10 +27,20 @@ extern bool label_matches (const struct label *l, uint64_t index, const void *da
 extern int label_read (struct label *l, struct folder *f, const char *name, uint64_t offset);
 extern int label_write (const struct label *l, struct folder *f, const char *name, uint64_t offset);
 
+/* Some digests of a file, which its own machine has taken.  All zero at first. */
+struct digest_window {
+  uint64_t first, n, digests[FOLDER_MAX_WORK / DM_IO_SECTOR_SIZE / EXTENT_MIN_SECTORS];
+};
+
+/* The digest of an extent of the file NAME, or DIGEST_UNKNOWN.  W then has the next ones, too. */
+extern uint64_t digest_window_get (struct digest_window *w, struct folder *f, const char *name,
+                                   struct extents extents, uint64_t index);
+
 /* A kind of point embeds this as its first member, and sets the first three fields. */
 struct point {
   struct label label;
-  /* Read an extent, under the lock.  Returns 0 or an errno: EBADMSG if DATA lacks its digest. */
+  /* Read an extent, under the lock.  Returns 0 or an errno: EBADMSG if DATA lacks its digest;
+   * EHOSTDOWN if a copy that does not answer may have it. */
   int (*fetch) (struct point *p, uint64_t index, void *data);
   void (*clear) (struct point *p);
 

@@ -221,7 +221,8 @@ static bool
 is_location_key (const char *key)
 {
   return key == NULL || is_tag_key (key) || g_ascii_strcasecmp (key, "region") == 0 ||
-         g_ascii_strcasecmp (key, "log") == 0 || g_ascii_strcasecmp (key, "control") == 0;
+         g_ascii_strcasecmp (key, "log") == 0 || g_ascii_strcasecmp (key, "control") == 0 ||
+         g_ascii_strcasecmp (key, "target") == 0;
 }
 
 /* Takes VALUE. */

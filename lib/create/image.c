@@ -292,10 +292,11 @@ get_from_point (const struct copy *c, char *buffer, uint64_t offset, uint64_t le
   for (uint64_t first = offset; first < end; first += unit) {
     const int err = point_get (p, first / unit, buffer + (first - offset));
 
-    if (err != 0 && (err != EBADMSG || !c->image->salvage))
+    const bool is_damaged = err == EBADMSG || err == EHOSTDOWN;
+    if (err != 0 && (!is_damaged || !c->image->salvage))
       return image_fail (c->image, "cannot be read at offset %" PRIu64 ": %s; name another point%s",
                          first, folder_strerror (err),
-                         err == EBADMSG ? ", or say --salvage to copy it as it is" : "");
+                         is_damaged ? ", or say --salvage to copy it as it is" : "");
     for (uint64_t at = first; at < MIN (first + unit, end); at += BLOCK)
       if (err != 0 || backup_damage_count (&p->label.header.damage, at / DM_IO_SECTOR_SIZE, 1) > 0)
         g_array_append_val (c->lost, at);

@@ -282,7 +282,7 @@ directory_remove (struct held *h, const char *name, char **error)
   if (slot->users == 0)
     close_export (h, slot);
 
-  const int err = path != NULL ? folder_files_remove_all (path) : 0;
+  const int err = path != NULL ? folder_files_remove_all (path, NULL, NULL) : 0;
   if (err != 0)
     return refuse (error, "the snapshots of %s cannot be removed: %s", path, g_strerror (err));
   for (size_t i = 0; path != NULL && i < G_N_ELEMENTS (suffixes); i++) {

@@ -75,7 +75,7 @@ keeps_history ()
   mv "$image.dmpoints/00000002-"* "$image.dmpoints/00000002-20200101T120000Z.qcow2"
   dmioctl backup prune --keep 2y "$target"
   points_are 2 5
-  restores "$target@2020-06-01" was.2
+  restores "$target@2020-06-01T18:00Z" was.2
 }
 
 on here
@@ -88,6 +88,13 @@ dmioctl backup --exec "! ${no_aslr[*]} ${DMIOCTL@Q} backup prune ${target@Q}" "$
 stop_named vault
 target=image image=image
 keeps_history
+
+# A refusal costs no point.
+scribble image 0
+exits 1 'changed by somebody else' backup image
+dmioctl backup --overwrite --keep 9 image
+restores image@5 was.5
+dmioctl backup prune --keep 2y image
 
 for rule in '' 0 3x 1d,2d 1001; do
   exits 1 'say such as' backup --keep "$rule" image

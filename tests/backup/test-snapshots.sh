@@ -90,6 +90,12 @@ exits 1 'may have cut off a client' snapshot rollback --yes one
 dmioctl destroy --data --yes m
 [ "$(echo legs/*.dmpoints)" = legs/a.dmpoints ]
 
+# Those of another mirror stay.
+rm legs/a
+dmioctl create new --overwrite --size 1M legs/a
+dmioctl destroy --data --yes new
+same second legs/a.dmpoints/two.*.img
+
 # A leg that is no file needs a directory.  This one can be made to fail, and is slow.
 make_regions 4M far.img
 start_nbdkit --filter=error --filter=delay -t 1 file far.img delay-read=20ms \

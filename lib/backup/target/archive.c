@@ -35,6 +35,7 @@ struct archived {
   struct point point;
   struct archive *archive;
   bool owns_archive;
+  struct digest_window window; /* of the image */
   uint64_t number;
   struct origin {
     uint64_t offset;
@@ -76,10 +77,10 @@ archive_open (struct task *task, const char *text)
   a->entries = g_array_copy ((GArray *)history_entries (a->history));
 
   const struct history_entry image = history_entry_of (&a->meta.header);
-  if (a->meta.header.state == BACKUP_CONSISTENT &&
+  if (a->meta.has_point &&
       (a->entries->len == 0 || !archive_is_image (a, ENTRY (a->entries, a->entries->len - 1))))
     g_array_append_val (a->entries, image);
-  if (a->meta.header.state != BACKUP_CONSISTENT && (has_header || a->entries->len > 0))
+  if (!a->meta.has_point && (has_header || a->entries->len > 0))
     task->report ("%s: only older points can be used, as %s", text,
                   a->meta.header.state > BACKUP_NEW ? backup_flaw (&a->meta.header) :
                                                       "its label is damaged");
@@ -118,8 +119,7 @@ archive_header (const struct archive *a)
 bool
 archive_is_image (const struct archive *a, const struct history_entry *entry)
 {
-  return a->meta.header.state == BACKUP_CONSISTENT &&
-         strcmp (entry->file, history_entry_of (&a->meta.header).file) == 0;
+  return a->meta.has_point && strcmp (entry->file, history_entry_of (&a->meta.header).file) == 0;
 }
 
 void
@@ -228,6 +228,18 @@ fetch (struct point *point, uint64_t index, void *data)
   return err == 0 || err == EIO ? EBADMSG : err;
 }
 
+int
+archive_verify (struct point *point, uint64_t index, void *data)
+{
+  struct archived *p = (struct archived *)point;
+
+  return p->origins[index].entry == IN_IMAGE &&
+             digest_window_get (&p->window, history_folder (p->archive->history), FOLDER_BASE,
+                                point->label.header.extents, index) == point->label.digests[index] ?
+           0 :
+           fetch (point, index, data);
+}
+
 static void
 clear (struct point *point)
 {
@@ -262,8 +274,7 @@ archive_point (struct archive *a, const struct history_entry *entry)
   struct archived *p = g_new (struct archived, 1);
   *p = (struct archived){ { label, fetch, clear, .lock = PTHREAD_MUTEX_INITIALIZER },
                           a,
-                          false,
-                          entry->number,
+                          .number = entry->number,
                           g_new (struct origin, extents_count (label.header.extents)) };
   find_origins (p);
   return &p->point;
@@ -287,10 +298,11 @@ static int64_t
 parse_time (const char *text)
 {
   static const char *const rests[] = { "", ":59", " 23:59:59" };
+  const size_t n = strnlen (text, strlen ("2000-01-01T00:00"));
   g_autoptr (GTimeZone) zone = g_time_zone_new_local ();
 
   for (size_t i = 0; i < G_N_ELEMENTS (rests); i++) {
-    g_autofree char *whole = g_strconcat (text, rests[i], NULL);
+    g_autofree char *whole = g_strdup_printf ("%.*s%s%s", (int)n, text, rests[i], text + n);
     g_autoptr (GDateTime) time = g_date_time_new_from_iso8601 (whole, zone);
 
     if (time != NULL)

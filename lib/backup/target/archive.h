@@ -20,7 +20,7 @@ extern void archive_close (struct archive *a);
 typedef struct archive Archive;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Archive, archive_close)
 
-/* struct history_entry, the oldest first.  The image is the last, if it is consistent. */
+/* struct history_entry, the oldest first.  The image is the last, if it has its digests. */
 extern const GArray *archive_entries (const struct archive *a);
 /* All zero if the header of the image is damaged. */
 extern const struct backup_header *archive_header (const struct archive *a);
@@ -37,6 +37,9 @@ extern uint64_t archive_room (const struct archive *a, const struct history_entr
 extern struct point *archive_point (struct archive *a, const struct history_entry *entry);
 /* A number that is the same for two such points if they expect the same data at the same place. */
 extern uint64_t archive_origin (const struct point *p, uint64_t index);
+
+/* As fetch, but DATA need not get the extent. */
+extern int archive_verify (struct point *p, uint64_t index, void *data);
 
 /* The target of such a point, which keeps it open. */
 extern struct io_region archive_target (const struct point *p);

@@ -87,7 +87,8 @@ check (const struct history *h, const char *what, int err)
                                 folder_location (h->folder), what, folder_strerror (err),
                                 bdev_lacks_room (err) ?
                                   "free some space there, as with 'dmioctl backup prune --keep'" :
-                                  "see 'dmioctl backup verify', mend that");
+                                  "see 'dmioctl backup verify'; mend that, or give up what cannot "
+                                  "be read by a backup with only --full --overwrite");
 }
 
 struct history *
@@ -109,6 +110,7 @@ history_open (struct backup_metadata *m, const struct spec *spec, const struct i
   if (is_whole && m->header.undo_at == 0 && (!spec->is_uri || machine_is_backup (spec->text)))
     err = history_reload (h);
   h->has_folder = err != EMEDIUMTYPE && err != EPROTONOSUPPORT;
+  m->machine = h->has_folder && spec->is_uri ? h->folder : NULL;
   if (!h->has_folder) {
     folder_free (h->folder);
     h->folder = folder_new (
@@ -126,6 +128,7 @@ void
 history_free (struct history *h)
 {
   g_clear_pointer (&h->newest, qcow2_free);
+  h->area.meta->machine = NULL;
   g_free (h->label.digests);
   g_array_unref (h->entries);
   folder_free (h->folder);
@@ -276,7 +279,14 @@ history_begin (struct history *h, const struct label *last, bool may_lose)
 
   const char *file = ENTRY (h, h->entries->len - 1)->file;
   label_read (&h->label, h->folder, file, QCOW2_LABEL_AT);
-  return conclude_saving (h, link_points (h) ?: qcow2_open (&h->newest, h->folder, file));
+  err = link_points (h) ?: qcow2_open (&h->newest, h->folder, file);
+  if (is_damage (err) && may_lose) {
+    h->task->report ("%s: %s is damaged, so it and older points may lose more",
+                     folder_location (h->folder), file);
+    g_clear_pointer (&h->newest, qcow2_free);
+    err = 0;
+  }
+  return conclude_saving (h, err);
 }
 
 /* An extent that gets back what the point should have is being repaired, for both. */

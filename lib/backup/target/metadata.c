@@ -175,6 +175,8 @@ backup_load_table (struct backup_metadata *m)
     m->task->report ("%s: the digests in the label are damaged", m->region.bdev->name);
     m->header.state = BACKUP_NEW;
   }
+  m->has_point = m->header.state == BACKUP_CONSISTENT ||
+                 (m->header.state == BACKUP_CHANGED && hash_table (m) == m->header.table_hash);
   if (m->header.state == BACKUP_NEW)
     memset (m->digests, 0, blocks * BACKUP_BLOCK);
   return true;

@@ -17,9 +17,11 @@ struct backup_metadata {
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
   bool is_sidecar;
   struct backup_header header;
-  uint64_t *digests; /* one for each extent; changed by backup_set_digest */
-  bool *unsaved;     /* for each block of the digests */
-  bool has_differed; /* the image was verified, and does not have all its digests */
+  uint64_t *digests;      /* one for each extent; changed by backup_set_digest */
+  bool *unsaved;          /* for each block of the digests */
+  struct folder *machine; /* takes the digests of an image that is there; or NULL */
+  bool has_point;         /* the table, as loaded, was that of the last consistent image */
+  bool has_differed;      /* the image was verified, and does not have all its digests */
 };
 
 extern sector_t backup_metadata_sectors (struct extents extents);

@@ -290,7 +290,8 @@ check_unchanged (struct target *t)
     t->rotten = changed;
     return true;
   }
-  if (!take_metadata (t, t->path) || !backup_write_header (&t->meta, BACKUP_CHANGED))
+  t->meta.header.state = BACKUP_CHANGED;
+  if (!take_metadata (t, t->path) || !backup_store_header (&t->meta))
     return false;
   if (!t->o.overwrite)
     return location_fail (t->location,
@@ -319,7 +320,8 @@ resume (struct target *t)
   if (!backup_load_table (&t->meta))
     return false;
   t->last.header = t->meta.header;
-  if (t->meta.header.state == BACKUP_CONSISTENT)
+  t->last.header.state = BACKUP_CONSISTENT;
+  if (t->meta.has_point)
     t->last.digests = g_memdup2 (t->meta.digests, extents_count (old) * sizeof *t->meta.digests);
   return check_unchanged (t) && (!t->is_resized || backup_resize_table (&t->meta, extents));
 }

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "backup/point.h"
 #include "backup/target/target-private.h"
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
@@ -25,6 +26,16 @@ differs (const struct backup_metadata *m, const struct io_region *image, uint64_
 {
   return index < extents_count (m->header.extents) && m->digests[index] != DIGEST_UNKNOWN &&
          m->digests[index] != backup_io_digest (m->task, image, m->header.extents, index);
+}
+
+/* For one extent after another.  What a machine finds right does not cross the network. */
+static bool
+next_differs (const struct backup_metadata *m, const struct io_region *image,
+              struct digest_window *w, uint64_t index)
+{
+  return (m->machine == NULL || digest_window_get (w, m->machine, FOLDER_BASE, m->header.extents,
+                                                   index) != m->digests[index]) &&
+         differs (m, image, index);
 }
 
 bool
@@ -76,12 +87,13 @@ backup_share_differs (struct backup_metadata *m, const struct io_region *image)
 {
   struct backup_header *h = &m->header;
   const uint64_t share = backup_share (h), n = extents_count (h->extents);
+  struct digest_window w = { .n = 0 };
 
   if (image->bdev->file != NULL) /* it is the medium that rots */
     posix_fadvise (image->bdev->file->fd, 0, 0, POSIX_FADV_DONTNEED);
   for (uint64_t i = 0; extents_offset (h->extents, i) < share && task_may_continue (m->task); i++) {
     h->verified %= n;
-    if (differs (m, image, h->verified++))
+    if (next_differs (m, image, &w, h->verified++))
       return true;
   }
   return false;
@@ -99,9 +111,11 @@ backup_is_unreadable (const struct backup_metadata *m, const struct io_region *i
 bool
 backup_verify (struct backup_metadata *m, const struct io_region *image, uint64_t *changed)
 {
+  struct digest_window w = { .n = 0 };
+
   *changed = 0;
   for (uint64_t i = 0; i < extents_count (m->header.extents) && task_may_continue (m->task); i++)
-    if (differs (m, image, i)) {
+    if (next_differs (m, image, &w, i)) {
       backup_set_digest (m, i, DIGEST_UNKNOWN);
       m->has_differed = true;
       *changed += extents_sectors (m->header.extents, i) * DM_IO_SECTOR_SIZE;

@@ -38,6 +38,16 @@ batch_at (const struct point *p, uint64_t first)
   return MIN (FOLDER_MAX_WORK / extents_offset (extents, 1), extents_count (extents) - first);
 }
 
+/* A hole cannot rot, and is never read. */
+static bool
+has_data (const struct point *p, uint64_t first)
+{
+  for (uint64_t i = first; i < first + batch_at (p, first); i++)
+    if (!label_is_zero (&p->label, i))
+      return true;
+  return false;
+}
+
 /* True if the volume still has the extent as the snapshot should. */
 static bool
 get_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index, void *data)
@@ -99,13 +109,14 @@ clone_batch (const struct snapshots *s, const struct point *p, struct folder *f,
                             extents_count (newer->header.extents) :
                             0;
   g_autoptr (GArray) from_newer = folder_ranges_new (), from_leg = folder_ranges_new ();
+  struct digest_window has = { .n = 0 };
 
   for (uint64_t i = first; i < first + batch_at (p, first); i++) {
     const struct folder_range range = { extents_offset (extents, i), extents_offset (extents, i),
                                         extents_bytes (extents, i) };
     const uint64_t digest = p->label.digests[i];
 
-    if (label_is_zero (&p->label, i))
+    if (label_is_zero (&p->label, i) || digest_window_get (&has, f, image, extents, i) == digest)
       continue;
     if (i < shared && newer->digests[i] == digest)
       folder_ranges_add (from_newer, range);
@@ -143,8 +154,9 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
   catalog_read_label (&similar, f, newer);
   for (uint64_t i = 0; i < extents_count (p->label.header.extents) && err == 0;
        i += batch_at (p, i)) {
-    if (is_new)
-      clone_batch (s, p, f, files.image, i, &similar, catalog_files (newer).image);
+    if (is_new && !has_data (p, i))
+      continue;
+    clone_batch (s, p, f, files.image, i, &similar, catalog_files (newer).image);
     err =
       is_wanted (s, e, place) ? repair_batch (s, p, f, files.image, i, is_new, &found) : ECANCELED;
     __atomic_store_n (&s->copied, extents_offset (p->label.header.extents, i), __ATOMIC_RELAXED);
@@ -263,7 +275,9 @@ repair_label (const struct scrubbing *b, struct folder *f, struct scrub_step *st
 static bool
 scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
 {
-  for (guint i = b->point != NULL ? b->folders->len : 0; i-- > 0;) {
+  for (guint i =
+         b->point != NULL && (b->next == 0 || has_data (b->point, b->next)) ? b->folders->len : 0;
+       i-- > 0;) {
     struct folder *f = b->folders->pdata[i];
     const int err =
       (b->next == 0 ? repair_label (b, f, step) : 0) ?:

@@ -42,6 +42,7 @@ struct making {
   pthread_mutex_t lock; /* owns the damage in that; a leaf */
   struct tracker *tracker;
   struct snapshot *snapshot;
+  uint64_t hole; /* atomic: one more than the number of a range of HOLE_SECTORS that is one; or 0 */
   unsigned int losses, needed, n;
   struct copy copies[];
 };
@@ -108,13 +109,16 @@ read_extent (struct making *m, struct piece *p, uint64_t i, char **error)
 
 /* DIGEST_UNKNOWN if the sectors have to be read. */
 static uint64_t
-known_digest (struct dm_mirror *mirror, sector_t sector, sector_t count)
+known_digest (const struct making *m, sector_t sector, sector_t count)
 {
+  struct dm_mirror *mirror = m->mirror;
+  const bool is_hole = __atomic_load_n (&m->hole, __ATOMIC_RELAXED) == sector / HOLE_SECTORS + 1;
+
   if (extents_have_damage (mirror, sector, count))
     return DIGEST_UNKNOWN;
-  return digest_by_sums (mirror, sector, count)     ?:
-           extents_are_hole (mirror, sector, count) ? digest_of (NULL, count) :
-                                                      DIGEST_UNKNOWN;
+  return digest_by_sums (mirror, sector, count)                ?:
+           is_hole || extents_are_hole (mirror, sector, count) ? digest_of (NULL, count) :
+                                                                 DIGEST_UNKNOWN;
 }
 
 static bool
@@ -128,14 +132,14 @@ is_source (const struct making *m, const struct copy *c, const struct piece *p)
          !extents_have_damage (m->mirror, sector, count);
 }
 
-/* Rot in a leg is cloned, too.  A copy is read back only if no other could make up for that. */
+/* Rot in a leg is cloned, too.  A clone is read back only if no other could make up for that. */
 static bool
 is_trusted (const struct making *m, const struct copy *c, const struct piece *p)
 {
   uint64_t digests[PIECE_EXTENTS];
 
   for (const struct copy *other = m->copies; other < m->copies + m->n; other++)
-    if (other != c && error_of (other) == 0)
+    if (c->space.can_clone && other != c && error_of (other) == 0)
       return true;
   return dm_mirror_count_legs (m->mirror) == 1 ||
          (folder_digests (c->folder, m->files.image, extents_offset (m->label.header.extents, 1),
@@ -177,7 +181,7 @@ save_piece (void *making, uint64_t index, char **error)
   bool ok = true;
 
   for (uint64_t i = p.first; i < p.first + p.n && ok; i++) {
-    m->label.digests[i] = known_digest (m->mirror, i * extents.each, extents_sectors (extents, i));
+    m->label.digests[i] = known_digest (m, i * extents.each, extents_sectors (extents, i));
     ok = m->label.digests[i] != DIGEST_UNKNOWN || read_extent (m, &p, i - p.first, error);
     if (!label_is_zero (&m->label, i))
       folder_ranges_add (ranges, (struct folder_range){ extents_offset (extents, i),
@@ -195,6 +199,18 @@ save_piece (void *making, uint64_t index, char **error)
  * The job
  */
 
+/* A piece that is still to be saved has not been written since the instant. */
+static void
+seek_hole (struct making *m, sector_t sector)
+{
+  const sector_t left = m->entry.sectors - sector;
+
+  if (sector % HOLE_SECTORS == 0 &&
+      digest_by_sums (m->mirror, sector, MIN (DM_SUM_SECTORS, left)) == DIGEST_UNKNOWN &&
+      extents_are_hole (m->mirror, sector, MIN (HOLE_SECTORS, left)))
+    __atomic_store_n (&m->hole, sector / HOLE_SECTORS + 1, __ATOMIC_RELAXED);
+}
+
 static bool
 save_all (struct snapshots *s, struct making *m, char **error)
 {
@@ -209,6 +225,7 @@ save_all (struct snapshots *s, struct making *m, char **error)
       return false;
     if (i % CHECK_PIECES == 0 && snapshots_find (s, NULL, m->entry.id).state != CATALOG_BEGUN)
       return refuse (error, "it was deleted");
+    seek_hole (m, i * PIECE_SECTORS);
     if (!snapshot_preserve (m->snapshot, i))
       break;
 
@@ -362,10 +379,9 @@ estimate_data (const struct making *m)
   uint64_t hits = 0;
 
   for (unsigned int i = 0; i < SAMPLES && blocks > 0; i++)
-    hits += known_digest (m->mirror,
-                          (uint64_t)((i + g_random_double ()) * (double)blocks / SAMPLES) *
-                            DM_SUM_SECTORS,
-                          DM_SUM_SECTORS) != zero;
+    hits += known_digest (
+              m, (uint64_t)((i + g_random_double ()) * (double)blocks / SAMPLES) * DM_SUM_SECTORS,
+              DM_SUM_SECTORS) != zero;
   return hits * blocks / SAMPLES * DM_SUM_BYTES;
 }
 

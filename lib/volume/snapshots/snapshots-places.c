@@ -202,8 +202,12 @@ describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog
       *is_lacking |=
         place_lacks (p, e) && !p->is_successor && p->error == 0 && places_count (places, e) > 0;
       if (fault == NULL && p->error != 0)
-        refuse (&fault, "the snapshots at %s cannot be listed: %s", p->location,
-                folder_strerror (p->error));
+        refuse (
+          &fault, "the snapshots at %s cannot be listed: %s%s", p->location,
+          folder_strerror (p->error),
+          p->slot < 0 ?
+            "; mount or make that directory, or name another with 'dmioctl snapshot create --dir'" :
+            "");
     }
   }
   pthread_mutex_lock (&s->lock);

@@ -14,6 +14,9 @@
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"
 
+/* Holes are sought in ranges of this size first, since each question can be a round trip. */
+#define HOLE_SECTORS ((sector_t)1 << 19)
+
 struct place {
   char *location;    /* for folder_new */
   int slot;          /* of its leg; or -1 */

@@ -88,7 +88,7 @@ change_at (const struct extent *now, const char *data, uint64_t bytes, uint64_t 
 }
 
 static bool
-restore_extent (const struct restoring *r, uint64_t index, char **error)
+restore_extent (const struct restoring *r, uint64_t index, bool is_hole, char **error)
 {
   struct dm_mirror *m = r->s->v->mirror;
   const sector_t sector = index * r->extents.each, count = extents_sectors (r->extents, index);
@@ -96,7 +96,8 @@ restore_extent (const struct restoring *r, uint64_t index, char **error)
                                                                digest_of (NULL, count) :
                                                                r->point->label.digests[index];
 
-  if (r->budgets != NULL && digest_by_sums (m, sector, count) == digest)
+  if ((is_hole ? is_zero (r, index) : digest_by_sums (m, sector, count) == digest) &&
+      !extents_have_damage (m, sector, count))
     return true;
 
   g_autofree char *why = NULL;
@@ -128,10 +129,19 @@ static bool
 restore_all (const struct restoring *r, char **error)
 {
   const uint64_t n = extents_count (r->extents);
+  const struct extents ranges = { r->extents.volume, HOLE_SECTORS };
+  uint64_t asked = UINT64_MAX;
+  bool is_hole = false;
 
   for (uint64_t k = 0, left = r->extents.volume * DM_IO_SECTOR_SIZE; k < 2 * n; k++)
     if (is_zero (r, k % n) == (k < n)) {
-      if (!snapshots_may_go_on (r->s, error) || !restore_extent (r, k % n, error))
+      const uint64_t range = k * r->extents.each / HOLE_SECTORS;
+
+      if (k < n && range != asked)
+        is_hole =
+          extents_are_hole (r->s->v->mirror, range * HOLE_SECTORS, extents_sectors (ranges, range));
+      asked = range;
+      if (!snapshots_may_go_on (r->s, error) || !restore_extent (r, k % n, k < n && is_hole, error))
         return false;
       __atomic_store_n (&r->s->left, left -= extents_bytes (r->extents, k % n), __ATOMIC_RELAXED);
     }

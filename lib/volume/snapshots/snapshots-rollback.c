@@ -189,6 +189,8 @@ verify (struct snapshots *s, const char *name, char **error)
   g_autoptr (Point) p = snapshots_open_entry (s, &e, error);
   g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
 
+  dm_mirror_set_concern (s->v->mirror, DM_MIRROR_ROLLING_BACK,
+                         "the volume is not served while a snapshot is verified for a rollback");
   for (uint64_t at = 0; p != NULL && at < point_size (p);) {
     const struct bdev_extent run =
       point_extent (p, MIN (EXTENT_MAX_BYTES, point_size (p) - at), at);
@@ -200,6 +202,8 @@ verify (struct snapshots *s, const char *name, char **error)
         "snapshot '%s' cannot be read near offset %" PRIu64
         ": %s; nothing was changed, and 'dmioctl create --salvage --from' copies the rest",
         name, at, folder_strerror (err));
+    if (!snapshots_may_go_on (s, error))
+      return false;
     at += run.length;
   }
   return p != NULL && restore_check (s, p, error);
@@ -233,10 +237,10 @@ snapshots_roll_back (struct snapshots *s, const char *name, char **error)
     (dm_log_set_rollback (s->v->log, true) == 0 || refuse (error, "the log cannot be written")) &&
     run_renew (s->v->run, error) && store (s, RECORD_ROLLBACK, name, error);
 
-  if (may_begin) {
+  if (s->is_closed)
     show (s, NULL);
+  if (may_begin)
     job_schedule (s->roller, JOB_NOW);
-  }
   set_closed (s, false);
   pthread_mutex_unlock (&s->command_lock);
   return ok;

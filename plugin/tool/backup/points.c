@@ -139,7 +139,7 @@ verify_point (struct archive *a, const struct history_entry *entry, GArray *good
   g_array_set_size (good, MAX (good->len, extents_count (h->extents)));
   for (uint64_t i = 0; i < extents_count (h->extents); i++) {
     const int err =
-      g_array_index (good, uint64_t, i) == archive_origin (p, i) ? 0 : p->fetch (p, i, data);
+      g_array_index (good, uint64_t, i) == archive_origin (p, i) ? 0 : archive_verify (p, i, data);
 
     if (err == 0)
       g_array_index (good, uint64_t, i) = archive_origin (p, i);
@@ -175,6 +175,8 @@ command_backup_verify (char **arguments)
   const enum backup_state state = archive_header (a)->state;
 
   archive_pin_all (a);
+  if (state == BACKUP_CHANGED)
+    note ("the last update has found the image changed or damaged");
   if (archive_entries (a)->len == 0 || (state != BACKUP_CONSISTENT && state != BACKUP_WRITING))
     options.exit_status = BACKUP_EXIT_DAMAGE;
   for (guint i = 0; i < archive_entries (a)->len; i++) {

@@ -12,6 +12,7 @@
 #include "config/config-file.h"
 #include "config/record.h"
 #include "devices/write-gate.h"
+#include "inspect/backup-header.h"
 #include "inspect/sidecar.h"
 #include "inspect/state-file.h"
 #include "tool/service/delete-files.h"
@@ -151,10 +152,20 @@ remove_seen (const char *path, const struct stat *seen)
          g_strerror (err));
 }
 
-static void
-remove_snapshots (const char *location)
+static bool
+is_foreign (const char *path, const char *uuid)
 {
-  const int err = folder_files_remove_all (location);
+  g_autofree char *label =
+    g_strdup_printf ("%.*s" BACKUP_SIDECAR, (int)path_stem_length (path), path);
+  struct backup_header h;
+
+  return backup_header_in_file (label, &h) && strcmp (h.uuid, uuid) != 0;
+}
+
+static void
+remove_snapshots (const char *location, const char *uuid)
+{
+  const int err = folder_files_remove_all (location, is_foreign, uuid);
 
   if (err != 0)
     die ("%s: its snapshots cannot be deleted: %s; mend that, and give this command again",
@@ -216,13 +227,13 @@ delete_files (const struct mirror *mirror, const char *uuid)
   g_auto (GStrv) directories =
     record_values (f.log != NULL ? f.log->log.record : NULL, RECORD_SNAPSHOT_DIR);
   for (char **directory = directories; *directory != NULL; directory++)
-    remove_snapshots (*directory);
+    remove_snapshots (*directory, uuid);
   for (unsigned int i = 0; i < legs->len; i++) {
     const struct spec *spec = legs->pdata[i];
     const struct inspection *leg = inspect (f.seen, spec);
 
     if (is_own_leg (&f, leg)) {
-      remove_snapshots (leg->medium->path);
+      remove_snapshots (leg->medium->path, uuid);
       remove_seen (leg->medium->path, &leg->medium->st);
       continue;
     }
