@@ -13,6 +13,7 @@
 #include "backup/folder.h"
 #include "base/clock.h"
 #include "base/io-thread.h"
+#include "base/memory.h"
 #include "block-device/block-device.h"
 #include "block-device/file/timeout/closer.h"
 #include "block-device/nbd/nbd-uri.h"
@@ -232,7 +233,7 @@ by_name (const void *a, const void *b)
 int
 folder_list (struct folder *f, char ***names)
 {
-  g_autofree char *text = g_malloc0 (LIST_BYTES + 1);
+  g_autofree char *text = memory_new (LIST_BYTES + 1);
   const int err =
     run (f, (struct folder_request){ FOLDER_LIST, .length = LIST_BYTES }, "", "", text);
 
