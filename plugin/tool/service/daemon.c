@@ -407,9 +407,15 @@ await_pid_file (const struct mirror *mirror, pid_t pid)
 {
   struct stat st;
 
-  while (!has_ended (pid)) {
-    if (stat (mirror->pid, &st) == 0 && st.st_size > 0)
+  for (uint64_t empty = 0; !has_ended (pid);) {
+    const bool exists = stat (mirror->pid, &st) == 0;
+
+    if (exists && st.st_size > 0)
       return true;
+    if (exists && ++empty == 10 * G_USEC_PER_SEC / POLL_INTERVAL) {
+      note ("%s stays empty, so the server is ended; free some space there", mirror->pid);
+      kill (pid, SIGTERM);
+    }
     /* The command line is also empty for a moment during exec. */
     if (has_exited (pid) && !await (has_ended, pid, EXIT_TIMEOUT) && has_exited (pid))
       break;

@@ -235,10 +235,10 @@ command_metrics (char **unused)
   if (error != NULL)
     die ("--listen=%s: %s", options.listen, error);
 
-  /* Exit now if the command line means no mirror. */
+  /* Exit now if the command line means no mirror.  An exporter may start before the first one. */
   if (server_is_named ())
     choose_server ();
-  else
+  else if (exporter == NULL)
     g_ptr_array_unref (known_mirrors ());
   if (exporter != NULL)
     serve (exporter);
