@@ -9,6 +9,7 @@
 
 #include "cluster/inventory.h"
 #include "cluster/predecessor.h"
+#include "config/record.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
@@ -135,6 +136,12 @@ inventory_is_certain (const struct inventory_volume *v)
   for (unsigned int i = 0; i < v->voters->len; i++)
     found += MEMBER (v->voters, i)->is_found;
   return found > v->log->voters / 2;
+}
+
+bool
+inventory_is_abandoned (const struct inventory_volume *v)
+{
+  return v->server == NULL && record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN);
 }
 
 bool

@@ -110,6 +110,9 @@ extern bool inventory_has_dead_server (const struct inventory_volume *v);
 extern unsigned int inventory_damage (const struct inventory_volume *v);
 /* True if a majority of the voters was found, so that no commit can have been missed. */
 extern bool inventory_is_certain (const struct inventory_volume *v);
+/* True if a create has ended before it was filled, so that it has never been served. */
+extern bool inventory_is_abandoned (const struct inventory_volume *v);
+
 /* True if a member is on M, or ought to be. */
 extern bool inventory_has_member (const struct inventory_volume *v,
                                   const struct inventory_machine *m);

@@ -168,7 +168,7 @@ check_members (struct check *c, const struct inventory_volume *v)
             v->name);
     return;
   }
-  if (!may_have_one)
+  if (!may_have_one || inventory_is_abandoned (v))
     return;
   if (inventory_goes_on (v, c->machine, quorum)) {
     check_other_legs (c, v, quorum);

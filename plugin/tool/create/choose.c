@@ -80,8 +80,19 @@ choose (const struct inventory *all, struct placement_wish wish, unsigned int n,
   }
 }
 
+/* FROM may be NULL. */
+static uint64_t
+data_of (const struct point *from)
+{
+  uint64_t bytes = 0;
+
+  for (uint64_t i = 0; from != NULL && i < extents_count (from->label.header.extents); i++)
+    bytes += label_is_zero (&from->label, i) ? 0 : extents_bytes (from->label.header.extents, i);
+  return bytes;
+}
+
 char **
-choose_machines (const char *name, uint64_t size)
+choose_machines (const char *name, uint64_t size, const struct point *from)
 {
   const unsigned int copies = parse_copies ();
 
@@ -94,7 +105,7 @@ choose_machines (const char *name, uint64_t size)
 
   check_name_is_free (all, name);
   choose (all,
-          (struct placement_wish){ name, size, .needed = options.thick ? size : 0,
+          (struct placement_wish){ name, size, .needed = options.thick ? size : data_of (from),
                                    .is_thick = options.thick },
           copies, taken, arguments);
   choose (all, (struct placement_wish){ .name = name },

@@ -8,11 +8,11 @@
 #ifndef DMIO_TOOL_CREATE_CHOOSE_H
 #define DMIO_TOOL_CREATE_CHOOSE_H
 
-#include <stdint.h>
+#include "backup/point.h"
 
 /* The known machines for the volume NAME of SIZE bytes, as the user would name them; to be freed
  * with g_strfreev.  Exits with a message if there are too few.
  */
-extern char **choose_machines (const char *name, uint64_t size);
+extern char **choose_machines (const char *name, uint64_t size, const struct point *from);
 
 #endif /* DMIO_TOOL_CREATE_CHOOSE_H */

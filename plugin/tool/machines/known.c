@@ -197,9 +197,9 @@ known_volume (const struct inventory *all, const struct mirror *mirror)
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
 
-    if (strcmp (v->name, mirror->name) != 0)
+    if (strcmp (v->name, mirror->name) != 0 || (found != NULL && inventory_is_abandoned (v)))
       continue;
-    if (found != NULL)
+    if (found != NULL && !inventory_is_abandoned (found))
       die ("the machines have several volumes '%s'; first take the one that is meant with 'dmioctl "
            "import ADDRESS %s'",
            v->name, v->name);
