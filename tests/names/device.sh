@@ -30,7 +30,7 @@ relay ()
 }
 
 # shellcheck disable=SC2016
-at_exit 'kill -KILL $(holders "$tmp/*@attach/lock"); umount -l "$tmp/mnt"'
+at_exit 'kill -KILL $(holders "$tmp/*@attach/lock") $(holders "$memory/*@attach/lock"); umount -l "$tmp/mnt"'
 
 # causes NAME "CAUSE...": its health has these.
 causes ()
