@@ -40,6 +40,17 @@ PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([JSON_GLIB], [json-glib-1.0 >= 1.6])
 PKG_CHECK_MODULES([MICROHTTPD], [libmicrohttpd >= 0.9.75])
 
+AC_ARG_ENABLE([csi],
+  [AS_HELP_STRING([--enable-csi], [build dmio-csi, for Kubernetes (default: if possible)])])
+csi=no
+AS_IF([test "$enable_csi" != no], [
+  AC_PATH_PROG([PROTOC_C], [protoc-c])
+  PKG_CHECK_MODULES([CSI], [libnghttp2 libprotobuf-c], [test -z "$PROTOC_C" || csi=yes], [:])
+])
+AS_IF([test "$enable_csi:$csi" = yes:no],
+  [AC_MSG_ERROR([dmio-csi needs libnghttp2-dev, libprotobuf-c-dev and protobuf-c-compiler])])
+AM_CONDITIONAL([CSI], [test $csi = yes])
+
 dnl On x86, libxxhash can be built to choose vector instructions when it runs.
 saved_LIBS=$LIBS
 LIBS="$LIBS $LIBXXHASH_LIBS"
@@ -112,6 +123,7 @@ dmio $PACKAGE_VERSION
   compiler      $CC $CFLAGS
   warnings      $enable_gcc_warnings
   sanitizer     $enable_sanitizer
+  dmio-csi      $csi
 
 Now type 'make', and 'make check' to run the tests.
 "])

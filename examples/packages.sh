@@ -13,6 +13,9 @@ packages_build=(autoconf automake gcc libblkid-dev libc6-dev libglib2.0-dev
                 libudev-dev liburing-dev libxxhash-dev libtool make nbdkit
                 nbdkit-plugin-dev perl pkg-config zlib1g-dev)
 
+# Also needed to build dmio-csi.
+packages_csi=(libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler)
+
 # Also needed by quickstart.sh.
 # shellcheck disable=SC2034
 packages_clients=(libnbd-bin qemu-utils)
@@ -22,11 +25,12 @@ packages_clients=(libnbd-bin qemu-utils)
 # shellcheck disable=SC2034
 packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml2-utils mount
                 nbd-server python3 python3-libnbd python3-prometheus-client qemu-system-common socat
-                fuse2fs strace util-linux xz-utils)
+                fuse2fs strace util-linux xz-utils
+                "${packages_csi[@]}" protobuf-compiler python3-grpcio python3-protobuf xfsprogs)
 
 # For tests/lint.
 # shellcheck disable=SC2034
-packages_lint=(clang-format-19 clang-tidy-19 flake8 git shellcheck)
+packages_lint=(clang-format-19 clang-tidy-19 flake8 git shellcheck "${packages_csi[@]}")
 
 # For tests/fuzz/fuzz.sh.
 # shellcheck disable=SC2034
@@ -35,7 +39,7 @@ packages_fuzz=(clang-19 git libclang-rt-19-dev llvm-19)
 # Also needed by the long run.  It builds earlier releases, which use jsonrpc-glib.
 # shellcheck disable=SC2034
 packages_long=(build-essential curl debhelper debootstrap fio gdb libvirt-clients lintian nbd-client
-               prometheus systemd valgrind btrfs-progs xfsprogs libjsonrpc-glib-1.0-dev)
+               prometheus systemd valgrind btrfs-progs libjsonrpc-glib-1.0-dev)
 
 # Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034

@@ -244,9 +244,59 @@ dmioctl_LDADD = ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) $(LIB
 	$(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
+if CSI
+bin_PROGRAMS += dmio-csi
+endif
+dmio_csi_SOURCES = \
+	control/attachment.c \
+	control/message.c \
+	csi/access.c \
+	csi/access.h \
+	csi/agent.c \
+	csi/agent.h \
+	csi/call.c \
+	csi/call.h \
+	csi/controller/controller-create.c \
+	csi/controller/controller-private.h \
+	csi/controller/controller-snapshots.c \
+	csi/controller/controller-tend.c \
+	csi/controller/controller.c \
+	csi/controller/controller.h \
+	csi/filesystem.c \
+	csi/filesystem.h \
+	csi/grpc.c \
+	csi/grpc.h \
+	csi/host.c \
+	csi/host.h \
+	csi/identity.c \
+	csi/identity.h \
+	csi/main.c \
+	csi/mounts.c \
+	csi/mounts.h \
+	csi/node.c \
+	csi/node.h \
+	csi/process.c \
+	csi/process.h \
+	csi/protobuf.c \
+	csi/protobuf.h \
+	csi/volumes.c \
+	csi/volumes.h \
+	tool/dmioctl-value.c
+nodist_dmio_csi_SOURCES = csi/csi.pb-c.c csi/registration.pb-c.c
+dmio_csi_CFLAGS = $(AM_CFLAGS) $(CSI_CFLAGS)
+dmio_csi_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(CSI_LIBS)
+dmio_csi_LDFLAGS = $(SANITIZER_CFLAGS)
+
+protoc = $(AM_V_GEN)$(MKDIR_P) csi && $(PROTOC_C) --proto_path=$(srcdir)/csi --c_out=csi
+csi/csi.pb-c.c: csi/csi.proto
+	$(protoc) $(srcdir)/csi/csi.proto
+csi/registration.pb-c.c: csi/registration.proto
+	$(protoc) $(srcdir)/csi/registration.proto
+
 man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1
-CLEANFILES = $(man_MANS)
-EXTRA_DIST = plugin.map dmio-backup.pod dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod
+CLEANFILES = $(man_MANS) csi/*.pb-c.[ch]
+EXTRA_DIST = csi/csi.proto csi/registration.proto \
+	plugin.map dmio-backup.pod dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = completions/dmioctl

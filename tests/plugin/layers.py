@@ -34,7 +34,7 @@ LAYERS = [
     "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/config", "lib/inspect",
     "lib/cluster", "lib/devices", "lib/assemble", "lib/backup", "lib/volume",
     "lib/offline", "lib/backup/target", "lib/create",
-    "plugin/text", "plugin/control", "plugin/tool", "plugin/request",
+    "plugin/text", "plugin/control", "plugin/tool", "plugin/csi", "plugin/request",
     "plugin/leg", "plugin",
 ]
 FOLDERS = {
@@ -85,6 +85,12 @@ MAY_CALL = {
     "lib/cluster/machine-keys.c": "dm_bdev_open",
     "plugin/control/attachment.c": "open",
     "plugin/control/control-socket.c": "unlink",
+    "plugin/csi/filesystem.c": "open",
+    "plugin/csi/host.c": "unlink",
+    "plugin/csi/main.c": "g_file_set_contents symlink unlink",
+    "plugin/csi/mounts.c": "open unlink",
+    "plugin/csi/node.c": "g_file_set_contents unlink",
+    "plugin/csi/volumes.c": "g_file_set_contents",
     "plugin/request/listener.c": "unlink",
     "plugin/tool/attach/attach.c": "open",
     "plugin/tool/attach/fuse.c": "open",
@@ -183,7 +189,7 @@ def check_text(top, files):
 
 def find_object(build, path):
     """The newest object of a source, or None.  automake may put the target's name in front."""
-    name = re.compile(rf"(\w+_la-|dmioctl-)?{re.escape(path.stem)}\.o")
+    name = re.compile(rf"(\w+_la-|dmioctl-|dmio_csi-)?{re.escape(path.stem)}\.o")
     directory = build / path.parent
     found = [p for p in [*directory.glob("*.o"), *directory.glob(".libs/*.o")]
              if name.fullmatch(p.name)]
@@ -273,6 +279,9 @@ def check_sizes(top, files):
 
 def check(top, build):
     files = {p.relative_to(top) for part in ("lib", "plugin") for p in (top / part).rglob("*.[ch]")}
+    files -= {p for p in files if p.match("*.pb-c.[ch]")}  # generated
+    if not (build / "plugin/dmio-csi").exists():
+        files -= {p for p in files if p.match("plugin/csi/*")}
     strays = {p for p in files if layer_of(p) not in LAYERS}
     for path in sorted(strays):
         yield f"{path}: {layer_of(path)} is not one of the layers"

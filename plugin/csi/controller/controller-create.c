@@ -1,0 +1,263 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* New volumes, and the room for them. */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/value.h"
+#include "cluster/placement.h"
+#include "config/record.h"
+#include "csi/access.h"
+#include "csi/controller/controller-private.h"
+
+#define DEFAULT_SIZE (INT64_C (1) << 30)
+#define MAX_COPIES 16
+#define KUBERNETES_PREFIX "csi.storage.k8s.io/"
+
+/* The parameters of a StorageClass. */
+struct settings {
+  uint64_t copies;
+  bool witness, checksums, thick;
+};
+
+static unsigned int
+count_voters (const struct settings *wanted)
+{
+  return MAX (wanted->copies + wanted->witness, DM_LOG_LEAST_VOTERS);
+}
+
+static bool
+parse_class (struct call *c, struct settings *wanted)
+{
+  g_autoptr (GPtrArray) pairs = value_get_list (c->request, "parameters");
+  bool refuses_witness = false;
+
+  *wanted = (struct settings){ DM_LOG_LEAST_VOTERS, .checksums = true };
+  for (guint i = 0; i < pairs->len; i++) {
+    const char *key = value_get_string (pairs->pdata[i], "key"),
+               *value = value_get_string (pairs->pdata[i], "value");
+    bool *flag = value_is (key, "witness")   ? &wanted->witness :
+                 value_is (key, "checksums") ? &wanted->checksums :
+                 value_is (key, "thick")     ? &wanted->thick :
+                                               NULL;
+
+    if (flag != NULL && value_parse_bool (value, flag) != NULL)
+      return call_fail (c, CALL_INVALID_ARGUMENT, "parameter %s: say true or false", key);
+    if (value_is (key, "copies") &&
+        !g_ascii_string_to_unsigned (value, 10, 1, MAX_COPIES, &wanted->copies, NULL))
+      return call_fail (c, CALL_INVALID_ARGUMENT, "parameter copies: give a number from 1 to %d",
+                        MAX_COPIES);
+    if (flag == NULL && !value_is (key, "copies") && !g_str_has_prefix (key, KUBERNETES_PREFIX))
+      return call_fail (c, CALL_INVALID_ARGUMENT,
+                        "there is no parameter '%s'; there are copies, witness, checksums, thick "
+                        "and " KUBERNETES_PREFIX "fstype",
+                        key);
+    refuses_witness |= flag == &wanted->witness && !wanted->witness;
+  }
+  return !refuses_witness || wanted->copies >= DM_LOG_LEAST_VOTERS ||
+         call_fail (c, CALL_INVALID_ARGUMENT,
+                    "fewer than three copies need a witness; leave that parameter out");
+}
+
+/* The most data that has room in so many copies, of which no machine gets two. */
+static uint64_t
+capacity_of (const GPtrArray *machines, uint64_t copies)
+{
+  uint64_t capacity = 0;
+
+  for (uint64_t step = UINT64_C (1) << 58; step > 0; step /= 2) {
+    uint64_t room = 0;
+
+    for (guint i = 0; i < machines->len; i++)
+      room +=
+        MIN (((const struct inventory_machine *)machines->pdata[i])->survey->free, capacity + step);
+    capacity += room / copies >= capacity + step ? step : 0;
+  }
+  return capacity;
+}
+
+bool
+controller_get_capacity (struct call *c)
+{
+  AUTO_CALL trial = { .request = g_variant_ref (c->request) };
+  struct settings wanted;
+  int64_t least;
+
+  if (!parse_class (c, &wanted))
+    return false;
+
+  g_autoptr (Volumes) seen = volumes_take ();
+  g_autoptr (GPtrArray) machines = placement_choose (
+    seen->all, &(struct placement_wish){ "", .size = 1 }, seen->all->machines->len);
+  const bool is_possible =
+    access_check_all (&trial, &least) && machines->len >= count_voters (&wanted);
+  return call_reply (
+    c, g_variant_new_parsed ("{'available_bytes': <%x>}",
+                             is_possible ? capacity_of (machines, wanted.copies) : 0));
+}
+
+/*----------------------------------------------------------------------
+ * CreateVolume
+ */
+
+struct creation {
+  const char *name;
+  struct settings wanted;
+  int64_t least, size;
+  const char *origin; /* the volume that is cloned, or NULL */
+  const char *from;   /* the id of a snapshot, or NULL */
+};
+
+/* The source of a clone gets its snapshot here. */
+static bool
+prepare_source (struct call *c, const struct volumes *seen, struct creation *n)
+{
+  const struct inventory_volume *origin =
+    n->origin != NULL ? volumes_need (c, seen, n->origin) : NULL;
+  struct catalog_entry e = { .sectors = 0 };
+
+  if (n->origin != NULL && (origin == NULL || !call_claim (c, n->origin)))
+    return false;
+  if (origin == NULL && n->from != NULL &&
+      !(controller_find_snapshot (c, seen, n->from, &e) && catalog_is_readable (&e)))
+    return call_fail (c, CALL_NOT_FOUND, "there is no snapshot '%s'", n->from);
+
+  const int64_t size =
+    origin != NULL ? volumes_size (origin) : (int64_t)e.sectors * DM_IO_SECTOR_SIZE;
+  return controller_choose_size (c, MAX (n->least, size), size ?: DEFAULT_SIZE, &n->size) &&
+         (origin == NULL || controller_take_snapshot (c, origin, strchr (n->from, '@') + 1));
+}
+
+/* The provisioner takes RESOURCE_EXHAUSTED as the end, so that needs proof that nothing is left. */
+static bool
+check_room (struct call *c, const struct volumes *seen, const struct creation *n)
+{
+  const struct placement_wish leg = { n->name, n->size, n->wanted.thick ? n->size : 0,
+                                      .is_thick = n->wanted.thick };
+  g_autoptr (GPtrArray) legs = placement_choose (seen->all, &leg, n->wanted.copies);
+  g_autoptr (GPtrArray) voters = placement_choose (
+    seen->all, &(struct placement_wish){ .name = n->name }, count_voters (&n->wanted));
+  g_autofree char *why = placement_explain (seen->all, &leg);
+
+  for (guint i = 0; i < seen->all->surveys->len; i++)
+    if (survey_find (seen->all->surveys->pdata[i], n->name) != NULL)
+      return true;
+  return (legs->len == n->wanted.copies && voters->len == count_voters (&n->wanted)) ||
+         call_fail (c, CALL_RESOURCE_EXHAUSTED,
+                    "the volume needs %u leg servers, %" PRIu64 " of them with room for it%s",
+                    count_voters (&n->wanted), n->wanted.copies, why);
+}
+
+static bool
+run_create (struct call *c, const struct creation *n)
+{
+  g_autofree char *size = g_strdup_printf ("%" PRId64, n->size),
+                  *copies = g_strdup_printf ("%" PRIu64, n->wanted.copies);
+  g_autoptr (GStrvBuilder) words = g_strv_builder_new ();
+
+  g_strv_builder_add_many (words, "dmioctl", "create", n->name, "--size", size, "--copies", copies,
+                           NULL);
+  if (n->wanted.thick)
+    g_strv_builder_add (words, "--thick");
+  if (!n->wanted.checksums)
+    g_strv_builder_add (words, "--no-integrity");
+  if (n->from != NULL)
+    g_strv_builder_add_many (words, "--from", n->from, NULL);
+
+  g_auto (GStrv) argv = g_strv_builder_end (words);
+  return process_must (c, CALL_UNAVAILABLE, (const char *const *)argv);
+}
+
+/* 'dmioctl create' adds witnesses only up to three voters. */
+static bool
+add_witness (struct call *c, const struct creation *n)
+{
+  g_autoptr (Volumes) seen = volumes_take ();
+  const struct inventory_volume *v = volumes_need (c, seen, n->name);
+  g_autoptr (GPtrArray) taken = g_ptr_array_new ();
+
+  if (v == NULL || v->voters->len >= count_voters (&n->wanted))
+    return v != NULL;
+  for (guint i = 0; i < v->voters->len; i++)
+    g_ptr_array_add (taken,
+                     (void *)g_array_index (v->voters, struct inventory_member, i).place.machine);
+
+  g_autoptr (GPtrArray) chosen =
+    placement_choose (seen->all, &(struct placement_wish){ "", .without = taken }, 1);
+  if (chosen->len == 0)
+    return call_fail (c, CALL_UNAVAILABLE, "no leg server is left for the witness");
+
+  g_autofree char *witness = g_strconcat (
+    ((const struct inventory_machine *)chosen->pdata[0])->address, MACHINE_WITNESS, NULL);
+  return volumes_configure (c, v) &&
+         process_must (c, CALL_UNAVAILABLE,
+                       ARGV ("dmioctl", "start", "--takeover-if-dead", n->name)) &&
+         process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "-m", n->name, "add", witness));
+}
+
+static bool
+check_same (struct call *c, const struct inventory_volume *v, struct creation *n)
+{
+  n->size = volumes_size (v);
+  return (controller_size_fits (c, n->size) && n->size >= n->least &&
+          v->legs->len == n->wanted.copies && (v->log->super.sums != 0) == n->wanted.checksums &&
+          record_has (v->log->record, RECORD_THICK, NULL) == n->wanted.thick) ||
+         call_fail (c, CALL_ALREADY_EXISTS,
+                    "there is a volume '%s' with another size or other parameters", n->name);
+}
+
+static bool
+create (struct call *c, struct creation *n)
+{
+  g_autoptr (Volumes) seen = volumes_take ();
+  const struct inventory_volume *v;
+  bool ok =
+    volumes_look_up (c, seen, n->name, &v) &&
+    (v != NULL ? check_same (c, v, n) :
+                 prepare_source (c, seen, n) && check_room (c, seen, n) && run_create (c, n));
+
+  if (ok && n->wanted.witness && n->wanted.copies >= DM_LOG_LEAST_VOTERS)
+    ok = add_witness (c, n);
+  ok &= controller_forget (c, n->name);
+  ok &= n->origin == NULL || c->code == CALL_ABORTED || controller_drop_snapshot (c, n->from);
+  return ok;
+}
+
+bool
+controller_create_volume (struct call *c)
+{
+  const char *given = call_need (c, "name");
+  g_autofree char *name = volumes_name_for (given ?: "");
+  g_autoptr (GPtrArray) accesses = value_get_list (c->request, "accesses"),
+                        changeable = value_get_list (c->request, "mutable_parameters");
+  g_autoptr (GVariant) source = value_get_object (c->request, "source"),
+                       snapshot = value_get_object (source, "snapshot"),
+                       volume = value_get_object (source, "volume");
+  struct creation n = { name, .origin = value_get_string (volume, "volume_id") };
+  g_autofree char *temporary =
+    n.origin != NULL ? g_strconcat (n.origin, "@" CLONE_PREFIX, name, NULL) : NULL;
+
+  n.from = temporary ?: value_get_string (snapshot, "snapshot_id");
+  if (given == NULL || accesses->len == 0)
+    return call_fail (c, CALL_INVALID_ARGUMENT, "the request has no volume capabilities");
+  if (changeable->len > 0)
+    return call_fail (c, CALL_INVALID_ARGUMENT,
+                      "no parameter is mutable; leave out the VolumeAttributesClass");
+  if (source != NULL && (snapshot == NULL) == (volume == NULL))
+    return call_fail (c, CALL_INVALID_ARGUMENT, "a source is either a snapshot or a volume");
+  if (!access_check_all (c, &n.least) || !parse_class (c, &n.wanted) || !call_claim (c, name) ||
+      !controller_forget (c, name) || !create (c, &n))
+    return false;
+
+  GVariant *made =
+    g_variant_new_parsed ("{'volume_id': <%s>, 'capacity_bytes': <%x>}", name, n.size);
+  return call_reply (
+    c, g_variant_new_parsed ("{'volume': %v}",
+                             source != NULL ? message_with (made, "source", source) : made));
+}

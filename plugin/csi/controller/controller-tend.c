@@ -1,0 +1,115 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* In the background: heals unused volumes, and deletes what interrupted calls have left. */
+
+#include <config.h>
+
+#include "backup/replicas.h"
+#include "cluster/leftovers.h"
+#include "csi/controller/controller-private.h"
+
+#define TEND_SECONDS 20
+/* A heal would fail the device of a node that is only cut off.  By then, its pods are evicted. */
+#define RETURN_SECONDS 600
+#define LEAST_ROOM (UINT64_C (16) << 20)
+
+static bool
+can_resync (const GArray *members)
+{
+  for (guint i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+
+    if (!m->works && m->place.machine != NULL && m->place.machine->survey != NULL)
+      return true;
+  }
+  return false;
+}
+
+static bool
+has_room (const struct inventory_volume *v)
+{
+  for (guint i = 0; i < v->legs->len; i++) {
+    const struct inventory_member *m = &g_array_index (v->legs, struct inventory_member, i);
+    const struct survey *s = m->place.machine != NULL ? m->place.machine->survey : NULL;
+
+    if (!m->works && s != NULL && s->capacity != 0 && s->free < LEAST_ROOM) {
+      g_printerr ("dmio-csi: volume '%s' cannot be healed; free some space on %s\n", v->name,
+                  m->place.machine->address);
+      return false;
+    }
+  }
+  return true;
+}
+
+struct healing {
+  const struct call *call;
+  const char *uuid;
+  unsigned int seconds;
+};
+
+static bool
+may_heal (void *healing)
+{
+  struct healing *h = healing;
+  g_autoptr (Volumes) seen = ++h->seconds % TEND_SECONDS == 0 ? volumes_take () : NULL;
+  const struct inventory_volume *v = seen != NULL ? inventory_volume (seen->all, h->uuid) : NULL;
+
+  return !call_is_in_the_way (h->call) && (v == NULL || has_room (v));
+}
+
+/* The configuration binds the deletion to the UUID: a repeated call may have made another volume.
+ */
+static void
+tend_volume (struct call *c, const struct inventory_volume *v)
+{
+  g_autoptr (GArray) catalog = catalog_read (v->log->record);
+  const bool is_unused = v->server == NULL && !volumes_may_return (v, RETURN_SECONDS);
+
+  if (inventory_is_abandoned (v) && call_claim (c, v->name) && controller_forget (c, v->name) &&
+      volumes_configure (c, v)) {
+    process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "destroy", "--data", "--yes", v->name));
+    controller_forget (c, v->name);
+  }
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    g_autofree char *id = g_strconcat (v->name, "@", e->name, NULL);
+
+    if (g_str_has_prefix (e->name, CLONE_PREFIX) && (is_unused || v->server != NULL) &&
+        call_claim (c, v->name))
+      controller_drop_snapshot (c, id);
+    call_release (c);
+  }
+  if (is_unused && volumes_is_finished (v) && has_room (v) &&
+      (can_resync (v->legs) || can_resync (v->voters) || replicas_lack_snapshot (v)) &&
+      call_claim (c, v->name))
+    process_run_while (ARGV ("dmioctl", "heal", v->name), may_heal,
+                       &(struct healing){ c, v->uuid, 0 });
+}
+
+void *
+controller_tend (void *unused)
+{
+  for (;;) {
+    g_usleep (TEND_SECONDS * G_USEC_PER_SEC);
+
+    g_autoptr (Volumes) seen = volumes_take ();
+    g_autoptr (GArray) leftovers = leftovers_find (seen->all, NULL);
+    AUTO_CALL prune = { .code = CALL_OK };
+
+    for (guint i = 0; i < seen->all->volumes->len; i++) {
+      const struct inventory_volume *v = seen->all->volumes->pdata[i];
+      AUTO_CALL c = { .code = CALL_OK };
+
+      if (volumes_is_name (v->name) && inventory_is_certain (v))
+        tend_volume (&c, v);
+      if (c.code != CALL_OK && c.code != CALL_ABORTED)
+        g_printerr ("dmio-csi: volume '%s': %s\n", v->name, c.message);
+    }
+    if (leftovers->len > 0 &&
+        !process_must (&prune, CALL_UNAVAILABLE, ARGV ("dmioctl", "machine", "prune", "--yes")))
+      g_printerr ("dmio-csi: %s\n", prune.message);
+  }
+  return NULL;
+}

@@ -1,0 +1,222 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A new file system is made in a temporary file, and copied.  Meanwhile the first block of the
+ * volume has a mark, which the superblock replaces last.  So an interrupted format can be told from
+ * anybody's data, on any node.
+ */
+
+#include <config.h>
+
+#include <blkid.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "csi/filesystem.h"
+#include "csi/host.h"
+#include "csi/mounts.h"
+#include "csi/process.h"
+#include "inspect/inspect.h"
+
+#define BLOCK 4096
+#define CHUNK (1 << 20)
+#define MAX_STATUS (UINT64_C (1) << 30)
+
+static const char mark[BLOCK] = "dmio-csi is making a file system on this volume\n";
+
+struct disk {
+  struct call *call;
+  const char *name, *device;
+  int fd;
+  uint64_t size;
+  char *buffer; /* of CHUNK bytes */
+};
+
+static bool
+check (const struct disk *d, bool ok, const char *verb)
+{
+  return ok ||
+         call_fail (d->call, CALL_UNAVAILABLE, "volume '%s' cannot be %s: %s; see 'dmioctl status'",
+                    d->name, verb, g_strerror (errno));
+}
+
+static bool
+get (const struct disk *d, void *data, size_t length, uint64_t offset)
+{
+  errno = EIO;
+  return check (d, pread (d->fd, data, length, offset) == (ssize_t)length, "read");
+}
+
+static bool
+put (const struct disk *d, const void *data, size_t length, uint64_t offset)
+{
+  errno = EIO;
+  return check (d, pwrite (d->fd, data, length, offset) == (ssize_t)length, "written");
+}
+
+static bool
+flush (const struct disk *d)
+{
+  return check (d, fsync (d->fd) == 0, "flushed");
+}
+
+/* All of the volume is read, but for the holes that its server reports.  Behind the mark, what is
+ * not zero is made so.
+ */
+static bool
+ensure_blank (const struct disk *d, bool is_marked)
+{
+  g_autofree char *socket = host_path ("run/dmio/", d->name, ".sock"),
+                  *escaped = g_uri_escape_string (socket, "/", FALSE);
+  g_autofree char *uri = g_strconcat ("nbd+unix:///?socket=", escaped, NULL);
+  struct block_device *server =
+    inspect_open_with (uri, (struct dm_bdev_options){ .timeout = 0 }, NULL);
+  bool ok = check (d, server != NULL, "opened");
+
+  for (uint64_t at = is_marked ? BLOCK : 0, n; ok && at < d->size; at += n) {
+    struct bdev_extent status;
+    const bool is_hole =
+      bdev_extents (server, at, MIN (MAX_STATUS, d->size - at), &status, 1) == 1 && status.zero;
+
+    n = MIN (is_hole ? status.length : CHUNK, d->size - at);
+    if (is_hole || !(ok = get (d, d->buffer, n, at)) || memory_is_zero (d->buffer, n))
+      continue;
+    ok = is_marked ? put (d, memset (d->buffer, 0, n), n, at) :
+                     call_fail (d->call, CALL_FAILED_PRECONDITION,
+                                "volume '%s' has data, but no file system that is known here, so "
+                                "it is not formatted; look at it with volumeMode: Block",
+                                d->name);
+  }
+  dm_bdev_close (server);
+  return ok;
+}
+
+static bool
+copy_image (const struct disk *d, int image)
+{
+  for (off_t at = BLOCK; (at = lseek (image, at, SEEK_DATA)) != -1;) {
+    const off_t hole = lseek (image, at, SEEK_HOLE);
+    const ssize_t n = hole > at ? pread (image, d->buffer, MIN (CHUNK, hole - at), at) : -1;
+
+    if (!check (d, n > 0, "formatted") ||
+        (!memory_is_zero (d->buffer, n) && !put (d, d->buffer, n, at)))
+      return false;
+    at += n;
+  }
+  return check (d, errno == ENXIO && pread (image, d->buffer, BLOCK, 0) == BLOCK, "formatted") &&
+         flush (d) && put (d, d->buffer, BLOCK, 0) && flush (d);
+}
+
+/* The usage type keeps a small ext4 fit to grow. */
+static bool
+format (const struct disk *d, const char *type)
+{
+  const int image = open (g_get_tmp_dir (), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  g_autofree char *path = g_strdup_printf ("/proc/%d/fd/%d", (int)getpid (), image);
+  bool ok = image != -1 && ftruncate (image, d->size) == 0;
+
+  if (!ok)
+    call_fail (d->call, CALL_INTERNAL, "%s cannot hold a sparse file as large as the volume: %s",
+               g_get_tmp_dir (), g_strerror (errno));
+
+  ok = ok &&
+       process_must (d->call, CALL_INTERNAL,
+                     strcmp (type, "xfs") == 0 ? ARGV ("mkfs.xfs", "-q", "-s", "size=4096", path) :
+                                                 ARGV ("mkfs.ext4", "-q", "-F", "-b", "4096", "-T",
+                                                       "default", "-m", "0", path));
+  ok = ok && put (d, mark, BLOCK, 0) && flush (d) && copy_image (d, image);
+  if (image != -1)
+    close (image);
+  return ok;
+}
+
+/* NULL if nothing is recognised, for whatever reason. */
+static char *
+probe_type (const struct disk *d)
+{
+  blkid_probe probe = blkid_new_probe ();
+  const char *found = NULL;
+
+  if (probe != NULL && blkid_probe_set_device (probe, d->fd, 0, 0) == 0 &&
+      blkid_do_safeprobe (probe) == 0)
+    blkid_probe_lookup_value (probe, "TYPE", &found, NULL);
+
+  char *type = g_strdup (found);
+  blkid_free_probe (probe);
+  return type;
+}
+
+/* The status is 1 if something was repaired. */
+static bool
+check_ext4 (const struct disk *d)
+{
+  AUTO_RESULT r = process_run (ARGV ("e2fsck", "-p", d->device));
+
+  return r.status == 1 || r.status == 0 ||
+         call_fail (d->call, CALL_FAILED_PRECONDITION, "volume '%s': %.500s %s", d->name, r.out,
+                    r.err);
+}
+
+/* Returns its type; NULL after a failure. */
+static char *
+prepare (const struct disk *d, const struct access *a)
+{
+  if (!get (d, d->buffer, BLOCK, 0))
+    return NULL;
+
+  const bool is_marked = memcmp (d->buffer, mark, BLOCK) == 0;
+  g_autofree char *type = is_marked ? NULL : probe_type (d);
+  if (type == NULL && a->is_read_only)
+    call_fail (d->call, CALL_FAILED_PRECONDITION,
+               "volume '%s' has no file system, and is only to be read", d->name);
+  else if (type == NULL)
+    return ensure_blank (d, is_marked) && format (d, a->fs_type ?: "ext4") ?
+             g_strdup (a->fs_type ?: "ext4") :
+             NULL;
+  else if (a->fs_type != NULL ? strcmp (type, a->fs_type) != 0 :
+                                !g_strv_contains (ARGV ("ext4", "xfs"), type))
+    call_fail (d->call, CALL_FAILED_PRECONDITION,
+               "volume '%s' holds %s, and not %s; ask for that, or for volumeMode: Block", d->name,
+               type, a->fs_type ?: "ext4 or xfs");
+  else if (a->is_read_only || strcmp (type, "xfs") == 0 || mounts_have_device (d->device) ||
+           check_ext4 (d))
+    return g_steal_pointer (&type);
+  return NULL;
+}
+
+/* Only while it is mounted: the journal then covers an interruption. */
+bool
+filesystem_grow (struct call *c, const char *type, const char *device, const char *path)
+{
+  return process_must (c, CALL_INTERNAL,
+                       strcmp (type, "xfs") == 0 ? ARGV ("xfs_growfs", "-d", path) :
+                                                   ARGV ("resize2fs", device));
+}
+
+/* A clone has the UUID of its source. */
+bool
+filesystem_mount (struct call *c, const char *name, const char *device, const char *path,
+                  const struct access *a)
+{
+  g_autofree char *buffer = memory_new (CHUNK);
+  struct disk d = { c, name, device, open (device, O_RDWR | O_CLOEXEC), .buffer = buffer };
+
+  if (d.fd == -1)
+    return check (&d, false, "opened");
+  d.size = lseek (d.fd, 0, SEEK_END);
+
+  g_autofree char *type = prepare (&d, a);
+  close (d.fd);
+  if (type == NULL)
+    return false;
+
+  g_autofree char *options = g_strconcat (strcmp (type, "xfs") == 0 ? "nouuid" : "defaults",
+                                          a->options, a->is_read_only ? ",ro" : "", NULL);
+  return process_must (c, CALL_INTERNAL,
+                       ARGV ("mount", "-n", "-t", type, "-o", options, device, path));
+}

@@ -1,0 +1,280 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "backup/replicas.h"
+#include "cluster/switch-off.h"
+#include "config/config-file.h"
+#include "config/record.h"
+#include "csi/host.h"
+#include "csi/volumes.h"
+#include "offline/offline.h"
+#include "volume/run.h"
+
+#define NBD_PORT 10809
+#define DIGEST_PREFIX "h-"
+
+/* The lock owns the rest.  It is held while an inventory is taken, since a process can open each
+ * export only once.
+ */
+static GMutex lock;
+static struct volumes *latest;
+static int64_t latest_at;
+
+/* False if the name has no address now. */
+static bool
+resolve_legs (GString *lines)
+{
+  g_autoptr (GResolver) resolver = g_resolver_get_default ();
+  g_autoptr (GError) error = NULL;
+  g_autoptr (GNetworkAddress) name =
+    G_NETWORK_ADDRESS (g_network_address_parse (host.legs, NBD_PORT, &error));
+  g_autolist (GInetAddress) found =
+    name != NULL ?
+      g_resolver_lookup_by_name (resolver, g_network_address_get_hostname (name), NULL, &error) :
+      NULL;
+
+  for (const GList *each = found; each != NULL; each = each->next) {
+    const int port = g_network_address_get_port (name);
+    g_autofree char *ip = g_inet_address_to_string (each->data);
+    g_autofree char *uri =
+      g_uri_join (G_URI_FLAGS_NONE, "nbds", NULL, ip, port != NBD_PORT ? port : -1, "", NULL, NULL);
+
+    g_string_append_printf (lines, "%s\n", uri);
+  }
+  if (error != NULL)
+    g_printerr ("dmio-csi: %s; the leg servers that were seen last are used\n", error->message);
+  return error == NULL;
+}
+
+static char **
+find_machines (void)
+{
+  g_autofree char *path = host_path ("etc/dmio/", CONFIG_MACHINES, ""), *old = NULL;
+  g_autoptr (GString) lines = g_string_new (NULL);
+  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
+  g_autoptr (GError) error = NULL;
+
+  for (char **machine = host.machines; machine != NULL && *machine != NULL; machine++)
+    g_string_append_printf (lines, "%s\n", *machine);
+  g_file_get_contents (path, &old, NULL, NULL);
+  if (host.legs != NULL && !resolve_legs (lines) && old != NULL)
+    g_string_assign (lines, old);
+  if (g_strcmp0 (old, lines->str) != 0 && !g_file_set_contents (path, lines->str, -1, &error))
+    g_printerr ("dmio-csi: %s\n", error->message);
+
+  g_auto (GStrv) words = g_strsplit_set (lines->str, " \n", -1);
+  for (char **word = words; *word != NULL; word++) {
+    AUTO_MACHINE m;
+
+    if (machine_parse (&m, *word))
+      g_strv_builder_add (addresses, m.address);
+  }
+  return g_strv_builder_end (addresses);
+}
+
+static void
+clear_volumes (void *seen)
+{
+  inventory_free (((struct volumes *)seen)->all);
+}
+
+void
+volumes_unref (struct volumes *seen)
+{
+  g_atomic_rc_box_release_full (seen, clear_volumes);
+}
+
+struct volumes *
+volumes_take (void)
+{
+  const int64_t asked_at = g_get_monotonic_time ();
+  g_autoptr (GMutexLocker) locker = g_mutex_locker_new (&lock);
+
+  if (latest == NULL || latest_at <= asked_at) {
+    g_auto (GStrv) addresses = find_machines ();
+
+    g_clear_pointer (&latest, volumes_unref);
+    latest_at = g_get_monotonic_time ();
+    latest = g_atomic_rc_box_new (struct volumes);
+    latest->all = inventory_take ((const char *const *)addresses, SHARED_TIMEOUT);
+  }
+  return g_atomic_rc_box_acquire (latest);
+}
+
+char *
+volumes_name_for (const char *text)
+{
+  g_autofree char *digest = g_compute_checksum_for_string (G_CHECKSUM_SHA256, text, -1);
+
+  if (g_regex_match_simple ("^(?!" DIGEST_PREFIX ")[a-z0-9][-a-z0-9]{0,47}\\z", text, G_REGEX_RAW,
+                            0))
+    return g_strdup (text);
+  return g_strdup_printf (DIGEST_PREFIX "%.32s", digest);
+}
+
+bool
+volumes_is_name (const char *id)
+{
+  return g_regex_match_simple ("^[A-Za-z0-9][-._A-Za-z0-9]{0,62}\\z", id, G_REGEX_RAW, 0);
+}
+
+bool
+volumes_is_finished (const struct inventory_volume *v)
+{
+  return !record_has (v->log->record, RECORD_CREATE, NULL);
+}
+
+bool
+volumes_may_return (const struct inventory_volume *v, unsigned int seconds)
+{
+  g_autofree char *stopped = run_stopped_owner (v->log->record);
+  unsigned int recent = 0;
+
+  for (guint i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
+
+    recent += m->is_found && m->place.replica->log.silence / 1000 < seconds;
+  }
+  return volumes_is_finished (v) && recent > v->log->voters / 2 &&
+         !term_is_maintenance (&v->log->term) && g_strcmp0 (stopped, v->log->term.owner) != 0;
+}
+
+int64_t
+volumes_size (const struct inventory_volume *v)
+{
+  return v->log->volume * DM_IO_SECTOR_SIZE;
+}
+
+bool
+volumes_check_complete (struct call *c, const struct volumes *seen)
+{
+  const char *why = "none is known; see whether their pods run";
+  unsigned int silent = 0;
+
+  for (guint i = 0; i < seen->all->machines->len; i++) {
+    const struct inventory_machine *m = seen->all->machines->pdata[i];
+
+    silent += m->survey == NULL && m->is_given;
+    why = m->survey == NULL ? m->error.text : why;
+  }
+  return (silent < DM_LOG_LEAST_VOTERS && silent < seen->all->surveys->len) ||
+         call_fail (c, CALL_UNAVAILABLE, "too few leg servers answer: %s", why);
+}
+
+bool
+volumes_look_up (struct call *c, const struct volumes *seen, const char *id,
+                 const struct inventory_volume **v)
+{
+  *v = NULL;
+  if (!volumes_is_name (id))
+    return true;
+  for (guint i = 0; i < seen->all->volumes->len; i++) {
+    const struct inventory_volume *each = seen->all->volumes->pdata[i];
+
+    if (strcmp (each->name, id) != 0 || !volumes_is_finished (each))
+      continue;
+    if (*v != NULL || each->clones != NULL)
+      return call_fail (c, CALL_FAILED_PRECONDITION,
+                        "the leg servers have several volumes '%s'; see 'dmioctl list'", id);
+    if (!inventory_is_certain (each))
+      return call_fail (c, CALL_UNAVAILABLE,
+                        "most leg servers of volume '%s' do not answer, or have lost it", id);
+    *v = each;
+  }
+  for (guint i = 0; i < seen->all->surveys->len && *v == NULL; i++) {
+    const struct survey_replica *r = survey_find (seen->all->surveys->pdata[i], id);
+
+    if (r != NULL && r->hangs)
+      return call_fail (c, CALL_UNAVAILABLE,
+                        "a replica of volume '%s' hangs; see 'dmioctl machine list'", id);
+  }
+  return *v != NULL || volumes_check_complete (c, seen);
+}
+
+const struct inventory_volume *
+volumes_need (struct call *c, const struct volumes *seen, const char *id)
+{
+  const struct inventory_volume *v;
+
+  if (!volumes_look_up (c, seen, id, &v))
+    return NULL;
+  if (v == NULL)
+    call_fail (c, CALL_NOT_FOUND, "there is no volume '%s'", id);
+  return v;
+}
+
+/* A member that was found is named by the address that its machine has now (Q8). */
+static void
+add_members (GString *text, const struct inventory_volume *v, const GArray *members)
+{
+  for (guint i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+    const struct machine at = { m->is_found ? m->place.machine->address : m->address,
+                                .options = (char *)"" };
+    g_autofree char *spec =
+      at.address != NULL ? machine_spec (&at, v->name, m->slot >= 0 ? REPLICA_LEG : REPLICA_LOG) :
+                           NULL;
+    g_autofree char *quoted = spec != NULL ? config_file_quote (spec) : NULL;
+
+    if (quoted != NULL)
+      g_string_append_printf (text, "%s=%s\n", m->slot >= 0 ? "region" : "log", quoted);
+  }
+}
+
+bool
+volumes_configure (struct call *c, const struct inventory_volume *v)
+{
+  g_autofree char *path = host_config (v->name);
+  g_autoptr (GString) text = g_string_new (NULL);
+  g_autoptr (GError) error = NULL;
+
+  g_string_printf (text, "name=%s\nvolume=%s\nlog-quorum=majority\nretry=yes\ntimeout=%d\n",
+                   v->name, v->uuid, SHARED_TIMEOUT);
+  add_members (text, v, v->legs);
+  add_members (text, v, v->voters);
+  return g_file_set_contents (path, text->str, -1, &error) ||
+         call_fail (c, CALL_INTERNAL, "%s", error->message);
+}
+
+static unsigned int
+no_quorum (const struct inventory_volume *v)
+{
+  return 0;
+}
+
+/* Servers outlive the leg server of their node.  A volume of one copy never does without it. */
+char *
+volumes_objection (const struct volumes *seen, const struct inventory_machine *m)
+{
+  g_autoptr (GPtrArray) objections = switch_off_check (seen->all, m, no_quorum);
+
+  for (guint i = 0; i < objections->len; i++) {
+    const struct objection *o = objections->pdata[i];
+    const struct inventory_volume *v = NULL;
+    AUTO_CALL c = { .code = CALL_OK };
+
+    if (o->volume == NULL || strcmp (o->cause, "served") == 0)
+      continue;
+    if (!volumes_look_up (&c, seen, o->volume, &v) ||
+        (v != NULL && !(v->legs->len == 1 &&
+                        (inventory_is_whole (v) || inventory_count (v, v->legs, NULL) == 0))))
+      return g_strdup (o->text);
+  }
+  for (guint i = 0; i < seen->all->volumes->len && m->survey != NULL; i++) {
+    const struct inventory_volume *v = seen->all->volumes->pdata[i];
+    const struct inventory_place at = { m, survey_find (m->survey, v->name) };
+    g_autofree char *name = at.replica != NULL && v->legs->len > 1 && inventory_has_member (v, m) ?
+                              replicas_find_only_copy (v, at) :
+                              NULL;
+
+    if (name != NULL)
+      return g_strdup_printf ("it has the only copy of snapshot '%s@%s'", v->name, name);
+  }
+  return NULL;
+}
