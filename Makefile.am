@@ -7,6 +7,7 @@ SUBDIRS = lib plugin examples tests
 
 EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .clang-tidy .flake8 .editorconfig .ci/run \
 	docs/backup.md \
+	docs/kubernetes.md \
 	docs/choosing.md \
 	docs/clients.md \
 	docs/cluster-managers.md \

@@ -16,6 +16,18 @@ dist_udevrules_DATA = systemd/59-dmio-member.rules
 
 EXTRA_DIST = \
 	failover/dmio \
+	csi/Containerfile \
+	csi/chart/Chart.yaml \
+	csi/chart/templates/_helpers.tpl \
+	csi/chart/templates/agent.yaml \
+	csi/chart/templates/classes.yaml \
+	csi/chart/templates/controller.yaml \
+	csi/chart/templates/legs.yaml \
+	csi/chart/templates/node.yaml \
+	csi/chart/values.yaml \
+	csi/claim.yaml \
+	csi/dmio.yaml \
+	csi/manifests.sh \
 	failover/kubernetes.yml \
 	functions.sh \
 	guestfish.sh \

@@ -1,0 +1,46 @@
+# The servers and devices of a node live in this pod, so an upgrade leaves it alone.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: dmio-agent, namespace: {{ .Release.Namespace }}}
+spec:
+  selector:
+    matchLabels: {app: dmio-agent}
+  updateStrategy: {type: OnDelete}
+  template:
+    metadata:
+      labels: {app: dmio-agent}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "{{ .Values.agent.metricsPort }}"}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      hostNetwork: true # the kernel's NBD client is only in the first network namespace
+      dnsPolicy: ClusterFirstWithHostNet
+      shareProcessNamespace: true # its first process reaps the servers
+      tolerations: [{operator: Exists}]
+      terminationGracePeriodSeconds: 86400 # it ends when no volume is staged
+      containers:
+        - name: agent
+          image: {{ .Values.image }}
+          command: [dmio-csi, agent, "{{ include "dmio.legs" . }}", --key=/key/key.psk]
+          env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          readinessProbe: {{ include "dmio.probe" "/run/dmio-csi/agent.sock" }}
+          resources: {requests: {cpu: 50m, memory: 256Mi}}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: root, mountPath: /run/dmio-csi}
+            - {name: dev, mountPath: /dev}
+            - {name: modules, mountPath: /lib/modules, readOnly: true}
+            - {name: key, mountPath: /key}
+        - name: metrics
+          image: {{ .Values.image }}
+          command: [dmioctl, metrics, "--listen=0.0.0.0:{{ .Values.agent.metricsPort }}"]
+          env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          securityContext: {{ include "dmio.confined" . }}
+          volumeMounts:
+            - {name: root, mountPath: /run/dmio-csi, readOnly: true}
+            - {name: key, mountPath: /key}
+      volumes:
+        - {name: root, hostPath: {path: /run/dmio-csi, type: DirectoryOrCreate}}
+        - {name: dev, hostPath: {path: /dev}}
+        - {name: modules, hostPath: {path: /lib/modules}}
+        - {{ include "dmio.key" . }}

@@ -1,0 +1,78 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {app: dmio-controller}
+  template:
+    metadata:
+      labels: {app: dmio-controller}
+    spec:
+      serviceAccountName: dmio-controller
+      priorityClassName: system-cluster-critical
+      shareProcessNamespace: true # its first process reaps the servers
+      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 10}
+        - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
+      containers:
+        - name: driver
+          image: {{ .Values.image }}
+          command: [dmio-csi, controller, --endpoint=/csi/csi.sock, "{{ include "dmio.legs" . }}", --key=/key/key.psk]
+          env: [{name: DMIO_ROOT, value: /tmp}]
+          livenessProbe: {{ include "dmio.probe" "/csi/csi.sock" }}
+          resources: {requests: {cpu: 10m, memory: 64Mi}}
+          securityContext: {{ include "dmio.confined" . }}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: key, mountPath: /key}
+            - {name: tmp, mountPath: /tmp}
+        {{- range compact (list "provisioner" "resizer" (ternary "snapshotter" "" .Values.snapshots)) }}
+        - name: {{ . }}
+          image: {{ $.Values.sidecars.repository }}/csi-{{ . }}:{{ index $.Values.sidecars . }}
+          args:
+            - --csi-address=/csi/csi.sock
+            - --timeout=5m
+            - --retry-interval-max=30s
+            {{- if eq . "provisioner" }}
+            - --worker-threads=4
+            {{- else if eq . "resizer" }}
+            - --handle-volume-inuse-error=false
+            {{- end }}
+          securityContext: {{ include "dmio.confined" $ }}
+          volumeMounts: [{name: socket, mountPath: /csi}]
+        {{- end }}
+      volumes:
+        - {name: socket, emptyDir: {medium: Memory}}
+        - {name: tmp, emptyDir: {medium: Memory}}
+        - {{ include "dmio.key" . }}
+---
+# Only the sidecars talk to Kubernetes.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: dmio-controller}
+rules:
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, update]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [create, patch]}
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses, volumeattributesclasses], verbs: [get, list, watch]}
+  {{- if .Values.snapshots }}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotclasses], verbs: [get, list, watch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots], verbs: [get, list, watch, update]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents], verbs: [get, list, watch, update, patch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [update, patch]}
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: dmio-controller}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dmio-controller}
+subjects: [{kind: ServiceAccount, name: dmio-controller, namespace: {{ .Release.Namespace }}}]

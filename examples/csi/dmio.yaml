@@ -1,0 +1,263 @@
+# Made from the chart by manifests.sh.
+---
+# Source: dmio/templates/controller.yaml
+# Only the sidecars talk to Kubernetes.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: dmio-controller, namespace: kube-system}
+---
+# Source: dmio/templates/classes.yaml
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: dmio}
+provisioner: csi.dmio
+allowVolumeExpansion: true
+reclaimPolicy: Delete
+parameters:
+  copies: "3"
+  csi.storage.k8s.io/fstype: "ext4"
+
+---
+# Source: dmio/templates/controller.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: dmio-controller}
+rules:
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, update]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [create, patch]}
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses, volumeattributesclasses], verbs: [get, list, watch]}
+---
+# Source: dmio/templates/controller.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: dmio-controller}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dmio-controller}
+subjects: [{kind: ServiceAccount, name: dmio-controller, namespace: kube-system}]
+
+---
+# Source: dmio/templates/legs.yaml
+# Its name has the addresses of all leg servers.
+apiVersion: v1
+kind: Service
+metadata: {name: dmio-legs, namespace: kube-system}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app: dmio-leg}
+  ports:
+    - {name: nbd, port: 10809}
+    - {name: metrics, port: 9729}
+---
+# Source: dmio/templates/agent.yaml
+# The servers and devices of a node live in this pod, so an upgrade leaves it alone.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: dmio-agent, namespace: kube-system}
+spec:
+  selector:
+    matchLabels: {app: dmio-agent}
+  updateStrategy: {type: OnDelete}
+  template:
+    metadata:
+      labels: {app: dmio-agent}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9728"}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      hostNetwork: true # the kernel's NBD client is only in the first network namespace
+      dnsPolicy: ClusterFirstWithHostNet
+      shareProcessNamespace: true # its first process reaps the servers
+      tolerations: [{operator: Exists}]
+      terminationGracePeriodSeconds: 86400 # it ends when no volume is staged
+      containers:
+        - name: agent
+          image: dmio:0.6.0
+          command: [dmio-csi, agent, "--legs=dmio-legs.kube-system.svc:10809", --key=/key/key.psk]
+          env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          readinessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/run/dmio-csi/agent.sock"]}, timeoutSeconds: 15}
+          resources: {requests: {cpu: 50m, memory: 256Mi}}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: root, mountPath: /run/dmio-csi}
+            - {name: dev, mountPath: /dev}
+            - {name: modules, mountPath: /lib/modules, readOnly: true}
+            - {name: key, mountPath: /key}
+        - name: metrics
+          image: dmio:0.6.0
+          command: [dmioctl, metrics, "--listen=0.0.0.0:9728"]
+          env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: root, mountPath: /run/dmio-csi, readOnly: true}
+            - {name: key, mountPath: /key}
+      volumes:
+        - {name: root, hostPath: {path: /run/dmio-csi, type: DirectoryOrCreate}}
+        - {name: dev, hostPath: {path: /dev}}
+        - {name: modules, hostPath: {path: /lib/modules}}
+        - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+
+---
+# Source: dmio/templates/legs.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: dmio-leg, namespace: kube-system}
+spec:
+  selector:
+    matchLabels: {app: dmio-leg}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
+  template:
+    metadata:
+      labels: {app: dmio-leg}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9729"}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      hostNetwork: true # so a leg server keeps its address
+      dnsPolicy: ClusterFirstWithHostNet
+      nodeSelector: {}
+      tolerations: []
+      terminationGracePeriodSeconds: 600 # for preStop
+      containers:
+        - name: leg
+          image: dmio:0.6.0
+          # nbdkit would wait for its clients to leave, and SIGKILL does no harm.
+          command:
+            - sh
+            - -c
+            - |
+              case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
+              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --key=/key/key.psk" > /tmp/options
+              trap 'kill $!; sleep 1; exit' TERM
+              nbdkit -f -i "$IP" -p 10809 --tls=require --tls-psk=/key/key.psk \
+                dmio-leg dir=/data "metrics=$host:9729" &
+              wait $!
+          env:
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: DMIO_ROOT, value: /tmp}
+          # A new pod is ready when the volumes could do without any other; an old one ends when
+          # they can do without it.
+          readinessProbe:
+            exec: {command: [sh, -fc, "exec dmio-csi leg-ready `cat /tmp/options`"]}
+            periodSeconds: 5
+            timeoutSeconds: 30
+          lifecycle:
+            preStop:
+              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /tmp/options`"]}
+          resources: {requests: {cpu: 50m, memory: 128Mi}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: key, mountPath: /key}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: data, hostPath: {path: "/var/lib/dmio-leg", type: DirectoryOrCreate}}
+        - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+        - {name: tmp, emptyDir: {medium: Memory}}
+
+---
+# Source: dmio/templates/node.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: dmio-node, namespace: kube-system}
+spec:
+  selector:
+    matchLabels: {app: dmio-node}
+  template:
+    metadata:
+      labels: {app: dmio-node}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      tolerations: [{operator: Exists}]
+      containers:
+        - name: driver
+          image: dmio:0.6.0
+          command:
+            - dmio-csi
+            - node
+            - --node-id=$(NODE)
+            - --endpoint=/var/lib/kubelet/plugins/csi.dmio.sock
+            - --registration=/var/lib/kubelet/plugins_registry/csi.dmio.sock
+          env:
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: DMIO_ROOT, value: /run/dmio-csi}
+          livenessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/var/lib/kubelet/plugins/csi.dmio.sock"]}, timeoutSeconds: 15}
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: kubelet, mountPath: /var/lib/kubelet, mountPropagation: Bidirectional}
+            - {name: root, mountPath: /run/dmio-csi}
+            - {name: dev, mountPath: /dev}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: kubelet, hostPath: {path: /var/lib/kubelet, type: Directory}}
+        - {name: root, hostPath: {path: /run/dmio-csi, type: DirectoryOrCreate}}
+        - {name: dev, hostPath: {path: /dev}}
+        - {name: tmp, emptyDir: {}}
+
+---
+# Source: dmio/templates/controller.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: dmio-controller, namespace: kube-system}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {app: dmio-controller}
+  template:
+    metadata:
+      labels: {app: dmio-controller}
+    spec:
+      serviceAccountName: dmio-controller
+      priorityClassName: system-cluster-critical
+      shareProcessNamespace: true # its first process reaps the servers
+      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 10}
+        - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
+      containers:
+        - name: driver
+          image: dmio:0.6.0
+          command: [dmio-csi, controller, --endpoint=/csi/csi.sock, "--legs=dmio-legs.kube-system.svc:10809", --key=/key/key.psk]
+          env: [{name: DMIO_ROOT, value: /tmp}]
+          livenessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/csi/csi.sock"]}, timeoutSeconds: 15}
+          resources: {requests: {cpu: 10m, memory: 64Mi}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: key, mountPath: /key}
+            - {name: tmp, mountPath: /tmp}
+        - name: provisioner
+          image: sig-storage/csi-provisioner:v5.3.0
+          args:
+            - --csi-address=/csi/csi.sock
+            - --timeout=5m
+            - --retry-interval-max=30s
+            - --worker-threads=4
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts: [{name: socket, mountPath: /csi}]
+        - name: resizer
+          image: sig-storage/csi-resizer:v1.14.0
+          args:
+            - --csi-address=/csi/csi.sock
+            - --timeout=5m
+            - --retry-interval-max=30s
+            - --handle-volume-inuse-error=false
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts: [{name: socket, mountPath: /csi}]
+      volumes:
+        - {name: socket, emptyDir: {medium: Memory}}
+        - {name: tmp, emptyDir: {medium: Memory}}
+        - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+---
+# Source: dmio/templates/classes.yaml
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata: {name: csi.dmio}
+spec:
+  attachRequired: false # the leg servers keep two nodes apart
+  fsGroupPolicy: File
