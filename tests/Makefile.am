@@ -357,6 +357,9 @@ plain_tests = \
 	compat/test-labels.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
+	csi/test-controller.sh \
+	csi/test-kubelet.sh \
+	csi/test-node.sh \
 	docs/test-manual.sh \
 	docs/test-rules.sh \
 	$(sim_scripts) \
@@ -385,6 +388,7 @@ endif
 # Not in the short run: these need packages that it does not install,
 long_tests = \
 	$(vm_tests) \
+	csi/test-kubelet.sh \
 	clients/test-fio-verify.sh \
 	failover/test-day-two.sh \
 	failover/test-pacemaker.sh \
@@ -478,7 +482,8 @@ sliced_tests = names/test-create-killed.sh \
 	crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh $(sim_sliced) \
 	crash/test-operator-real.sh crash/test-rot.sh \
 	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh names/test-cluster-pace.sh \
-	backup/test-instant.sh backup/test-servers.sh $(disk_sliced)
+	backup/test-instant.sh backup/test-servers.sh csi/test-controller.sh csi/test-node.sh \
+	$(disk_sliced)
 
 # Of the C tests in which threads meet, the short run has these under TSan, too.
 thread_tests = \
@@ -504,7 +509,7 @@ set_long_asan = $(sort $(plugin_tests) $(quicker_plain) $(sim_tests) unit/test-l
 set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
 # The simulator uses nothing of the machine, so it would only repeat its histories on another release.
 set_without_vm = $(filter-out $(vm_tests) compat/test-labels.sh compat/test-releases.sh \
-	compat/test-upgrade.sh failover/% sim/%,$(all_tests)) vm/test-packages.sh
+	compat/test-upgrade.sh csi/test-kubelet.sh failover/% sim/%,$(all_tests)) vm/test-packages.sh
 
 # 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
 chosen = $(or $(set_$(SET)),$(SET))
@@ -815,9 +820,15 @@ EXTRA_DIST = \
 	plugin/control-limits.py \
 	fuzz/fuzz-control.dict \
 	coverage.sh \
+	csi/cluster.sh \
+	csi/controller.py \
+	csi/csi.sh \
+	csi/driver.py \
+	csi/node.py \
 	docs/check-pages.py \
 	docs/run-page.py \
 	docs/three-hosts.sh \
+	failover/kubernetes-nodes.sh \
 	failover/kubernetes.sh \
 	failover/nodes.sh \
 	failover/own-namespaces.sh \

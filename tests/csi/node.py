@@ -1,0 +1,180 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+
+"""Each call of the node service, repeated and with the driver killed in it; and two nodes."""
+
+import hashlib
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+from driver import BLOCK, HERE, MIB, PATIENCE, SHORT, Driver, dmioctl, mount, run, wait_for
+
+c = Driver("controller", "c")
+agents = [Driver("agent", root) for root in "ab"]
+a, b = (Driver("node", root) for root in "ab")
+DATA = b"data" * 1024
+Path("data").write_bytes(DATA)
+
+
+class Use:
+    """A volume on a node, with the fields of its requests."""
+
+    def __init__(self, node, name, access):
+        self.node, self.name = node, name
+        self.staging, self.path = (HERE / node.root / f"{name} {end}" for end in ("staged", "pod"))
+        self.staging.mkdir(exist_ok=True)
+        self.stage = {"volume_id": name, "staging_path": str(self.staging), "access": access}
+        self.at = {"volume_id": name, "path": str(self.path)}
+        digest = hashlib.sha256(f"{HERE}/{node.root}/{node.root}/{name}".encode()).hexdigest()
+        with open("nodes", "a", encoding="utf-8") as nodes:
+            print(f"/dev/dmio-csi-{digest[:24]}", file=nodes)
+
+    def __enter__(self):
+        self.node.survive("NodeStageVolume", **self.stage)
+        self.node.survive("NodePublishVolume", **self.stage | self.at)
+        return self
+
+    def __exit__(self, failure, *unused):
+        if failure is None:
+            self.node.survive("NodeUnpublishVolume", **self.at)
+            self.node.survive("NodeUnstageVolume", **self.at | {"path": str(self.staging)})
+            assert not self.path.exists() and not os.path.ismount(self.staging)
+            assert not Path(f"{self.node.root}/etc/dmio/{self.name}.conf").exists()
+
+    def signal_server(self, number):
+        os.kill(int(Path(f"{self.node.root}/run/dmio/{self.name}/pid").read_text()), number)
+
+    def expand(self, mib):
+        wanted = {"required_bytes": mib * MIB}
+        c.call("ControllerExpandVolume", volume_id=self.name, range=wanted)
+        grown = self.node.survive("NodeExpandVolume", **self.at, range=wanted)
+        assert grown.capacity_bytes == mib * MIB
+
+    def check_read_only(self, file):
+        at = self.at | {"path": f"{self.path} reader"}
+        self.node.call("NodePublishVolume", **self.stage | at, readonly=True)
+        self.node.refuses("ALREADY_EXISTS", "NodePublishVolume", **self.stage | at)
+        assert DATA in Path(at["path"], file).read_bytes() and not writes(Path(at["path"], file))
+        self.node.call("NodeUnpublishVolume", **at)
+
+
+def create(name, access, **fields):
+    c.call("CreateVolume", name=name, accesses=[access], range={"required_bytes": 16 * MIB},
+           **fields)
+
+
+def writes(path, *options):
+    """In another process, as that may wait for good."""
+    dd = subprocess.Popen(["dd", "if=data", f"of={path}", "bs=4k", "conv=notrunc",
+                           *(options or ["conv=fsync"])])
+    return dd.wait(PATIENCE) == 0
+
+
+def identity():
+    assert a.survive("NodeGetInfo").node_id == "a"
+    assert len(a.survive("NodeGetCapabilities").capabilities) == 5
+    assert a.call("GetInfo").endpoint == str(a.socket)
+    a.call("NotifyRegistrationStatus", registered=True)
+    a.refuses("NOT_FOUND", "NodeStageVolume", **Use(a, "none", mount()).stage)
+
+
+def ext4():
+    create("fs", mount())
+    with Use(a, "fs", mount(flags=["noatime"])) as use:
+        assert "noatime" in run("findmnt", "-t", "ext4", use.path)
+        b.refuses("FAILED_PRECONDITION", "NodeStageVolume", **Use(b, "fs", mount()).stage)
+        a.refuses("ALREADY_EXISTS", "NodeStageVolume", **use.stage | {"access": BLOCK})
+        a.refuses("FAILED_PRECONDITION", "NodeUnstageVolume", volume_id="fs", path=str(use.staging))
+        figures = a.survive("NodeGetVolumeStats", **use.at)
+        assert not figures.condition.abnormal and 0 < figures.usage[0].available < 16 * MIB
+
+        # The mount outlives the driver, and its server.
+        a.restart()
+        use.signal_server(signal.SIGKILL)
+        assert writes(use.path / "file")
+        use.check_read_only("file")
+    with Use(b, "fs", mount()) as use:
+        assert (use.path / "file").read_bytes() == DATA
+
+
+def block():
+    """What is not blank is not formatted, unless it has the mark of an interrupted format."""
+    create("raw", BLOCK)
+    with Use(a, "raw", BLOCK) as use:
+        use.expand(20)
+        assert writes(use.path, "seek=4500")
+        use.check_read_only("")
+    before = Path("x/raw/leg.img").read_bytes()
+    assert before.index(DATA) == 4500 * 4096
+    assert "not formatted" in b.refuses("FAILED_PRECONDITION", "NodeStageVolume",
+                                        **Use(b, "raw", mount()).stage)
+    assert Path("x/raw/leg.img").read_bytes() == before
+    if SHORT:
+        return
+    with Use(a, "raw", BLOCK) as use:
+        use.path.write_text("dmio-csi is making a file system on this volume\n")
+    with Use(b, "raw", mount()):
+        assert DATA not in Path("x/raw/leg.img").read_bytes()
+
+
+def unreadable():
+    """The superblock is lost on all legs."""
+    for leg in Path().glob("?/fs/leg.img"):
+        run("fallocate", "--punch-hole", "--length=16M", leg)
+    a.refuses("UNAVAILABLE", "NodeStageVolume", **Use(a, "fs", mount()).stage)
+    assert not any(Path("x/fs/leg.img").read_bytes())
+
+
+def stopped():
+    """The next pod gets a new mount.  A file system that is held elsewhere keeps its device."""
+    with Use(a, "fs", mount()) as use:
+        run("xfs_io", "-x", "-c", "shutdown", use.path)
+        assert a.call("NodeGetVolumeStats", **use.at).condition.abnormal
+        a.call("NodeUnpublishVolume", **use.at)
+        a.call("NodePublishVolume", **use.stage | use.at)
+        with open(use.path / "late", "wb") as file:
+            run("umount", "--lazy", use.path, use.staging)
+            assert "still" in a.refuses("UNAVAILABLE", "NodeUnstageVolume", volume_id="fs",
+                                        path=str(use.staging))
+            a.call("NodePublishVolume", **use.stage | use.at)
+            file.write(DATA)
+        run("fsfreeze", "--freeze", use.path)
+    with Use(b, "fs", mount()) as use:
+        assert (use.path / "late").read_bytes() == DATA
+
+
+def xfs():
+    create("big", mount("xfs"))
+    with Use(a, "big", mount("xfs")) as use:
+        assert writes(use.path / "file")
+        use.expand(500)
+        assert a.call("NodeGetVolumeStats", **use.at).usage[0].total > 400 * MIB
+        create("twin", mount("xfs"), source={"volume": {"volume_id": "big"}})
+        with Use(a, "twin", mount()) as twin:
+            assert (twin.path / "file").read_bytes() == DATA
+    assert "holds xfs" in a.refuses("FAILED_PRECONDITION", "NodeStageVolume",
+                                    **Use(a, "big", mount("ext4")).stage)
+
+
+def takeover():
+    """The old device only fails, and its number leads to no other volume."""
+    create("moved", BLOCK)
+    with Use(a, "moved", BLOCK) as old:
+        assert writes(old.path)
+        old.signal_server(signal.SIGSTOP)
+        with Use(b, "moved", BLOCK) as new:
+            old.signal_server(signal.SIGCONT)
+            assert not writes(old.path, "oflag=direct", "seek=1")
+            wait_for(lambda: not Path("a/etc/dmio/moved.conf").exists())
+            assert a.call("NodeGetVolumeStats", **old.at).condition.abnormal
+            with Use(a, "raw", BLOCK):
+                assert not writes(old.path, "oflag=direct", "seek=1")
+            assert new.path.read_bytes().rstrip(b"\0") == DATA
+            dmioctl("b", "wait", "moved")
+
+
+for case in [identity, ext4, block] + ([] if SHORT else [stopped, unreadable, xfs, takeover]):
+    case()
