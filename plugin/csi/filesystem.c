@@ -157,9 +157,14 @@ check_ext4 (const struct disk *d)
 {
   AUTO_RESULT r = process_run (ARGV ("e2fsck", "-p", d->device));
 
-  return r.status == 1 || r.status == 0 ||
-         call_fail (d->call, CALL_FAILED_PRECONDITION, "volume '%s': %.500s %s", d->name, r.out,
-                    r.err);
+  if (r.status == 0 || r.status == 1)
+    return true;
+  g_printerr ("dmio-csi: volume '%s': %s %s\n", d->name, r.out, r.err);
+  return call_fail (
+    d->call, CALL_FAILED_PRECONDITION,
+    "e2fsck cannot repair volume '%s' by itself, as the driver's log shows; run it in a pod, on a "
+    "second PersistentVolume with that handle, Retain, and volumeMode: Block",
+    d->name);
 }
 
 /* Returns its type; NULL after a failure. */

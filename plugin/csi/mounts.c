@@ -58,9 +58,10 @@ parse_line (const char *line, struct mount *m)
                        .device = makedev (major, strtoul (rest + 1, NULL, 10)) };
   g_strlcpy (m->type, type, MIN (strcspn (type, " ") + 1, sizeof m->type));
   g_strlcpy (m->root, fields[FIELD_ROOT], sizeof m->root);
-  m->has_stopped =
-    !m->is_read_only && strcmp (m->type, "ext4") == 0 &&
-    g_regex_match_simple ("[ ,](ro|emergency_ro|shutdown)(,|$)", type, G_REGEX_RAW, 0);
+  m->has_stopped = strcmp (m->type, "ext4") == 0 &&
+                   g_regex_match_simple (m->is_read_only ? ",(emergency_ro|shutdown)(,|$)" :
+                                                           "[ ,](ro|emergency_ro|shutdown)(,|$)",
+                                         type, G_REGEX_RAW, 0);
   return g_strcompress (fields[FIELD_PATH]);
 }
 

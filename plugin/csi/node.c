@@ -191,12 +191,15 @@ check_compatible (struct call *c, enum call_code code, const struct local *l, co
   return true;
 }
 
-/* A stage that fails leaves the volume to other nodes. */
+/* A stage that fails leaves the volume to other nodes, or says UNAVAILABLE: kubelet then unstages.
+ */
 static bool
 stage (struct call *c, struct local *l, const char *path, const struct access *a)
 {
-  if (has_stopped (l, path) && !unstage (c, l, path))
+  if (has_stopped (l, path) && !unstage (c, l, path)) {
+    c->code = CALL_UNAVAILABLE;
     return false;
+  }
   *l = look_at (l->name);
   if (!check_compatible (c, CALL_ALREADY_EXISTS, l, path, a) ||
       !agent_ask (c, AGENT_ATTACH, l->name))
@@ -212,7 +215,7 @@ stage (struct call *c, struct local *l, const char *path, const struct access *a
   }
   if (has_stopped (l, path))
     return call_fail (
-      c, CALL_FAILED_PRECONDITION,
+      c, CALL_UNAVAILABLE,
       "the file system of volume '%s' has shut down; end the pod with a hostPath that holds it",
       l->name);
   if (!a->is_block)

@@ -38,6 +38,7 @@ LAYERS = [
     "plugin/leg", "plugin",
 ]
 FOLDERS = {
+    "plugin/csi": "controller",
     "lib/block-device/file": "timeout",
     "lib/dm-mirror": "members io repair monitor",
     "lib/volume": "members scrub snapshots",
@@ -281,7 +282,7 @@ def check(top, build):
     files = {p.relative_to(top) for part in ("lib", "plugin") for p in (top / part).rglob("*.[ch]")}
     files -= {p for p in files if p.match("*.pb-c.[ch]")}  # generated
     if not (build / "plugin/dmio-csi").exists():
-        files -= {p for p in files if p.match("plugin/csi/*")}
+        files -= {p for p in files if p.is_relative_to("plugin/csi")}
     strays = {p for p in files if layer_of(p) not in LAYERS}
     for path in sorted(strays):
         yield f"{path}: {layer_of(path)} is not one of the layers"
