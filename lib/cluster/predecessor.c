@@ -328,7 +328,7 @@ count_votes (struct reclaim *r, unsigned long voters)
 static enum claimant
 look_for_claimant (struct reclaim *r, unsigned int num_outbid)
 {
-  bool is_heard = false;
+  bool is_heard = false, is_connected = false;
   unsigned int i;
 
   for (i = 0; i < num_outbid; i++) {
@@ -337,9 +337,14 @@ look_for_claimant (struct reclaim *r, unsigned int num_outbid)
     if (seen == CLAIMANT_SERVES)
       return seen;
     is_heard |= seen == CLAIMANT_STARTS;
+    is_connected |= seen == CLAIMANT_STARTS && r->bdevs[i]->leg_server->in_use;
   }
 
-  enum claimant verdict = is_heard ? CLAIMANT_STARTS : count_votes (r, r->silent);
+  /* A late request of a dead claimant may have reached a minority.  Other hosts do not wait for
+   * that. */
+  enum claimant verdict = is_connected ? CLAIMANT_STARTS : count_votes (r, r->silent);
+  if (verdict == CLAIMANT_UNKNOWN && is_heard)
+    return CLAIMANT_STARTS;
 
   for (; verdict == CLAIMANT_UNKNOWN && r->places[i] != NULL; i++) {
     verdict = look_at_voter (r, i);
