@@ -122,6 +122,9 @@ prepare_source (struct call *c, const struct volumes *seen, struct creation *n)
     n->origin != NULL ? volumes_need (c, seen, n->origin) : NULL;
   struct catalog_entry e = { .sectors = 0 };
 
+  /* One copy at a time, so that each finds the room that it has seen. */
+  if (n->from != NULL && !call_claim (c, "a clone or restore"))
+    return false;
   if (n->origin != NULL && (origin == NULL || !call_claim (c, n->origin)))
     return false;
   if (origin == NULL && n->from != NULL &&

@@ -31,6 +31,9 @@ extern bool controller_reply_page (struct call *c, GTree *entries);
 /* End and forget the server that 'dmioctl create' has started here, if there is one. */
 extern bool controller_forget (struct call *c, const char *name);
 
+/* Fails if dmioctl would take V from a node that may only be cut off, and so fail its device. */
+extern bool controller_may_use (struct call *c, const struct inventory_volume *v);
+
 /* controller-create.c */
 extern bool controller_create_volume (struct call *c);
 extern bool controller_get_capacity (struct call *c);

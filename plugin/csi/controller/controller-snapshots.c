@@ -34,11 +34,13 @@ bool
 controller_drop_snapshot (struct call *c, const char *id)
 {
   g_autoptr (Volumes) seen = volumes_take ();
+  g_autofree char *name = g_strndup (id, strcspn (id, "@"));
   struct catalog_entry e;
 
   return controller_find_snapshot (c, seen, id, &e) &&
          (e.state == CATALOG_NONE ||
-          process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "snapshot", "delete", id)));
+          (controller_may_use (c, volumes_need (c, seen, name)) &&
+           process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "snapshot", "delete", id))));
 }
 
 /* No caller has heard of one that is not complete, so that is taken anew.  Damage in the volume is
@@ -52,7 +54,7 @@ controller_take_snapshot (struct call *c, const struct inventory_volume *v, cons
 
   if (catalog_is_readable (&e))
     return true;
-  if (e.state != CATALOG_NONE && !controller_drop_snapshot (c, id))
+  if (!controller_may_use (c, v) || (e.state != CATALOG_NONE && !controller_drop_snapshot (c, id)))
     return false;
 
   AUTO_RESULT r = process_run (ARGV ("dmioctl", "snapshot", "create", id));

@@ -12,8 +12,6 @@
 #include "csi/controller/controller-private.h"
 
 #define TEND_SECONDS 20
-/* A heal would fail the device of a node that is only cut off.  By then, its pods are evicted. */
-#define RETURN_SECONDS 600
 #define LEAST_ROOM (UINT64_C (16) << 20)
 
 static bool
@@ -66,7 +64,6 @@ static void
 tend_volume (struct call *c, const struct inventory_volume *v)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
-  const bool is_unused = v->server == NULL && !volumes_may_return (v, RETURN_SECONDS);
 
   if (inventory_is_abandoned (v) && call_claim (c, v->name) && controller_forget (c, v->name) &&
       volumes_configure (c, v)) {
@@ -76,12 +73,11 @@ tend_volume (struct call *c, const struct inventory_volume *v)
   FOR_EACH_SNAPSHOT (e, catalog) {
     g_autofree char *id = g_strconcat (v->name, "@", e->name, NULL);
 
-    if (g_str_has_prefix (e->name, CLONE_PREFIX) && (is_unused || v->server != NULL) &&
-        call_claim (c, v->name))
+    if (g_str_has_prefix (e->name, CLONE_PREFIX) && call_claim (c, v->name))
       controller_drop_snapshot (c, id);
     call_release (c);
   }
-  if (is_unused && volumes_is_finished (v) && has_room (v) &&
+  if (v->server == NULL && controller_may_use (c, v) && volumes_is_finished (v) && has_room (v) &&
       (can_resync (v->legs) || can_resync (v->voters) || replicas_lack_snapshot (v)) &&
       call_claim (c, v->name))
     process_run_while (ARGV ("dmioctl", "heal", v->name), may_heal,
@@ -96,12 +92,16 @@ controller_tend (void *unused)
 
     g_autoptr (Volumes) seen = volumes_take ();
     g_autoptr (GArray) leftovers = leftovers_find (seen->all, NULL);
+    const int64_t stale_at = g_get_monotonic_time () + TEND_SECONDS * G_USEC_PER_SEC;
     AUTO_CALL prune = { .code = CALL_OK };
 
     for (guint i = 0; i < seen->all->volumes->len; i++) {
       const struct inventory_volume *v = seen->all->volumes->pdata[i];
+      g_autoptr (Volumes) now = g_get_monotonic_time () > stale_at ? volumes_take () : NULL;
       AUTO_CALL c = { .code = CALL_OK };
 
+      if (now != NULL && (v = inventory_volume (now->all, v->uuid)) == NULL)
+        continue;
       if (volumes_is_name (v->name) && inventory_is_certain (v))
         tend_volume (&c, v);
       if (c.code != CALL_OK && c.code != CALL_ABORTED)

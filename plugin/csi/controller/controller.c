@@ -16,6 +16,8 @@
 #define SIZE_UNIT (INT64_C (1) << 20)
 #define TOKEN_PREFIX "from:"
 #define DEAD_SECONDS 30
+/* By then, the pods of a silent node are evicted. */
+#define RETURN_SECONDS 600
 
 enum {
   CREATE_DELETE = 1,
@@ -95,6 +97,17 @@ controller_reply_page (struct call *c, GTree *entries)
     node != NULL ? g_strconcat (TOKEN_PREFIX, g_tree_node_key (node), NULL) : NULL;
   return call_reply (c, g_variant_new_parsed ("{'entries': %v, 'next_token': <%s>}",
                                               g_variant_builder_end (&list), next ?: ""));
+}
+
+bool
+controller_may_use (struct call *c, const struct inventory_volume *v)
+{
+  return (v->server != NULL && !inventory_has_dead_server (v)) ||
+         !volumes_may_return (v, RETURN_SECONDS) ||
+         call_fail (c, CALL_ABORTED,
+                    "the server of volume '%s' is silent; this waits for it, for its next pod, or "
+                    "for %d seconds",
+                    v->name, RETURN_SECONDS);
 }
 
 bool
@@ -214,7 +227,8 @@ expand_volume (struct call *c)
 
   g_autoptr (Volumes) seen = volumes_take ();
   const struct inventory_volume *v = volumes_need (c, seen, id);
-  if (v == NULL || !controller_choose_size (c, volumes_size (v), 0, &size))
+  if (v == NULL || !controller_may_use (c, v) ||
+      !controller_choose_size (c, volumes_size (v), 0, &size))
     return false;
 
   g_autofree char *text = g_strdup_printf ("%" PRId64, size);
