@@ -189,8 +189,8 @@ configure_build ()
   local options=()
   case $1 in
     plain) options=(CFLAGS='-g1 -O2') ;;
-    asan) options=(--enable-sanitizer=address,undefined CFLAGS='-g1 -Og') ;;
-    tsan) options=(--enable-sanitizer=thread CFLAGS='-g1 -Og') ;;
+    asan) options=(--enable-sanitizer=address,undefined --disable-csi CFLAGS='-g1 -Og') ;;
+    tsan) options=(--enable-sanitizer=thread --disable-csi CFLAGS='-g1 -Og') ;;
   esac
   mkdir "$work/$1"
   cd "$work/$1"
