@@ -92,7 +92,7 @@ controller_tend (void *unused)
 
     g_autoptr (Volumes) seen = volumes_take ();
     g_autoptr (GArray) leftovers = leftovers_find (seen->all, NULL);
-    const int64_t stale_at = g_get_monotonic_time () + TEND_SECONDS * G_USEC_PER_SEC;
+    const int64_t stale_at = g_get_monotonic_time () + G_USEC_PER_SEC;
     AUTO_CALL prune = { .code = CALL_OK };
 
     for (guint i = 0; i < seen->all->volumes->len; i++) {
