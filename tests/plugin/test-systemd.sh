@@ -18,7 +18,7 @@ set -x
 units=$srcdir/../examples/systemd
 mkdir -p units run/dmio/x etc/dmio var/lib/dmio bin
 for unit in "$units"/dmio*@.* "$units/dmio-leg.service"; do
-  sed "s,^ExecStart=dmioctl ,ExecStart=$DMIOCTL ,; s,/usr/libexec/dmio,$units," "$unit" > "units/${unit##*/}"
+  sed "s,^\(Exec[A-Za-z]*=-\?\)dmioctl ,\1$DMIOCTL ,; s,/usr/libexec/dmio,$units," "$unit" > "units/${unit##*/}"
 done
 export DMIO_ROOT=$tmp
 
