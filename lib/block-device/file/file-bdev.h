@@ -26,6 +26,8 @@
 #include <sys/types.h>
 #include <unistd.h>
 
+#include <glib.h>
+
 #include "block-device/block-device.h"
 #include "block-device/file/known-data.h"
 #include "block-device/file/open-file.h"

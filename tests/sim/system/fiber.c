@@ -30,7 +30,9 @@
 #endif
 
 #define MAX_FIBERS 512
-#define MAX_STATICS 8
+#define MAX_STATICS 32
+#define MAX_LOCAL_WORDS 16
+#define CACHE_LINE 64
 #define GUARD 4096
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
 #define STACK (1024 * 1024)
@@ -64,6 +66,7 @@ struct sim_fiber {
   const char *name, *why;
   struct sim_process *process;
   struct sim_locals locals;
+  uint32_t local_words[MAX_LOCAL_WORDS]; /* while it does not run */
   bool timed_out, detached;
 };
 
@@ -94,10 +97,16 @@ static struct alarm {
 static struct {
   void *variable, *initial;
   size_t size;
+  size_t memory; /* see sim_per_process_memory */
 } statics[MAX_STATICS];
 static unsigned int num_statics;
 static size_t statics_size;
 static struct sim_process *loaded; /* whose statics are in the variables */
+
+/* The thread-local variables, in pieces that are quick to copy. */
+typedef uint32_t local_word __attribute__ ((__may_alias__));
+static local_word *local_words[MAX_LOCAL_WORDS];
+static unsigned int num_local_words;
 
 /* splitmix64, by Sebastiano Vigna, public domain. */
 uint64_t
@@ -237,6 +246,31 @@ sim_per_process (void *variable, size_t size)
   statics_size += size;
 }
 
+void
+sim_per_process_memory (void *pointer, size_t size)
+{
+  sim_per_process (pointer, sizeof (void *));
+  statics[num_statics - 1].memory = size;
+}
+
+void
+sim_per_fiber (void *variable, size_t size)
+{
+  g_assert (size % sizeof (local_word) == 0);
+  for (size_t i = 0; i < size / sizeof (local_word); i++) {
+    g_assert (num_local_words < MAX_LOCAL_WORDS);
+    local_words[num_local_words++] = (local_word *)variable + i;
+  }
+}
+
+static void *
+new_aligned (size_t size)
+{
+  char *memory = g_malloc0 (size + CACHE_LINE);
+
+  return memory + -(uintptr_t)memory % CACHE_LINE;
+}
+
 struct sim_process *
 sim_process_new (const char *name, struct sim_machine *machine)
 {
@@ -245,7 +279,10 @@ sim_process_new (const char *name, struct sim_machine *machine)
 
   *p = (struct sim_process){ name, machine, .is_alive = true, .statics = at };
   for (unsigned int i = 0; i < num_statics; at += statics[i++].size)
-    memcpy (at, statics[i].initial, statics[i].size);
+    if (statics[i].memory != 0)
+      memcpy (at, (void *)&(void *){ new_aligned (statics[i].memory) }, sizeof (void *));
+    else
+      memcpy (at, statics[i].initial, statics[i].size);
   return p;
 }
 
@@ -382,6 +419,10 @@ schedule (void)
     return;
   current = to;
   load_statics (to->process);
+  for (size_t i = 0, n = num_local_words; i < n; i++) {
+    from->local_words[i] = *local_words[i];
+    *local_words[i] = to->local_words[i];
+  }
   bdev_examining = false;
   switch_context (&from->context, &to->context);
   bdev_examining = examining;
@@ -515,6 +556,12 @@ struct sim_fiber *
 sim_self (void)
 {
   return current;
+}
+
+unsigned int
+sim_fiber_number (void)
+{
+  return current - fibers;
 }
 
 const char *

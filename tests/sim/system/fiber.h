@@ -99,6 +99,15 @@ extern struct sim_process *sim_process_new (const char *name, struct sim_machine
 
 /* Each process has its own copy of this static variable of the product.  Before the first run. */
 extern void sim_per_process (void *variable, size_t size);
+#define SIM_PER_PROCESS(variable)                                                                  \
+  sim_per_process ((void *)&(variable), sizeof (__typeof__ (variable)))
+
+/* Likewise for the variable at POINTER, which points to SIZE bytes that are zero at first. */
+extern void sim_per_process_memory (void *pointer, size_t size);
+
+/* Likewise, each fiber has its own copy of this thread-local variable, which is zero at first. */
+extern void sim_per_fiber (void *variable, size_t size);
+#define SIM_PER_FIBER(variable) sim_per_fiber ((void *)&(variable), sizeof (__typeof__ (variable)))
 
 /* End its fibers at once; the caller's at its next sim_yield.  See also sim_kill. */
 extern void sim_end_fibers (struct sim_process *process);
@@ -119,7 +128,6 @@ struct sim_fiber;
 
 /* What each fiber has for itself; zero at first. */
 struct sim_locals {
-  struct timeout_handler *handler;
   struct nbdkit_call *call;
   struct sim_request *request;
 };
@@ -137,6 +145,7 @@ extern struct sim_fiber *sim_spawn (struct sim_process *process, void *(*run) (v
 extern void *sim_join (struct sim_fiber *fiber);
 extern void sim_detach (struct sim_fiber *fiber);
 extern struct sim_fiber *sim_self (void);
+extern unsigned int sim_fiber_number (void);
 extern const char *sim_fiber_name (void);
 extern struct sim_locals *sim_locals (void);
 

@@ -4,20 +4,25 @@
  */
 
 /* Files and disks as devices, instead of lib/block-device/file and like it: a device keeps its
- * inode whatever happens to the path, until it is revived or opened again.  A request that meets a
- * hang goes on as an errand, which its guard can leave behind (P2).
+ * inode whatever happens to the path, until it is revived or opened again.  A hang blocks the fiber
+ * that makes the call.  The product's own timeout layer lies on top: see timeout/.
  */
 
 #include <config.h>
 
 #include <errno.h>
 #include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "block-device/file/block-device-file.h"
-#include "block-device/file/timeout/timeout.h"
-#include "block-device/file/open-file.h"
+#include "block-device/file/file-bdev.h"
 #include "descriptors.h"
+
+/* No disk hangs for so long. */
+#define EXIT_NSEC (200 * SECOND)
+
+WRAP (preadv2);
 
 struct sim_lock {
   struct open_file file;
@@ -25,29 +30,20 @@ struct sim_lock {
   unsigned int attachment;
 };
 
-struct errand {
-  struct errand *next;
-  struct bdev_io io;
-  uint64_t begun, until;
-  int error;
-  bool has_ended;
-  bool is_probe; /* it has no caller, so it may outlast the use of its device */
-};
-
 struct file {
-  struct block_device bdev;
-  struct bdev_ops ops;
+  union {
+    struct block_device bdev;
+    struct file_bdev base; /* the timeout layer reads fd, file, direct and path */
+  };
   struct file *next;
   struct sim_process *process;
   struct sim_medium *medium;
   struct sim_lock *lock; /* NULL with BDEV_NO_LOCK */
   const char *node;      /* the name of its disk */
-  const char *path;      /* where it is opened again */
   unsigned int attachment, flags;
   bool is_closed, is_renewed;
-  struct stat left; /* when it was released */
-  struct errand *errands;
-  uint64_t timeout, excused_at;
+  struct stat left;   /* when it was released */
+  unsigned int calls; /* that wait for the medium */
 };
 
 static struct file *files;
@@ -63,7 +59,7 @@ sim_opened_as (const struct sim_process *process, const char *name)
 {
   for (const struct file *f = files; f != NULL; f = f->next)
     if (f->process == process && f->lock != NULL && !f->bdev.released &&
-        strcmp (f->path, name) == 0)
+        strcmp (f->base.path, name) == 0)
       return f->medium;
   return NULL;
 }
@@ -96,8 +92,8 @@ sim_is_device_name_free (const char *path)
   return names_find (path).type == NODE_NONE;
 }
 
-const char *
-sim_left_open (const struct sim_process *process)
+static const char *
+find_open (const struct sim_process *process)
 {
   for (const struct file *f = files; f != NULL; f = f->next)
     if (f->process == process)
@@ -105,12 +101,22 @@ sim_left_open (const struct sim_process *process)
   return NULL;
 }
 
+const char *
+sim_left_open (const struct sim_process *process)
+{
+  const uint64_t until = sim_now + EXIT_NSEC;
+
+  while (find_open (process) != NULL && sim_block (&sim_announcements, until, "a close"))
+    continue;
+  return find_open (process);
+}
+
 static struct file *
 file_of (const struct block_device *bdev)
 {
   struct file *f = (struct file *)bdev;
 
-  if (f->is_closed && f->errands == NULL)
+  if (f->is_closed)
     sim_fail ("%s is used although it is closed", f->medium->name);
   return f;
 }
@@ -140,9 +146,8 @@ is_dead (const struct file *f)
   return f->bdev.released || f->attachment != f->medium->drive->attachment;
 }
 
-/* Until when the operation that begins now hangs. */
-static uint64_t
-take_hang (struct sim_medium *m)
+void
+sim_await_hang (struct sim_medium *m)
 {
   const uint64_t until = MAX (m->fault.hangs_until, m->drive->fault.hangs_until);
 
@@ -150,7 +155,19 @@ take_hang (struct sim_medium *m)
     m->fault.hangs_until = 0;
   if (m->drive->fault.hangs_once)
     m->drive->fault.hangs_until = 0;
-  return until;
+  if (until > sim_now)
+    sim_block (NULL, until, "a hanging disk");
+}
+
+/* For calls that transfer no data.  Returns 0 or an errno. */
+static int
+await_answer (struct file *f)
+{
+  f->calls++;
+  sim_await_hang (f->medium);
+  sim_yield ();
+  f->calls--;
+  return is_dead (f) ? EIO : 0;
 }
 
 /* The time of an operation passes.  Returns its error, or 0. */
@@ -159,14 +176,24 @@ await_medium (struct file *f, unsigned int kind)
 {
   struct sim_medium *m = f->medium;
 
-  if (!bdev_is_guarded (&f->bdev))
-    sim_block (NULL, take_hang (m), "a hanging disk");
+  f->calls++;
+  if (m->drive->is_awaited && kind != SIM_READS) {
+    m->drive->is_awaited = false;
+    sim_wake (&m->drive->is_awaited, true);
+    sim_sleep (100 * USEC);
+  }
+  sim_await_hang (m);
   if (sim_now < MAX (m->fault.slow_until, m->drive->fault.slow_until))
     sim_sleep (pick (0, 400) * MSEC);
   else if (chance (kind == SIM_FLUSHES ? 70 : 25))
     sim_sleep (pick (1, 60) * USEC);
   else
     sim_yield ();
+  f->calls--;
+  if (f->bdev.given_up)
+    sim_count ("a request is left behind");
+  if (f->bdev.given_up && sim_locals ()->request != NULL)
+    sim_count ("a client is caught in a write");
   return is_dead (f) ? EIO : sim_fault_error (m, kind);
 }
 
@@ -192,6 +219,25 @@ file_readv (struct block_device *bdev, const struct iovec *iov, int n, uint64_t 
   if (error == 0)
     error = medium_read (f->medium, offset, iov->iov_len, iov->iov_base);
   return error != 0 ? -error : (ssize_t)iov->iov_len;
+}
+
+/* The timeout layer's read from the page cache, which may have the data even during a hang. */
+ssize_t
+__wrap_preadv2 (int fd, const struct iovec *iov, int n, off_t offset, int flags)
+{
+  const struct file *f = files;
+
+  while (f != NULL && (f->process != sim_process () || f->base.fd != fd))
+    f = f->next;
+  g_assert (f != NULL && n == 1 && flags == RWF_NOWAIT);
+  check_range (f, offset, iov->iov_len);
+  sim_yield ();
+  if (chance (60) && !is_dead (f) &&
+      sim_now >= MAX (f->medium->fault.until, f->medium->drive->fault.until) &&
+      medium_read (f->medium, offset, iov->iov_len, iov->iov_base) == 0)
+    return (ssize_t)iov->iov_len;
+  errno = EAGAIN;
+  return -1;
 }
 
 /* In any order, and in parts between which others run: so a crash tears it anywhere.  One that
@@ -246,7 +292,7 @@ file_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
   return change (file_of (bdev), offset, length, NULL, false);
 }
 
-static int
+int
 file_flush (struct block_device *bdev)
 {
   struct file *f = file_of (bdev);
@@ -263,207 +309,11 @@ file_flush (struct block_device *bdev)
   return -error;
 }
 
-/*----------------------------------------------------------------------
- * The guard
- */
-
-static void *
-run_errand (void *arg)
-{
-  struct errand *e = arg;
-  struct file *f = (struct file *)e->io.bdev;
-  struct errand **link = &f->errands;
-
-  sim_block (NULL, e->until, "a hanging disk");
-  if (e->io.length > 0 || e->io.op == DM_IO_FLUSH)
-    e->error = bdev_run_here (&e->io, &(uint64_t){ sim_monotonic () });
-  while (*link != e)
-    link = &(*link)->next;
-  *link = e->next;
-  e->has_ended = true;
-  sim_wake (f, true);
-  return NULL;
-}
-
-static void *
-relieve (void *handler)
-{
-  ((struct timeout_handler *)handler)->take_over (handler);
-  return NULL;
-}
-
-static bool
-is_seated (const struct bdev_io *io)
-{
-  const struct file *f = file_of (io->bdev);
-
-  return io->op == DM_IO_WRITE && io->flags == 0 && sim_locals ()->handler != NULL &&
-         f->medium->drive->disk == NULL && f->timeout == 0;
-}
-
-/* The errand has memory of its own.  Returns as bdev_run does. */
-static int
-hang (struct file *f, struct bdev_io *io, uint64_t until)
-{
-  struct errand *e = g_new (struct errand, 1);
-  void *data = g_malloc0 (io->op == DM_IO_READ || io->op == DM_IO_WRITE ? io->length : 0);
-
-  *e = (struct errand){ f->errands, *io, sim_monotonic (), .until = until };
-  if (io->op == DM_IO_WRITE)
-    memory_copy_out (io->data, data, io->length);
-  e->io.data = (struct memory_cursor){ .type = DM_IO_VM, .at.vm = data };
-  f->errands = e;
-  sim_detach (sim_spawn (f->process, run_errand, e, "errand"));
-  while (!e->has_ended && !f->bdev.given_up)
-    sim_block (f, SIM_NEVER, "an errand");
-  if (io->op == DM_IO_READ && data != NULL)
-    memory_copy_in (io->data, data, io->length);
-  if (e->has_ended)
-    return e->error;
-  sim_count ("a request is left behind");
-  if (!is_seated (io))
-    return ETIMEDOUT;
-  sim_count ("a client is caught in a write");
-  sim_join (sim_spawn (f->process, relieve, sim_locals ()->handler, "deputy"));
-  while (!e->has_ended)
-    sim_block (f, SIM_NEVER, "an errand");
-  timeout_set_handler (NULL)->has_taken_over = true;
-  return BDEV_CAUGHT;
-}
-
-static int
-file_run (struct bdev_io *io, uint64_t *now)
-{
-  struct file *f = file_of (io->bdev);
-  struct sim_drive *drive = f->medium->drive;
-
-  if (drive->is_awaited && io->op != DM_IO_READ) {
-    drive->is_awaited = false;
-    sim_wake (&drive->is_awaited, true);
-    sim_sleep (100 * USEC);
-  }
-  if (f->bdev.given_up)
-    return ETIMEDOUT;
-
-  const uint64_t until = bdev_is_guarded (io->bdev) ? take_hang (f->medium) : 0;
-
-  if (until <= sim_now)
-    return bdev_run_here (io, now);
-
-  const int error = hang (f, io, until);
-
-  *now = sim_monotonic ();
-  return error;
-}
-
-/* For calls that are no requests.  Returns 0 or an errno. */
-static int
-await_answer (struct file *f)
-{
-  const int error = file_run (&(struct bdev_io){ .bdev = &f->bdev, .op = DM_IO_READ },
-                              &(uint64_t){ sim_monotonic () });
-
-  sim_yield ();
-  return error != 0 ? error : is_dead (f) ? EIO : 0;
-}
-
+/* For a device without a timeout layer. */
 static enum bdev_way
 file_way (const struct bdev_io *io)
 {
-  return is_seated (io) ? BDEV_SEATED : chance (30) ? BDEV_COPY : BDEV_WAIT;
-}
-
-static uint64_t
-age_of (const struct file *f)
-{
-  uint64_t age = 0;
-
-  for (const struct errand *e = f->errands; e != NULL; e = e->next)
-    age = MAX (age, sim_monotonic () - e->begun);
-  return age;
-}
-
-static uint64_t
-unexcused_of (const struct file *f)
-{
-  return MIN (age_of (f), sim_monotonic () - f->excused_at);
-}
-
-static struct bdev_silence
-timeout_stall_time (struct block_device *bdev, uint64_t timeout)
-{
-  const struct file *f = file_of (bdev);
-  struct bdev_silence s = { age_of (f), unexcused_of (f), f->timeout != 0 ? f->timeout : timeout,
-                            .is_busy = f->errands != NULL, .medium = (uintptr_t)f->medium->drive };
-
-  for (const struct file *other = files; other != NULL; other = other->next)
-    if (other->process == f->process && other->medium->drive == f->medium->drive) {
-      s.neighbour_hangs |= other->errands != NULL && unexcused_of (other) >= s.timeout;
-      s.medium_age = MAX (s.medium_age, age_of (other));
-    }
-  return s;
-}
-
-static void
-timeout_excuse (struct block_device *bdev)
-{
-  file_of (bdev)->excused_at = sim_monotonic ();
-}
-
-static void
-timeout_abandon (struct block_device *bdev)
-{
-  sim_trace ("%s: is given up", bdev->name);
-  bdev->given_up = true;
-  sim_wake (bdev, true);
-  bdev_wake_stampers (bdev);
-}
-
-void
-timeout_attach (struct block_device *bdev, unsigned int timeout)
-{
-  struct file *f = file_of (bdev);
-
-  f->timeout = timeout * SECOND;
-  f->ops.silence = timeout_stall_time;
-  f->ops.excuse = timeout_excuse;
-  f->ops.give_up = timeout_abandon;
-}
-
-void
-timeout_probe (struct block_device *bdev)
-{
-  if (!bdev_is_guarded (bdev) || bdev->given_up)
-    return;
-
-  struct file *f = file_of (bdev);
-  const uint64_t until = MAX (f->medium->fault.hangs_until, f->medium->drive->fault.hangs_until);
-
-  if (until <= sim_now || timeout_stall_time (bdev, 0).medium_age > 0)
-    return;
-
-  struct errand *e = g_new (struct errand, 1);
-
-  *e = (struct errand){ f->errands,
-                        { .bdev = bdev, .op = DM_IO_READ },
-                        sim_monotonic (),
-                        .until = take_hang (f->medium),
-                        .is_probe = true };
-  f->errands = e;
-  sim_detach (sim_spawn (f->process, run_errand, e, "probe"));
-}
-
-bool
-timeout_path_hangs (const char *path, char **real)
-{
-  for (const struct file *f = files; f != NULL; f = f->next)
-    if (f->process == sim_process () && f->bdev.given_up && f->errands != NULL &&
-        g_str_has_prefix (path, f->bdev.name)) {
-      if (real != NULL)
-        *real = g_strdup (path);
-      return true;
-    }
-  return false;
+  return chance (30) ? BDEV_COPY : BDEV_WAIT;
 }
 
 /*----------------------------------------------------------------------
@@ -527,22 +377,22 @@ file_space (struct block_device *bdev)
                                 m->size - MIN (m->size, medium_count_allocated (m) * BLOCK) };
 }
 
-static void
+void
 file_grown (struct block_device *bdev)
 {
   bdev->size = MAX (bdev->size, file_of (bdev)->medium->size);
 }
 
-static void
+void
 file_glance (struct block_device *bdev, struct bdev_stamp *stamp)
 {
   const struct file *f = file_of (bdev);
 
-  if (!is_dead (f) && !bdev->given_up)
+  if (!is_dead (f))
     *stamp = (struct bdev_stamp){ f->lock->file.users == 1, f->medium->size, f->medium->mtime };
 }
 
-static int
+int
 file_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
 {
   int r = -await_answer (file_of (bdev));
@@ -556,7 +406,7 @@ file_stamp (struct block_device *bdev, struct bdev_stamp *stamp)
   return r;
 }
 
-static int
+int
 file_touch (struct block_device *bdev)
 {
   struct file *f = file_of (bdev);
@@ -570,27 +420,27 @@ file_touch (struct block_device *bdev)
   return -error;
 }
 
-static bool
+bool
 file_touched (struct block_device *bdev, uint64_t date)
 {
   const struct file *f = file_of (bdev);
 
-  return is_dead (f) || bdev->given_up || f->is_renewed || sim_date () < date ||
+  return is_dead (f) || f->is_renewed || sim_date () < date ||
          MAX (f->medium->mtime, f->medium->ctime) > date;
 }
 
 /* As without inotify. */
-static bool
+bool
 file_look (struct block_device *bdev, struct bdev_look *look)
 {
   const struct file *f = file_of (bdev);
   const struct sim_medium *m = f->medium;
 
   *look = (struct bdev_look){ m->size, m->atime, m->mtime, m->ctime, .is_local = true };
-  return !is_dead (f) && !bdev->given_up && f->lock != NULL && f->lock->file.users == 1;
+  return !is_dead (f) && f->lock != NULL && f->lock->file.users == 1;
 }
 
-static enum bdev_place
+enum bdev_place
 file_place (struct block_device *bdev)
 {
   const struct file *f = file_of (bdev);
@@ -650,7 +500,7 @@ take (struct file *f, struct sim_medium *m)
   if (!(f->flags & BDEV_NO_LOCK)) {
     f->lock = m->lock;
     f->lock->file.users++;
-    f->bdev.file = &f->lock->file;
+    f->bdev.file = f->base.file = &f->lock->file;
     f->bdev.shared_flush = f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
     /* A real open_file is the same after a reopen, and so counts on. */
     f->lock->file.flushes.error = -EIO;
@@ -676,16 +526,17 @@ open_anew (struct file *f)
   struct bdev_gate *gate = f->bdev.gate;
 
   if (gate != NULL)
-    f->path = gate->locate (gate);
+    f->base.path = gate->locate (gate);
 
-  struct sim_medium *m = names_follow (f->path, NULL).medium;
+  struct sim_medium *m = names_follow (f->base.path, NULL).medium;
   const unsigned int attachment = m != NULL ? m->drive->attachment : 0;
 
   if (m == NULL)
     return -ENOENT;
   /* The name of a disk that is open is not given to another. */
-  if (gate != NULL && (!gate->admits (gate, f->path, NULL) || m->drive->attachment != attachment ||
-                       names_follow (f->path, NULL).medium != m))
+  if (gate != NULL &&
+      (!gate->admits (gate, f->base.path, NULL) || m->drive->attachment != attachment ||
+       names_follow (f->base.path, NULL).medium != m))
     return -EXDEV;
   if (m == f->medium && m->size < f->bdev.size && f->flags & BDEV_REMAKE)
     medium_resize (m, f->bdev.size);
@@ -706,7 +557,7 @@ open_anew (struct file *f)
   return 0;
 }
 
-static int
+int
 file_revive (struct block_device *bdev)
 {
   sim_yield ();
@@ -715,14 +566,12 @@ file_revive (struct block_device *bdev)
   return r == 0 || r == -EINVAL ? r : -EAGAIN;
 }
 
-static int
+int
 file_release (struct block_device *bdev)
 {
   struct file *f = file_of (bdev);
 
   sim_yield ();
-  if (bdev->given_up)
-    return -ETIMEDOUT;
   if (bdev->released)
     return 0;
   sim_trace ("%s: is closed for a while", bdev->name);
@@ -732,7 +581,7 @@ file_release (struct block_device *bdev)
   return --f->lock->file.users > 0;
 }
 
-static int
+int
 file_reopen (struct block_device *bdev, char **error)
 {
   sim_yield ();
@@ -749,16 +598,14 @@ file_close (struct block_device *bdev)
 {
   struct file *f = file_of (bdev), **link = &files;
 
-  for (const struct errand *e = f->errands; e != NULL; e = e->next)
-    if (!e->is_probe && !bdev->given_up)
-      sim_fail ("%s is closed while a request is in flight", bdev->name);
-  while (f->errands != NULL && f->lock != NULL) /* they keep the file locked */
-    sim_block (f, SIM_NEVER, "an errand");
+  if (f->calls > 0)
+    sim_fail ("%s is closed while a request is in flight", bdev->name);
   while (*link != f)
     link = &(*link)->next;
   *link = f->next;
   if (f->lock != NULL && !bdev->released && --f->lock->file.users == 0)
     close (f->lock->file.fd);
+  close (f->base.fd);
   f->is_closed = true;
   sim_wake (&sim_announcements, true);
   bdev_fini (bdev);
@@ -767,9 +614,8 @@ file_close (struct block_device *bdev)
 
 #define COMMON_OPS                                                                                 \
   .readv = file_readv, .writev = file_writev, .flush = file_flush, .punch = file_punch,            \
-  .zero = file_zero, .way = file_way, .run = file_run, .grown = file_grown,                        \
-  .uncache = file_uncache, .cache_id = file_cache_id, .release = file_release,                     \
-  .reopen = file_reopen, .close = file_close
+  .zero = file_zero, .way = file_way, .grown = file_grown, .uncache = file_uncache,                \
+  .cache_id = file_cache_id, .release = file_release, .reopen = file_reopen, .close = file_close
 
 static const struct bdev_ops disk_ops = { COMMON_OPS, .place = disk_place, .revive = disk_revive };
 static const struct bdev_ops file_ops = {
@@ -804,10 +650,10 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
     bdev_open_failed (err, error, "%s: %s", path, g_strerror (err));
     return NULL;
   }
-  f->ops = m->drive->disk != NULL ? disk_ops : file_ops;
-  bdev_init (&f->bdev, &f->ops, path, m->size);
-  f->path = f->bdev.name;
-  f->bdev.file = f->lock != NULL ? &f->lock->file : NULL;
+  bdev_init (&f->bdev, m->drive->disk != NULL ? &disk_ops : &file_ops, path, m->size);
+  f->base.fd = sim_fd_open ((struct sim_node){ NODE_MEDIUM, m, .drive = m->drive });
+  f->base.path = f->bdev.name;
+  f->bdev.file = f->base.file = f->lock != NULL ? &f->lock->file : NULL;
   f->bdev.shared_flush = f->lock != NULL && f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
   f->bdev.in_use = f->lock == NULL && is_locked (m) && m->lock->process != f->process;
   f->bdev.read_only = options->flags & DM_BDEV_READ_ONLY;
@@ -817,7 +663,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   if (m->drive->disk != NULL && !(options->flags & DM_BDEV_BUFFERED)) {
     f->bdev.block_size = m->drive->block_size;
     f->bdev.mem_align = 2; /* direct */
-    f->bdev.always_waits = true;
+    f->bdev.always_waits = f->base.direct = true;
   }
   f->next = files;
   files = f;

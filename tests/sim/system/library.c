@@ -20,13 +20,9 @@
 #include <blkid.h>
 #include <libudev.h>
 
-#include "base/io-thread.h"
+#include "base/buffer-cache.h"
 #include "base/mempool.h"
 #include "base/worker.h"
-#include "block-device/file/timeout/closer.h"
-#include "block-device/file/timeout/timeout.h"
-#include "block-device/file/timeout/probe.h"
-#include "block-device/file/ring.h"
 #include "block-device/file/storage.h"
 #include "storage.h"
 #include "inspect/mounted.h"
@@ -102,141 +98,26 @@ mempool_free (struct mempool *pool, void *element)
   free (element);
 }
 
-/*----------------------------------------------------------------------
- * There is no io_uring.  A start waits for a hang to end.
- */
-
-void
-ring_add (struct ring_batch *batch, struct ring_transfer *transfer, struct bdev_io *io)
+void *
+buffer_cache_get (size_t size)
 {
-  g_assert_not_reached ();
-}
-
-bool
-ring_begin (struct ring_batch *batch, bool submit)
-{
-  g_assert_not_reached ();
+  return g_malloc (size);
 }
 
 void
-ring_end (struct ring_batch *batch)
+buffer_cache_put (void *buffer, size_t size)
 {
-  g_assert_not_reached ();
+  g_free (buffer);
 }
 
 void
-uring_submit (void)
+buffer_cache_clear (void)
 {
 }
 
 void
-timeout_await (void)
+buffer_cache_expire (void)
 {
-}
-
-static void *
-run_unattended (void *arg)
-{
-  struct bdev_io *io = arg;
-
-  io->done (io, bdev_run (io, &(uint64_t){ sim_monotonic () }));
-  return NULL;
-}
-
-void
-timeout_start_unattended (struct bdev_io *io)
-{
-  sim_detach (sim_spawn (sim_process (), run_unattended, io, "runner"));
-}
-
-struct timeout_handler *
-timeout_set_handler (struct timeout_handler *handler)
-{
-  struct timeout_handler *former = sim_locals ()->handler;
-
-  sim_locals ()->handler = handler;
-  return former;
-}
-
-bool
-timeout_use_path (const char *path, const struct timeout_task *task)
-{
-  if (timeout_path_hangs (path, NULL))
-    return false;
-  task->run (task->data);
-  return true;
-}
-
-bool
-timeout_use_device (struct block_device *bdev, const struct timeout_task *task)
-{
-  if (bdev_is_given_up (bdev))
-    return false;
-  task->run (task->data);
-  return true;
-}
-
-struct start_watchdog *
-timeout_watchdog_begin (unsigned int timeout)
-{
-  return NULL;
-}
-
-void
-timeout_watchdog_end (struct start_watchdog *w)
-{
-}
-
-extern bool __wrap_io_thread_start (struct work *work);
-extern void __wrap_io_threads_quiesce (uint64_t timeout);
-
-static void *
-run_io_work (void *work)
-{
-  ((struct work *)work)->run (work);
-  return NULL;
-}
-
-/* The real pool is global, so it would pass its idle threads from one process to another. */
-bool
-__wrap_io_thread_start (struct work *work)
-{
-  pthread_t thread;
-
-  return create_thread (&thread, run_io_work, work) == 0 && pthread_detach (thread) == 0;
-}
-
-void
-__wrap_io_threads_quiesce (uint64_t timeout)
-{
-}
-
-/* A volume on machines has only machines here. */
-void
-probe_shun_paths (void)
-{
-}
-
-void
-probe_set_timeout (unsigned int seconds, bool will_write)
-{
-}
-
-struct blocking_call *
-closer_call_begin (dev_t medium)
-{
-  return NULL;
-}
-
-void
-closer_call_end (struct blocking_call *call)
-{
-}
-
-unsigned int
-probe_count_hangs (void)
-{
-  return 0;
 }
 
 /*----------------------------------------------------------------------

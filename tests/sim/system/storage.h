@@ -218,7 +218,12 @@ extern bool sim_is_device_name_free (const char *path);
 /* The error that this operation gets, or 0. */
 extern int sim_fault_error (const struct sim_medium *m, unsigned int kind);
 
-/* The name of a device that it has not closed, or NULL. */
+/* Block the calling fiber for as long as an operation that begins now hangs. */
+extern void sim_await_hang (struct sim_medium *m);
+
+/* The name of a device that it has not closed, or NULL.  Like an exit, this waits for the calls
+ * that hang, after which the timeout layer closes their devices.
+ */
 extern const char *sim_left_open (const struct sim_process *process);
 extern void sim_files_reset (void);
 

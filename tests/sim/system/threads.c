@@ -39,6 +39,7 @@ WRAP (pthread_cond_signal);
 WRAP (pthread_cond_broadcast);
 WRAP (sem_init);
 WRAP (sem_destroy);
+WRAP (sem_getvalue);
 WRAP (sem_post);
 WRAP (sem_wait);
 WRAP (sem_clockwait);
@@ -334,10 +335,18 @@ __wrap_sem_destroy (sem_t *sem)
 }
 
 int
+__wrap_sem_getvalue (sem_t *sem, int *value)
+{
+  *value = (int)((struct semaphore *)sem)->value;
+  return 0;
+}
+
+int
 __wrap_sem_post (sem_t *sem)
 {
   ((struct semaphore *)sem)->value++;
-  sim_wake (sem, false);
+  if (((struct semaphore *)sem)->waiters > 0)
+    sim_wake (sem, false);
   return 0;
 }
 
