@@ -4,8 +4,8 @@
  */
 
 /* Scripted histories, each of a fault that the product has had or could have.  They do not shift
- * when the random histories change.  The same oracle judges them; the seed only chooses the order
- * in which threads run.
+ * when the random histories change.  The same oracle judges them; the schedule only chooses the
+ * order in which threads run.
  */
 
 #include <config.h>
@@ -209,7 +209,7 @@ disk_that_goes_during_a_start_is_missed (void)
   stop ();
   member_plug (MEMBER (0));
   server = server_start ((struct start){ .host = world.host });
-  sim_await_steps (pick (1, 300), sim_now + SECOND);
+  sim_events_await_any (pick (1, 80), sim_now + SECOND);
   member_pull (MEMBER (1));
   if (server_await_start (server))
     read_all ();
@@ -1098,7 +1098,7 @@ stranger_comes_during_a_start (void)
     stop ();
     strangers_make (STRANGER_CLONE, MEMBER (1));
     server = server_start ((struct start){ .host = world.host });
-    sim_await_steps (pick (1, 150), sim_now + SECOND);
+    sim_events_await_any (pick (1, 50), sim_now + SECOND);
     member_pull (MEMBER (1));
     strangers_take_name (MEMBER (1), true);
     if (!server_await_start (server))
@@ -1148,7 +1148,7 @@ disk_that_goes_during_a_start_is_no_source (void)
   for (unsigned int i = 0; i < 6; i++) {
     stop ();
     server = server_start ((struct start){ .host = world.host });
-    sim_await_steps (pick (100, 500), sim_now + SECOND);
+    sim_events_await_any (pick (20, 130), sim_now + SECOND);
     member_pull (MEMBER (0));
     server_await_start (server);
     server_kill (server);
@@ -1627,7 +1627,7 @@ file_that_goes_refuses_no_start (void)
   for (unsigned int i = 0; i < 8; i++) {
     stop ();
     server = server_start ((struct start){ .host = world.host });
-    sim_await_steps (pick (1, 100), sim_now + SECOND);
+    sim_events_await_any (pick (1, 30), sim_now + SECOND);
     member_pull (MEMBER (0));
     if (!server_await_start (server))
       sim_fail ("it does not start: %s", server->refusal);
@@ -1746,7 +1746,7 @@ stranger_for_checksums_is_left_alone (void)
     names_put ("/sim/3/v.dmsum", NULL);
     status_doubt (MEMBER (3), sim_now);
     start ();
-    sim_await_steps (pick (1, 20), sim_now + SECOND);
+    sim_events_await_any (pick (1, 6), sim_now + SECOND);
     member_pull (MEMBER (3));
     strangers_take_name (MEMBER (3), false);
     sim_sleep (SECOND);
@@ -2006,10 +2006,10 @@ maintenance_loses_each_race (void)
   const unsigned int first = pick (0, 1);
 
   racers[first] = server_start (starts[first]);
-  sim_await_steps (pick (1, chance (80) ? 300 : 3000), sim_now + 100 * MSEC);
+  sim_events_await_any (pick (1, chance (80) ? 60 : 600), sim_now + 100 * MSEC);
   racers[!first] = server_start (starts[!first]);
   if (chance (20)) {
-    sim_await_steps (pick (1, 1000), sim_now + 100 * MSEC);
+    sim_events_await_any (pick (1, 200), sim_now + 100 * MSEC);
     server_kill (racers[1]);
   }
   server = racers[0];
@@ -2060,11 +2060,11 @@ begin_to_claim (uint32_t blocks_of_volume)
 {
   begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = blocks_of_volume });
 
-  const uint64_t before = sim_steps;
+  const uint64_t before = sim_events_count ();
 
   start_on (MEMBER (0)->machine);
 
-  const uint64_t steps = sim_steps - before;
+  const uint64_t events = sim_events_count () - before;
 
   sim_sleep (5 * SECOND);
   wait_until_whole ();
@@ -2075,7 +2075,7 @@ begin_to_claim (uint32_t blocks_of_volume)
 
   struct server *claimant = server_start ((struct start){ world.host, .takeover = true });
 
-  sim_await_steps (pick (1, steps), sim_now + SECOND);
+  sim_events_await_any (pick (1, events), sim_now + SECOND);
   return claimant;
 }
 
@@ -2259,17 +2259,17 @@ fenced_leg_outlasts_a_dead_one (void)
 {
   begin (SETUP_MACHINES, 2, 1);
 
-  const uint64_t before = sim_steps;
+  const uint64_t before = sim_events_count ();
 
   start ();
 
-  const uint64_t steps = sim_steps - before, term = volume_term (server->volume);
+  const uint64_t events = sim_events_count () - before, term = volume_term (server->volume);
 
   sim_sleep (5 * SECOND);
   wait_until_whole ();
   write_and_flush (OLD);
   server_start ((struct start){ MEMBER (1)->machine, .takeover = true });
-  sim_await_steps (pick (1, steps), sim_now + SECOND);
+  sim_events_await_any (pick (1, events), sim_now + SECOND);
   machine_cut_power (MEMBER (1)->machine);
   sim_sleep (100 * MSEC);
   server->is_waited_for = true;
@@ -2296,17 +2296,17 @@ waiting_server_is_not_dead (void)
 
   begin (SETUP_MACHINES, 3, 0);
 
-  const uint64_t before = sim_steps;
+  const uint64_t before = sim_events_count ();
 
   start ();
 
-  const uint64_t steps = sim_steps - before, term = volume_term (server->volume);
+  const uint64_t events = sim_events_count () - before, term = volume_term (server->volume);
 
   server_call (server, run_set, setting);
 
   struct server *claimant = server_start ((struct start){ MEMBER (0)->machine, .takeover = true });
 
-  sim_await_steps (pick (1, steps), sim_now + SECOND);
+  sim_events_await_any (pick (1, events), sim_now + SECOND);
   server_kill (claimant);
   sim_sleep (100 * MSEC);
 
@@ -2856,17 +2856,13 @@ full_machine_gets_its_label (void)
 }
 
 static void
-strike_not (void)
-{
-}
-
-static void
 destroyed_volume_stays_away (void)
 {
   begin (SETUP_MACHINES, 3, 0);
   stop ();
   member_pull (MEMBER (0));
-  machines_destroy (strike_not);
+  machines_doom ();
+  history_destroy ();
 }
 
 /* The files of a machine's replica, or a disk, are overwritten with those of IMAGE while in use. */

@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -66,7 +67,7 @@ end (bool ok, const struct volume_outcome *outcome)
 static void
 connect_client (struct client *c, struct server *s)
 {
-  *c = (struct client){ .server = s, .may_be_old = chance (70) };
+  *c = (struct client){ .server = s, .may_be_old = !choose_flag ("new", chance (30)) };
   dm_mirror_client_init_born (volume_mirror (s->volume), &c->connection,
                               c->may_be_old ? 0 : clock_since_boot ());
   c->may_be_old |= s->losses > s->inherited;
@@ -90,9 +91,9 @@ sectors_of (const struct server *s)
 }
 
 static struct request
-pick_range (struct server *s, unsigned int partial_percent)
+pick_range (unsigned int partial_percent)
 {
-  struct request r = { s, world_pick_block () * BLOCK_SECTORS, .count = BLOCK_SECTORS };
+  struct request r = { NULL, world_pick_block () * BLOCK_SECTORS, .count = BLOCK_SECTORS };
 
   if (world.unit == 1 && chance (partial_percent)) {
     r.sector += pick (0, BLOCK_SECTORS - 1);
@@ -100,8 +101,6 @@ pick_range (struct server *s, unsigned int partial_percent)
   }
   else if (chance (20))
     r.count *= chance (80) ? pick (2, 3) : pick (4, 32);
-  r.sector %= sectors_of (s);
-  r.count = MIN (r.count, sectors_of (s) - r.sector);
   return r;
 }
 
@@ -210,37 +209,99 @@ flush (struct client *c)
  * Clients
  */
 
-static void
-make_request (struct client *c)
-{
-  const unsigned int kind = pick (0, 19), fua = chance (25) ? DM_IO_FUA : 0;
+/* The words of an act for them are such as write=24+8, in sectors. */
+static const struct request_kind {
+  const char *key;
+  enum dm_io_op op;
+  unsigned int flags;
+  unsigned int weight, partial_percent;
+} request_kinds[] = {
+  { "read", DM_IO_READ, 0, 100, 10 },
+  { "extents", DM_IO_READ, 0, 20, 10 },
+  { "write", DM_IO_WRITE, 0, 150, 25 },
+  { "write-fua", DM_IO_WRITE, DM_IO_FUA, 50, 25 },
+  { "trim", DM_IO_DISCARD, 0, 15, 20 },
+  { "trim-fua", DM_IO_DISCARD, DM_IO_FUA, 5, 20 },
+  { "zero", DM_IO_WRITE_ZEROES, 0, 18, 20 },
+  { "zero-fua", DM_IO_WRITE_ZEROES, DM_IO_FUA, 6, 20 },
+  { "zero-no-hole", DM_IO_WRITE_ZEROES, DM_IO_NO_UNMAP, 12, 20 },
+  { "zero-no-hole-fua", DM_IO_WRITE_ZEROES, DM_IO_NO_UNMAP | DM_IO_FUA, 4, 20 },
+  { "flush", DM_IO_FLUSH, 0, 20, 0 },
+  { .key = NULL },
+};
 
-  if (kind < 5)
-    read_range (pick_range (c->server, 10));
-  else if (kind < 6)
-    ask_for_extents (pick_range (c->server, 10));
-  else if (kind < 7)
-    write_range (pick_range (c->server, 20), DM_IO_DISCARD, fua);
-  else if (kind < 9)
-    write_range (pick_range (c->server, 20), DM_IO_WRITE_ZEROES,
-                 fua | (chance (40) ? DM_IO_NO_UNMAP : 0));
-  else if (kind < 19)
-    write_range (pick_range (c->server, 25), DM_IO_WRITE, fua);
-  if (kind >= 15)
-    flush (c);
+static void
+draw_request (struct act *a)
+{
+  const struct request_kind *chosen = request_kinds;
+  unsigned int sum = 0;
+
+  for (const struct request_kind *kind = request_kinds; kind->key != NULL; kind++)
+    chosen = pick (1, sum += kind->weight) <= kind->weight ? kind : chosen;
+
+  const struct request r = pick_range (chosen->partial_percent);
+  g_autofree char *range = g_strdup_printf ("%u+%u", r.sector, r.count);
+
+  act_append (a, chosen->key, chosen->op != DM_IO_FLUSH ? range : "");
+  if (chosen->op == DM_IO_WRITE && chance (40))
+    act_append (a, "flush", "");
+}
+
+/* A server may have less than the volume that is growing. */
+static struct request
+parse_range (struct server *s, const struct word *w)
+{
+  char *end;
+  struct request r = { s, .sector = strtoul (w->value, &end, 10) };
+
+  r.count = *end == '+' ? strtoul (end + 1, &end, 10) : 0;
+  if (r.count == 0 || *end != '\0' || (r.sector | r.count) % world.unit != 0)
+    usage_error ("client %s=%s: write the first sector and their number, such as %s=24+8", w->key,
+                 w->value, w->key);
+  if (r.sector >= world.blocks * BLOCK_SECTORS)
+    act_is_unfit ();
+  r.sector %= sectors_of (s);
+  r.count = MIN (r.count, sectors_of (s) - r.sector);
+  return r;
+}
+
+static void
+make_request (struct client *c, const struct request_kind *kind, struct word *w)
+{
+  bool ok = true;
+
+  w->is_used = true;
+  if (kind->op == DM_IO_FLUSH)
+    ok = flush (c);
+  else if (kind->op != DM_IO_READ)
+    ok = write_range (parse_range (c->server, w), kind->op, kind->flags);
+  else if (strcmp (kind->key, "read") == 0)
+    ok = read_range (parse_range (c->server, w));
+  else
+    ask_for_extents (parse_range (c->server, w));
+  if (choose_flag ("must-succeed", false) && !ok)
+    sim_fail ("a request fails that has to succeed: %s=%s", w->key, w->value);
+  sim_events_tell ("answer", NULL);
 }
 
 void
 client_run (struct server *s, void *unused)
 {
-  const uint32_t longest = chance (15) ? 4 * SECOND : 200 * USEC;
+  struct act of_case = { .is_new = true }, *a = act_current () != NULL ? act_current () : &of_case;
+  const uint32_t longest = choose_flag ("slow", chance (15)) ? 4 * SECOND : 200 * USEC;
   struct client c;
 
+  sim_enter_stream (STREAM_CLIENTS);
+  for (unsigned int n = a->is_new ? pick (1, 8) : 0; n > 0; n--)
+    draw_request (a);
+  sim_leave_stream (0);
   connect_client (&c, s);
-  for (unsigned int n = pick (1, 8); n > 0 && !s->is_stopping; n--) {
-    sim_sleep (pick (0, longest));
-    make_request (&c);
-  }
+  FOR_EACH_WORD (w, a)
+    for (const struct request_kind *kind = request_kinds; kind->key != NULL; kind++)
+      if (strcmp (w->key, kind->key) == 0 && !s->is_stopping) {
+        sim_sleep (kind->op == DM_IO_FLUSH && chance (80) ? 0 : pick (0, longest));
+        make_request (&c, kind, w);
+      }
   disconnect_client (&c);
 }
 

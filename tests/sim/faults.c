@@ -23,12 +23,11 @@ struct undo {
 };
 
 static uint64_t
-some_time (void)
+choose_end (const char *key)
 {
   static const uint32_t longest[] = { 1, 1000, 8000, 25000 };
-  const uint32_t msec = PICK_FROM (longest);
 
-  return sim_now + pick (0, 1000 * msec) * USEC;
+  return sim_now + choose_time (key, 10 * SECOND, pick (0, 1000 * PICK_FROM (longest)) * USEC);
 }
 
 static void *
@@ -55,21 +54,19 @@ undo_at (uint64_t at, void (*run) (struct member *m), struct member *m)
 static void
 await_change (struct member *m)
 {
-  if (server_current () == NULL || server_current ()->users < 2)
-    return;
-  m->drive->is_awaited = true;
-  sim_block (&m->drive->is_awaited, sim_now + 10 * MSEC, "a change");
-  m->drive->is_awaited = false;
+  if (choose_flag ("at-change", server_current () != NULL && server_current ()->users > 1))
+    sim_events_await_change (m, sim_now + 10 * MSEC);
 }
 
 /* That of its whole drive, or of one of its files. */
 static struct sim_fault *
-pick_fault (const struct member *m)
+choose_fault (const struct member *m)
 {
+  static const char *const names[] = { "all", "leg", "log", "sums" };
   uint64_t offset;
-  struct sim_medium *const parts[] = { member_leg (m), member_log (m, &offset),
-                                       member_sums (m, &offset), NULL };
-  struct sim_medium *part = PICK_FROM (parts);
+  struct sim_medium *const parts[] = { NULL, member_leg (m), member_log (m, &offset),
+                                       member_sums (m, &offset) };
+  struct sim_medium *part = parts[choose_name ("part", names, pick (0, 3))];
 
   sim_trace ("a fault strikes %s", part != NULL ? part->name : m->drive->path);
   return part != NULL ? &part->fault : &m->drive->fault;
@@ -95,47 +92,62 @@ fault_rot (struct member *m, uint32_t block, uint32_t value)
   versions_encode (data, value, sector);
   medium_poke (leg, leg->leg->offset + (uint64_t)sector * SECTOR, value != 0 ? SECTOR : BLOCK,
                value != 0 ? data : NULL);
+  act_strikes ("a block rots");
   oracle_lie (block);
+}
+
+/* A value that no other sector has, for the sector of the block that the act says. */
+static uint32_t
+choose_garbage (void)
+{
+  return (GARBAGE / BLOCK_SECTORS + tick ()) * BLOCK_SECTORS +
+         choose_number ("sector", 0, 0, BLOCK_SECTORS - 1, pick (0, BLOCK_SECTORS - 1));
 }
 
 static void
 rot (void)
 {
-  sim_count ("a block rots on one leg");
-  fault_rot (member_pick_leg (), world_pick_block (), chance (20) ? 0 : GARBAGE + tick ());
+  struct member *m = choose_leg ("member");
+  const uint32_t block = choose_block ();
+
+  fault_rot (m, block, choose_flag ("to-zeroes", chance (20)) ? 0 : choose_garbage ());
 }
 
 static void
 rot_everywhere (void)
 {
-  const uint32_t block = world_pick_block (), value = GARBAGE + tick ();
-  const bool is_alike = chance (50);
+  const uint32_t block = choose_block (), value = choose_garbage ();
+  const bool is_alike = choose_flag ("alike", chance (50));
 
-  sim_count ("a block rots on all legs");
+  act_strikes ("a block rots on all legs");
   FOR_EACH_MEMBER (m)
     if (m->belongs)
-      fault_rot (m, block, is_alike ? value : GARBAGE + tick ());
+      fault_rot (m, block, is_alike ? value : choose_garbage () + member_index (m));
 }
 
 static void
 lose_write (void)
 {
-  const struct member *one = member_pick_leg ();
-  const uint32_t block = world_pick_block ();
-  const bool all = chance (15);
+  const struct member *one = choose_leg ("member");
+  const uint32_t block = choose_block ();
+  const bool all = choose_flag ("all", chance (15));
 
   FOR_EACH_MEMBER (m)
-    if ((all || m == one) && member_leg (m) != NULL)
+    if ((all || m == one) && member_leg (m) != NULL) {
       member_leg (m)->leg->loses = 1 + block;
+      member_leg (m)->leg->has_lost = act_mark ();
+    }
 }
 
 static void
 misread (void)
 {
-  const struct sim_medium *leg = member_leg (member_pick_leg ());
+  const struct sim_medium *leg = member_leg (choose_leg ("member"));
 
-  if (leg != NULL)
-    leg->leg->misread = 1 + world_pick_block ();
+  if (leg == NULL)
+    return;
+  leg->leg->misread = 1 + choose_block ();
+  leg->leg->has_misread = act_mark ();
 }
 
 /* One that is not zero, from the beginning of the checksums. */
@@ -178,18 +190,19 @@ garble (struct member *m, uint32_t sector, unsigned char byte)
 static void
 garble_sums (void)
 {
-  const struct member *one = member_pick ();
+  const struct member *one = choose_member ("member");
   uint64_t offset;
   const struct sim_medium *sums = member_sums (one, &offset);
 
   if (sums == NULL)
     return;
 
-  const uint32_t first = pick_used_sector (sums, offset), count = chance (70) ? 1 : pick (2, 16);
-  const unsigned char byte = chance (60) ? 0 : pick (1, 255);
-  const bool all = chance (20);
+  const uint32_t first = choose_number ("sector", 0, 0, 1 << 20, pick_used_sector (sums, offset));
+  const uint32_t count = choose_number ("count", 1, 1, 16, chance (70) ? 1 : pick (2, 16));
+  const unsigned char byte = choose_number ("byte", 0, 0, 255, chance (60) ? 0 : pick (1, 255));
+  const bool all = choose_flag ("all", chance (20));
 
-  sim_count ("checksums are damaged");
+  act_strikes ("checksums are damaged");
   FOR_EACH_MEMBER (m)
     for (uint32_t i = 0; (m == one || (all && m->belongs)) && i < count; i++)
       garble (m, first + i, byte);
@@ -203,19 +216,21 @@ fault_damage_label (struct member *m, bool is_second)
   unsigned char data[BLOCK];
 
   sim_trace ("%s: the label at sector %" G_GUINT64_FORMAT " is damaged", m->drive->path, sector);
-  sim_count ("a copy of a label is damaged");
-  memset (data, chance (50) ? 0 : (int)pick (1, 255), sizeof data);
-  if (chance (30))
+  act_strikes ("a copy of a label is damaged");
+  memset (data, (int)choose_number ("byte", 0, 0, 255, chance (50) ? 0 : pick (1, 255)),
+          sizeof data);
+  if (choose_flag ("unreadable", chance (30)))
     medium_set_bad (m->drive->disk, sector);
   else
-    medium_poke (m->drive->disk, sector * SECTOR, chance (50) ? SECTOR : BLOCK, data);
+    medium_poke (m->drive->disk, sector * SECTOR,
+                 choose_flag ("one-sector", chance (50)) ? SECTOR : BLOCK, data);
 }
 
 static void
 damage_label (void)
 {
-  struct member *m = member_pick ();
-  const bool is_second = chance (30);
+  struct member *m = choose_member ("member");
+  const bool is_second = choose_flag ("second", chance (30));
 
   if (m->kind == MEMBER_DISK && m->has_log && member_has_label (m, !is_second))
     fault_damage_label (m, is_second);
@@ -229,19 +244,23 @@ static void
 fail_requests (void)
 {
   static const unsigned char percents[] = { 100, 100, 50, 10 };
-  static const int errors[] = { EIO, EIO, ETIMEDOUT, EROFS };
-  struct member *m = member_pick ();
-  const uint64_t until = some_time ();
+  static const int errors[] = { EIO, ETIMEDOUT, EROFS };
+  static const char *const error_names[] = { "EIO", "ETIMEDOUT", "EROFS" };
+  static const char *const kinds[] = { "all",     "reads",         "writes",        "reads,writes",
+                                       "flushes", "reads,flushes", "writes,flushes" };
+  struct member *m = choose_member ("member");
+  const uint64_t until = choose_end ("for");
 
   await_change (m);
-  struct sim_fault *fault = pick_fault (m);
+  struct sim_fault *fault = choose_fault (m);
 
-  fault->kinds = pick (1, 7);
-  fault->percent = PICK_FROM (percents);
-  fault->error = PICK_FROM (errors);
+  fault->kinds = choose_name ("only", kinds, pick (0, 6)) ?: SIM_READS | SIM_WRITES | SIM_FLUSHES;
+  fault->percent = choose_number ("percent", 100, 1, 100, PICK_FROM (percents));
+  fault->error = errors[choose_name ("error", error_names, pick (0, 3) % 3)];
   fault->until = until;
   sim_trace ("requests of the kinds %u fail until %f", fault->kinds, until / 1e9);
   sim_count ("requests to a member fail");
+  fault->has_failed = act_mark ();
   m->has_had_errors = m->may_be_rewritten = m->has_lost_cache = true;
   m->fails_until = MAX (m->fails_until, until);
   status_doubt (m, until);
@@ -250,14 +269,15 @@ fail_requests (void)
 static void
 make_bad_sector (void)
 {
-  struct sim_medium *leg = member_leg (member_pick_leg ());
-  const uint32_t block = world_pick_block ();
+  struct sim_medium *leg = member_leg (choose_leg ("member"));
+  const uint32_t block = choose_block ();
 
   if (leg == NULL)
     return;
   sim_trace ("%s: block %u gets a bad sector", leg->name, block);
-  sim_count ("a sector cannot be read");
-  medium_set_bad (leg, leg->leg->offset / SECTOR + block * BLOCK_SECTORS + pick (0, 7));
+  act_strikes ("a sector cannot be read");
+  medium_set_bad (leg, leg->leg->offset / SECTOR + block * BLOCK_SECTORS +
+                         choose_number ("sector", 0, 0, 7, pick (0, 7)));
   oracle_bad_block (block);
 }
 
@@ -265,23 +285,24 @@ make_bad_sector (void)
 static void
 hang (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (m->kind == MEMBER_EXPORT)
     return;
   await_change (m);
 
-  const uint64_t until = sim_now + pick (500, 9000) * MSEC;
-  struct sim_fault *fault = pick_fault (m);
+  const uint64_t until = sim_now + choose_time ("for", 9 * SECOND, pick (500, 9000) * MSEC);
+  struct sim_fault *fault = choose_fault (m);
 
-  if (chance (20))
+  if (choose_flag ("slow", chance (20)))
     fault->slow_until = until;
   else {
-    fault->hangs_once = chance (30);
+    fault->hangs_once = choose_flag ("once", chance (30));
     fault->hangs_until = until;
   }
   sim_trace ("it hangs or is slow until %f", until / 1e9);
   sim_count ("a disk hangs, or is slow");
+  fault->has_hung = act_mark ();
   m->may_be_rewritten = true;
   status_doubt (m, until + SECOND);
 }
@@ -313,11 +334,11 @@ fault_fill (struct member *m, uint64_t until)
 static void
 fill_file_systems (void)
 {
-  const struct member *one = member_pick ();
-  const uint64_t until = some_time ();
-  const bool all = chance (50);
+  const struct member *one = choose_member ("member");
+  const uint64_t until = choose_end ("for");
+  const bool all = choose_flag ("all", chance (50));
 
-  sim_count ("a file system is full");
+  act_strikes ("a file system is full");
   FOR_EACH_MEMBER (m)
     if (m->kind != MEMBER_DISK && (all || m == one))
       fault_fill (m, until);
@@ -330,30 +351,44 @@ fill_file_systems (void)
 void
 fault_plug_later (struct member *m)
 {
-  undo_at (some_time (), member_plug, m);
+  undo_at (choose_end ("for"), member_plug, m);
 }
 
 static void
 pull (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (m->machine->is_off)
     return;
   await_change (m);
-  sim_count ("a member is pulled");
+  act_strikes ("a member is pulled");
   member_pull (m);
-  if (m->kind == MEMBER_DISK && chance (30))
+  if (m->kind == MEMBER_DISK && choose_flag ("displaced", chance (30)))
     strangers_take_name (m, true);
-  if (chance (60))
+  if (choose_flag ("returns", chance (60)))
     fault_plug_later (m);
 }
 
 static void
 plug_all (void)
 {
-  FOR_EACH_MEMBER (m)
+  FOR_EACH_MEMBER (m) {
+    if (!member_is_present (m))
+      act_strikes ("a member is plugged in");
     member_plug (m);
+  }
+}
+
+static void
+plug (void)
+{
+  struct member *m = choose_member ("member");
+
+  if (!member_is_present (m))
+    act_strikes ("one member is plugged in, or switched on");
+  machine_boot (m->machine);
+  member_plug (m);
 }
 
 static void
@@ -365,14 +400,17 @@ boot (struct member *m)
 static void
 cut_power_of_members (void)
 {
-  const struct member *one = member_pick ();
-  const unsigned int percent = chance (60) ? 0 : 70;
+  const struct member *one = choose_member ("member");
+  const bool has_others = choose_flag ("others", chance (40));
 
   FOR_EACH_MEMBER (m)
-    if (member_is_remote (m) && (m == one || chance (percent))) {
-      sim_count ("a machine loses its power");
+    if (member_is_remote (m) &&
+        (m == one || (has_others && !choose_flag_for ("not", member_index (m), chance (30))))) {
+      act_strikes ("a machine loses its power");
       machine_cut_power (m->machine);
-      undo_at (some_time (), boot, m);
+      undo_at (choose_end (m == one ? "for" :
+                                      choice_key ((char[MAX_NAME]){ "" }, "for", member_index (m))),
+               boot, m);
     }
 }
 
@@ -386,21 +424,21 @@ restart_daemon (struct member *m)
 static void
 end_daemon (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (m->daemon == NULL || !m->daemon->is_alive)
     return;
   await_change (m);
   sim_trace ("the server on %s ends", m->machine->name);
-  sim_count ("the server of a member ends");
-  if (chance (50))
+  act_strikes ("the server of a member ends");
+  if (!choose_flag ("in-order", chance (50)))
     sim_kill (m->daemon);
   else
     network_stop (m->daemon);
   m->is_daemon_ending = true;
   m->has_lost_cache = true;
 
-  const uint64_t until = some_time () + 2 * SECOND;
+  const uint64_t until = choose_end ("for") + 2 * SECOND;
 
   status_doubt (m, until);
   undo_at (until, restart_daemon, m);
@@ -441,28 +479,33 @@ machine_of_server (void)
 }
 
 static void
-cut_cables (void)
+cut_one_cable (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   await_change (m);
-  sim_count ("cables are cut");
-  if (world.setup == SETUP_MACHINES && chance (40))
-    fault_cut_off (machine_of_server (), some_time ());
-  else
-    cut_cable (machine_of_server (), m->machine, some_time ());
+  act_strikes ("a cable is cut");
+  cut_cable (machine_of_server (), m->machine, choose_end ("for"));
+}
+
+static void
+cut_off (void)
+{
+  await_change (NULL);
+  act_strikes ("the server is cut off");
+  fault_cut_off (machine_of_server (), choose_end ("for"));
 }
 
 static void
 reset_connections (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (m->daemon == NULL)
     return;
   await_change (m);
   sim_trace ("the connections to %s are reset", m->machine->name);
-  sim_count ("connections are reset");
+  act_strikes ("connections are reset");
   network_reset_connections (m->daemon);
   status_doubt (m, sim_now + world.timeout * SECOND);
 }
@@ -477,10 +520,11 @@ end_lateness (struct member *m)
 static void
 make_messages_late (void)
 {
-  const uint64_t until = some_time ();
+  const uint64_t until = choose_end ("for");
 
   sim_trace ("messages are late until %f", until / 1e9);
-  network_late = chance (50) ? 10 : 60;
+  act_strikes ("messages are late");
+  network_late = choose_flag ("few", chance (50)) ? 10 : 60;
   FOR_EACH_MEMBER (m)
     m->may_be_rewritten = true;
   doubt_all (until + 8 * SECOND);
@@ -491,11 +535,11 @@ static void
 stop_process (void)
 {
   struct server *s = server_alive ();
-  struct member *m = member_pick ();
-  const uint64_t until = some_time ();
+  struct member *m = choose_member ("member");
+  const uint64_t until = choose_end ("for");
 
-  sim_count ("a process is stopped for a while");
-  if (s != NULL && chance (50)) {
+  act_strikes ("a process is stopped for a while");
+  if (s != NULL && choose_flag ("server", chance (50))) {
     sim_trace ("server %u is stopped until %f", s->number, until / 1e9);
     s->process->stopped_until = until;
     doubt_all (until);
@@ -514,7 +558,7 @@ fault_suspend (struct sim_machine *machine, uint64_t nsec)
   if (machine->is_off || machine->asleep_until > sim_now)
     return;
   sim_trace ("%s is suspended for %f s", machine->name, nsec / 1e9);
-  sim_count ("a machine is suspended");
+  act_strikes ("a machine is suspended");
   sim_suspend (machine, nsec);
   doubt_all (sim_now + nsec);
 }
@@ -524,11 +568,12 @@ static void
 suspend (void)
 {
   struct sim_machine *machine = machine_of_server ();
-  const uint64_t nsec = pick (1, 20) * SECOND;
+  const uint64_t nsec = choose_time ("for", 10 * SECOND, pick (1, 20) * SECOND);
 
   fault_suspend (machine, nsec);
-  if (chance (60))
-    fault_cut_off (machine, sim_now + nsec + pick (0, 4000) * MSEC);
+  if (choose_flag ("offline", chance (60)))
+    fault_cut_off (machine,
+                   sim_now + nsec + choose_time ("longer", 2 * SECOND, pick (0, 4000) * MSEC));
 }
 
 static void
@@ -536,9 +581,12 @@ set_clock (void)
 {
   static const int64_t errors[] = { 0, 1, 20, 3600, INT64_C (100) * 86400 };
 
-  world.host->clock_error = PICK_FROM (errors) * (int64_t)SECOND * (chance (50) ? 1 : -1);
+  world.host->clock_error =
+    choose_number ("seconds", 3600, 0, UINT32_MAX, PICK_FROM (errors)) * (int64_t)SECOND;
+  if (choose_flag ("back", chance (50)))
+    world.host->clock_error *= -1;
   sim_trace ("the clock is wrong by %g s", (double)world.host->clock_error / 1e9);
-  sim_count ("somebody sets the clock");
+  act_strikes ("somebody sets the clock");
   world.has_wrong_clock = true;
   doubt_all (sim_now + 15 * SECOND);
 }
@@ -573,26 +621,28 @@ faults_end (void)
   operator_end ();
 }
 
-const struct act fault_acts[] = {
-  { rot, FAULTS_LIES, { 14, 14, 14 } },
-  { rot_everywhere, FAULTS_LIES, { 2, 2, 2 } },
-  { lose_write, FAULTS_LIES, { 4, 4, 4 } },
-  { misread, FAULTS_LIES, { 3, 3, 3 } },
-  { garble_sums, FAULTS_LIES, { 3, 3, 3 } },
-  { damage_label, FAULTS_LIES, { 0, 6, 0 } },
-  { fail_requests, FAULTS_ERRORS, { 14, 14, 10 } },
-  { make_bad_sector, FAULTS_ERRORS, { 4, 4, 4 } },
-  { hang, FAULTS_HANGS, { 14, 14, 8 } },
-  { fill_file_systems, FAULTS_FULL, { 10, 0, 10 } },
-  { pull, FAULTS_ABSENCE, { 10, 12, 4 } },
-  { plug_all, FAULTS_ABSENCE, { 4, 4, 2 } },
-  { cut_power_of_members, FAULTS_ABSENCE, { 1, 1, 8 } },
-  { end_daemon, FAULTS_ABSENCE, { 1, 1, 5 } },
-  { cut_cables, FAULTS_NETWORK, { 2, 2, 8 } },
-  { reset_connections, FAULTS_NETWORK, { 4, 4, 4 } },
-  { make_messages_late, FAULTS_NETWORK, { 0, 0, 3 } },
-  { stop_process, FAULTS_NETWORK, { 0, 0, 4 } },
-  { suspend, FAULTS_NETWORK, { 0, 0, 4 } },
-  { set_clock, FAULTS_CLOCK, { 8, 8, 0 } },
+const struct act_kind fault_acts[] = {
+  { "rot", rot, FAULTS_LIES, { 14, 14, 14 } },
+  { "rot-everywhere", rot_everywhere, FAULTS_LIES, { 2, 2, 2 } },
+  { "lose-write", lose_write, FAULTS_LIES, { 4, 4, 4 } },
+  { "misread", misread, FAULTS_LIES, { 3, 3, 3 } },
+  { "garble-checksums", garble_sums, FAULTS_LIES, { 3, 3, 3 } },
+  { "damage-label", damage_label, FAULTS_LIES, { 0, 6, 0 } },
+  { "fail-requests", fail_requests, FAULTS_ERRORS, { 14, 14, 10 } },
+  { "bad-sector", make_bad_sector, FAULTS_ERRORS, { 4, 4, 4 } },
+  { "hang", hang, FAULTS_HANGS, { 14, 14, 8 } },
+  { "fill", fill_file_systems, FAULTS_FULL, { 10, 0, 10 } },
+  { "pull", pull, FAULTS_ABSENCE, { 10, 12, 4 } },
+  { "plug", plug, FAULTS_ABSENCE, { 2, 2, 3 } },
+  { "plug-all", plug_all, FAULTS_ABSENCE, { 4, 4, 2 } },
+  { "cut-member-power", cut_power_of_members, FAULTS_ABSENCE, { 1, 1, 8 } },
+  { "end-leg-server", end_daemon, FAULTS_ABSENCE, { 1, 1, 5 } },
+  { "cut-cable", cut_one_cable, FAULTS_NETWORK, { 2, 2, 5 } },
+  { "cut-off", cut_off, FAULTS_NETWORK, { 0, 0, 3 } },
+  { "reset-connections", reset_connections, FAULTS_NETWORK, { 4, 4, 4 } },
+  { "delay-messages", make_messages_late, FAULTS_NETWORK, { 0, 0, 3 } },
+  { "pause-process", stop_process, FAULTS_NETWORK, { 0, 0, 4 } },
+  { "suspend", suspend, FAULTS_NETWORK, { 0, 0, 4 } },
+  { "set-clock", set_clock, FAULTS_CLOCK, { 8, 8, 0 } },
   { .run = NULL },
 };

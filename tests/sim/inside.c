@@ -14,7 +14,7 @@
 #include "dm-mirror/monitor/health.h"
 #include "dm-sum/sum-private.h"
 #include "inside.h"
-#include "system/fiber.h"
+#include "replay/choices.h"
 #include "volume/volume-private.h"
 
 /* The smallest cache that integrity-cache= allows would hold all checksums of these volumes. */
@@ -22,8 +22,8 @@ void
 inside_tune (struct volume *volume, bool wide)
 {
   if (wide)
-    volume_log (volume)->wide.often = pick (1, 3);
-  if (volume->sums != NULL && chance (50))
+    volume_log (volume)->wide.often = choose_number ("widen-after", 1, 1, 3, pick (1, 3));
+  if (volume->sums != NULL && choose_flag ("small-cache", chance (50)))
     volume->sums->max_pages = pick (1, 2);
 }
 

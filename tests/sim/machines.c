@@ -52,6 +52,16 @@ pick_host (const struct sim_machine *without)
   return chosen;
 }
 
+/* The same as a choice of the act.  If the host cannot be the default, the schedule decides. */
+static struct sim_machine *
+choose_host (const char *key, const struct sim_machine *without)
+{
+  struct sim_machine *any = pick_host (without);
+  struct sim_machine *chosen = any != NULL ? choose_machine (key, pick_host (without)) : NULL;
+
+  return chosen != NULL && !chosen->is_off && chosen != without ? chosen : any;
+}
+
 static bool
 is_member (const struct member *m)
 {
@@ -195,11 +205,12 @@ machines_try_takeover (void)
     return;
 
   struct server *old = server_current ();
-  struct sim_machine *host = pick_host (old != NULL ? old->start.host : NULL);
+  struct sim_machine *host = choose_host ("on", old != NULL ? old->start.host : NULL);
   bool allows = false;
 
   if (host == NULL)
     return;
+  act_strikes ("the user asks whether another host could take over");
   world.promise = "health says that another host could take over";
 
   struct view view = look (host);
@@ -213,7 +224,7 @@ machines_try_takeover (void)
     sim_count ("judged: health allows a takeover, and one is made");
     if (!status_is_whole ())
       sim_count ("judged: the same, of a volume that may not be whole");
-    if (old != NULL && chance (40))
+    if (old != NULL && choose_flag ("kill", chance (40)))
       server_kill (old);
     expect_start ((struct start){ host, .takeover = true, .line = view.line });
   }
@@ -229,10 +240,11 @@ machines_try_switch_off (const struct member *m)
 
   if (!await_calm ())
     return;
+  act_strikes ("dmioctl machine check");
   world.promise = promise;
 
   struct server *s = server_current ();
-  const struct view view = look (pick_host (NULL));
+  const struct view view = look (choose_host ("asked-on", NULL));
   const bool has_held = world.promise != NULL && (s == NULL || s->process->is_alive);
 
   world.promise = NULL;
@@ -253,10 +265,10 @@ machines_try_switch_off (const struct member *m)
   else {
     sim_count ("judged: 'machine check' says yes, and the volume starts");
     expect_start (
-      (struct start){ pick_host (NULL), .takeover = view.is_served, .line = view.line });
+      (struct start){ choose_host ("on", NULL), .takeover = view.is_served, .line = view.line });
   }
   world.promise = NULL;
-  if (chance (70) || !(world.faults & FAULTS_ABSENCE))
+  if (!choose_flag ("stays-off", world.faults & FAULTS_ABSENCE && chance (30)))
     machine_boot (m->machine);
 }
 
@@ -269,7 +281,7 @@ machines_may_switch_off (const struct member *m)
 static void
 switch_off_any (void)
 {
-  machines_try_switch_off (member_pick ());
+  machines_try_switch_off (choose_member ("member"));
 }
 
 /* S is NULL if the volume is stopped.  Damage may leave a leg with the only good copy of a block.
@@ -363,7 +375,7 @@ machines_begin_drain (struct sim_machine *host, struct member *m)
 static void
 begin_drain (struct sim_machine *host)
 {
-  machines_begin_drain (host, member_pick ());
+  machines_begin_drain (host, choose_member ("member"));
 }
 
 static void
@@ -460,24 +472,26 @@ sim_on_removal (const struct sim_medium *medium)
   }
 }
 
-/* The command is killed at some step, ends, or goes on beside the next acts. */
 static void
 give (void (*begin) (struct sim_machine *host))
 {
-  const unsigned int fate = pick (0, 9);
   const char *said;
 
   if (dmioctl_runs () || pick_host (NULL) == NULL)
     return;
-  begin (pick_host (NULL));
-  if (fate < 4) {
-    sim_await_steps (pick (1, 1U << pick (9, 14)), sim_now + 10 * SECOND);
-    if (dmioctl_runs ())
-      sim_count ("dmioctl is killed");
-    dmioctl_kill (NULL);
-  }
-  else if (fate < 7)
+  begin (choose_host ("on", NULL));
+  if (dmioctl_runs ())
+    act_strikes ("a command is given for machines");
+  if (!choose_flag ("background", chance (70)))
     dmioctl_await (&said);
+}
+
+static void
+kill_dmioctl (void)
+{
+  if (dmioctl_runs ())
+    act_strikes ("dmioctl is killed");
+  dmioctl_kill (NULL);
 }
 
 static void
@@ -485,7 +499,7 @@ give_perhaps_stopped (void (*begin) (struct sim_machine *host), unsigned int per
 {
   struct server *s = server_current ();
 
-  if (s != NULL && !dmioctl_runs () && chance (percent)) {
+  if (s != NULL && !dmioctl_runs () && choose_flag ("stop-first", chance (percent))) {
     server_stop (s);
     server_await_end (s);
   }
@@ -516,13 +530,14 @@ prune (void)
   give (begin_prune);
 }
 
-const struct act machine_acts[] = {
-  { machines_try_takeover, 0, { 0, 0, 5 } },
-  { switch_off_any, 0, { 0, 0, 6 } },
-  { drain, FAULTS_CHANGES, { 0, 0, 10 } },
-  { heal, FAULTS_CHANGES, { 0, 0, 4 } },
-  { grow, FAULTS_CHANGES, { 0, 0, 4 } },
-  { prune, FAULTS_CHANGES, { 0, 0, 5 } },
+const struct act_kind machine_acts[] = {
+  { "check-takeover", machines_try_takeover, 0, { 0, 0, 5 } },
+  { "check-machine", switch_off_any, 0, { 0, 0, 6 } },
+  { "drain", drain, FAULTS_CHANGES, { 0, 0, 10 } },
+  { "heal", heal, FAULTS_CHANGES, { 0, 0, 4 } },
+  { "grow-machines", grow, FAULTS_CHANGES, { 0, 0, 4 } },
+  { "prune", prune, FAULTS_CHANGES, { 0, 0, 5 } },
+  { "kill-dmioctl", kill_dmioctl, 0, { 0, 0, 0 } },
   { .run = NULL },
 };
 
@@ -610,23 +625,24 @@ kill_servers (void)
 }
 
 /* Until a majority has recorded the destruction, the volume has only lost votes. */
-static void
-start_doomed (void)
+void
+machines_start_doomed (void)
 {
-  struct sim_machine *host = pick_host (NULL);
+  struct sim_machine *host = world.is_doomed ? choose_host ("on", NULL) : NULL;
   const bool is_destroyed = jobs.destroyed != 0;
   struct server *s = host != NULL ? server_start ((struct start){ host, .takeover = true }) : NULL;
 
   if (s == NULL)
     return;
+  act_strikes ("a volume is started that is to be destroyed");
   if (is_destroyed)
     sim_count ("judged: a destroyed volume does not start");
   if (!server_await_start (s))
     return;
   if (is_destroyed)
     sim_fail ("wrong data: a destroyed volume is served (Q13)");
-  sim_sleep (pick (0, 5000) * MSEC);
-  if (chance (50))
+  sim_sleep (choose_time ("for", 0, pick (0, 5000) * MSEC));
+  if (choose_flag ("kill", chance (50)))
     server_kill (s);
   server_stop (s);
   server_await_end (s);
@@ -649,24 +665,29 @@ has_undeleted_file (const struct member *m)
 }
 
 void
-machines_destroy (void (*strike) (void))
+machines_doom (void)
 {
-  const char *said;
+  act_strikes ("the user gives a volume up");
 
   sim_trace ("---- the volume is to be destroyed");
   kill_servers ();
   world.is_doomed = world.is_over = true;
   world.is_ending = false;
   server_update_line ();
-  for (unsigned int n = pick (1, 4); n > 0; n--) {
-    if (chance (50))
-      strike ();
+}
+
+void
+machines_destroy (void)
+{
+  if (world.is_doomed)
     give (begin_destroy);
-    if (chance (30))
-      strike ();
-    if (chance (50))
-      start_doomed ();
-  }
+}
+
+void
+machines_finish_destroy (void)
+{
+  const char *said;
+
   dmioctl_kill (NULL);
   world.is_ending = true;
   faults_end ();
@@ -677,5 +698,5 @@ machines_destroy (void (*strike) (void))
   FOR_EACH_MEMBER (m)
     if (is_member (m) && has_undeleted_file (m))
       sim_fail ("after 'destroy --data' a replica is left over on %s: %s", m->machine->name, said);
-  start_doomed ();
+  machines_start_doomed ();
 }

@@ -114,22 +114,23 @@ does_new_time_show (const struct member *m)
 
 /* One whose files no server has open.  Mostly another is left. */
 static struct member *
-pick_victim (enum member_kind kind)
+choose_victim (enum member_kind kind)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
   uint64_t offset;
 
   if ((m->kind != kind && (kind != MEMBER_FILE || m->kind != MEMBER_LOG)) ||
-      !m->drive->is_present || m->is_changing || (!status_has_other (m) && chance (80)))
+      !m->drive->is_present || m->is_changing ||
+      (!status_has_other (m) && !choose_flag ("last-copy", chance (20))))
     return NULL;
-  if (server_current () != NULL && chance (60)) {
+  if (server_current () != NULL && choose_flag ("stop-first", chance (60))) {
     server_stop (server_current ());
     server_await_end (server_alive ());
   }
   if (server_alive () != NULL || !m->drive->is_present ||
       (member_leg (m) == NULL && member_log (m, &offset) == NULL))
     return NULL;
-  sim_sleep (chance (50) ? LEASE + SECOND : MSEC);
+  sim_sleep (choose_flag ("later", chance (50)) ? LEASE + SECOND : MSEC);
   return m->drive->is_present ? m : NULL;
 }
 
@@ -138,11 +139,13 @@ pick_victim (enum member_kind kind)
  */
 
 static unsigned int
-pick_parts (void)
+choose_parts (void)
 {
   static const unsigned char sets[] = { LEG, LEG, LEG, ALL, ALL, LOG, SUMS, LOG | SUMS };
+  static const char *const names[ALL] = { "leg",      "log",      "leg,log", "sums",
+                                          "leg,sums", "log,sums", "all" };
 
-  return PICK_FROM (sets);
+  return 1 + choose_name ("files", names, PICK_FROM (sets) - 1);
 }
 
 static struct sim_medium *
@@ -165,7 +168,8 @@ put_file (const struct member *m, unsigned int i, struct sim_medium *file)
 static void
 copy_files (struct member *m, const struct sim_drive *from, unsigned int parts)
 {
-  const bool is_new = chance (50), keeps_time = chance (50);
+  const bool is_new = choose_flag ("new-inode", chance (50));
+  const bool keeps_time = choose_flag ("old-time", chance (50));
 
   sim_trace ("$ cp%s%s files %u of %s to %s", keeps_time ? " -a" : "",
              is_new ? " --remove-destination" : "", parts, from->path, m->drive->path);
@@ -190,13 +194,13 @@ copy_files (struct member *m, const struct sim_drive *from, unsigned int parts)
 static void
 restore_files (void)
 {
-  struct member *m = done.imaged != 0 ? pick_victim (MEMBER_FILE) : NULL;
-  const unsigned int parts = pick_parts ();
-  const bool all = chance (20);
+  struct member *m = done.imaged != 0 ? choose_victim (MEMBER_FILE) : NULL;
+  const unsigned int parts = choose_parts ();
+  const bool all = choose_flag ("all", chance (20));
 
   if (m == NULL)
     return;
-  sim_count ("files are restored");
+  act_strikes ("files are restored");
   FOR_EACH_MEMBER (other)
     if ((other == m || (all && other->belongs && !member_is_remote (other))) &&
         other->drive->is_present && done.images[other - world.members] != NULL)
@@ -204,9 +208,9 @@ restore_files (void)
 }
 
 static struct member *
-pick_other_file (const struct member *m)
+choose_other_file (const struct member *m)
 {
-  struct member *other = member_pick_leg ();
+  struct member *other = choose_leg ("other");
 
   return m != NULL && m->kind == MEMBER_FILE && other != m && other->kind == MEMBER_FILE &&
              other->drive->is_present ?
@@ -217,27 +221,27 @@ pick_other_file (const struct member *m)
 static void
 copy_over (void)
 {
-  struct member *m = pick_victim (MEMBER_FILE), *other = pick_other_file (m);
+  struct member *m = choose_victim (MEMBER_FILE), *other = choose_other_file (m);
 
   if (other == NULL)
     return;
-  sim_count ("a leg is copied over another");
-  copy_files (m, other->drive, chance (60) ? LEG : ALL);
+  act_strikes ("a leg is copied over another");
+  copy_files (m, other->drive, choose_flag ("with-sidecars", chance (40)) ? ALL : LEG);
 }
 
 static void
 swap (void)
 {
-  struct member *m = pick_victim (MEMBER_FILE), *other = pick_other_file (m);
-  const unsigned int parts = chance (70) ? LEG : LOG | SUMS;
+  struct member *m = choose_victim (MEMBER_FILE), *other = choose_other_file (m);
+  const unsigned int parts = choose_flag ("sidecars", chance (30)) ? LOG | SUMS : LEG;
 
   if (other == NULL || !world_can_have_drives (1))
     return;
-  if (chance (50)) {
+  if (choose_flag ("mounts", chance (50))) {
     const char *path = m->drive->path;
 
     sim_trace ("$ %s and %s are mounted the other way round", path, other->drive->path);
-    sim_count ("legs are swapped with their sidecars");
+    act_strikes ("legs are swapped with their sidecars");
     drive_plug (m->drive, other->drive->path);
     drive_plug (other->drive, path);
     m->is_moved = other->is_moved = true;
@@ -246,7 +250,7 @@ swap (void)
 
   const struct sim_drive *aside = copy_of (m->drive);
 
-  sim_count ("legs or sidecars are swapped");
+  act_strikes ("legs or sidecars are swapped");
   copy_files (m, other->drive, parts);
   copy_files (other, aside, parts);
 }
@@ -254,14 +258,14 @@ swap (void)
 static void
 move (void)
 {
-  struct member *m = pick_victim (MEMBER_FILE);
+  struct member *m = choose_victim (MEMBER_FILE);
 
   if (m == NULL || !status_is_whole ())
     return;
 
-  const bool all = chance (30);
+  const bool all = choose_flag ("all", chance (30));
 
-  sim_count ("legs move to other paths");
+  act_strikes ("legs move to other paths");
   FOR_EACH_MEMBER (other)
     if (other == m || (all && other->belongs && other->kind == MEMBER_FILE)) {
       g_autofree char *path = g_strdup_printf ("/sim/moved%u", tick ());
@@ -276,19 +280,19 @@ move (void)
 static void
 blank_or_delete (void)
 {
-  struct member *m = pick_victim (MEMBER_FILE);
-  const unsigned int parts = pick_parts ();
-  const bool deletes = chance (50);
+  struct member *m = choose_victim (MEMBER_FILE);
+  const unsigned int parts = choose_parts ();
+  const bool deletes = choose_flag ("delete", chance (50));
 
   if (m == NULL)
     return;
   sim_trace ("$ %s files %u of %s", deletes ? "rm" : "blank", parts, m->drive->path);
-  sim_count ("files are blanked or deleted");
+  act_strikes ("files are blanked or deleted");
   begin_meddling (m);
   for (unsigned int i = 0; i < 3; i++) {
     struct sim_medium *file = parts & 1 << i ? file_on (m->drive, m, i) : NULL;
 
-    if (file != NULL && (deletes || chance (50)))
+    if (file != NULL && (deletes || choose_flag_for ("new-inode", i, chance (50))))
       put_file (m, i, deletes ? NULL : medium_new (m->drive, file->size));
     else if (file != NULL) {
       medium_copy (file, medium_new (m->drive, file->size));
@@ -303,8 +307,8 @@ static void
 write_to (struct member *m, bool shows)
 {
   struct sim_medium *leg = member_leg (m);
-  const uint32_t first = world_pick_block () * BLOCK_SECTORS;
-  const uint32_t count = chance (30) ? 0 : pick (1, 64);
+  const uint32_t first = choose_block () * BLOCK_SECTORS;
+  const uint32_t count = choose_number ("sectors", 8, 0, 64, chance (30) ? 0 : pick (1, 64));
   unsigned char data[SECTOR];
 
   sim_trace ("$ %u sectors of %s are written at %u", count, leg->name, first);
@@ -321,11 +325,11 @@ write_to (struct member *m, bool shows)
 static void
 edit (void)
 {
-  struct member *m = pick_victim (world.setup == SETUP_FILES ? MEMBER_FILE : MEMBER_DISK);
+  struct member *m = choose_victim (world.setup == SETUP_FILES ? MEMBER_FILE : MEMBER_DISK);
 
   if (m == NULL || member_leg (m) == NULL)
     return;
-  sim_count ("a leg is edited or touched while no server runs");
+  act_strikes ("a leg is edited or touched while no server runs");
   write_to (m, does_new_time_show (m));
 }
 
@@ -334,7 +338,7 @@ static void
 edit_served (void)
 {
   struct server *s = server_current ();
-  struct member *m = member_pick_leg ();
+  struct member *m = choose_leg ("member");
 
   if (s == NULL || m->kind != MEMBER_FILE)
     return;
@@ -346,15 +350,16 @@ edit_served (void)
   if (server_current () != s || !status_has_other (m) || !member_is_present (m) ||
       member_leg (m) == NULL || m->troubled_until + LEASE > sim_now || s->losses > 0)
     return;
-  if (chance (70)) {
-    sim_count ("a leg is edited under a server");
+  if (!choose_flag ("delete", chance (30))) {
+    act_strikes ("a leg is edited under a server");
     write_to (m, true);
   }
   else {
-    const unsigned int i = pick (0, 2);
+    static const char *const names[] = { "leg", "log", "sums" };
+    const unsigned int i = choose_name ("file", names, pick (0, 2));
 
     sim_trace ("$ rm file %u of %s", i, m->drive->path);
-    sim_count ("a file is deleted under a server");
+    act_strikes ("a file is deleted under a server");
     begin_meddling (m);
     put_file (m, i, NULL);
     end_meddling (m, 1 << i, true);
@@ -373,6 +378,7 @@ operator_back_up (void)
   if (!world_can_have_drives (world.num_members + 4))
     return;
   sim_trace ("$ images are taken");
+  act_strikes ("images are taken");
   done.imaged = tick ();
   FOR_EACH_MEMBER (m)
     done.images[m - world.members] = m->belongs ? copy_of (m->drive) : NULL;
@@ -414,12 +420,13 @@ operator_blank (struct member *m)
 static void
 restore_image (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (done.images[m - world.members] == NULL || m->is_changing ||
-      (!status_has_other (m) && chance (70)) || world.blocks == world.most_blocks)
+      (!status_has_other (m) && !choose_flag ("last-copy", chance (30))) ||
+      world.blocks == world.most_blocks)
     return;
-  sim_count ("a disk or machine is restored from an image");
+  act_strikes ("a disk or machine is restored from an image");
   operator_restore (m);
 }
 
@@ -427,11 +434,11 @@ restore_image (void)
 static void
 blank_machine (void)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (!status_is_whole () || !world_can_have_drives (1))
     return;
-  sim_count ("a machine is back with a blank disk");
+  act_strikes ("a machine is back with a blank disk");
   operator_blank (m);
 }
 
@@ -455,20 +462,20 @@ make_stranger (void *unused)
 static void
 bring_stranger (void)
 {
-  struct member *m = world.has_labels && world.is_named ? pick_victim (MEMBER_FILE) : NULL;
+  struct member *m = world.has_labels && world.is_named ? choose_victim (MEMBER_FILE) : NULL;
 
   if (m == NULL || !m->has_leg || done.stranger != NULL || !world_can_have_drives (1))
     return;
   done.stranger = drive_new_file_system (world.host, "/sim/stranger");
   names_put ("/sim/stranger/v.img", world_new_leg (done.stranger));
   sim_join (sim_spawn (sim_process_new ("stranger", world.host), make_stranger, NULL, "main"));
-  if (chance (30)) {
-    sim_count ("checksums of another mirror turn up");
+  if (choose_flag ("only-sums", chance (30))) {
+    act_strikes ("checksums of another mirror turn up");
     copy_files (m, done.stranger, SUMS);
     return;
   }
   sim_trace ("$ a leg of another mirror is mounted at %s", m->drive->path);
-  sim_count ("a leg of another mirror turns up");
+  act_strikes ("a leg of another mirror turns up");
   begin_meddling (m);
   drive_copy (m->drive, done.stranger);
   end_meddling (m, ALL, true);
@@ -501,6 +508,7 @@ visit (struct start start, void (*work) (struct server *s, void *arg), const cha
   if (world.setup == SETUP_MACHINES)
     sim_names_off_limits = NULL;
 
+  *act_mark () = true;
   struct server *s = server_start (start);
   const bool serves = s != NULL && server_await_start (s);
 
@@ -536,10 +544,10 @@ operator_read_from (const struct member *leg)
 static void
 read_from_a_leg (void)
 {
-  const struct member *m = member_pick_leg ();
+  const struct member *m = choose_leg ("member");
   struct server *s = server_current ();
 
-  if (s != NULL && chance (60)) {
+  if (s != NULL && choose_flag ("stop-first", chance (60))) {
     server_stop (s);
     server_await_end (s);
   }
@@ -551,7 +559,7 @@ read_from_a_leg (void)
 static void
 start_copy (void)
 {
-  const struct member *m = pick_victim (MEMBER_FILE);
+  const struct member *m = choose_victim (MEMBER_FILE);
 
   if (m == NULL || !m->has_leg || !m->has_log || !status_is_whole () || !world_can_have_drives (1))
     return;
@@ -560,8 +568,9 @@ start_copy (void)
   const char *leg = g_strconcat (copy->path, m->stem, NULL);
 
   world_forbid (copy, NULL);
-  visit ((struct start){ world.host, .degraded = chance (70), .copy = leg }, write_copy,
-         "it is the original of what is started (M3)");
+  visit (
+    (struct start){ world.host, .degraded = choose_flag ("degraded", chance (70)), .copy = leg },
+    write_copy, "it is the original of what is started (M3)");
   world_forbid (copy, "it is a copy of the mirror, which has been used (M3)");
 }
 
@@ -583,20 +592,20 @@ operator_end (void)
     }
 }
 
-const struct act operator_acts[] = {
-  { operator_back_up, FAULTS_OPERATOR, { 12, 12, 10 } },
-  { restore_files, FAULTS_OPERATOR, { 14, 0, 0 } },
-  { copy_over, FAULTS_OPERATOR, { 4, 0, 0 } },
-  { swap, FAULTS_OPERATOR, { 8, 0, 0 } },
-  { move, FAULTS_OPERATOR, { 3, 0, 0 } },
-  { blank_or_delete, FAULTS_OPERATOR, { 8, 0, 0 } },
-  { edit, FAULTS_OPERATOR, { 8, 3, 0 } },
-  { edit_served, FAULTS_OPERATOR, { 5, 0, 0 } },
-  { restore_image, FAULTS_OPERATOR, { 4, 12, 10 } },
-  { blank_machine, FAULTS_OPERATOR, { 0, 0, 6 } },
-  { bring_stranger, FAULTS_OPERATOR, { 4, 0, 0 } },
-  { start_readonly, FAULTS_OPERATOR, { 6, 6, 3 } },
-  { read_from_a_leg, 0, { 3, 3, 1 } },
-  { start_copy, FAULTS_OPERATOR, { 3, 0, 0 } },
+const struct act_kind operator_acts[] = {
+  { "take-images", operator_back_up, FAULTS_OPERATOR, { 12, 12, 10 } },
+  { "restore-files", restore_files, FAULTS_OPERATOR, { 14, 0, 0 } },
+  { "copy-over", copy_over, FAULTS_OPERATOR, { 4, 0, 0 } },
+  { "swap-files", swap, FAULTS_OPERATOR, { 8, 0, 0 } },
+  { "move-files", move, FAULTS_OPERATOR, { 3, 0, 0 } },
+  { "blank-files", blank_or_delete, FAULTS_OPERATOR, { 8, 0, 0 } },
+  { "edit", edit, FAULTS_OPERATOR, { 8, 3, 0 } },
+  { "edit-served", edit_served, FAULTS_OPERATOR, { 5, 0, 0 } },
+  { "restore-image", restore_image, FAULTS_OPERATOR, { 4, 12, 10 } },
+  { "blank-machine", blank_machine, FAULTS_OPERATOR, { 0, 0, 6 } },
+  { "mount-other-mirror", bring_stranger, FAULTS_OPERATOR, { 4, 0, 0 } },
+  { "start-readonly", start_readonly, FAULTS_OPERATOR, { 6, 6, 3 } },
+  { "read-from-a-leg", read_from_a_leg, 0, { 3, 3, 1 } },
+  { "start-copy", start_copy, FAULTS_OPERATOR, { 3, 0, 0 } },
   { .run = NULL },
 };

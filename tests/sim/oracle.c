@@ -308,6 +308,8 @@ lose_write (struct sim_medium *leg, uint32_t b)
   sim_trace ("%s: loses the write of block %u", leg->name, b);
   sim_count ("a leg loses a write");
   leg->leg->loses = 0;
+  if (leg->leg->has_lost != NULL)
+    *leg->leg->has_lost = true;
   blocks[b].was_misread = true;
   oracle_lie (b);
   limits_review_block (b, member_of (leg));
@@ -360,6 +362,8 @@ sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t length, void *dat
   sim_trace ("%s: misreads block %u", leg->name, b);
   sim_count ("a leg returns wrong data once");
   leg->leg->misread = 0;
+  if (leg->leg->has_misread != NULL)
+    *leg->leg->has_misread = true;
   versions_encode ((char *)data + (at - offset), GARBAGE + tick (), b * BLOCK_SECTORS);
   blocks[b].was_misread = true;
   oracle_lie (b);

@@ -20,6 +20,7 @@ struct user {
   void (*run) (struct server *s, void *arg);
   void *arg;
   bool *has_ended;
+  struct act *act;
 };
 
 /*----------------------------------------------------------------------
@@ -98,6 +99,7 @@ run_user (void *arg)
 {
   const struct user *user = arg;
 
+  sim_locals ()->act = user->act;
   user->run (user->server, user->arg);
   user->server->users--;
   *user->has_ended = true;
@@ -110,7 +112,7 @@ spawn (struct server *s, void (*run) (struct server *s, void *arg), void *arg, c
 {
   struct user *user = g_new (struct user, 1);
 
-  *user = (struct user){ s, run, arg, g_new0 (bool, 1) };
+  *user = (struct user){ s, run, arg, g_new0 (bool, 1), act_current () };
   s->users++;
   sim_detach (sim_spawn (s->process, run_user, user, name));
   return user->has_ended;
@@ -184,7 +186,10 @@ static void
 say_members (GPtrArray *line, const struct start *start, bool is_new)
 {
   const GPtrArray *members = start->line != NULL ? start->line : world.line;
-  const unsigned int n = members->len, first = is_new || world.is_named ? 0 : pick (0, n - 1);
+  const unsigned int n = members->len, first = is_new || world.is_named ?
+                                                 0 :
+                                                 choose_number ("first-named", 0, 0,
+                                                                2 * MAX_MEMBERS, pick (0, n - 1));
 
   if (start->copy != NULL)
     SAY (line, "region=%s,sector=%u", start->copy, world.file_offset / SECTOR);
@@ -233,14 +238,15 @@ say_settings (GPtrArray *line, const struct start *start)
     SAY (line, "readonly=yes");
   if (start->readonly || start->is_maintenance || world.is_ending)
     return;
-  if (chance (70)) /* only then a scrub continues by itself */
+  if (!choose_flag ("no-control", chance (30))) /* only then a scrub continues by itself */
     SAY (line, "control=/sim/state/control");
-  if (world.faults & FAULTS_CHANGES)
+  if (choose_flag ("quick-spares", (world.faults & FAULTS_CHANGES) != 0))
     SAY (line, "spare-after=2");
-  if (chance (20))
+  if (choose_flag ("read-first", chance (20)))
     SAY (line, "read=first");
-  if (world.faults != 0 && chance (20))
-    SAY (line, "resync-rate=%u", world.blocks * BLOCK / pick (1, 10));
+  if (choose_flag ("slow-resync", world.faults != 0 && chance (20)))
+    SAY (line, "resync-rate=%u",
+         world.blocks * BLOCK / choose_number ("resync-seconds", 5, 1, 10, pick (1, 10)));
 }
 
 static void
@@ -319,6 +325,7 @@ run_start (void *server)
   g_autoptr (GPtrArray) line = g_ptr_array_new ();
   g_autofree char *error = NULL;
 
+  sim_locals ()->act = s->act;
   say_members (line, &s->start, false);
   say_settings (line, &s->start);
   struct volume *volume = assemble (s, line, &error);
@@ -383,6 +390,7 @@ new_server (struct start start)
 
   *s =
     (struct server){ world.num_servers, .start = start, .ended = UINT32_MAX, .begun_at = sim_now };
+  s->act = act_current ();
   s->process = sim_process_new (g_strdup_printf ("server %u", s->number), start.host);
   s->is_harmless = start.if_dead && is_heard_by_all (server_current ()) &&
                    (start.is_maintenance || !server_current ()->start.is_maintenance);
@@ -499,7 +507,8 @@ create (struct server *s, void *arg)
     SAY (line, "state=/sim/state/v");
   if (world.quorum > 1)
     SAY (line, "quorum=%u", world.quorum);
-  SAY (line, "init=%s", plan->is_unusual && chance (30) ? "sync" : "clean");
+  SAY (line, "init=%s",
+       plan->is_unusual && choose_flag ("init-sync", chance (30)) ? "sync" : "clean");
   SAY (line, "integrity=%s", world.integrity ? "on" : "off");
   SAY (line, "chunk=%u", world.chunk_blocks * BLOCK);
   s->volume = assemble (s, line, &error);

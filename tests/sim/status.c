@@ -115,6 +115,7 @@ status_notice (void *server, const struct notice *notice)
         (notice->kind == NOTICE_SUMS_COPY_FAILED || notice->kind == NOTICE_LOG_COPY_FAILED))
       status_doubt (m, 0);
   status_wake (s);
+  sim_events_tell (notice_name (notice->kind), NULL);
 }
 
 /*----------------------------------------------------------------------

@@ -20,6 +20,8 @@
 /* So long one waits for the name of a disk that has gone, but is still open. */
 #define NAME_PATIENCE (5 * SECOND)
 
+static const char *const kind_names[] = { "blank", "data", "clone", "used-clone", "other-mirror" };
+
 struct stranger {
   enum stranger_kind kind;
   struct sim_drive *drive;
@@ -206,6 +208,7 @@ strangers_make (enum stranger_kind kind, const struct member *like)
                 m);
   if (strangers.count == before)
     return;
+  act_strikes ("strangers are made");
   sim_trace ("$ strangers %u to %u are made, of the kind %d", before, strangers.count - 1, kind);
   if (kind == STRANGER_USED_CLONE && are_all_labelled () && (like == NULL || like->has_leg))
     serve_elsewhere (strangers.count - before, "degraded=yes", kind);
@@ -339,10 +342,15 @@ strangers_take_name (const struct member *m, bool is_from_shelf)
   if (s == NULL && !has_room (1))
     return;
 
+  static const char *const quick_kinds[] = { "blank", "data", "clone" };
   struct wish *wish = g_new (struct wish, 1);
 
-  *wish = (struct wish){ s != NULL ? s : new_disk (pick (STRANGER_BLANK, STRANGER_CLONE), m), m,
-                         m->drive->path };
+  *wish = (struct wish){
+    s != NULL ?
+      s :
+      new_disk (choose_name ("kind", quick_kinds, pick (STRANGER_BLANK, STRANGER_CLONE)), m),
+    m, m->drive->path
+  };
   wish->stranger->is_waiting = !try_name (wish);
   if (wish->stranger->is_waiting)
     sim_detach (sim_spawn (NULL, await_name, wish, "stranger"));
@@ -457,23 +465,42 @@ strangers_excuse_refusal (const char *refusal)
  * Acts
  */
 
-/* At the file of a leg, L3 holds instead. */
-static struct member *
+/* 0 if it is no target.  At the file of a leg, L3 holds instead. */
+static unsigned int
+weight_of (const struct member *m, bool only_disks)
+{
+  const bool is_spare = m->is_spare && !m->belongs && !m->was_in_use;
+
+  if (m->kind == MEMBER_DISK ?
+        m->belongs || is_spare :
+        !only_disks && (m->kind == MEMBER_LOG ? m->belongs : m->kind == MEMBER_FILE && is_spare))
+    return is_spare || !m->has_leg || m->is_changing ? 3 : 1;
+  return 0;
+}
+
+static unsigned int
 pick_target (bool only_disks)
 {
-  struct member *chosen = NULL;
-  unsigned int n = 0;
+  unsigned int chosen = MAX_MEMBERS, sum = 0;
 
   FOR_EACH_MEMBER (m) {
-    const bool is_spare = m->is_spare && !m->belongs && !m->was_in_use;
-    const unsigned int weight = is_spare || !m->has_leg || m->is_changing ? 3 : 1;
+    const unsigned int weight = weight_of (m, only_disks);
 
-    if (m->kind == MEMBER_DISK ?
-          m->belongs || is_spare :
-          !only_disks && (m->kind == MEMBER_LOG ? m->belongs : m->kind == MEMBER_FILE && is_spare))
-      chosen = pick (1, n += weight) <= weight ? m : chosen;
+    if (weight > 0 && pick (1, sum += weight) <= weight)
+      chosen = member_index (m);
   }
   return chosen;
+}
+
+static struct member *
+choose_target (bool only_disks)
+{
+  const unsigned int i =
+    choose_number ("member", MAX_MEMBERS, 0, MAX_MEMBERS, pick_target (only_disks));
+
+  return i < world.num_members && weight_of (&world.members[i], only_disks) > 0 ?
+           &world.members[i] :
+           NULL;
 }
 
 static void
@@ -482,10 +509,10 @@ make (void)
   static const unsigned char kinds[] = { STRANGER_DATA,       STRANGER_CLONE,
                                          STRANGER_CLONE,      STRANGER_USED_CLONE,
                                          STRANGER_USED_CLONE, STRANGER_OF_MIRROR };
-  const enum stranger_kind kind = PICK_FROM (kinds);
+  const enum stranger_kind kind = choose_name ("kind", kind_names, PICK_FROM (kinds));
 
-  strangers_make (kind, chance (30) ? NULL : pick_target (true));
-  if (chance (30))
+  strangers_make (kind, choose_flag ("all", chance (30)) ? NULL : choose_target (true));
+  if (choose_flag ("plug", chance (30)))
     strangers_plug_all ();
 }
 
@@ -493,28 +520,36 @@ static void
 come_or_go (void)
 {
   FOR_EACH_STRANGER (s)
-  if (s->is_waiting || s->drive->disk == NULL || world.host->is_off || chance (40))
-    continue;
-  else if (!s->drive->is_present)
-    plug (s, world_free_device ());
-  else if (chance (40)) {
-    sim_trace ("stranger %u is pulled", (unsigned int)(s - strangers.all));
-    drive_pull (s->drive);
+  {
+    const unsigned int i = s - strangers.all;
+
+    if (s->is_waiting || s->drive->disk == NULL || world.host->is_off ||
+        !choose_flag_for (s->drive->is_present ? "pull" : "plug", i,
+                          chance (s->drive->is_present ? 24 : 60)))
+      continue;
+    act_strikes ("a stranger comes or goes");
+    if (!s->drive->is_present)
+      plug (s, world_free_device ());
+    else {
+      sim_trace ("stranger %u is pulled", i);
+      drive_pull (s->drive);
+    }
   }
 }
 
-void
-strangers_displace (void)
+static void
+displace (void)
 {
-  struct member *m = pick_target (false);
+  struct member *m = choose_target (false);
 
   if (m == NULL || world.host->is_off)
     return;
   member_pull (m);
-  strangers_take_name (m, chance (70));
-  if (m->kind == MEMBER_DISK && chance (25))
+  act_strikes ("a member is pulled for a stranger");
+  strangers_take_name (m, !choose_flag ("new", chance (30)));
+  if (m->kind == MEMBER_DISK && choose_flag ("returns-at-once", chance (25)))
     member_plug (m);
-  else if (chance (60))
+  else if (choose_flag ("returns", chance (60)))
     fault_plug_later (m);
 }
 
@@ -524,9 +559,9 @@ shuffle (void)
 {
   bool is_pulled[MAX_MEMBERS] = { false };
 
-  if (world.host->is_off || (server_alive () != NULL && chance (70)))
+  if (world.host->is_off || (server_alive () != NULL && !choose_flag ("in-use", chance (30))))
     return;
-  sim_count ("all disks get other names");
+  act_strikes ("all disks get other names");
   FOR_EACH_MEMBER (m)
     if ((is_pulled[m - world.members] = m->kind == MEMBER_DISK && !m->is_pulled))
       member_pull (m);
@@ -538,10 +573,10 @@ shuffle (void)
     }
 }
 
-const struct act stranger_acts[] = {
-  { make, FAULTS_STRANGERS, { 0, 22, 0 } },
-  { come_or_go, FAULTS_STRANGERS, { 0, 8, 0 } },
-  { strangers_displace, FAULTS_STRANGERS, { 8, 18, 0 } },
-  { shuffle, FAULTS_STRANGERS, { 0, 5, 0 } },
+const struct act_kind stranger_acts[] = {
+  { "make-stranger", make, FAULTS_STRANGERS, { 0, 22, 0 } },
+  { "plug-strangers", come_or_go, FAULTS_STRANGERS, { 0, 8, 0 } },
+  { "displace", displace, FAULTS_STRANGERS, { 8, 18, 0 } },
+  { "rename-disks", shuffle, FAULTS_STRANGERS, { 0, 5, 0 } },
   { .run = NULL },
 };

@@ -61,7 +61,7 @@ build ()
 # run PROGRAM CASE: prints the first finding, if any.
 run ()
 {
-  { "$1" --case "$2" --histories 10 --enough 1 || true; } | sed -n 's/^# --seed [^:]*: //p'
+  { "$1" --case "$2" || true; } | sed -n 's/^# --case [^:]*: //p'
 }
 
 mkdir "$scratch/source"

@@ -3,259 +3,81 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Simulated histories of a mirror: see tests/README.md.  Without arguments this is a test, the same
- * each time.
- *
- * Children run some hundred histories each, since what GLib has allocated for a process that is
- * killed is not given back.  A finding ends the child; it tells the reason through memory that is
- * shared with the parent, which goes on with the next seed.
+/* The simulator's command line: see README.md.  Without arguments it is a test, the same each time,
+ * of the scripted cases and the stored histories.
  */
 
 #include <config.h>
 
-#include <inttypes.h>
-#include <stdarg.h>
+#include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
+#include "replay/runs.h"
+#include "replay/search.h"
+#include "replay/shrink.h"
+#include "replay/suite.h"
 #include "world.h"
 
-/* The histories of a long run; a power cut at each step of so many; the seeds of each case. */
+/* A sanitizer gets only so many schedules of each, and none of the open histories. */
 #if defined __SANITIZE_THREAD__
-#define HISTORIES 30
-#define EXHAUSTIVE 0
-#define CASE_SEEDS 1
+#define FEW_SCHEDULES 1
 #elif defined __SANITIZE_ADDRESS__
-#define HISTORIES 600
-#define EXHAUSTIVE 0
-#define CASE_SEEDS 2
+#define FEW_SCHEDULES 2
 #else
-#define HISTORIES 30000
-#define EXHAUSTIVE 9
-#define CASE_SEEDS 60
+#define FEW_SCHEDULES 0
 #endif
 
-/* The short run has this part of them. */
-#define SLICE 75
+/* So does the short run. */
+#define SHORT_SCHEDULES 4
+#define SHORT_CUTS 50
 
-/* In so many histories each kind of event happens. */
-#define ENOUGH_FOR_ALL 30000
-
-#if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
-#define BATCH 20
-#else
-#define BATCH 1000
-#endif
-
-/* A history that takes so many seconds hangs. */
-#define TOO_LONG 120
-
-#define MAX_COUNTERS 256
-
-/* NOLINTNEXTLINE(bugprone-reserved-identifier): the linker's */
-extern const struct sim_counter __start_sim_counters[], __stop_sim_counters[];
-
-static const char *const setup_names[SETUPS] = { "files", "disks", "machines" };
 static const char *const fault_names[FAULTS_KINDS] = {
   "lies",     "errors",  "absence", "hangs", "changes",
   "operator", "network", "full",    "clock", "strangers",
 };
 
-static struct shared {
-  uint64_t done; /* histories of this batch */
-  uint64_t steps;
-  uint64_t counts[MAX_COUNTERS];
-  char finding[2048];
-} *shared;
+static struct {
+  gint64 seed, histories, schedule, schedules, cut;
+  double minutes, shrink_seconds;
+  int jobs;
+  char *setup, *faults, *bans, *scripted, *store;
+  gboolean shrinks, prints, counts, verbose;
+} given = { .seed = -1, .schedule = -1, .shrink_seconds = 20, .jobs = 1 };
 
-bool sim_verbose;
-
-static struct history_options options = { .setup = -1, .faults = -1, .scripted = -1 };
-static unsigned int findings;
-static int enough = 10;
-
-void
-sim_trace_line (const char *fmt, ...)
-{
-  va_list args;
-
-  fprintf (stdout, "# %11.6f %-8s ", (double)sim_now / 1e9,
-           sim_process () != NULL ? sim_process ()->name : "");
-  va_start (args, fmt);
-  vprintf (fmt, args);
-  va_end (args);
-  putchar ('\n');
-}
-
-void
-sim_fail (const char *fmt, ...)
-{
-  va_list args;
-
-  va_start (args, fmt);
-  g_vsnprintf (shared->finding, sizeof shared->finding, fmt, args);
-  va_end (args);
-  sim_trace ("FOUND %s", shared->finding);
-  fflush (stdout);
-  _exit (1);
-}
-
-void
-sim_count_at (const struct sim_counter *counter)
-{
-  shared->counts[counter - __start_sim_counters]++;
-}
-
-/* Returns whether each has happened. */
-static bool
-print_counts (bool only_missing)
-{
-  bool all = true;
-
-  for (const struct sim_counter *c = __start_sim_counters; c < __stop_sim_counters; c++) {
-    const uint64_t n = shared->counts[c - __start_sim_counters];
-
-    if (!only_missing || n == 0)
-      printf ("# %9" PRIu64 "  %s\n", n, c->what);
-    all = all && n > 0;
-  }
-  return all;
-}
-
-/*----------------------------------------------------------------------
- * Batches
- */
-
-/* One seed after another, or one cut after another. */
-static void
-run_batch (uint64_t seed, uint64_t n)
-{
-  for (; shared->done < n; shared->done++) {
-    alarm (TOO_LONG);
-    history_run (seed, &options);
-    shared->steps = history_steps;
-    if (options.cut_at != 0)
-      options.cut_at++;
-    else
-      seed++;
-  }
-  fflush (stdout);
-  _exit (0);
-}
-
-static void
-report (uint64_t seed, int status)
-{
-  findings++;
-  if (WIFSIGNALED (status))
-    g_snprintf (shared->finding, sizeof shared->finding, "killed: %s",
-                strsignal (WTERMSIG (status)));
-  printf ("# --seed %" PRIu64, seed + (options.cut_at == 0 ? shared->done : 0));
-  if (options.cut_at != 0)
-    printf (" --cut %" PRIu64, options.cut_at + shared->done);
-  if (options.scripted >= 0)
-    printf (" --case %s", scripted_cases[options.scripted].name);
-  printf (": %s\n", shared->finding);
-}
-
-/* Returns how many were run; the last of them may have had a finding. */
-static uint64_t
-fork_batch (uint64_t seed, uint64_t n)
-{
-  int status;
-
-  fflush (stdout);
-  shared->done = 0;
-  shared->finding[0] = '\0';
-  const pid_t pid = fork ();
-
-  if (pid == 0)
-    run_batch (seed, n);
-  if (pid == -1 || waitpid (pid, &status, 0) == -1) {
-    perror ("test-histories");
-    exit (2);
-  }
-  if (status == 0)
-    return n;
-  report (seed, status);
-  return shared->done + 1;
-}
-
-static void
-run_histories (uint64_t seed, uint64_t n)
-{
-  for (const uint64_t end = seed + n; seed < end && findings < (unsigned int)enough;)
-    seed += fork_batch (seed, MIN (end - seed, BATCH));
-}
-
-/* The first run shows how many steps there are. */
-static void
-run_exhaustively (uint64_t seed, uint64_t most)
-{
-  options.cut_at = UINT32_MAX;
-  fork_batch (seed, 1);
-
-  const uint64_t end = MIN (shared->steps, most) + 1;
-
-  for (options.cut_at = 1; options.cut_at < end && findings < (unsigned int)enough;)
-    options.cut_at += fork_batch (seed, MIN (end - options.cut_at, BATCH));
-  options.cut_at = 0;
-}
-
-/*----------------------------------------------------------------------
- * As a test
- */
-
-static void
-tell (const char *what)
-{
-  static int number;
-
-  printf ("%s %d - %s\n", findings == 0 ? "ok" : "not ok", ++number, what);
-  findings = 0;
-  if (strcmp (what, "histories") == 0)
-    printf ("1..%d\n", number);
-}
-
-static void
-run_test (void)
-{
-  const bool is_short = g_getenv ("DMIO_SHORT") != NULL;
-  const uint64_t n = HISTORIES / (is_short ? SLICE : 1);
-
-  for (options.scripted = 0; scripted_cases[options.scripted].name != NULL; options.scripted++) {
-    run_histories (1, is_short ? (CASE_SEEDS + 9) / 10 : CASE_SEEDS);
-    tell (scripted_cases[options.scripted].name);
-  }
-  options.scripted = -1;
-  for (int seed = 0; seed < EXHAUSTIVE / (is_short ? EXHAUSTIVE + !EXHAUSTIVE : 1); seed++)
-    run_exhaustively (3 + seed, is_short ? 500 : 3000);
-  tell ("a power cut at each step");
-  run_histories (1, n);
-  findings += n >= ENOUGH_FOR_ALL && !print_counts (true);
-  tell ("histories");
-}
-
-/*----------------------------------------------------------------------
- * By hand
- */
+static const GOptionEntry entries[] = {
+  { "case", 0, 0, G_OPTION_ARG_STRING, (void *)&given.scripted, "a scripted case, or all", "NAME" },
+  { "schedule", 0, 0, G_OPTION_ARG_INT64, &given.schedule, "only this one, or the first", "N" },
+  { "schedules", 0, 0, G_OPTION_ARG_INT64, &given.schedules, "so many of each history", "N" },
+  { "cut", 0, 0, G_OPTION_ARG_INT64, &given.cut, "cut all power at this event", "N" },
+  { "shrink", 0, 0, G_OPTION_ARG_NONE, &given.shrinks, "shrink FILE, and print it", NULL },
+  { "seed", 0, 0, G_OPTION_ARG_INT64, &given.seed, "make new histories, from this one on", "N" },
+  { "histories", 0, 0, G_OPTION_ARG_INT64, &given.histories, "at most so many", "N" },
+  { "minutes", 0, 0, G_OPTION_ARG_DOUBLE, &given.minutes, "for at most so long", "N" },
+  { "setup", 0, 0, G_OPTION_ARG_STRING, (void *)&given.setup, "files, disks or machines", "NAME" },
+  { "faults", 0, 0, G_OPTION_ARG_STRING, (void *)&given.faults, "these in each", "NAME,..." },
+  { "without", 0, 0, G_OPTION_ARG_STRING, (void *)&given.bans, "these in none", "NAME,..." },
+  { "store", 0, 0, G_OPTION_ARG_FILENAME, (void *)&given.store, "shrink and store findings",
+    "DIR" },
+  { "shrink-seconds", 0, 0, G_OPTION_ARG_DOUBLE, &given.shrink_seconds, "for each (20)", "N" },
+  { "print", 0, 0, G_OPTION_ARG_NONE, &given.prints, "print the history of the seed", NULL },
+  { "jobs", 0, 0, G_OPTION_ARG_INT, &given.jobs, "so many processes (1)", "N" },
+  { "counts", 0, 0, G_OPTION_ARG_NONE, &given.counts, "tell how often things happened", NULL },
+  { "verbose", 0, 0, G_OPTION_ARG_NONE, &given.verbose, "show each step", NULL },
+  G_OPTION_ENTRY_NULL
+};
 
 static int
 find_name (const char *name, const char *const *names, int n)
 {
-  for (int i = 0; i < n; i++)
+  g_autoptr (GString) all = g_string_new ("");
+
+  for (int i = 0; i < n; i++) {
     if (strcmp (names[i], name) == 0)
       return i;
-  fprintf (stderr, "'%s' is none of:", name);
-  for (int i = 0; i < n; i++)
-    fprintf (stderr, " %s", names[i]);
-  fputc ('\n', stderr);
-  exit (2);
+    g_string_append_printf (all, " %s", names[i]);
+  }
+  usage_error ("'%s' is none of:%s", name, all->str);
 }
 
 static int
@@ -269,75 +91,139 @@ parse_faults (const char *text)
   return set;
 }
 
-static int
-parse_case (const char *name)
+static void
+select_cases (struct suite *suite, const char *name)
 {
   g_autoptr (GPtrArray) names = g_ptr_array_new ();
+  const bool all = strcmp (name, "all") == 0;
 
   for (const struct scripted_case *c = scripted_cases; c->name != NULL; c++)
     g_ptr_array_add (names, (void *)c->name);
-  return find_name (name, (const char *const *)names->pdata, (int)names->len);
+  suite->cases = all ? names->len : 1;
+  suite->first_case =
+    all ? 0 : find_name (name, (const char *const *)names->pdata, (int)names->len);
 }
 
-static double
-seconds_of_children (void)
+static bool
+run_test (void)
 {
-  struct rusage usage;
+  g_autoptr (GPtrArray) paths = history_list (HISTORIES);
+  struct suite suite = { paths, .schedule = -1, .jobs = 1 };
 
-  getrusage (RUSAGE_CHILDREN, &usage);
-  return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-         (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
+  if (FEW_SCHEDULES != 0)
+    suite.schedules = FEW_SCHEDULES;
+  else if (g_getenv ("DMIO_SHORT") != NULL) {
+    suite.schedules = SHORT_SCHEDULES;
+    suite.most_cuts = SHORT_CUTS;
+  }
+  else {
+    g_ptr_array_extend_and_steal (paths, history_list (HISTORIES "/open"));
+    suite.most_cuts = UINT64_MAX;
+    suite.jobs = g_get_num_processors ();
+  }
+  select_cases (&suite, "all");
+  return suite_run (&suite);
+}
+
+static bool
+replay (char **files)
+{
+  g_autoptr (GPtrArray) paths = g_ptr_array_new ();
+  struct suite suite = { paths, .schedule = given.schedule, .schedules = given.schedules,
+                         .cut_at = given.cut, .jobs = given.jobs };
+
+  if (suite.schedules == 0 && (given.schedule >= 0 || given.cut != 0 || given.verbose))
+    suite.schedules = 1;
+  suite.most_cuts = suite.schedules == 0 ? UINT64_MAX : 0;
+  for (; *files != NULL; files++)
+    g_ptr_array_add (paths, *files);
+  if (given.scripted != NULL)
+    select_cases (&suite, given.scripted);
+  return suite_run (&suite);
+}
+
+static bool
+print (const struct history *h)
+{
+  g_autofree char *text = history_format (h);
+
+  return fputs (text, stdout) != EOF;
+}
+
+static bool
+shrink (const char *path)
+{
+  static struct history h;
+
+  history_read (&h, path);
+  play_check (&h, path);
+  h.first_schedule = given.schedule >= 0 ? (uint64_t)given.schedule : h.first_schedule;
+  h.schedules = given.schedules != 0 ? (uint64_t)given.schedules : h.schedules;
+  if (h.findings[0] == '\0')
+    g_strlcpy (h.findings,
+               runs_play (&h, (struct play){ .number = h.first_schedule }, h.schedules)->finding,
+               MAX_TEXT);
+  if (h.findings[0] == '\0' || !shrink_history (&h, given.shrink_seconds))
+    usage_error ("%s does not show its finding; try more --schedules", path);
+  return print (&h);
+}
+
+static bool
+search (void)
+{
+  const struct search order = {
+    .how = { PLAY_NEW, given.seed >= 0 ? given.seed : 1,
+             .setup = given.setup != NULL ? find_name (given.setup, setup_names, SETUPS) : -1,
+             .faults = given.faults != NULL ? parse_faults (given.faults) : -1,
+             .bans = given.bans != NULL ? parse_faults (given.bans) : 0 },
+    .histories = given.histories != 0 ? given.histories :
+                 given.minutes != 0   ? INT64_MAX :
+                                        1,
+    .seconds = given.minutes != 0 ? 60 * given.minutes : INFINITY,
+    .shrink_seconds = given.shrink_seconds,
+    .jobs = given.jobs,
+    .store = given.store,
+  };
+
+  return given.prints ? print (&runs_play (NULL, order.how, 1)->history) :
+                        search_histories (&order);
+}
+
+static bool
+run_by_hand (int argc, char **argv)
+{
+  g_autoptr (GOptionContext) context = g_option_context_new ("[FILE...]");
+  g_autoptr (GError) error = NULL;
+
+  g_option_context_add_main_entries (context, entries, NULL);
+  if (!g_option_context_parse (context, &argc, &argv, &error))
+    usage_error ("%s; see --help", error->message);
+
+  const bool replays = argc > 1 || given.scripted != NULL;
+
+  if (given.jobs < 1 || given.histories < 0 || given.schedules < 0 || given.cut < 0 ||
+      given.minutes < 0)
+    usage_error ("numbers have to be positive; see --help");
+  if (replays ?
+        given.seed >= 0 || given.histories != 0 || given.minutes != 0 || given.prints ||
+          given.setup != NULL || given.faults != NULL || given.bans != NULL || given.store != NULL :
+        given.schedule >= 0 || given.schedules != 0 || given.cut != 0)
+    usage_error ("--schedule, --schedules and --cut are for files and cases; --seed and the "
+                 "options of a search are for new histories");
+  if (given.shrinks && argc != 2)
+    usage_error ("--shrink takes one file");
+  sim_verbose = given.verbose;
+
+  const bool ok = given.shrinks ? shrink (argv[1]) : replays ? replay (argv + 1) : search ();
+
+  if (given.counts)
+    runs_print_counts (false);
+  return ok;
 }
 
 int
 main (int argc, char **argv)
 {
-  gint64 histories = 1, seed = 1, cut = 0;
-  gboolean with_counts = FALSE, verbose = FALSE, exhaustive = FALSE;
-  g_autofree char *setup = NULL, *faults = NULL, *bans = NULL, *scripted = NULL;
-  const GOptionEntry entries[] = {
-    { "seed", 0, 0, G_OPTION_ARG_INT64, &seed, "the first (1)", "N" },
-    { "histories", 0, 0, G_OPTION_ARG_INT64, &histories, "how many (1)", "N" },
-    { "setup", 0, 0, G_OPTION_ARG_STRING, (void *)&setup, "only files, disks or machines", "NAME" },
-    { "faults", 0, 0, G_OPTION_ARG_STRING, (void *)&faults, "these in each history", "NAME,..." },
-    { "without", 0, 0, G_OPTION_ARG_STRING, (void *)&bans, "these in none", "NAME,..." },
-    { "case", 0, 0, G_OPTION_ARG_STRING, (void *)&scripted, "a scripted case", "NAME" },
-    { "cut", 0, 0, G_OPTION_ARG_INT64, &cut, "cut all power at this step", "STEP" },
-    { "exhaustive", 0, 0, G_OPTION_ARG_NONE, &exhaustive, "cut it at each step", NULL },
-    { "enough", 0, 0, G_OPTION_ARG_INT, &enough, "stop after so many findings (10)", "N" },
-    { "counts", 0, 0, G_OPTION_ARG_NONE, &with_counts, "tell how often things happened", NULL },
-    { "verbose", 0, 0, G_OPTION_ARG_NONE, &verbose, "show each step", NULL },
-    G_OPTION_ENTRY_NULL
-  };
-  g_autoptr (GOptionContext) context = g_option_context_new (NULL);
-  g_autoptr (GError) error = NULL;
-  const bool is_test = argc == 1;
-
-  g_option_context_add_main_entries (context, entries, NULL);
-  shared = mmap (NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  g_assert (shared != MAP_FAILED && __stop_sim_counters - __start_sim_counters <= MAX_COUNTERS);
-  if (!g_option_context_parse (context, &argc, &argv, &error) || argc > 1) {
-    fprintf (stderr, "%s; see --help\n", error != NULL ? error->message : "there are only options");
-    return 2;
-  }
-  if (is_test) {
-    run_test ();
-    return 0;
-  }
-  sim_verbose = verbose;
-  options = (struct history_options){
-    .setup = setup != NULL ? find_name (setup, setup_names, SETUPS) : -1,
-    .faults = faults != NULL ? parse_faults (faults) : -1,
-    .bans = bans != NULL ? parse_faults (bans) : 0,
-    .cut_at = cut,
-    .scripted = scripted != NULL ? parse_case (scripted) : -1,
-  };
-  for (gint64 i = 0; exhaustive && i < histories; i++)
-    run_exhaustively (seed + i, UINT32_MAX);
-  if (!exhaustive)
-    run_histories (seed, histories);
-  if (with_counts)
-    print_counts (false);
-  printf ("# %u findings, %.1f s of processor time\n", findings, seconds_of_children ());
-  return findings > 0;
+  runs_init ();
+  return !(argc == 1 ? run_test () : run_by_hand (argc, argv));
 }

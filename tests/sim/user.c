@@ -30,6 +30,7 @@ run (struct server *s, volume_command *command, const char *name, struct volume_
                            change.to != NULL            ? change.to :
                                                           change.what);
 
+  act_strikes ("a command is given");
   const bool ok = command (s->volume, &change, &error);
 
   strangers_end_command (!ok);
@@ -111,7 +112,8 @@ user_fail (struct server *s, struct member *m)
 static bool
 add_again (struct server *s, struct member *m, bool full, bool overwrite)
 {
-  const bool by_number = m->kind == MEMBER_DISK && m->number >= 0 && !full && chance (40);
+  const bool by_number =
+    m->kind == MEMBER_DISK && m->number >= 0 && !full && choose_flag ("by-number", chance (40));
 
   if (overwrite)
     world_forbid (m->drive, NULL);
@@ -148,13 +150,15 @@ user_add_by_path (struct server *s, void *member)
 static void
 fail_leg (struct server *s)
 {
-  struct member *m = member_pick_leg ();
+  struct member *m = choose_leg ("member");
 
   if (!user_fail (s, m))
     return;
   sim_count ("dmioctl fail");
-  sim_sleep (chance (70) ? pick (0, 300) * USEC : pick (0, 4000) * MSEC);
-  if (chance (60) && member_is_present (m) && add_again (s, m, chance (20), false))
+  if (!choose_flag ("and-add", chance (60)))
+    return;
+  sim_sleep (choose_time ("after", 0, chance (70) ? pick (0, 300) * USEC : pick (0, 4000) * MSEC));
+  if (member_is_present (m) && add_again (s, m, choose_flag ("full", chance (20)), false))
     sim_count ("dmioctl add, of a leg that was there");
 }
 
@@ -171,7 +175,7 @@ new_leg (void)
 {
   static const enum member_kind kinds[] = { MEMBER_FILE, MEMBER_DISK, MEMBER_MACHINE };
   struct member *m = member_new (world.setup != SETUP_MACHINES && world.timeout != 0 &&
-                                     !world.is_named && chance (20) ?
+                                     !world.is_named && choose_flag ("export", chance (20)) ?
                                    MEMBER_EXPORT :
                                    kinds[world.setup]);
 
@@ -234,9 +238,9 @@ user_remove (struct server *s, void *member)
 static void
 remove_leg (struct server *s)
 {
-  struct member *m = member_pick_leg ();
+  struct member *m = choose_leg ("member");
 
-  if (status_has_other (m) || !chance (80))
+  if (status_has_other (m) || choose_flag ("last-copy", chance (20)))
     user_remove (s, m);
 }
 
@@ -266,16 +270,16 @@ user_replace (struct server *s, struct member *old, bool cancels)
 static void
 replace_leg (struct server *s)
 {
-  struct member *old = member_pick_leg ();
+  struct member *old = choose_leg ("member");
 
-  user_replace (s, old, chance (20));
+  user_replace (s, old, choose_flag ("cancel", chance (20)));
 }
 
 /* The user fails the leg, and copies it; or takes a blank file for such a copy. */
 static void
 move_leg (struct server *s)
 {
-  struct member *old = member_pick_leg ();
+  struct member *old = choose_leg ("member");
 
   if (old->kind != MEMBER_FILE || !member_is_present (old) || member_leg (old) == NULL ||
       !user_fail (s, old))
@@ -285,7 +289,7 @@ move_leg (struct server *s)
 
   if (m == NULL)
     return;
-  if (chance (80) && member_leg (old) != NULL)
+  if (!choose_flag ("blank", chance (20)) && member_leg (old) != NULL)
     medium_copy (member_leg (m), member_leg (old));
   m->belongs = true;
   begin_change (m);
@@ -302,9 +306,9 @@ move_leg (struct server *s)
 static void
 rename_leg (struct server *s)
 {
-  char name[] = { (char)('a' + pick (0, 2)), '\0' };
+  char name[] = { (char)('a' + choose_number ("name", 0, 0, 2, pick (0, 2))), '\0' };
 
-  if (COMMAND (s, volume_leg_rename, .what = number_of (member_pick_leg ()), .to = name))
+  if (COMMAND (s, volume_leg_rename, .what = number_of (choose_leg ("member")), .to = name))
     sim_count ("dmioctl rename");
 }
 
@@ -333,9 +337,14 @@ change_pace (struct server *s)
   g_autofree char *error = NULL;
 
   sim_trace ("$ pause or resume, and rate");
-  world.is_paused = chance (50);
+  world.is_paused = choose_flag ("pause", chance (50));
+  act_strikes ("dmioctl pause, resume and rate");
   if (!volume_resync_pause (s->volume, world.is_paused, &error) ||
-      !volume_resync_rate (s->volume, chance (50) ? 0 : world.blocks * BLOCK / pick (1, 20),
+      !volume_resync_rate (s->volume,
+                           !choose_flag ("slow", chance (50)) ?
+                             0 :
+                             world.blocks * BLOCK /
+                               choose_number ("seconds", 5, 1, 20, pick (1, 20)),
                            &error))
     sim_fail ("the pace of the resync cannot be changed: %s", error);
 }
@@ -347,9 +356,10 @@ change_pace (struct server *s)
 static struct member *
 new_copy (void)
 {
-  struct member *m = world.setup == SETUP_DISKS && world.has_labels && chance (60) ?
-                       member_new_log_disk () :
-                       member_new (world.setup == SETUP_MACHINES ? MEMBER_WITNESS : MEMBER_LOG);
+  struct member *m =
+    world.setup == SETUP_DISKS && world.has_labels && !choose_flag ("file", chance (40)) ?
+      member_new_log_disk () :
+      member_new (world.setup == SETUP_MACHINES ? MEMBER_WITNESS : MEMBER_LOG);
 
   if (m != NULL) {
     m->belongs = true;
@@ -377,7 +387,7 @@ user_remove_copy (struct server *s, void *member)
   struct member *old = member, *m = NULL;
   char *what = member_spec (old, "/v/log");
 
-  if (old->kind != MEMBER_WITNESS && chance (40))
+  if (old->kind != MEMBER_WITNESS && choose_flag ("move", chance (40)))
     m = new_copy ();
   begin_change (old);
   const bool ok = m != NULL ? COMMAND (s, volume_log_move, .what = what, .to = spec_of (m)) :
@@ -393,7 +403,7 @@ user_remove_copy (struct server *s, void *member)
 static void
 remove_copy (struct server *s)
 {
-  struct member *m = member_pick ();
+  struct member *m = choose_member ("member");
 
   if (!m->has_leg)
     user_remove_copy (s, m);
@@ -432,16 +442,21 @@ user_begin_scrub (struct server *s, void *unused)
 static void
 scrub_some_time (struct server *s)
 {
-  if (scrub (s, chance (70), chance (70) ? 0 : world.blocks * BLOCK / 5, chance (70) ? 2 : 0))
+  const bool repair = choose_flag ("repair", chance (70)),
+             is_slow = choose_flag ("slow", chance (30));
+
+  if (scrub (s, repair, is_slow ? world.blocks * BLOCK / 5 : 0,
+             choose_flag ("no-wait", chance (30)) ? 0 : 2))
     sim_count ("a scrub runs to its end");
-  else if (chance (50) && COMMAND (s, volume_scrub_pause, .what = NULL) && chance (50))
+  else if (choose_flag ("pause", chance (50)) && COMMAND (s, volume_scrub_pause, .what = NULL) &&
+           choose_flag ("resume", chance (50)))
     COMMAND (s, volume_scrub_resume, .what = NULL);
 }
 
 static void
 turn_checksums (struct server *s)
 {
-  if (world.integrity && chance (60))
+  if (world.integrity && !choose_flag ("off", chance (40)))
     return;
   world.integrity = !world.integrity;
   oracle_drop_sums ();
@@ -455,22 +470,52 @@ turn_checksums (struct server *s)
  */
 
 static void
+look (struct server *s)
+{
+  *act_mark () = true;
+  status_look (s);
+}
+
+static void
 give_command (struct server *s, void *unused)
 {
-  static void (*const commands[]) (struct server *s) = {
-    fail_leg,       fail_leg,       fail_leg,    fail_leg,    add_failed_legs, add_failed_legs,
-    add_leg,        remove_leg,     replace_leg, move_leg,    rename_leg,      grow,
-    change_pace,    user_add_copy,  remove_copy, remove_copy, scrub_some_time, scrub_some_time,
-    turn_checksums, user_add_spare, grow,
+  static const struct {
+    const char *name;
+    void (*run) (struct server *s);
+    unsigned int weight;
+  } commands[] = {
+    { "status", look, 0 },
+    { "fail", fail_leg, 4 },
+    { "add-failed", add_failed_legs, 2 },
+    { "add", add_leg, 1 },
+    { "remove", remove_leg, 1 },
+    { "replace", replace_leg, 1 },
+    { "move", move_leg, 1 },
+    { "rename", rename_leg, 1 },
+    { "grow", grow, 2 },
+    { "pace", change_pace, 1 },
+    { "log-add", user_add_copy, 1 },
+    { "log-remove", remove_copy, 2 },
+    { "scrub", scrub_some_time, 2 },
+    { "integrity", turn_checksums, 1 },
+    { "spare-add", user_add_spare, 1 },
   };
+  const char *names[G_N_ELEMENTS (commands)];
+  unsigned int drawn = 0;
 
-  PICK_FROM (commands) (s);
+  for (unsigned int i = 0, sum = 0; i < G_N_ELEMENTS (commands); i++) {
+    names[i] = commands[i].name;
+    sum += commands[i].weight;
+    if (sum > 0 && sim_pick (STREAM_FAULTS, 1, sum) <= commands[i].weight)
+      drawn = i;
+  }
+  commands[choose_name ("command", names, drawn)].run (s);
   s->has_command = false;
   sim_wake (s, true);
 }
 
-void
-user_begin_command (void)
+static void
+begin_command (void)
 {
   struct server *s = server_current ();
 
@@ -478,7 +523,10 @@ user_begin_command (void)
       s->start.is_maintenance)
     return;
   s->has_command = true;
-  server_spawn (s, give_command, NULL, "dmioctl");
+  if (choose_flag ("background", true))
+    server_spawn (s, give_command, NULL, "dmioctl");
+  else
+    server_call (s, give_command, NULL);
 }
 
 static struct member *
@@ -743,7 +791,7 @@ user_mend (struct server *s, void *is_done)
   status_look (s);
 }
 
-const struct act user_acts[] = {
-  { user_begin_command, FAULTS_CHANGES, { 30, 30, 24 } },
+const struct act_kind user_acts[] = {
+  { "dmioctl", begin_command, FAULTS_CHANGES, { 30, 30, 24 } },
   { .run = NULL },
 };

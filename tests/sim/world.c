@@ -15,6 +15,10 @@
 
 struct world world;
 
+const char *const setup_names[SETUPS] = { "files", "disks", "machines" };
+const char *const machine_names[SIM_MAX_MACHINES] = { "host", "north", "south", "west",  "east",
+                                                      "five", "six",   "seven", "eight", "nine" };
+
 static uint32_t ticks;
 
 uint32_t
@@ -27,6 +31,15 @@ uint32_t
 world_pick_block (void)
 {
   return chance (world.is_wide ? 50 : 80) ? PICK_FROM (world.hot) : pick (0, world.blocks - 1);
+}
+
+uint32_t
+choose_block (void)
+{
+  const uint32_t block =
+    choose_number ("block", MAX_BLOCKS, 0, world.blocks - 1, world_pick_block ());
+
+  return block < MAX_BLOCKS ? block : 0;
 }
 
 /*----------------------------------------------------------------------
@@ -205,6 +218,49 @@ member_pick (void)
   return pick_member (false);
 }
 
+unsigned int
+member_index (const struct member *m)
+{
+  return m - world.members;
+}
+
+static struct member *
+choose_among (const char *key, bool with_leg)
+{
+  const unsigned int i =
+    choose_number (key, MAX_MEMBERS, 0, MAX_MEMBERS - 1, member_index (pick_member (with_leg)));
+  struct member *chosen = NULL;
+
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && (m->has_leg || !with_leg) && (chosen == NULL || member_index (m) == i))
+      chosen = m;
+  chosen = chosen != NULL ? chosen : world.members;
+  if (i != MAX_MEMBERS && i != member_index (chosen))
+    act_is_unfit ();
+  return chosen;
+}
+
+struct member *
+choose_leg (const char *key)
+{
+  return choose_among (key, true);
+}
+
+struct member *
+choose_member (const char *key)
+{
+  return choose_among (key, false);
+}
+
+struct sim_machine *
+world_machine (unsigned int number)
+{
+  if (number < world.num_machines)
+    return &world.machines[number];
+  act_is_unfit ();
+  return world.host;
+}
+
 /*----------------------------------------------------------------------
  * Coming and going
  */
@@ -331,6 +387,15 @@ machine_boot (struct sim_machine *machine)
     }
 }
 
+void
+world_cut_all_power (void)
+{
+  for (unsigned int i = 0; i < world.num_machines; i++)
+    machine_cut_power (&world.machines[i]);
+  for (unsigned int i = 0; i < world.num_machines; i++)
+    machine_boot (&world.machines[i]);
+}
+
 /*----------------------------------------------------------------------
  * New ones
  */
@@ -338,11 +403,9 @@ machine_boot (struct sim_machine *machine)
 static struct sim_machine *
 machine_new (void)
 {
-  static const char *const names[SIM_MAX_MACHINES] = { "host", "north", "south", "west",  "east",
-                                                       "five", "six",   "seven", "eight", "nine" };
   const unsigned int i = world.num_machines++;
 
-  world.machines[i] = (struct sim_machine){ names[i], .number = i };
+  world.machines[i] = (struct sim_machine){ machine_names[i], .number = i };
   return &world.machines[i];
 }
 
@@ -364,7 +427,7 @@ make_disk (struct member *m)
   m->drive->disk->leg = g_new0 (struct leg, 1);
   m->drive->disk->leg->offset = head;
   m->drive->block_size = world.unit * SECTOR;
-  m->drive->can_punch = chance (80);
+  m->drive->can_punch = !choose_flag_for ("no-trim", member_index (m), chance (20));
   if (world.has_aliases)
     m->drive->alias = g_strdup_printf ("/dev/disk/by-id/sim-%u", m->drive->number);
   attach (m);
@@ -396,7 +459,7 @@ member_new (enum member_kind kind)
     g_autofree char *leg = g_strconcat (path, m->stem = "/v.img", NULL);
 
     names_put (leg, world_new_leg (m->drive));
-    m->drive->can_punch = chance (90);
+    m->drive->can_punch = !choose_flag_for ("no-trim", member_index (m), chance (10));
   }
   member_start_daemon (m);
   return m;
@@ -414,38 +477,53 @@ member_new_log_disk (void)
   return m;
 }
 
+#define LEAST_CHUNK (DM_LOG_MIN_CHUNK / BLOCK_SECTORS)
+#define LARGE_CHUNK 512
+
+static uint32_t
+pick_chunk (void)
+{
+  const unsigned int kind = pick (0, 199);
+
+  return kind == 0 ? LARGE_CHUNK : LEAST_CHUNK << (kind < 10 ? pick (1, 2) : 0);
+}
+
 /* Large volumes take much time, so they are rare. */
+static uint32_t
+pick_size (void)
+{
+  const unsigned int kind = world.chunk_blocks == LEAST_CHUNK ? pick (0, 189) : 189;
+  const uint32_t chunks = world.chunk_blocks == LARGE_CHUNK ? pick (1, 2) :
+                          kind == 0                         ? pick (65, 70) :
+                          kind <= 10                        ? pick (4, 24) :
+                                                              pick (1, world.is_wide ? 8 : 3);
+
+  return chunks * world.chunk_blocks - (chance (30) ? pick (0, world.chunk_blocks - 2) : 0);
+}
+
 static void
 choose_size (const struct plan *plan)
 {
-  const unsigned int kind = pick (0, 199);
-  uint32_t chunks = pick (1, world.is_wide ? 8 : 3);
+  /* Labelled disks grow by whole MiB. */
+  const bool is_growable = plan->setup == SETUP_DISKS && plan->blocks == 0 && world.has_labels &&
+                           choose_flag ("growable", plan->faults & FAULTS_CHANGES && chance (15));
 
-  world.chunk_blocks = DM_LOG_MIN_CHUNK / BLOCK_SECTORS;
-  if (kind < 10)
-    chunks = pick (4, 24);
-  else if (kind == 10 && plan->blocks == 0) {
+  world.chunk_blocks = plan->blocks != 0 ? plan->chunk_blocks :
+                                           choose_number ("chunk", LEAST_CHUNK, LEAST_CHUNK,
+                                                          LARGE_CHUNK, pick_chunk ());
+  world.blocks =
+    plan->blocks != 0 ? plan->blocks :
+    is_growable       ? LEAST_DISK_BLOCKS :
+                        choose_number ("blocks", 3 * LEAST_CHUNK, 2, MAX_BLOCKS, pick_size ());
+
+  const uint32_t growth =
+    is_growable ? LEAST_DISK_BLOCKS : choose_number ("growth", 16, 1, 40, pick (1, 40));
+
+  world.most_blocks = MIN (world.blocks + growth, MAX_BLOCKS);
+  if (world.blocks > 64 * world.chunk_blocks)
     sim_count ("bitmaps have several words");
-    chunks = pick (65, 70);
-  }
-  else if (kind < 20)
-    world.chunk_blocks <<= pick (1, 2);
-  else if (kind == 20 && plan->blocks == 0) {
+  if (world.chunk_blocks == LARGE_CHUNK)
     sim_count ("chunks are copied in several pieces");
-    world.chunk_blocks = 512;
-    chunks = pick (1, 2);
-  }
-  world.blocks = chunks * world.chunk_blocks - (chance (30) ? pick (0, world.chunk_blocks - 2) : 0);
-  if (plan->blocks != 0) {
-    world.blocks = plan->blocks;
-    world.chunk_blocks = plan->chunk_blocks;
-  }
-  world.most_blocks = MIN (world.blocks + pick (1, 40), MAX_BLOCKS);
-  if (plan->setup == SETUP_DISKS && plan->faults & FAULTS_CHANGES && plan->blocks == 0 &&
-      world.has_labels && chance (15)) {
-    world.blocks = LEAST_DISK_BLOCKS;
-    world.most_blocks = 2 * LEAST_DISK_BLOCKS; /* those grow by whole MiB */
-  }
   for (size_t i = 0; i < G_N_ELEMENTS (world.hot); i++)
     world.hot[i] = chance (30) && i > 0 ? MIN (world.hot[i - 1] + 1, world.blocks - 1) :
                                           pick (0, world.blocks - 1);
@@ -471,7 +549,8 @@ make_members (const struct plan *plan)
 
   for (unsigned int i = 0; i < plan->legs; i++) {
     const bool is_export = plan->is_unusual && plan->setup != SETUP_MACHINES &&
-                           (i > 0 || !world.has_labels) && chance (30);
+                           (i > 0 || !world.has_labels) &&
+                           choose_flag_for ("export", i, chance (30));
 
     member_new (is_export ? MEMBER_EXPORT : kinds[plan->setup]);
   }
@@ -479,15 +558,15 @@ make_members (const struct plan *plan)
     member_new (MEMBER_WITNESS);
   for (unsigned int n = world.has_labels ? 0 :
                         plan->logs != 0  ? plan->logs :
-                                           pick (1, 2);
+                                           choose_number ("logs", 1, 1, 2, pick (1, 2));
        n > 0; n--)
     member_new (MEMBER_LOG);
   if (plan->has_log_disk && world.has_labels && !plan->is_unusual)
     world.says_log = member_new_log_disk () != NULL;
   FOR_EACH_MEMBER (m)
     m->belongs = true;
-  if (plan->has_twins ||
-      (plan->setup == SETUP_FILES && plan->is_unusual && world.has_labels && chance (20)))
+  if (plan->has_twins || (plan->setup == SETUP_FILES && plan->is_unusual && world.has_labels &&
+                          choose_flag ("twins", chance (20))))
     make_twins ();
 }
 
@@ -498,28 +577,34 @@ world_create (const struct plan *plan)
   const bool is_local = plan->setup != SETUP_MACHINES;
 
   ticks = 0;
-  sim_yield_chance = PICK_FROM (yields);
+  sim_yield_chance = choose_number ("switches", ANY, 1, 100, PICK_FROM (yields));
   sim_storage_reset ();
   sim_descriptors_reset ();
   network_reset ();
   world = (struct world){
     .setup = plan->setup,
     .faults = plan->faults,
-    .unit = plan->setup == SETUP_DISKS && !plan->is_unusual && chance (20) ? BLOCK_SECTORS : 1,
+    .unit =
+      plan->setup == SETUP_DISKS && !plan->is_unusual && choose_flag ("4k-sectors", chance (20)) ?
+        BLOCK_SECTORS :
+        1,
     .quorum = 1,
-    .timeout = !is_local                                       ? 5 :
-               plan->is_unusual || plan->faults & FAULTS_HANGS ? 2 :
-                                                                 0,
-    .is_named = !plan->is_unnamed && (!is_local || !plan->is_unusual || chance (30)),
-    .has_labels = plan->logs == 0 && (!is_local || !plan->is_unusual || chance (60)),
-    .is_wide = plan->is_wide || (plan->blocks == 0 && chance (25)),
+    .timeout =
+      !is_local                                                                             ? 5 :
+      plan->is_unusual || choose_flag ("short-timeout", (plan->faults & FAULTS_HANGS) != 0) ? 2 :
+                                                                                              0,
+    .is_named = !plan->is_unnamed &&
+                (!is_local || !plan->is_unusual || !choose_flag ("unnamed", chance (70))),
+    .has_labels = plan->logs == 0 &&
+                  (!is_local || !plan->is_unusual || !choose_flag ("log-files", chance (40))),
+    .is_wide = plan->is_wide || (plan->blocks == 0 && choose_flag ("wide-marks", chance (25))),
     .integrity = !plan->no_integrity,
   };
   world.has_aliases = plan->has_aliases || !world.has_labels || !world.is_named ||
-                      (!plan->has_no_aliases && chance (50));
-  if (plan->is_unusual && plan->setup == SETUP_FILES && chance (25))
+                      (!plan->has_no_aliases && !choose_flag ("kernel-names", chance (50)));
+  if (plan->is_unusual && plan->setup == SETUP_FILES && choose_flag ("offset", chance (25)))
     world.file_offset = BLOCK;
-  if (plan->is_unusual && is_local && chance (25))
+  if (plan->is_unusual && is_local && choose_flag ("quorum-2", chance (25)))
     world.quorum = MIN (2, plan->legs);
   network_timeout = world.timeout;
   world.host = machine_new ();

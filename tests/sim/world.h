@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* One history of a mirror: what the parts of the simulator share.  tests/README.md describes them.
+/* One history of a mirror: what the parts of the simulator share.  README.md describes them.
  *
  * The oracle knows what a user can: what was done to the mirror, the answers to requests and
  * commands, events, the status, and the bytes on the media.  A *tick* counts up with each thing
@@ -13,6 +13,9 @@
 #ifndef DMIO_SIM_WORLD_H
 #define DMIO_SIM_WORLD_H
 
+#include "replay/choices.h"
+#include "replay/events.h"
+#include "replay/play.h"
 #include "system/network.h"
 #include "volume/volume.h"
 
@@ -27,8 +30,9 @@
 #define LEAST_DISK_BLOCKS 256
 
 enum setup { SETUP_FILES, SETUP_DISKS, SETUP_MACHINES, SETUPS };
+extern const char *const setup_names[SETUPS];
 
-/* What may happen in a history besides requests, stops and crashes: a set. */
+/* What may be drawn for a new history besides requests, stops and crashes: a set. */
 enum {
   FAULTS_LIES = 1 << 0,      /* rot, lost writes, misreads, damaged checksums */
   FAULTS_ERRORS = 1 << 1,    /* requests fail, sectors are bad */
@@ -49,6 +53,7 @@ struct leg {
   uint32_t loses;   /* 0, or 1 + the block whose next write it loses */
   uint32_t misread; /* likewise, that it returns wrong once */
   uint32_t mends;   /* likewise, whose bad sector a write has covered that has not ended yet */
+  bool *has_lost, *has_misread; /* NULL, or set when it does so */
 };
 
 enum member_kind {
@@ -127,6 +132,7 @@ struct server {
   unsigned int number;
   struct sim_process *process;
   struct start start;
+  struct act *act;                         /* that has started it, or NULL */
   struct volume *volume;                   /* NULL until it serves */
   uint32_t begun, serving, stopped, ended; /* ticks; the last is UINT32_MAX while it lives */
   uint64_t begun_at, ended_at;
@@ -146,7 +152,7 @@ struct server {
 
 struct world {
   enum setup setup;
-  unsigned int faults;
+  unsigned int faults;          /* only for what is drawn: a stored history has none */
   uint32_t blocks, most_blocks; /* of the volume; after it has grown */
   uint32_t chunk_blocks;
   unsigned int unit;    /* sectors of which requests are multiples */
@@ -256,6 +262,17 @@ extern struct member *member_of (const struct sim_medium *leg);
 /* One that belongs to the mirror and has a leg; or has anything. */
 extern struct member *member_pick_leg (void);
 extern struct member *member_pick (void);
+
+/* The same as choices of an act; the default is the first. */
+extern struct member *choose_leg (const char *key);
+extern struct member *choose_member (const char *key);
+
+/* The default is the host. */
+extern const char *const machine_names[SIM_MAX_MACHINES];
+extern struct sim_machine *world_machine (unsigned int number);
+#define choose_machine(key, drawn) world_machine (choose_name (key, machine_names, (drawn)->number))
+
+extern unsigned int member_index (const struct member *m);
 extern bool member_is_remote (const struct member *m);
 extern bool member_is_present (const struct member *m);
 
@@ -269,8 +286,12 @@ extern char *world_free_device (void);
 extern void machine_cut_power (struct sim_machine *machine);
 extern void machine_boot (struct sim_machine *machine);
 
+/* They boot again. */
+extern void world_cut_all_power (void);
+
 /* Mostly a hot one. */
 extern uint32_t world_pick_block (void);
+extern uint32_t choose_block (void);
 
 /*----------------------------------------------------------------------
  * server.c
@@ -322,7 +343,7 @@ extern void server_create (const struct plan *plan);
  * client.c: in a fiber of the server
  */
 
-/* A few requests of all kinds. */
+/* The requests of the act, or a few of all kinds. */
 extern void client_run (struct server *s, void *unused);
 extern void client_read_all (struct server *s, void *unused);
 
@@ -379,14 +400,23 @@ extern bool status_suffices (const struct server *s, uint32_t since);
  * Acts.  Each may do nothing, if its time is not right.
  */
 
-struct act {
+struct act_kind {
+  const char *name; /* NULL: RUN performs a sequence of acts, for a new history */
   void (*run) (void);
-  unsigned int faults; /* the history needs all of these */
+  unsigned int faults; /* a new history needs all of these */
   unsigned int weights[SETUPS];
 };
 
-/* Each list ends with an empty act. */
-extern const struct act fault_acts[], user_acts[], operator_acts[], stranger_acts[], machine_acts[];
+/* Each list ends with an empty act, and the list of all with NULL. */
+extern const struct act_kind server_acts[], client_acts[], fault_acts[], user_acts[],
+  operator_acts[], stranger_acts[], machine_acts[], ending_acts[];
+extern const struct act_kind *const all_acts[];
+
+/* server-acts.c: as server_start, with what a user would say now. */
+extern struct server *server_start_as_user (void);
+
+/* client-acts.c: the newest that takes clients, or one that is so much OLDER; or NULL. */
+extern struct server *server_for_clients (unsigned int older);
 
 /* faults.c */
 extern void fault_rot (struct member *m, uint32_t block, uint32_t value);
@@ -415,9 +445,6 @@ extern bool user_obey (struct server *s, const char *method, const char *what, c
 
 /* 'dmioctl wait', for at most so many seconds. */
 extern bool user_wait (struct server *s, unsigned int seconds);
-
-/* Give any command to the server that runs, and return at once; in any fiber. */
-extern void user_begin_command (void);
 
 /* The user does what the refusal of a start says; in any fiber. */
 extern void user_heed (const char *refusal);
@@ -490,8 +517,13 @@ extern void machines_begin_grow (struct sim_machine *host);
 /* The mirror is whole.  False if it has to be made whole again, as a command was repeated. */
 extern bool machines_finish (struct server *s);
 
-/* After the end: destroy the volume, while faults STRIKE. */
-extern void machines_destroy (void (*strike) (void));
+/* After the end: from now on the volume is to be destroyed.  The next two are acts for that time;
+ * the last sees that nothing is left.
+ */
+extern void machines_doom (void);
+extern void machines_destroy (void);
+extern void machines_start_doomed (void);
+extern void machines_finish_destroy (void);
 
 /*----------------------------------------------------------------------
  * strangers.c
@@ -516,9 +548,6 @@ extern void strangers_plug_all (void);
 /* M has been pulled.  A stranger gets its name as soon as that is free; perhaps a new one. */
 extern void strangers_take_name (const struct member *m, bool is_from_shelf);
 
-/* The same for any member or spare, which is pulled for that. */
-extern void strangers_displace (void);
-
 /* So many PERCENT of those that were there before the power cut are back. */
 extern void strangers_boot (const struct sim_machine *machine, unsigned int percent);
 
@@ -539,24 +568,19 @@ extern bool strangers_excuse_refusal (const char *refusal);
 extern bool strangers_end_start (const struct server *server);
 
 /*----------------------------------------------------------------------
- * history.c, cases.c
+ * generate.c, ending.c, cases.c
  */
 
-struct history_options {
-  int setup;         /* or -1: by the seed */
-  int faults;        /* likewise */
-  unsigned int bans; /* faults that it does not have */
-  uint64_t cut_at;   /* 0, or the step after the first start at which all power is cut */
-  int scripted;      /* the number of a case, or -1 */
-};
+extern void generate_history (const struct play *how);
 
-extern void history_run (uint64_t number, const struct history_options *how);
-
-/* Make the mirror whole, and see that it is right. */
+/* Perform the last acts: make the mirror whole, and see that it is right; or destroy it. */
 extern void history_finish (void);
+extern void history_destroy (void);
 
-/* The steps from the first start to the beginning of that, in the last history. */
-extern uint64_t history_steps;
+extern void ending_reset (void);
+
+/* Do what the acts have left undone of that. */
+extern void ending_finish (void);
 
 struct scripted_case {
   const char *name;

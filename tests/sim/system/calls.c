@@ -225,6 +225,7 @@ __wrap_g_dir_close (GDir *dir)
 static int
 may_change (const char *path)
 {
+  sim_on_event ("directory", names_drive (path), NULL, SIM_WHOLE);
   sim_yield ();
   const struct sim_drive *drive = names_drive (path);
 
@@ -397,6 +398,7 @@ __wrap___read_chk (int fd, void *data, size_t size, size_t room)
 ssize_t
 __wrap_pwrite (int fd, const void *data, size_t size, off_t offset)
 {
+  sim_on_event ("write", sim_fd (fd)->node.drive, sim_fd (fd)->node.medium, offset);
   sim_yield ();
   int error = error_of (sim_fd (fd), SIM_WRITES);
 
@@ -408,6 +410,7 @@ __wrap_pwrite (int fd, const void *data, size_t size, off_t offset)
 int
 __wrap_fsync (int fd)
 {
+  sim_on_event ("flush", sim_fd (fd)->node.drive, sim_fd (fd)->node.medium, SIM_WHOLE);
   sim_yield ();
   const struct sim_description *d = sim_fd (fd);
   const int error = error_of (d, SIM_FLUSHES);

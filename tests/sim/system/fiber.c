@@ -77,22 +77,18 @@ struct wait {
   bool is_parked; /* it could run, but its process is stopped */
 };
 
-uint64_t sim_now, sim_steps;
+uint64_t sim_now;
 unsigned int sim_yield_chance;
 void (*sim_before_wait) (const char *why);
 
-static uint64_t random_state;
+static uint64_t steps;
 static struct sim_fiber fibers[MAX_FIBERS], *runnable[MAX_FIBERS], *current;
+static struct sim_fiber *successor; /* NULL, or the one that runs next */
 static struct wait waits[MAX_FIBERS];
 static unsigned int num_fibers, num_runnable, num_waits;
 static uint64_t next_timeout; /* not after the first of all */
 static struct context outside;
 static void (*main_function) (void);
-
-static struct alarm {
-  struct sim_fiber *fiber;
-  uint64_t step;
-} alarms[2];
 
 static struct {
   void *variable, *initial;
@@ -107,17 +103,6 @@ static struct sim_process *loaded; /* whose statics are in the variables */
 typedef uint32_t local_word __attribute__ ((__may_alias__));
 static local_word *local_words[MAX_LOCAL_WORDS];
 static unsigned int num_local_words;
-
-/* splitmix64, by Sebastiano Vigna, public domain. */
-uint64_t
-sim_random (void)
-{
-  uint64_t z = (random_state += UINT64_C (0x9e3779b97f4a7c15));
-
-  z = (z ^ (z >> 30)) * UINT64_C (0xbf58476d1ce4e5b9);
-  z = (z ^ (z >> 27)) * UINT64_C (0x94d049bb133111eb);
-  return z ^ (z >> 31);
-}
 
 /*----------------------------------------------------------------------
  * Switching
@@ -383,13 +368,10 @@ static struct sim_fiber *
 choose (void)
 {
   for (;;) {
-    if (++sim_steps > MAX_STEPS)
+    if (++steps > MAX_STEPS)
       sim_fail ("the history does not end");
-    for (const struct alarm *a = alarms; a < alarms + G_N_ELEMENTS (alarms); a++)
-      if (a->fiber != NULL && sim_steps >= a->step) {
-        set_state (a->fiber, RUNNABLE);
-        return a->fiber;
-      }
+    if (successor != NULL)
+      return g_steal_pointer (&successor);
     if (num_runnable == 0 && next_timeout == SIM_NEVER)
       deadlock ();
     sim_now = MAX (sim_now + USEC, num_runnable == 0 ? next_timeout : 0);
@@ -398,7 +380,7 @@ choose (void)
     if (num_runnable == 0)
       continue;
 
-    struct sim_fiber *f = runnable[pick (0, num_runnable - 1)];
+    struct sim_fiber *f = runnable[sim_pick (STREAM_SCHEDULER, 0, num_runnable - 1)];
     const struct sim_process *p = f->process;
     const uint64_t until = p != NULL ? MAX (p->stopped_until, p->machine->asleep_until) : 0;
 
@@ -432,7 +414,7 @@ schedule (void)
 void
 sim_yield (void)
 {
-  if (current->state != RUNNABLE || chance (sim_yield_chance))
+  if (current->state != RUNNABLE || sim_pick (STREAM_SCHEDULER, 0, 99) < sim_yield_chance)
     schedule ();
 }
 
@@ -460,7 +442,7 @@ sim_wake (const void *address, bool all)
   for (const struct wait *w = waits + num_waits; w-- > waits;)
     if (w->address == address && all)
       set_state (w->fiber, RUNNABLE);
-    else if (w->address == address && pick (0, n++) == 0)
+    else if (w->address == address && sim_pick (STREAM_SCHEDULER, 0, n++) == 0)
       one = w->fiber;
   if (one != NULL)
     set_state (one, RUNNABLE);
@@ -473,13 +455,10 @@ sim_sleep (uint64_t nsec)
 }
 
 void
-sim_await_steps (uint64_t steps, uint64_t until)
+sim_hand_over (struct sim_fiber *fiber)
 {
-  struct alarm *a = &alarms[alarms[0].fiber != NULL];
-
-  *a = (struct alarm){ current, sim_steps + steps };
-  sim_block (NULL, until, "steps");
-  a->fiber = NULL;
+  successor = fiber;
+  schedule ();
 }
 
 /*----------------------------------------------------------------------
@@ -588,13 +567,13 @@ void
 sim_run (void (*main) (void), uint64_t seed)
 {
   sim_memory_reset ();
-  random_state = seed * UINT64_C (0x2545f4914f6cdd1d);
+  for (enum sim_stream stream = 0; stream < STREAMS; stream++)
+    sim_seed (stream, seed);
   num_fibers = num_runnable = num_waits = 0;
   next_timeout = SIM_NEVER;
-  sim_steps = 0;
+  steps = 0;
   sim_now = 100 * SECOND;
   loaded = NULL;
-  memset (alarms, 0, sizeof alarms);
   main_function = main;
   current = sim_spawn (NULL, run_main, NULL, "history");
 #if defined __SANITIZE_THREAD__

@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <glib.h>
+#include "random.h"
 
 #define SIM_NEVER UINT64_MAX
 #define USEC UINT64_C (1000)
@@ -27,28 +27,7 @@
 #define WRAP(name) extern __typeof__ (name) __wrap_##name, __real_##name
 
 /*----------------------------------------------------------------------
- * Random numbers
- */
-
-extern uint64_t sim_random (void);
-
-/* From LOW to HIGH. */
-static inline uint32_t
-pick (uint32_t low, uint32_t high)
-{
-  return low + (uint32_t)((sim_random () >> 32) * (high - low + UINT64_C (1)) >> 32);
-}
-
-static inline bool
-chance (unsigned int percent)
-{
-  return pick (0, 99) < percent;
-}
-
-#define PICK_FROM(array) ((array)[pick (0, G_N_ELEMENTS (array) - 1)])
-
-/*----------------------------------------------------------------------
- * Findings and the trace: run.c
+ * Findings and the trace: replay/runs.c
  */
 
 /* Something is wrong: ends the history. */
@@ -58,7 +37,7 @@ extern bool sim_verbose;
 extern void sim_trace_line (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
 #define sim_trace(...) (sim_verbose ? sim_trace_line (__VA_ARGS__) : (void)0)
 
-/* Count that WHAT, a string literal, has happened.  A long run fails if some never does. */
+/* Count that WHAT, a string literal, has happened.  A long search fails if some never does. */
 struct sim_counter {
   const char *what;
 };
@@ -130,9 +109,10 @@ struct sim_fiber;
 struct sim_locals {
   struct nbdkit_call *call;
   struct sim_request *request;
+  struct act *act;
 };
 
-extern uint64_t sim_now, sim_steps;
+extern uint64_t sim_now;
 
 /* In percent: how often a point at which others may run is used for that. */
 extern unsigned int sim_yield_chance;
@@ -157,8 +137,8 @@ extern bool sim_block (const void *address, uint64_t until, const char *why);
 extern void sim_wake (const void *address, bool all);
 extern void sim_sleep (uint64_t nsec);
 
-/* Go on right after so many steps of others, or at UNTIL.  For at most two fibers at a time. */
-extern void sim_await_steps (uint64_t steps, uint64_t until);
+/* That fiber, which can run, does so now. */
+extern void sim_hand_over (struct sim_fiber *fiber);
 
 /* NULL, or called before each wait. */
 extern void (*sim_before_wait) (const char *why);

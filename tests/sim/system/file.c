@@ -125,11 +125,26 @@ file_of (const struct block_device *bdev)
  * Faults
  */
 
+static void
+mark (bool *has_struck)
+{
+  if (has_struck != NULL)
+    *has_struck = true;
+}
+
+static void
+tell (const char *event, const struct sim_medium *m, uint64_t offset)
+{
+  sim_on_event (event, m != NULL ? m->drive : NULL, m, offset);
+}
+
 static int
 error_by (const struct sim_fault *fault, unsigned int kind)
 {
-  return fault->kinds & kind && sim_now < fault->until && chance (fault->percent) ? fault->error :
-                                                                                    0;
+  if (!(fault->kinds & kind) || sim_now >= fault->until || !chance (fault->percent))
+    return 0;
+  mark (fault->has_failed);
+  return fault->error;
 }
 
 int
@@ -151,6 +166,10 @@ sim_await_hang (struct sim_medium *m)
 {
   const uint64_t until = MAX (m->fault.hangs_until, m->drive->fault.hangs_until);
 
+  if (sim_now < MAX (m->fault.hangs_until, m->fault.slow_until))
+    mark (m->fault.has_hung);
+  if (sim_now < MAX (m->drive->fault.hangs_until, m->drive->fault.slow_until))
+    mark (m->drive->fault.has_hung);
   if (m->fault.hangs_once)
     m->fault.hangs_until = 0;
   if (m->drive->fault.hangs_once)
@@ -177,11 +196,6 @@ await_medium (struct file *f, unsigned int kind)
   struct sim_medium *m = f->medium;
 
   f->calls++;
-  if (m->drive->is_awaited && kind != SIM_READS) {
-    m->drive->is_awaited = false;
-    sim_wake (&m->drive->is_awaited, true);
-    sim_sleep (100 * USEC);
-  }
   sim_await_hang (m);
   if (sim_now < MAX (m->fault.slow_until, m->drive->fault.slow_until))
     sim_sleep (pick (0, 400) * MSEC);
@@ -213,6 +227,8 @@ static ssize_t
 file_readv (struct block_device *bdev, const struct iovec *iov, int n, uint64_t offset)
 {
   struct file *f = file_of (bdev);
+
+  tell ("read", f->medium, offset);
   int error = await_medium (f, SIM_READS);
 
   check_range (f, offset, iov->iov_len);
@@ -256,6 +272,7 @@ change (struct file *f, uint64_t offset, uint64_t length, const char *data, bool
   check_range (f, offset, length);
   sim_trace ("%s: %s %" G_GUINT64_FORMAT "+%" G_GUINT64_FORMAT, f->bdev.name,
              data != NULL ? "write" : "zero", offset / SECTOR, length / SECTOR);
+  tell ("write", f->medium, offset);
   for (unsigned int i = 0; i < 2; i++) {
     const uint64_t at = parts[first ^ i][0], n = parts[first ^ i][1];
     int error = n > 0 ? await_medium (f, SIM_WRITES) : 0;
@@ -268,6 +285,8 @@ change (struct file *f, uint64_t offset, uint64_t length, const char *data, bool
       sim_trace ("%s: that fails: %s", f->bdev.name, g_strerror (error));
       return -error;
     }
+    if (n > 0)
+      tell (i == 0 && n < length ? "half-written" : "written", f->medium, offset);
   }
   return 0;
 }
@@ -296,6 +315,8 @@ int
 file_flush (struct block_device *bdev)
 {
   struct file *f = file_of (bdev);
+
+  tell ("flush", f->medium, SIM_WHOLE);
   const uint64_t version = f->medium->version;
   const int error = await_medium (f, SIM_FLUSHES);
 
@@ -306,6 +327,7 @@ file_flush (struct block_device *bdev)
     medium_fail_flush (f->medium);
   else
     f->medium->was_opaque = true;
+  tell ("flushed", f->medium, SIM_WHOLE);
   return -error;
 }
 
@@ -609,6 +631,7 @@ file_close (struct block_device *bdev)
   f->is_closed = true;
   sim_wake (&sim_announcements, true);
   bdev_fini (bdev);
+  tell ("closed", f->medium, SIM_WHOLE);
   sim_yield ();
 }
 
@@ -635,6 +658,7 @@ static const struct bdev_ops file_ops = {
 struct block_device *
 file_bdev_open (const char *path, const struct dm_bdev_options *options, char **error)
 {
+  tell ("open", names_follow (path, NULL).medium, SIM_WHOLE);
   sim_yield ();
   struct sim_medium *m = names_follow (path, NULL).medium;
   struct file *f = g_new0 (struct file, 1);

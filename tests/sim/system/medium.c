@@ -41,7 +41,8 @@ medium_new (struct sim_drive *drive, uint64_t size)
 {
   struct sim_medium *m = g_new (struct sim_medium, 1);
 
-  *m = (struct sim_medium){ drive, drive->media, "", size, .inode = sim_random () >> 40 };
+  *m = (struct sim_medium){ drive, drive->media, "", size,
+                            .inode = DRAW (STREAM_PRODUCT, sim_random ()) >> 40 };
   drive->media = m;
   medium_set_mtime (m, sim_date ());
   return m;

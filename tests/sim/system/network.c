@@ -135,6 +135,7 @@ greet (void *arg)
 
   if (!travel (c))
     return end_thread (c);
+  network_on_event ("connection", c->machine);
   if (network_gate != NULL)
     network_gate (c, NULL);
   c->handle = plugin_open (c->listener->plugin, c->export, &c->offer);
@@ -152,6 +153,7 @@ carry_out (void *arg)
 
   if (!travel (c))
     return end_thread (c);
+  network_on_event ("request", c->machine);
   if (network_gate != NULL)
     network_gate (c, command);
   if (c->closed_at != 0 && command->type == COMMAND_WRITE) {
@@ -171,6 +173,7 @@ carry_out (void *arg)
       ;
     *last = command;
     sim_fd_wake (&c->socket);
+    network_on_event ("reply", c->machine);
   }
   return end_thread (c);
 }

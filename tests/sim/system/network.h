@@ -36,6 +36,9 @@ extern void (*network_before_send) (const struct command *command);
 
 extern void network_reset (void);
 
+/* An event of replay/events.h, at which others may run. */
+extern void network_on_event (const char *name, const struct sim_machine *machine);
+
 /* The address of a machine is nbd://NAME.  It serves a directory with the leg plugin, or one file
  * as any NBD server would.
  */

@@ -31,6 +31,7 @@ struct sim_fault {
   uint64_t hangs_until;
   bool hangs_once; /* only the next operation hangs, so that others overtake it */
   uint64_t slow_until;
+  bool *has_failed, *has_hung; /* NULL, or set when an operation meets that */
 };
 
 struct sim_drive {
@@ -49,7 +50,6 @@ struct sim_drive {
   bool can_punch;
   int64_t free; /* blocks */
   struct sim_fault fault;
-  bool is_awaited; /* sim_wake of this field tells of the next change */
 };
 
 struct sim_medium {
@@ -90,6 +90,11 @@ extern void sim_on_read (struct sim_medium *leg, uint64_t offset, uint64_t lengt
 /* It is also told when a file gets a name, and may give it a leg; and of each flush that fails. */
 extern void sim_on_name (struct sim_medium *m);
 extern void sim_on_failed_flush (const struct sim_medium *medium);
+
+/* An event of replay/events.h, at which others may run.  MEDIUM may be NULL. */
+#define SIM_WHOLE UINT64_MAX
+extern void sim_on_event (const char *name, const struct sim_drive *drive,
+                          const struct sim_medium *medium, uint64_t offset);
 
 /* Before the product takes the name from a file. */
 extern void sim_on_removal (const struct sim_medium *medium);

@@ -264,7 +264,7 @@ static int
 wait_for (pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until)
 {
   struct condition *c = (struct condition *)cond;
-  const bool is_spurious = pick (0, 255) == 0;
+  const bool is_spurious = sim_pick (STREAM_SCHEDULER, 0, 255) == 0;
 
   c->waiters++;
   release ((struct lock *)mutex);
@@ -424,14 +424,14 @@ ssize_t
 __wrap_getrandom (void *buffer, size_t n, unsigned int flags)
 {
   for (size_t i = 0; i < n; i++)
-    ((unsigned char *)buffer)[i] = sim_random () >> 56;
+    ((unsigned char *)buffer)[i] = DRAW (STREAM_PRODUCT, sim_random ()) >> 56;
   return (ssize_t)n;
 }
 
 guint32
 __wrap_g_random_int (void)
 {
-  return sim_random () >> 32;
+  return DRAW (STREAM_PRODUCT, sim_random ()) >> 32;
 }
 
 char *

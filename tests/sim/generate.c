@@ -1,0 +1,266 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* New histories.  A mirror is made; then clients work while one act follows another, at any event.
+ * This file changes the world only by acts, so the list of those is all that a replay needs.
+ */
+
+#include <config.h>
+
+#include "oracle.h"
+
+#define ROLL(expression) ((uint32_t)DRAW (STREAM_FAULTS, expression))
+
+static void
+wait_for_events (uint32_t most, uint32_t msec)
+{
+  perform ("wait count=%u within=%ums", ROLL (pick (1, most)), msec);
+}
+
+static void
+start_clients (void)
+{
+  for (unsigned int i = 0; server_for_clients (i) != NULL; i++)
+    for (unsigned int n = server_for_clients (i)->users < 5 ? DRAW (STREAM_CLIENTS, pick (1, 3)) :
+                                                              0;
+         n > 0; n--)
+      perform ("client older-server=%u", i);
+}
+
+/*----------------------------------------------------------------------
+ * Acts that would seldom meet by chance
+ */
+
+static void
+start_rival (void)
+{
+  perform ("start background if-dead=no");
+}
+
+static void
+kill_a_claimant (void)
+{
+  const struct server *before = server_alive ();
+
+  perform ("start background if-dead%s", ROLL (chance (30)) ? "" : "=no");
+  wait_for_events (400, 100);
+  if (server_alive () != before)
+    perform ("kill");
+}
+
+/* The old server lives, is cut off until about then, or is killed; and one or two hosts try. */
+static void
+take_over_if_dead (void)
+{
+  const uint32_t msec = ROLL (pick (0, 3000 * DEAD_AFTER));
+  const unsigned int fate = server_current () != NULL ? ROLL (pick (0, 3)) : 0;
+
+  if (fate == 1)
+    perform ("cut-off for=%uus", 1000 * msec + ROLL (pick (0, chance (50) ? 2000 : 20000000)));
+  else if (fate == 2)
+    perform ("kill serving");
+  perform ("sleep for=%ums", msec);
+  if (ROLL (chance (30)))
+    perform ("start background if-dead");
+  perform ("start if-dead");
+}
+
+/* The old server keeps its clients, and perhaps the leg on its own machine. */
+static void
+take_over_behind_a_cut (void)
+{
+  const struct server *old = server_current ();
+
+  if (old == NULL)
+    return;
+  perform ("cut-off for=%us", ROLL (pick (10, 40)));
+  perform ("start background=no");
+  for (unsigned int n = 0; n < 3 && server_current () != old; n++) {
+    start_clients ();
+    perform ("sleep for=%ums", ROLL (pick (0, 3000)));
+  }
+}
+
+static void
+displace_during_a_start (void)
+{
+  perform ("stop background=no");
+  if (server_alive () != NULL)
+    return;
+  perform ("start background");
+  wait_for_events (ROLL (chance (50)) ? 50 : 150, 100);
+  perform ("displace");
+}
+
+static void
+displace_during_a_command (void)
+{
+  const bool is_before = ROLL (chance (40));
+
+  if (is_before) {
+    perform ("displace");
+    perform ("sleep for=%ums", ROLL (pick (0, 4000)));
+  }
+  perform ("dmioctl");
+  wait_for_events (ROLL (chance (50)) ? 25 : 150, 100);
+  if (!is_before)
+    perform ("displace");
+}
+
+static const struct act_kind sequences[] = {
+  { NULL, start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
+  { NULL, kill_a_claimant, FAULTS_NETWORK, { 0, 0, 5 } },
+  { NULL, take_over_if_dead, FAULTS_NETWORK, { 0, 0, 10 } },
+  { NULL, take_over_behind_a_cut, FAULTS_NETWORK, { 0, 0, 4 } },
+  { NULL, displace_during_a_start, FAULTS_STRANGERS, { 2, 10, 0 } },
+  { NULL, displace_during_a_command, FAULTS_STRANGERS | FAULTS_CHANGES, { 4, 25, 0 } },
+  { .run = NULL },
+};
+
+/*----------------------------------------------------------------------
+ * Work
+ */
+
+struct lottery {
+  const struct act_kind *winner;
+  unsigned int sum;
+};
+
+static void
+enter (struct lottery *lottery, const struct act_kind *list)
+{
+  for (const struct act_kind *a = list; a->run != NULL; a++) {
+    const unsigned int weight = (a->faults & ~world.faults) == 0 ? a->weights[world.setup] : 0;
+
+    lottery->sum += weight;
+    if (weight > 0 && ROLL (pick (1, lottery->sum)) <= weight)
+      lottery->winner = a;
+  }
+}
+
+/* A command on machines that it begins may be killed at any event. */
+static void
+perform_command (const char *name)
+{
+  const bool has_run = dmioctl_runs ();
+
+  perform ("%s", name);
+  if (!has_run && dmioctl_runs () && ROLL (chance (57))) {
+    wait_for_events (1U << ROLL (pick (6, 11)), 10000);
+    perform ("kill-dmioctl");
+  }
+}
+
+static void
+act (void)
+{
+  struct lottery lottery = { NULL, 0 };
+
+  enter (&lottery, sequences);
+  for (size_t i = 0; all_acts[i] != NULL; i++)
+    enter (&lottery, all_acts[i]);
+  if (lottery.winner->name != NULL)
+    perform_command (lottery.winner->name);
+  else
+    lottery.winner->run ();
+}
+
+static void
+pause_between_acts (void)
+{
+  const unsigned int kind = ROLL (pick (0, 19));
+
+  if (kind < 11)
+    wait_for_events (ROLL (chance (50)) ? 25 : 250, 100);
+  else if (kind < 16 && server_current () != NULL &&
+           status_suffices (server_current (), UINT32_MAX))
+    perform ("wait-until-idle");
+  else if (kind < 18)
+    wait_for_events (400, 8000); /* into a checkpoint, or a retry */
+  else
+    perform ("sleep");
+}
+
+static void
+work (void)
+{
+  for (unsigned int n = ROLL (pick (2, 14)); n > 0 && !play_is_work_over (); n--) {
+    if ((server_alive () == NULL || server_alive ()->start.is_maintenance) && ROLL (chance (60))) {
+      perform ("sleep for=%ums", ROLL (chance (50) ? 10 : pick (1, 20) * 1000));
+      perform ("start");
+    }
+    if (ROLL (chance (75)))
+      start_clients ();
+    if (server_alive () != NULL)
+      pause_between_acts ();
+    act ();
+  }
+  start_clients ();
+  pause_between_acts ();
+}
+
+/*----------------------------------------------------------------------
+ * The end
+ */
+
+static void
+perhaps_strike (unsigned int percent)
+{
+  struct lottery lottery = { NULL, 0 };
+
+  enter (&lottery, fault_acts);
+  if (lottery.winner != NULL && ROLL (chance (percent)))
+    perform ("%s", lottery.winner->name);
+}
+
+void
+history_destroy (void)
+{
+  for (unsigned int n = ROLL (pick (1, 4)); n > 0 && world.is_doomed; n--) {
+    perhaps_strike (50);
+    perform_command ("destroy");
+    perhaps_strike (30);
+    if (ROLL (chance (50)))
+      perform ("start-destroyed");
+  }
+  ending_finish ();
+}
+
+void
+history_finish (void)
+{
+  perform ("mend");
+  if (ROLL (chance (25)))
+    perform ("start-without");
+  if (world.setup == SETUP_MACHINES && world.faults & FAULTS_CHANGES && ROLL (chance (30))) {
+    perform ("give-up-volume");
+    history_destroy ();
+  }
+}
+
+/* Each kind in some histories, so that it meets few others as well as many. */
+static unsigned int
+pick_faults (void)
+{
+  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4, 55 };
+  unsigned int faults = 0;
+
+  for (unsigned int i = 0; i < FAULTS_KINDS; i++)
+    faults |= (unsigned int)chance (percents[i]) << i;
+  return faults;
+}
+
+void
+generate_history (const struct play *how)
+{
+  const unsigned int faults = ROLL (pick_faults ());
+
+  world.faults = (how->faults >= 0 ? (unsigned int)how->faults : faults) & ~how->bans;
+  perform ("create setup=%s",
+           setup_names[how->setup >= 0 ? (uint64_t)how->setup : how->number % SETUPS]);
+  perform ("start background=no");
+  work ();
+  history_finish ();
+}

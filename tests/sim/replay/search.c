@@ -1,0 +1,179 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* See search.h.  A finding is stored at once, and again when it has been shrunk.  It is only
+ * counted if it repeats an open history: if it has the same symptom and all faults of that history,
+ * and passes without these.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "runs.h"
+#include "search.h"
+#include "shrink.h"
+
+/* A process takes so many seeds at a time. */
+#define PORTION 100
+
+/* In so many histories each thing happens that the simulator counts. */
+#define ENOUGH_FOR_ALL 30000
+
+static const char *const causes[] = { "product", "oracle", "unknown" };
+
+static const struct search *search;
+static double deadline;
+static struct totals {
+  _Atomic uint64_t histories, findings, repeats[G_N_ELEMENTS (causes)];
+} *totals;
+
+static bool
+is_alike (const struct act *a, const struct act *b)
+{
+  static const char *const keys[] = { "command", "part" };
+
+  for (size_t i = 0; i < G_N_ELEMENTS (keys); i++) {
+    const struct word *x = act_find (a, keys[i]), *y = act_find (b, keys[i]);
+
+    if (x != NULL && (y == NULL || strcmp (x->value, y->value) != 0))
+      return false;
+  }
+  return strcmp (a->name, b->name) == 0;
+}
+
+static bool
+repeats (const struct history *h, const struct history *open)
+{
+  static struct history rest;
+
+  if (!history_shows (open, h->findings))
+    return false;
+  history_copy (&rest, h);
+  FOR_EACH_ACT (fault, open) {
+    bool has_it = false;
+
+    if (!play_is_fault (fault))
+      continue;
+    FOR_EACH_ACT (a, h)
+      has_it |= is_alike (fault, a);
+    if (!has_it)
+      return false;
+    for (unsigned int i = rest.num_acts; i-- > 0;)
+      if (is_alike (fault, &rest.acts[i]))
+        history_remove (&rest, i, 1);
+  }
+  return rest.num_acts == h->num_acts ||
+         !history_shows (
+           h, runs_play (&rest, (struct play){ .number = h->first_schedule }, 1)->finding);
+}
+
+static bool
+count_repeat (const struct history *h, uint64_t seed)
+{
+  static struct history open;
+  g_autoptr (GPtrArray) paths = history_list (search->store);
+
+  for (unsigned int i = 0; i < paths->len; i++) {
+    size_t cause = 0;
+
+    history_read (&open, paths->pdata[i]);
+    play_check (&open, paths->pdata[i]);
+    if (!repeats (h, &open))
+      continue;
+    while (cause + 1 < G_N_ELEMENTS (causes) && !g_str_has_prefix (open.cause, causes[cause]))
+      cause++;
+    totals->repeats[cause]++;
+    printf ("# --seed %" PRIu64 " repeats %s\n", seed, strrchr (paths->pdata[i], '/') + 1);
+    return true;
+  }
+  return false;
+}
+
+static void
+store (struct history *h, uint64_t seed)
+{
+  g_autofree char *path = g_strdup_printf ("%s/seed-%" PRIu64 ".history", search->store, seed);
+  const unsigned int before = h->num_acts;
+
+  g_strlcpy (h->cause, "unknown", MAX_TEXT);
+  history_write (h, path);
+  if (!shrink_history (h, search->shrink_seconds)) {
+    printf ("# %s does not fail when it is replayed: the simulator is at fault\n", path);
+    return;
+  }
+  history_write (h, path);
+  printf ("# %s has %u of its %u acts\n", path, h->num_acts, before);
+}
+
+static void
+note_finding (const struct outcome *o)
+{
+  static struct history h;
+  const uint64_t seed = o->last.number;
+
+  history_copy (&h, &o->history);
+  g_strlcpy (h.findings, o->finding, MAX_TEXT);
+  if (search->store != NULL && count_repeat (&h, seed))
+    return;
+  totals->findings++;
+  printf ("# --seed %" PRIu64 ": %s\n", seed, h.findings);
+  if (search->store != NULL)
+    store (&h, seed);
+}
+
+static int
+work (void)
+{
+  for (uint64_t next = 0, end = 0; runs_clock () < deadline;) {
+    struct play how = search->how;
+
+    if (next == end) {
+      next = runs_take (PORTION);
+      end = MIN (next + PORTION, search->histories);
+    }
+    if (next >= end)
+      break;
+    how.number += next;
+
+    const struct outcome *o = runs_play (NULL, how, end - next);
+    const uint64_t done = o->passed + (o->finding[0] != '\0');
+
+    next += done;
+    totals->histories += done;
+    if (o->finding[0] != '\0')
+      note_finding (o);
+  }
+  return 0;
+}
+
+bool
+search_histories (const struct search *order)
+{
+  const struct play *how = &order->how;
+
+  search = order;
+  deadline = runs_clock () + search->seconds;
+  totals = runs_share (sizeof *totals);
+  if (search->store != NULL)
+    g_ptr_array_unref (history_list (search->store)); /* it has to be there */
+  runs_in_parallel (search->jobs, work);
+
+  const bool is_complete = totals->histories < ENOUGH_FOR_ALL || how->setup >= 0 ||
+                           how->faults >= 0 || how->bans != 0 || runs_print_counts (true);
+
+  if (!is_complete)
+    printf ("# The things above have never happened, so the search has lost some of its reach.\n");
+  printf ("# %" PRIu64 " histories from seed %" PRIu64 " in %.0f s of processor time: %" PRIu64
+          " new findings\n",
+          totals->histories, how->number, runs_seconds (), totals->findings);
+  if (search->store != NULL)
+    printf ("# Repeats of open histories: %" PRIu64 " of the product, %" PRIu64
+            " of the oracle, %" PRIu64 " not explained\n",
+            totals->repeats[0], totals->repeats[1], totals->repeats[2]);
+  return totals->findings == 0 && is_complete;
+}
