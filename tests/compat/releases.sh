@@ -15,6 +15,7 @@ releases=(157d0a5 15858a9 43df8f5)
 repository=${DMIO_GIT:-$srcdir/..}
 
 requires git git
+requires flock util-linux
 requires autoreconf autoconf
 requires libtoolize libtool
 for release in "${releases[@]}"; do
@@ -22,14 +23,19 @@ for release in "${releases[@]}"; do
     skip "no commit $release in $repository; name a clone with the whole history in DMIO_GIT"
 done
 
-# build_release COMMIT: its library, plugins and dmioctl, in $tmp/COMMIT.
+# build_release COMMIT: its library, plugins and dmioctl, in $tmp/COMMIT.  Tests that share
+# DMIO_BUILDS wait for each other.
 build_release ()
-{
+(
   local top build=${DMIO_BUILDS:-$tmp}/build-$1
   ln -sfn "$build" "$tmp/$1"
+  mkdir -p "${build%/*}"
+  exec 8> "$build.lock"
+  flock -w 1900 8 || die "another test does not finish its build of commit $1"
   [ ! -e "$build/built" ] || return 0
   top=$(git -C "$repository" rev-parse --absolute-git-dir)
-  mkdir -p "$build"
+  rm -rf "$build"
+  mkdir "$build"
   git --git-dir="$top" archive "$1" | tar -x -C "$tmp/$1"
   timeout -k 5 1800 env -C "$tmp/$1" -u MAKEFLAGS -u MAKELEVEL -u MFLAGS sh -ec '
     autoreconf -fi
@@ -38,7 +44,7 @@ build_release ()
     make -j2 -C plugin' > "$tmp/build-$1.log" 2>&1 || die "commit $1 cannot be built"
   rm "$tmp/build-$1.log"
   touch "$build/built"
-}
+)
 
 # use_release COMMIT|today: start_mirror and dmioctl are those of that release.
 today_plugin=$DMIO_PLUGIN today_dmioctl=$DMIOCTL
