@@ -3,7 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# make-stored.sh [COMMIT...]
+# make-stored.sh COMMIT...
 #
 # Makes stored-COMMIT.tar.xz beside this script, for test-stored.sh: small mirrors as that commit
 # leaves them, each with the last status of its server.  Run it like a test, in the directory
@@ -224,10 +224,191 @@ store_backups ()
   kind=disks switch_off
 }
 
-[ $# -eq 0 ] || releases=("$@")
-for release in "${releases[@]}"; do
+end_setup ()
+{
+  keep_status
+  named stop vol
+  switch_off "${members[@]}" "$@"
+}
+
+# Disks with both copies of the label: new ones, and those of 43df8f5 after an upgrade.
+store_labels ()
+{
+  new_setup labels disks
+  client "$update" flush
+  dmioctl scrub start --wait
+  end_setup
+
+  build_release 43df8f5
+  use_release 43df8f5
+  new_setup upgraded-labels disks
+  named stop vol
+  use_release "$release"
+  named start vol
+  named upgrade --yes vol
+  client "$update" flush
+  dmioctl scrub start --wait
+  end_setup
+}
+
+# The snapshot "old" lacks the update, "new" has it, and a crash has interrupted "torn".
+store_snapshots ()
+{
+  local place=()
+  new_setup "$1-snapshots" "$1"
+  dmioctl set reconnect-window=0
+  if [ "$kind" = disks ]; then
+    mkdir "$dir/kept"
+    place=(--dir "$dir/kept")
+  fi
+  named snapshot create "${place[@]}" old
+  named snapshot create deleted
+  client "$update" flush
+  named snapshot create new
+  named snapshot delete deleted
+  ! named snapshot create --exec "[ \$1 = freeze ] || kill -KILL $(host_pid)" torn ||
+    die "the snapshot was finished before the kill; try again"
+  crash_host
+  ! has_machines || wait_for named start vol
+  named start vol
+  wait_in_sync
+  has_status '[.snapshots.list[].state] == ["whole", "whole", "incomplete"]'
+  end_setup
+}
+
+# The only leg is a plain export, so the host has the log.  It has refused the writes of a rollback.
+store_rollback ()
+{
+  new_files rollback
+  rm "$b"
+  mkdir "$dir/kept"
+  on_host one
+  start_export
+  named create vol "$(stored_uri a),timeout=1"
+  dmioctl set reconnect-window=0
+  client "write 0 $size $old_byte" "$update" flush
+  wait_in_sync
+  named snapshot create --dir "$dir/kept" good
+  client "write 0 $(( size / 2 )) $other_byte" flush
+  touch "$tmp/failing"
+  ! named snapshot rollback --yes good || die "the rollback has ended"
+  has_status '.snapshots.rollback == "good"'
+  keep_status
+  crash_host
+  stop_named a
+  rm "$tmp/failing"
+}
+
+# A file and a machine have three points: the old data, other data in the place of the update, and
+# a hole there.  The update has reached half of its place in torn.img, which had the old data.
+store_points ()
+{
+  local request
+  new_setup points machines
+  boot_machine vault
+  printf 'target=%s\nkeep=3\n' "$(address_of vault)" > "$DMIO_ROOT/etc/dmio/vol.backup"
+  named backup "$dir/torn.img"
+  for request in flush "write $update_at $update_size $other_byte" "zero $update_at $update_size"; do
+    client "$request" flush
+    named backup --keep 4,5h,6d,7w,8m,9y "$dir/copy.img"
+    named backup scheduled vol
+  done
+  client "$update" flush
+  ! bounded prlimit --core=0 --fsize=$(( update_at + chunk )) "$DMIOCTL" backup "$dir/torn.img" ||
+    die "the backup has ended"
+  holds "$dir/torn.img" $update_at $chunk $new_byte
+  named backup list --json "$dir/copy.img" > "$dir/file.json"
+  named backup list --json "$(address_of vault)" > "$dir/machine.json"
+  end_setup vault
+}
+
+# Host two has drained a and b to d and e, which host one knows only from its file of voters.  The
+# volume "gone" was destroyed while a was off.
+store_drained ()
+{
+  new_setup drained machines
+  switch_on d e
+  on_host two
+  named machine add "$(address_of d)" "$(address_of e)" "${specs[@]}"
+  named create gone --size 1M "${specs[@]}"
+  named stop gone
+  named machine drain "$(address_of b)" --to "$(address_of e)"
+  kill_named a
+  named destroy --data --yes gone
+  named machine drain "$(address_of a)" --to "$(address_of d)"
+  switch_on a
+  on_host one
+  wait_for grep -F d.sock "$DMIO_ROOT/var/lib/dmio/vol.voters"
+  client "$update" flush
+  DMIO_ROOT=$dir/two named machine list --json --timeout 60 > "$dir/machines.json"
+  end_setup d e
+}
+
+# In the middle of a change of the key: host two has only the older one.
+store_keys ()
+{
+  local member
+  new_setup keys machines
+  named stop vol
+  switch_off a b c
+  for member in a b c; do
+    install -D -m 600 "$dir/key.psk" "$dir/$member.keys/key.psk"
+  done
+  switch_on a b c
+  named start vol
+  named key rotate --json > "$dir/keys.json"
+  client "$update" flush
+  end_setup
+}
+
+# The first half of the update is flushed, and only the journal in memory knows the second.
+store_journal ()
+{
+  enter "$release" journal
+  mount_run
+  new_setup journal files
+  keep_status
+  client "write $update_at $chunk $new_byte" flush \
+         "write $(( update_at + chunk )) $chunk $new_byte" "kill $(host_pid)"
+  crash_host
+  cp "$DMIO_ROOT/run/dmio/vol@journal" "$dir/journal"
+  umount -l "$DMIO_ROOT/run"
+}
+
+# The log has settings, the name of a leg and a spare.  The configuration overrides one setting.
+store_settings ()
+{
+  new_setup settings files
+  dmioctl set quorum=2
+  dmioctl set resync-rate=5M
+  dmioctl rename 0 left
+  dmioctl spare add --create "$dir/spare.img"
+  echo resync-rate=7M >> "$DMIO_ROOT/etc/dmio/vol.conf"
+  named restart vol
+  client "$update" flush
+  end_setup
+}
+
+store_since_d8e7ba04 ()
+{
+  local each
+  store_labels
+  for each in files disks machines; do
+    store_snapshots $each
+  done
+  store_rollback
+  store_points
+  store_drained
+  store_keys
+  store_journal
+  store_settings
+}
+
+[ $# -gt 0 ] || die "name the commits whose archives are to be made"
+for release in "$@"; do
   build_release "$release"
   use_release "$release"
+  use_size_of "$release"
   stored=$release
   if [[ $release != 157d0a5 && $release != 15858a9 ]]; then
     stored=$release.ext4
@@ -235,16 +416,17 @@ for release in "${releases[@]}"; do
     mkfs.ext4 -q -b 4096 -N 2048 -O ^has_journal "$store/$stored"
     mount_stored "$release"
     rmdir "$store/$release/lost+found"
+    [ "$release" = 43df8f5 ] || store_since_d8e7ba04
     for kind in files disks machines witness; do
       store_setups $kind
     done
     store_backups
   fi
-  store_mirrors
+  [ "$release" = d8e7ba04 ] || store_mirrors
   if [ "$release" = 157d0a5 ]; then
     store_small_place
   else
-    store_checksums
+    [ "$release" = d8e7ba04 ] || store_checksums
     store_scrub
     store_replacement
     store_majority

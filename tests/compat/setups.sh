@@ -81,12 +81,14 @@ plug ()
   cp -a "$loop" "$dir/$1"
 }
 
+# boot_machine NAME: if it has a key file of its own, NAME.keys/key.psk, it may change that.
 boot_machine ()
 {
+  local key=$dir/$1.keys/key.psk parameters=("dir=$dir/$1")
+  if [ -e "$key" ]; then parameters+=("key-file=$key"); else key=$dir/key.psk; fi
   mkdir -p "$dir/$1"
   rm -f "$dir/$1.sock"
-  launch_named "$1" -U "$dir/$1.sock" --tls=require "--tls-psk=$dir/key.psk" "$leg_plugin" \
-               "dir=$dir/$1"
+  launch_named "$1" -U "$dir/$1.sock" --tls=require "--tls-psk=$key" "$leg_plugin" "${parameters[@]}"
   await_named "$1" || die "the leg server $1 did not start"
 }
 

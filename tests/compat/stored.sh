@@ -45,7 +45,14 @@ mount_stored ()
 # shellcheck disable=SC2034
 size=$(( 8 << 20 )) chunk=65536 old_byte=0x61
 # shellcheck disable=SC2034
-update_at=$(( 1 << 20 )) update_size=$(( 2 * chunk )) new_byte=0x62
+update_at=$(( 1 << 20 )) update_size=$(( 2 * chunk )) new_byte=0x62 other_byte=0x63
+
+# use_size_of RELEASE: d8e7ba04 has many volumes, and all are unpacked into memory.
+use_size_of ()
+{
+  # shellcheck disable=SC2034
+  if [ "$1" = d8e7ba04 ]; then size=$(( 3 << 20 )); else size=$(( 8 << 20 )); fi
+}
 
 # enter RELEASE NAME: the mirror in that directory is the one in hand.
 enter ()
@@ -91,4 +98,19 @@ start_leg_servers ()
   # shellcheck disable=SC2034
   majority=("$(stored_uri b)" "$(stored_uri a)" log-quorum=majority
             "log=$(stored_uri z)" "log=$(stored_uri y)" "log=$(stored_uri x)")
+}
+
+# start_export: a plain NBD server for leg a, which refuses writes while $tmp/failing exists.
+start_export ()
+{
+  launch_named a -U "$dir/a.sock" --filter=error file "$a" error-pwrite-rate=1 \
+               "error-pwrite-file=$tmp/failing"
+  await_named a || die "the NBD server did not start"
+}
+
+# mount_run: host one gets a tmpfs, without which it keeps no journal in memory.
+mount_run ()
+{
+  mkdir -p "$dir/one/run"
+  mount -t tmpfs -o mode=755 tmpfs "$dir/one/run"
 }

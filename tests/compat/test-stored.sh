@@ -11,19 +11,28 @@
 . "$(dirname "$0")/stored.sh"
 set -x
 
-for archive in "$srcdir"/compat/stored-*.tar.xz; do
-  tar -x --no-same-owner -f "$archive" -C $store
-done
-! is_root || mount_stored 43df8f5 || echo "the file system of 43df8f5 cannot be mounted" >&2
-# A leg with a time that is still to come counts as changed.
-[ -z "$(find $store -type f ! -name '*.ext4' -newermt now)" ] || skip "the clock is behind the stored files; set it"
-
 update_end=$(( update_at + update_size ))
+
+# volume_with BYTE: prints the volume, with that in the place of the update.
+volume_with ()
 {
   filled $update_at $old_byte
-  filled $update_size $new_byte
+  filled $update_size "$1"
   filled $(( size - update_end )) $old_byte
-} > volume
+}
+
+# unpack RELEASE
+unpack ()
+{
+  tar -x --no-same-owner -f "$srcdir/compat/stored-$1.tar.xz" -C $store
+  [ -d "$store/$1" ] || { is_root && mount_stored "$1"; } ||
+    skip "the mirrors from $1 on need root and loop devices; the earlier ones are whole"
+  # A leg with a time that is still to come counts as changed.
+  [ -z "$(find "$store/$1" -type f -newermt now)" ] || skip "the clock is behind the stored files; set it"
+  use_size_of "$1"
+  volume_with $new_byte > volume
+  volume_with $old_byte > old-volume
+}
 
 is ()
 {
@@ -362,7 +371,6 @@ check_backups ()
   switch_on a b c vault
   plug usb
   targets=("$dir/copy.img" "$dir/usb" "$(address_of vault)")
-  filled $size $old_byte > old-volume
   named examine "$dir/copy.img" | grep -E 'image: +whole'
   named create restored --from "$dir/usb" restored-a.img restored-b.img
   named stop restored
@@ -380,17 +388,206 @@ check_backups ()
   kind=disks switch_off
 }
 
-# Those of 43df8f5 that the short run has.
-few='files-clean|disks-degraded|witness-killed|backups'
+# Disk a has lost the first copy of its label, and disk b the second.  Both come back as they were.
+check_labels ()
+{
+  local second=$(( 1 << 20 ))
+  use_setup disks
+  head -c 512 "$dir/a.disk" > first.label
+  dd "if=$dir/b.disk" of=second.label skip=$(( second / 512 )) count=1 status=none
+  alter "$dir/a.disk" 0 0
+  alter "$dir/b.disk" $second 0
+  switch_on a b
+  start_setup
+  is '.mirrored and .written == 0 and all(.missing_features[]; .feature != "disk-labels")'
+  as_stored '.scrub.last | [.began, .ended, .differences]'
+  close_setup
+  cmp -n 512 first.label "$dir/a.disk"
+  cmp -n 512 -i 0:$second second.label "$dir/b.disk"
+}
+
+check_upgraded_labels ()
+{
+  check_labels
+}
+
+# exports URI FILE
+exports ()
+{
+  bounded nbdcopy "$1" - | cmp - "$2"
+}
+
+# All copies of "old" but the last have rotted, which only their stored digests can tell.
+check_setup_snapshots ()
+{
+  local copy copies
+  mapfile -t copies < <(find "$dir" -name 'old.*.img' | sort)
+  for copy in "${copies[@]:0:${#copies[@]}-1}"; do
+    alter "$copy" 0 0xee
+  done
+  open_setup "$1"
+  wait_for as_stored '.snapshots | [.places, (.list[] | [.name, .id, .state, .size, .copies, .export])]'
+  exports "$(named uri vol@old)" old-volume
+  exports "$(named uri vol@new)" volume
+  read_all
+  named snapshot delete torn
+  wait_for is '.clients == []'
+  named snapshot rollback --yes old
+  exports "$uri" old-volume
+  client "write $update_at $update_size $new_byte" flush
+  close_setup
+  same old-volume "${copies[@]}"
+}
+
+# The start finishes it.
+check_rollback ()
+{
+  holds "$a" 0 $(( size / 2 )) $other_byte
+  on_host one
+  start_export
+  start_setup
+  wait_in_sync
+  read_all
+  named stop vol
+  stop_named a
+  cmp volume "$a"
+}
+
+# point_has TARGET@POINT BYTE: see volume_with.
+point_has ()
+{
+  local reader
+  rm -f served
+  "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" backup serve "$1" > served &
+  reader=$!
+  servers+=("$reader")
+  wait_for test -s served
+  exports "$(< served)" <(volume_with "$2")
+  stop_servers "$reader"
+}
+
+# points_of TARGET FILTER
+points_of ()
+{
+  named backup list --json "$1" | jq -c "map($2)"
+}
+
+# has_stored_points TARGET FILE: FILE has the list of the old release.
+has_stored_points ()
+{
+  local fields='[.point, .instant, .file]'
+  [ "$(points_of "$1" "$fields")" = "$(jq -c "map($fields)" "$2")" ]
+  named backup verify "$1"
+  point_has "$1@1" $old_byte
+}
+
+# Each target goes on by its stored rule, and its older points outlast the update.
+check_points ()
+{
+  local target vault
+  use_setup machines
+  switch_on a b c vault
+  vault=$(address_of vault)
+  has_stored_points "$dir/copy.img" "$dir/file.json"
+  has_stored_points "$vault" "$dir/machine.json"
+  named backup list "$dir/copy.img" | grep -x 'keep: 4,5h,6d,7w,8m,9y'
+  point_has "$dir/torn.img" $old_byte
+  start_setup
+  as_stored '[.backups[] | [.target, .instant]] | sort'
+  [ "$(named backup --json "$dir/copy.img" | jq .sent)" -eq $update_size ]
+  named backup scheduled vol
+  named backup "$dir/torn.img"
+  [ "$(points_of "$dir/copy.img" .point)" = '[1,2,3,4]' ]
+  [ "$(points_of "$vault" .point)" = '[2,3,4]' ]
+  for target in "$dir/copy.img" "$vault"; do
+    point_has "$target@2" $other_byte
+    point_has "$target@3" 0
+  done
+  stop_named vault
+  close_setup
+  for target in copy.img torn.img vault/vol.dmbackup/leg.img; do
+    cmp -n $size volume "$dir/$target"
+  done
+}
+
+# Host one finds the volume without any machine of its configuration.  Host two knows all machines,
+# and tells the leftovers by the log and by a tombstone.
+check_drained ()
+{
+  local fields='map([.address, .id, .added, .drained, .replicas, .leftovers]) | sort'
+  use_setup machines
+  members=(c d e) legs=(c d e)
+  switch_on a b c d e
+  on_host two
+  named machine list --json --timeout 60 | jq "$fields" | diff - <(jq "$fields" "$dir/machines.json")
+  named machine prune --yes
+  [ "$(cd "$dir" && echo ?/*/leg.img)" = 'c/vol/leg.img d/vol/leg.img e/vol/leg.img' ]
+  switch_off a b c
+  on_host one
+  named start vol
+  read_all
+  switch_on c
+  close_setup
+}
+
+# Both keys are valid, and the change can be finished.
+check_keys ()
+{
+  local file
+  open_setup machines
+  grep "^$(jq -r .key "$dir/keys.json"):" "$DMIO_ROOT/etc/dmio/key.psk" > new.psk
+  DMIO_ROOT=$dir/two named key fetch
+  grep -qxFf new.psk "$dir/two/etc/dmio/key.psk"
+  named key retire --yes
+  for file in "$DMIO_ROOT/etc/dmio/key.psk" "$dir"/{a,b,c}.keys/key.psk; do
+    [ "$(cut -d: -f2 "$file" | uniq)" = "$(cut -d: -f2 new.psk)" ]
+  done
+  close_setup
+}
+
+# A flushed block rots on both legs.  Without the journal in memory, that would pass for a write
+# (E4).  The journal names its inode, which no archive can keep on a tmpfs.
+check_journal ()
+{
+  use_setup files
+  mount_run
+  install -D -m 600 "$dir/journal" "$DMIO_ROOT/run/dmio/vol@journal"
+  "$python" -c 'import os; os.pwrite(0, os.fstat(0).st_ino.to_bytes(8, "little"), 8)' \
+    <> "$DMIO_ROOT/run/dmio/vol@journal"
+  alter "$a" $update_at 0xee
+  alter "$b" $update_at 0xee
+  start_setup
+  client "read $update_at 4096 0 EIO" "write $update_at 4096 $new_byte" flush
+  read_all
+  is '.integrity.unverified == 0'
+  named restart vol
+  close_setup
+  umount -l "$DMIO_ROOT/run"
+}
+
+check_settings ()
+{
+  open_setup files
+  as_stored '[.settings.quorum, .settings["resync-rate"], .spares, [.legs[].name]]'
+  is ".quorum == 2 and .rate_limit == $(( 7 << 20 ))"
+  close_setup
+}
+
+# Of these releases, the short run has only the mirrors that match.
+declare -A few=(
+  [43df8f5]='files-clean|disks-degraded|witness-killed|backups'
+  [d8e7ba04]='labels|snapshots|rollback|points|drained|keys|journal|settings|disks-degraded'
+)
 
 # check RELEASE NAME...
 check ()
 {
   local release=$1 name is_upgraded=1
-  [ "$release" != 43df8f5 ] || is_upgraded=0 # U1
+  unpack "$release"
+  [ ! -e "$store/$release.ext4" ] || is_upgraded=0 # U1
   for name in "${@:2}"; do
     enter "$release" "$name"
-    [[ -z $DMIO_SHORT || $release != 43df8f5 || $name =~ $few ]] || name=left-out
+    [[ -z $DMIO_SHORT || $name =~ ${few[$release]:-.} ]] || name=left-out
     case $name in
       left-out) ;;
       files-* | disks-* | machines-* | witness-*) "check_setup_${name#*-}" "${name%-*}" ;;
@@ -401,12 +598,15 @@ check ()
   [ -z "$(ls "$store/$release")" ] || die "no checks for $(ls "$store/$release")"
   ! mountpoint -q "$store/$release" || umount -l "$store/$release"
   rm -rf "${store:?}/$release" "$store/$release.ext4"
+  echo "$srcdir/compat/stored-$release.tar.xz" >> checked
 }
 
-both=(clean killed degraded failed-and-killed half-recovered)
-check 157d0a5 "${both[@]}" small-place
-later=("${both[@]}" checksums checksums-killed scrub replacing majority majority-killed)
-check 15858a9 "${later[@]}"
-mountpoint -q $store/43df8f5 || skip "the mirrors of 43df8f5 need root and loop devices; the others are whole"
-check 43df8f5 {files,disks,machines,witness}-{clean,killed,degraded} backups "${later[@]}"
-[ -z "$(ls $store)" ] || die "no checks for $(ls $store)"
+plain=(clean killed degraded failed-and-killed half-recovered)
+later=(scrub replacing majority majority-killed)
+created=({files,disks,machines,witness}-{clean,killed,degraded} backups)
+check 157d0a5 "${plain[@]}" small-place
+check 15858a9 "${plain[@]}" checksums checksums-killed "${later[@]}"
+check 43df8f5 "${created[@]}" "${plain[@]}" checksums checksums-killed "${later[@]}"
+check d8e7ba04 labels upgraded-labels {files,disks,machines}-snapshots rollback points drained keys \
+      journal settings "${created[@]}" "${later[@]}"
+printf '%s\n' "$srcdir"/compat/stored-*.tar.xz | diff - <(sort checked) || die "an archive has no checks"
