@@ -69,8 +69,19 @@ find_extents (const struct timeout_layer *layer, struct arguments *a)
            layer->inner->extents (&layer->file->common, a->offset, a->length, a->output, a->max);
 }
 
+/* A device that is opened again may have another path and device number.  Returns RESULT. */
+static int
+locate_again (struct timeout_layer *layer, int result)
+{
+  struct stat st;
+
+  if (result == 0 && file_status (layer->file, &st))
+    timeout_locate (layer, &st);
+  return result;
+}
+
 static int64_t
-perform (const struct timeout_layer *layer, struct arguments *a)
+perform (struct timeout_layer *layer, struct arguments *a)
 {
   struct block_device *bdev = &layer->file->common;
   const struct bdev_ops *ops = layer->inner;
@@ -96,7 +107,7 @@ perform (const struct timeout_layer *layer, struct arguments *a)
   case RELEASE:
     return ops->release (bdev);
   case REVIVE:
-    return ops->revive (bdev);
+    return locate_again (layer, ops->revive (bdev));
   case STAMP:
     return ops->stamp (bdev, &a->stamp);
   case TOUCH:
@@ -128,7 +139,7 @@ perform (const struct timeout_layer *layer, struct arguments *a)
     a->use (a->output);
     break;
   case REOPEN:
-    r = ops->reopen (bdev, &message);
+    r = locate_again (layer, ops->reopen (bdev, &message));
     a->output = message;
   }
   return r;
@@ -481,17 +492,17 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
   *layer = (struct timeout_layer){ .ops = *bdev->ops,
                                    .inner = bdev->ops,
                                    .file = f,
-                                   .medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev,
                                    .is_disk = S_ISBLK (st->st_mode),
                                    .is_local = fd_has_local_cache (f->fd),
                                    .timeout = timeout * NSEC_PER_SEC };
   pthread_cond_init (&layer->slot_is_free, NULL);
   if (f->direct && fd_is_local (f->fd))
-    layer->ring_thread = ring_thread_new (layer->medium);
+    layer->ring_thread = ring_thread_new ();
   replace_operations (&layer->ops);
   f->must_not_seek = layer->is_local;
   bdev->always_waits |= !layer->is_local;
   bdev->ops = &layer->ops;
+  timeout_locate (layer, st);
   timeout_enlist (layer);
   timeout_watchdog_add (layer);
 }

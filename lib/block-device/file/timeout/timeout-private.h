@@ -69,7 +69,7 @@ struct timeout_layer {
   struct timeout_layer *next;   /* in the list of all layers */
   struct file_bdev *file;
   char *stem, *real_stem; /* its path without the suffix of a sidecar: as given, and canonical */
-  dev_t medium;
+  _Atomic dev_t medium;
   int fds[2]; /* the descriptor for I/O, and the one that holds the file's lock or else -1 */
   bool is_disk;
   bool is_local;                   /* fstat never waits, and a write is a copy in memory */
@@ -115,7 +115,9 @@ layer_of (const struct block_device *bdev)
  * timeout.c
  */
 
-/* Set the stems and descriptors of a new layer, and put it on the list. */
+/* Set the stems and the medium, whenever the device has been opened.  ST describes its file. */
+extern void timeout_locate (struct timeout_layer *layer, const struct stat *st);
+/* Set the descriptors of a new layer, and put it on the list. */
 extern void timeout_enlist (struct timeout_layer *layer);
 
 /* These two are called with the lock, and release it.  timeout_admit is true if the caller is to
@@ -177,7 +179,8 @@ extern bool timeout_ring_add (struct transfer_request *t);
 extern bool timeout_ring_begin (struct transfer_request *t, int flags);
 extern void timeout_ring_end (struct uring_call *call, int32_t result);
 
-extern struct ring_thread *ring_thread_new (dev_t medium);
+extern struct ring_thread *ring_thread_new (void);
+extern void ring_thread_set_medium (struct ring_thread *r, dev_t medium);
 extern void ring_thread_unref (struct ring_thread *r);
 /* Give it an admitted request, whose device stays open during this call.  False if it takes none.
  */

@@ -28,7 +28,7 @@
 /* The layer has one reference, and the thread another while it runs. */
 struct ring_thread {
   struct work work;
-  dev_t medium;
+  _Atomic dev_t medium;
 
   pthread_mutex_t lock; /* owns the next five; a leaf */
   GQueue queued;
@@ -159,15 +159,20 @@ run (struct work *work)
 }
 
 struct ring_thread *
-ring_thread_new (dev_t medium)
+ring_thread_new (void)
 {
   struct ring_thread *r = g_atomic_rc_box_new0 (struct ring_thread);
 
   r->work.run = run;
-  r->medium = medium;
   r->eventfd = -1;
   pthread_mutex_init (&r->lock, NULL);
   return r;
+}
+
+void
+ring_thread_set_medium (struct ring_thread *r, dev_t medium)
+{
+  r->medium = medium;
 }
 
 bool

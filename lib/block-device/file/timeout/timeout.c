@@ -27,17 +27,29 @@ static struct timeout_layer *layers;
  * The list
  */
 
+void
+timeout_locate (struct timeout_layer *layer, const struct stat *st)
+{
+  const char *path = __atomic_load_n (&layer->file->path, __ATOMIC_ACQUIRE);
+  char *real = realpath (path, NULL);
+
+  pthread_mutex_lock (&timeout_lock);
+  g_free (layer->stem);
+  g_free (layer->real_stem);
+  layer->stem = g_strndup (path, path_stem_length (path));
+  layer->real_stem =
+    real != NULL ? g_strndup (real, path_stem_length (real)) : g_strdup (layer->stem);
+  layer->medium = S_ISBLK (st->st_mode) ? st->st_rdev : st->st_dev;
+  if (layer->ring_thread != NULL)
+    ring_thread_set_medium (layer->ring_thread, layer->medium);
+  pthread_mutex_unlock (&timeout_lock);
+  free (real);
+}
+
 /* A file and its sidecars share a timeout that was given for any of them. */
 void
 timeout_enlist (struct timeout_layer *layer)
 {
-  const char *path = layer->file->path;
-  char *real = realpath (path, NULL);
-
-  layer->stem = g_strndup (path, path_stem_length (path));
-  layer->real_stem =
-    real != NULL ? g_strndup (real, path_stem_length (real)) : g_strdup (layer->stem);
-  free (real);
   layer->fds[0] = layer->file->fd;
   layer->fds[1] = layer->file->file != NULL ? layer->file->file->fd : -1;
   pthread_mutex_lock (&timeout_lock);
