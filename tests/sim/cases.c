@@ -1602,6 +1602,111 @@ hung_disk_is_not_given_up_for_a_hung_file (void)
   write_in_a_hang (6, 25);
 }
 
+/* The member comes back with another device number.  It takes data during the whole flush (P1). */
+static void
+flush_for_long (enum setup setup)
+{
+  struct member *m = MEMBER (1);
+
+  begin_with ((struct plan){ setup, FAULTS_HANGS | FAULTS_ABSENCE, .legs = 2 });
+  member_pull (m);
+  write_and_flush (OLD);
+  sim_sleep (10 * SECOND);
+  m->is_to_be_renamed = true;
+  member_plug (m);
+  wait_until_whole ();
+  sim_sleep (20 * SECOND);
+  if (!order ((struct client_order){ FAR, .count = 1 }))
+    sim_fail ("a write fails");
+
+  const uint64_t until = sim_now + 8 * SECOND;
+
+  m->drive->fault.flushes_until = until;
+  status_doubt (m, until);
+  if (!order ((struct client_order){ .flushes = true }) ||
+      (sim_now < until && sim_is_local (m->drive)))
+    sim_fail ("promise: a leg that takes data is given up: %s", status_describe (server));
+  history_finish ();
+}
+
+static void
+returned_disk_may_flush_for_long (void)
+{
+  flush_for_long (SETUP_DISKS);
+}
+
+static void
+returned_file_may_flush_for_long (void)
+{
+  flush_for_long (SETUP_FILES);
+}
+
+/* More writes than a device runs at a time.  MOST_BLOCKED of them may wait in an inline write. */
+static void
+write_much_in_a_hang (enum setup setup, unsigned int most_blocked)
+{
+  static struct client_order orders[80];
+  unsigned int blocked = 0;
+
+  begin_with ((struct plan){ setup, FAULTS_HANGS, .legs = 2, .blocks = 96, .no_integrity = true });
+  if (!order ((struct client_order){ 0, .count = G_N_ELEMENTS (orders) }))
+    sim_fail ("a write fails");
+  hang (MEMBER (pick (0, 1)), 20);
+  for (uint32_t i = 0; i < G_N_ELEMENTS (orders); i++) {
+    orders[i] = (struct client_order){ i, .count = 1 };
+    server_spawn (server, client_write, &orders[i], "client");
+  }
+  sim_sleep (10 * SECOND);
+  for (uint32_t i = 0; i < G_N_ELEMENTS (orders); i++)
+    blocked += !orders[i].ok;
+  if (blocked > most_blocked)
+    sim_fail ("promise: %u writes wait for a leg that hangs", blocked);
+
+  const uint64_t begun = sim_now;
+
+  if (!order ((struct client_order){ 0, G_N_ELEMENTS (orders), .flushes = true }) ||
+      sim_now - begun > 5 * SECOND)
+    sim_fail ("promise: a blocked write holds up a later one");
+  server_await_idle (server);
+  history_finish ();
+}
+
+static void
+queued_writes_pass_a_hung_disk (void)
+{
+  write_much_in_a_hang (SETUP_DISKS, 0);
+}
+
+static void
+inline_writes_pass_a_hung_file (void)
+{
+  write_much_in_a_hang (SETUP_FILES, 2);
+}
+
+/* A probe finds a hang that has begun before the start, and the start's watchdog a later one. */
+static void
+start_passes_a_hung_disk (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, FAULTS_HANGS, .legs = 2 });
+  write_and_flush (OLD);
+  stop ();
+
+  const uint64_t begun = sim_now;
+  const bool is_late = chance (50);
+
+  server = server_start ((struct start){ world.host, .degraded = true });
+  while (is_late && sim_now < begun + SECOND &&
+         !sim_has_locked (server->process, MEMBER (1)->drive))
+    sim_sleep (10 * USEC);
+  hang (MEMBER (1), 40);
+  if (!server_await_start (server))
+    sim_fail ("it does not start: %s", server->refusal);
+  if (sim_now - begun > 20 * SECOND)
+    sim_fail ("promise: a start waits for a disk that hangs");
+  write_and_flush (FAR);
+  history_finish ();
+}
+
 static void
 run_verify_labels (struct server *s, void *unused)
 {
@@ -3197,6 +3302,11 @@ const struct scripted_case scripted_cases[] = {
   CASE (busy_disk_is_rolled_back),
   CASE (busy_machine_is_rolled_back),
   CASE (last_disk_keeps_its_log_in_a_hang),
+  CASE (returned_disk_may_flush_for_long),
+  CASE (returned_file_may_flush_for_long),
+  CASE (queued_writes_pass_a_hung_disk),
+  CASE (inline_writes_pass_a_hung_file),
+  CASE (start_passes_a_hung_disk),
   CASE (hung_disk_is_given_up_for_a_file),
   CASE (hung_disk_is_not_given_up_for_a_hung_file),
   CASE (label_of_hung_disk_is_not_damaged),

@@ -12,6 +12,7 @@
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
+#include "block-device/file/timeout/timeout.h"
 #include "cluster/machine.h"
 #include "volume/run.h"
 
@@ -347,6 +348,7 @@ run_start (void *server)
   s->is_contested = server_is_superseded (s);
   FOR_EACH_SERVER (other)
     s->is_contested |= other != s && other->process->is_alive && other->serving == 0;
+  timeout_let_go_at_death ();
   if (!volume_start_jobs (volume, &error))
     sim_fail ("its jobs do not start: %s", error);
   s->volume = volume;

@@ -189,6 +189,25 @@ await_answer (struct file *f)
   return is_dead (f) ? EIO : 0;
 }
 
+bool
+sim_is_local (struct sim_drive *drive)
+{
+  if (drive->cache == CACHE_UNDECIDED)
+    drive->cache = drive->disk == NULL && chance (15) ? CACHE_REMOTE : CACHE_LOCAL;
+  return drive->cache == CACHE_LOCAL;
+}
+
+/* As file_of, for calls that a local file system answers from memory. */
+static struct file *
+ask (const struct block_device *bdev)
+{
+  struct file *f = file_of (bdev);
+
+  if (f->medium->drive->cache == CACHE_REMOTE)
+    await_answer (f);
+  return f;
+}
+
 /* The time of an operation passes.  Returns its error, or 0. */
 static int
 await_medium (struct file *f, unsigned int kind)
@@ -197,6 +216,8 @@ await_medium (struct file *f, unsigned int kind)
 
   f->calls++;
   sim_await_hang (m);
+  if (kind == SIM_FLUSHES && sim_now < m->drive->fault.flushes_until)
+    sim_block (NULL, m->drive->fault.flushes_until, "a long flush");
   if (sim_now < MAX (m->fault.slow_until, m->drive->fault.slow_until))
     sim_sleep (pick (0, 400) * MSEC);
   else if (chance (kind == SIM_FLUSHES ? 70 : 25))
@@ -374,7 +395,7 @@ file_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 static uint64_t
 file_cache_id (struct block_device *bdev)
 {
-  const struct file *f = file_of (bdev);
+  const struct file *f = ask (bdev);
   const uint64_t drive = f->medium->drive->number + SIM_MAX_DRIVES * (uint64_t)f->attachment;
 
   return is_dead (f) ? 0 : 1 + (f->medium->inode + drive * 1000003) % BDEV_MAX_CACHE_ID;
@@ -389,9 +410,9 @@ file_is_thick (struct block_device *bdev)
 static struct bdev_space
 file_space (struct block_device *bdev)
 {
-  const struct sim_medium *m = file_of (bdev)->medium;
+  const struct sim_medium *m = ask (bdev)->medium;
 
-  if (await_answer (file_of (bdev)) != 0)
+  if (is_dead (file_of (bdev)))
     return (struct bdev_space){ 0 };
   return (struct bdev_space){ .size = SIM_ROOMY * BLOCK,
                               .free = CLAMP (m->drive->free, 0, SIM_ROOMY) * BLOCK,
@@ -408,7 +429,7 @@ file_grown (struct block_device *bdev)
 void
 file_glance (struct block_device *bdev, struct bdev_stamp *stamp)
 {
-  const struct file *f = file_of (bdev);
+  const struct file *f = ask (bdev);
 
   if (!is_dead (f))
     *stamp = (struct bdev_stamp){ f->lock->file.users == 1, f->medium->size, f->medium->mtime };
@@ -445,7 +466,7 @@ file_touch (struct block_device *bdev)
 bool
 file_touched (struct block_device *bdev, uint64_t date)
 {
-  const struct file *f = file_of (bdev);
+  const struct file *f = ask (bdev);
 
   return is_dead (f) || f->is_renewed || sim_date () < date ||
          MAX (f->medium->mtime, f->medium->ctime) > date;
@@ -455,7 +476,7 @@ file_touched (struct block_device *bdev, uint64_t date)
 bool
 file_look (struct block_device *bdev, struct bdev_look *look)
 {
-  const struct file *f = file_of (bdev);
+  const struct file *f = ask (bdev);
   const struct sim_medium *m = f->medium;
 
   *look = (struct bdev_look){ m->size, m->atime, m->mtime, m->ctime, .is_local = true };
@@ -465,7 +486,7 @@ file_look (struct block_device *bdev, struct bdev_look *look)
 enum bdev_place
 file_place (struct block_device *bdev)
 {
-  const struct file *f = file_of (bdev);
+  const struct file *f = ask (bdev);
   const struct sim_medium *there = names_follow (bdev->name, NULL).medium;
 
   if (bdev->released || (there == f->medium && !is_dead (f)))
@@ -570,6 +591,7 @@ open_anew (struct file *f)
   if (error != 0)
     return -error;
   sim_trace ("%s: is opened again", f->bdev.name);
+  sim_fd (f->base.fd)->node = (struct sim_node){ NODE_MEDIUM, m, .drive = m->drive };
   if (old != NULL)
     old->file.users--;
   f->is_renewed |= old != NULL || m->inode != f->left.st_ino ||
@@ -618,7 +640,7 @@ file_reopen (struct block_device *bdev, char **error)
 static void
 file_close (struct block_device *bdev)
 {
-  struct file *f = file_of (bdev), **link = &files;
+  struct file *f = ask (bdev), **link = &files;
 
   if (f->calls > 0)
     sim_fail ("%s is closed while a request is in flight", bdev->name);

@@ -32,6 +32,7 @@ struct sim_fault {
   bool hangs_once; /* only the next operation hangs, so that others overtake it */
   uint64_t slow_until;
   bool *has_failed, *has_hung; /* NULL, or set when an operation meets that */
+  uint64_t flushes_until; /* of a drive: a flush lasts until then, while the drive takes data */
 };
 
 struct sim_drive {
@@ -48,7 +49,8 @@ struct sim_drive {
   unsigned int block_size;
   unsigned int write_back; /* percent of the writes are stable at once */
   bool can_punch;
-  int64_t free; /* blocks */
+  enum { CACHE_UNDECIDED, CACHE_LOCAL, CACHE_REMOTE } cache; /* see sim_is_local */
+  int64_t free;                                              /* blocks */
   struct sim_fault fault;
 };
 
@@ -222,6 +224,9 @@ extern bool sim_is_device_name_free (const char *path);
 
 /* The error that this operation gets, or 0. */
 extern int sim_fault_error (const struct sim_medium *m, unsigned int kind);
+
+/* False for a file system like NFS, where any call may hang.  The first question decides. */
+extern bool sim_is_local (struct sim_drive *drive);
 
 /* Block the calling fiber for as long as an operation that begins now hangs. */
 extern void sim_await_hang (struct sim_medium *m);

@@ -46,19 +46,19 @@ __wrap___clone (int (*run) (void *), void *stack, int flags, void *arg, ...)
 }
 
 /*----------------------------------------------------------------------
- * Files are on local disks, and nobody truncates one that is open
+ * No file is in memory, and nobody truncates one that is open
  */
 
 bool
 fd_is_local (int fd)
 {
-  return true;
+  return sim_is_local (sim_fd (fd)->node.drive);
 }
 
 bool
 fd_has_local_cache (int fd)
 {
-  return true;
+  return fd_is_local (fd);
 }
 
 bool
