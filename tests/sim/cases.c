@@ -1708,6 +1708,25 @@ start_passes_a_hung_disk (void)
 }
 
 static void
+caches_are_lost_during_a_start (void)
+{
+  begin_with ((struct plan){ SETUP_FILES, FAULTS_ABSENCE, .legs = 2, .no_integrity = true });
+  if (!order ((struct client_order){ FAR, .count = 1 }))
+    sim_fail ("a write fails");
+  server_kill (server);
+  server = server_start ((struct start){ .host = world.host });
+  FOR_EACH_MEMBER (m) {
+    member_pull (m);
+    member_plug (m);
+  }
+  if (!server_await_start (server))
+    sim_fail ("it does not start: %s", server->refusal);
+  wait_until_whole ();
+  stop ();
+  history_finish ();
+}
+
+static void
 run_verify_labels (struct server *s, void *unused)
 {
   hang (MEMBER (0), 6);
@@ -3307,6 +3326,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (queued_writes_pass_a_hung_disk),
   CASE (inline_writes_pass_a_hung_file),
   CASE (start_passes_a_hung_disk),
+  CASE (caches_are_lost_during_a_start),
   CASE (hung_disk_is_given_up_for_a_file),
   CASE (hung_disk_is_not_given_up_for_a_hung_file),
   CASE (label_of_hung_disk_is_not_damaged),

@@ -737,6 +737,16 @@ admit_newest_copies (void)
       member_leg (m)->off_limits = NULL;
 }
 
+/* On files and disks, that is enough to lose what was not flushed (limit 1). */
+static bool
+has_crash_met_lost_cache (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->has_lost_cache)
+      return limits_has_crashed ();
+  return false;
+}
+
 void
 oracle_start (struct server *s)
 {
@@ -749,11 +759,7 @@ oracle_start (struct server *s)
   if (world.setup == SETUP_MACHINES && server_current () == NULL &&
       sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
     lose_unflushed ();
-  bool has_lost = !limits_has_kept_cache ();
-
-  FOR_EACH_MEMBER (m)
-    has_lost |= m->belongs && m->has_leg && m->has_lost_cache && limits_has_crashed ();
-  if (world.setup != SETUP_MACHINES && has_lost)
+  if (world.setup != SETUP_MACHINES && (!limits_has_kept_cache () || has_crash_met_lost_cache ()))
     lose_unflushed ();
   limits_start (s);
 }
@@ -934,6 +940,8 @@ rank_start (const struct server *s)
 void
 oracle_started (struct server *s, const char *error)
 {
+  if (world.setup != SETUP_MACHINES && has_crash_met_lost_cache ())
+    lose_unflushed ();
   if (error != NULL)
     judge_refusal (s, error);
   limits_started (s, error == NULL);
