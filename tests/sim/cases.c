@@ -1683,6 +1683,20 @@ inline_writes_pass_a_hung_file (void)
   write_much_in_a_hang (SETUP_FILES, 2);
 }
 
+/* The disk answers all but the first write, which lands long after the second (P2). */
+static void
+abandoned_write_lands_on_no_newer_data (void)
+{
+  begin_with ((struct plan){ SETUP_DISKS, FAULTS_HANGS, .legs = 2, .no_integrity = true });
+  write_and_flush (FAR);
+  hang (MEMBER (1), 150);
+  MEMBER (1)->drive->fault.hangs_once = true;
+  write_and_flush (FAR);
+  write_and_flush (FAR);
+  sim_sleep (155 * SECOND);
+  history_finish ();
+}
+
 /* A probe finds a hang that has begun before the start, and the start's watchdog a later one. */
 static void
 start_passes_a_hung_disk (void)
@@ -3325,6 +3339,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (returned_file_may_flush_for_long),
   CASE (queued_writes_pass_a_hung_disk),
   CASE (inline_writes_pass_a_hung_file),
+  CASE (abandoned_write_lands_on_no_newer_data),
   CASE (start_passes_a_hung_disk),
   CASE (caches_are_lost_during_a_start),
   CASE (hung_disk_is_given_up_for_a_file),

@@ -22,7 +22,8 @@ has_statistics_at (struct sim_drive *drive, const char *path)
   names_describe ((struct sim_node){ .medium = drive->disk, .drive = drive }, &st);
 
   const dev_t number = drive->disk != NULL ? st.st_rdev : st.st_dev;
-  g_autofree char *own = g_strdup_printf ("/sys/dev/block/%u:%u/stat", major (number), minor (number));
+  g_autofree char *own =
+    g_strdup_printf ("/sys/dev/block/%u:%u/stat", major (number), minor (number));
 
   return strcmp (own, path) == 0;
 }
@@ -42,7 +43,8 @@ read_statistics (const char *path, char **text)
 {
   for (unsigned int i = 0; i < sim_num_drives; i++)
     if (has_statistics_at (sim_drives[i], path)) {
-      *text = g_strdup_printf ("0 0 0 0 0 0 %" G_GUINT64_FORMAT " 0 0 0 0\n", sectors_written (sim_drives[i]));
+      *text = g_strdup_printf ("0 0 0 0 0 0 %" G_GUINT64_FORMAT " 0 0 0 0\n",
+                               sectors_written (sim_drives[i]));
       return true;
     }
   return false;
