@@ -27,6 +27,7 @@ struct client {
 
 /* Of the request that the fiber is making. */
 struct sim_request {
+  const struct server *server;
   uint32_t begun;
   uint64_t begun_at;
   bool is_given_up;
@@ -42,16 +43,18 @@ client_pause (void *server)
   sim_sleep (SECOND / 4);
   if (r == NULL)
     return !s->is_stopping;
+  service_judge (s, r->begun_at);
   r->is_given_up = sim_now > r->begun_at + PATIENCE ||
                    (!status_suffices (s, r->begun) &&
-                    (s->is_stopping || (world.promise == NULL && !s->is_waited_for && chance (5))));
+                    (s->is_stopping || (world.promise == NULL && !s->is_waited_for &&
+                                        !service_is_near (s) && chance (5))));
   return !r->is_given_up;
 }
 
 static void
 begin (struct sim_request *waiting, const struct request *r)
 {
-  *waiting = (struct sim_request){ r->begun, sim_now, .is_given_up = false };
+  *waiting = (struct sim_request){ r->server, r->begun, sim_now, .is_given_up = false };
   sim_locals ()->request = waiting;
 }
 
@@ -60,6 +63,7 @@ end (bool ok, const struct volume_outcome *outcome)
 {
   const struct sim_request *waiting = g_steal_pointer (&sim_locals ()->request);
 
+  service_judge (waiting->server, waiting->begun_at);
   return (struct answer){ ok, waiting->is_given_up,
                           ok ? 0 : reply_errno (outcome->results, outcome->num_legs) };
 }

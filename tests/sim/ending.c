@@ -130,7 +130,8 @@ start_without (void)
 static void
 give_up_volume (void)
 {
-  if (ending.is_whole && !world.is_doomed && world.setup == SETUP_MACHINES)
+  if (ending.is_whole && !world.is_doomed && world.setup == SETUP_MACHINES &&
+      lasting_dead_member () == NULL)
     machines_doom ();
 }
 

@@ -165,12 +165,29 @@ pick_used_sector (const struct sim_medium *sums, uint64_t offset)
   return chosen;
 }
 
+uint32_t
+fault_choose_sums_sector (const struct sim_medium *sums, uint64_t offset)
+{
+  return choose_number ("sector", 0, 0, 1 << 20, pick_used_sector (sums, offset));
+}
+
 /* dmio-sum(5): the header, the journal, the directory, the table. */
-static void
-garble (struct member *m, uint32_t sector, unsigned char byte)
+void
+fault_note_sums_damage (struct member *m, uint32_t sector)
 {
   const uint32_t directory = (1 + sum_directory_at (0)) * BLOCK_SECTORS;
   const uint32_t record = sector - directory - BLOCK_SECTORS;
+
+  m->has_bad_journal |= sector < directory;
+  if (sector >= directory + BLOCK_SECTORS)
+    oracle_garble (m, record * SUM_PER_RECORD, (record + 1) * SUM_PER_RECORD);
+  else
+    oracle_garble (m, 0, sector < BLOCK_SECTORS || sector >= directory ? MAX_BLOCKS : 0);
+}
+
+static void
+garble (struct member *m, uint32_t sector, unsigned char byte)
+{
   unsigned char data[SECTOR];
   uint64_t offset;
   struct sim_medium *sums = member_sums (m, &offset);
@@ -180,11 +197,7 @@ garble (struct member *m, uint32_t sector, unsigned char byte)
   sim_trace ("%s: sector %u of the checksums becomes %#x", sums->name, sector, byte);
   memset (data, byte, sizeof data);
   medium_poke (sums, offset + (uint64_t)sector * SECTOR, SECTOR, data);
-  m->has_bad_journal |= sector < directory;
-  if (sector >= directory + BLOCK_SECTORS)
-    oracle_garble (m, record * SUM_PER_RECORD, (record + 1) * SUM_PER_RECORD);
-  else
-    oracle_garble (m, 0, sector < BLOCK_SECTORS || sector >= directory ? MAX_BLOCKS : 0);
+  fault_note_sums_damage (m, sector);
 }
 
 static void
@@ -197,7 +210,7 @@ garble_sums (void)
   if (sums == NULL)
     return;
 
-  const uint32_t first = choose_number ("sector", 0, 0, 1 << 20, pick_used_sector (sums, offset));
+  const uint32_t first = fault_choose_sums_sector (sums, offset);
   const uint32_t count = choose_number ("count", 1, 1, 16, chance (70) ? 1 : pick (2, 16));
   const unsigned char byte = choose_number ("byte", 0, 0, 255, chance (60) ? 0 : pick (1, 255));
   const bool all = choose_flag ("all", chance (20));
@@ -598,6 +611,7 @@ set_clock (void)
 void
 faults_end (void)
 {
+  lasting_end ();
   network_late = 0;
   for (unsigned int i = 0; i < world.num_machines; i++) {
     machine_boot (&world.machines[i]);

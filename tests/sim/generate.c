@@ -109,7 +109,27 @@ displace_during_a_command (void)
     perform ("displace");
 }
 
+static void
+die_during_a_drain (void)
+{
+  perform ("drain background stop-first=no");
+  wait_for_events (1500, 10000);
+  perform ("die");
+}
+
+static void
+test_a_failed_leg (void)
+{
+  const unsigned int member = ROLL (member_index (member_pick_leg ()));
+
+  perform ("dmioctl command=fail member=%u background=no and-add=no", member);
+  perform ("sleep");
+  perform ("hold-open member=%u", member);
+}
+
 static const struct act_kind sequences[] = {
+  { NULL, die_during_a_drain, FAULTS_LASTING | FAULTS_CHANGES, { 0, 0, 5 } },
+  { NULL, test_a_failed_leg, FAULTS_LASTING | FAULTS_CHANGES, { 4, 4, 2 } },
   { NULL, start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
   { NULL, kill_a_claimant, FAULTS_NETWORK, { 0, 0, 5 } },
   { NULL, take_over_if_dead, FAULTS_NETWORK, { 0, 0, 10 } },
@@ -244,7 +264,7 @@ history_finish (void)
 static unsigned int
 pick_faults (void)
 {
-  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4, 55 };
+  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4, 55, 15 };
   unsigned int faults = 0;
 
   for (unsigned int i = 0; i < FAULTS_KINDS; i++)

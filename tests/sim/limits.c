@@ -550,7 +550,7 @@ find_rollback (const struct server *s)
     if (!m->belongs || !member_is_present (m))
       continue;
     if (view.is_valid && !logs_is_newer (&limits.newest, &view) && m->troubled_until <= sim_now &&
-        !m->is_restored && !(is_deleted && s->start.degraded))
+        !lasting_hides (m) && !m->is_restored && !(is_deleted && s->start.degraded))
       return LIMIT_NONE;
     is_restored |= m->is_restored;
     lacks_data |= lacks_flushed_data (m);
@@ -570,8 +570,8 @@ lacks_newest_log (void)
   FOR_EACH_MEMBER (m) {
     const struct log_view view = logs_read (m, false);
 
-    if (m->belongs && member_is_present (m) && m->troubled_until <= sim_now && view.is_valid &&
-        !logs_is_newer (&limits.newest, &view))
+    if (m->belongs && member_is_present (m) && m->troubled_until <= sim_now && !lasting_hides (m) &&
+        view.is_valid && !logs_is_newer (&limits.newest, &view))
       return false;
   }
   return true;

@@ -137,6 +137,8 @@ await_calm (void)
     FOR_EACH_MEMBER (m) {
       if (m->is_restored)
         return false; /* nothing need show that (limit 8) */
+      if (m->troubled_until >= SIM_LASTING)
+        return false;
       until = MAX (until, MAX (m->troubled_until, m->full_until));
     }
     FOR_EACH_SERVER (s)
@@ -586,7 +588,8 @@ check_size (struct server *s, void *unused)
 bool
 machines_finish (struct server *s)
 {
-  if (world.setup != SETUP_MACHINES || !status_is_whole () || limits_rollback () != LIMIT_NONE)
+  if (world.setup != SETUP_MACHINES || !status_is_whole () || limits_rollback () != LIMIT_NONE ||
+      lasting_dead_member () != NULL)
     return true;
   FOR_EACH_MEMBER (m)
     if (m->is_out != NULL && is_member (m))

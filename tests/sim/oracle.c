@@ -45,6 +45,7 @@ static struct {
   uint64_t ended_at; /* when the last server did */
   bool has_written_leg;              /* the last server that was started */
   struct log_view logs[MAX_MEMBERS]; /* before that start */
+  const struct member *hidden;       /* then, by a bad sector; or NULL */
   unsigned int names_changed;        /* then */
   unsigned int in_sync;              /* members, when the last server has stopped; or 0 */
   unsigned int newest;               /* members that a start from an older state has left behind */
@@ -754,8 +755,11 @@ oracle_start (struct server *s)
   admit_newest_copies ();
   oracle.has_written_leg = false;
   oracle.names_changed = sim_names_changed;
-  FOR_EACH_MEMBER (m)
+  oracle.hidden = NULL;
+  FOR_EACH_MEMBER (m) {
     oracle.logs[m - world.members] = logs_read (m, false);
+    oracle.hidden = lasting_hides (m) ? m : oracle.hidden;
+  }
   if (world.setup == SETUP_MACHINES && server_current () == NULL &&
       sim_now > oracle.ended_at + RECONNECT_WINDOW && !status_has_other (NULL))
     lose_unflushed ();
@@ -800,6 +804,16 @@ are_others_dead (const struct server *s)
   return network_last_late_write () + enough <= s->begun_at;
 }
 
+/* The program that holds it could be a second server (S4). */
+static bool
+is_leg_busy (const char *error)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->holder != NULL && !m->is_set_aside && strstr (error, g_strerror (EBUSY)) != NULL)
+      return true;
+  return false;
+}
+
 static void
 judge_refusal (const struct server *s, const char *error)
 {
@@ -832,7 +846,8 @@ judge_refusal (const struct server *s, const char *error)
   if (world.setup == SETUP_MACHINES ? !s->start.takeover || !is_alone :
                                       is_missing && !server_has_state (s) && !s->start.degraded)
     return;
-  if (!status_suffices (s, s->begun) || (!world.is_named && !server_line_has_log ()))
+  if (!status_suffices (s, s->begun) || is_leg_busy (error) ||
+      (!world.is_named && !server_line_has_log ()))
     limit_use (LIMIT_TOO_FEW);
   else if (!oracle_excuses_difference (error))
     sim_fail ("it does not start: %s", error);
@@ -888,6 +903,12 @@ is_ahead (const struct member *m, const struct member *other)
          (a->generation == b->generation && a->sequence > b->sequence + 1);
 }
 
+static bool
+is_in_sight (const struct member *m)
+{
+  return member_is_present (m) && m != oracle.hidden;
+}
+
 /* The members that were away during a start from an older state have the only newer data. */
 static void
 protect_newest_copies (const struct server *s)
@@ -897,15 +918,15 @@ protect_newest_copies (const struct server *s)
       return; /* that may return alone, and tell which leg is right */
   FOR_EACH_MEMBER (m)
     for (uint32_t b = 0;
-         !member_is_present (m) && m->has_log && m->pulled_at <= s->begun_at && b < world.blocks;
-         b++) {
+         !is_in_sight (m) && m->has_log && m->pulled_at <= s->begun_at && b < world.blocks; b++) {
       bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
 
       FOR_EACH_MEMBER (other)
-        is_only &= !member_is_present (other) || (!leg_has_right (other, b) && is_ahead (m, other));
+        is_only &= !is_in_sight (other) || (!leg_has_right (other, b) && is_ahead (m, other));
       if (is_only) {
         sim_count ("a start goes back, and leaves a newer leg behind");
-        member_leg (m)->off_limits = HAS_NEWEST;
+        if (!member_is_present (m)) /* or else the start may have used it after all */
+          member_leg (m)->off_limits = HAS_NEWEST;
         oracle.newest |= 1U << (m - world.members);
       }
     }

@@ -39,6 +39,12 @@ extern void oracle_zeroes (const struct request *extent);
 extern void oracle_flush_end (const struct request *flush, struct answer answer, bool is_untold,
                               bool is_excused);
 
+/* service.c: a request that began at this time still waits, or has just ended. */
+extern void service_judge (const struct server *s, uint64_t begun_at);
+
+/* Enough members work, or soon will: a client does not give up. */
+extern bool service_is_near (const struct server *s);
+
 /*----------------------------------------------------------------------
  * Servers
  */

@@ -49,7 +49,7 @@ static bool
 is_any_absent (void)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && (!member_is_present (m) || m->is_meddled))
+    if (m->belongs && (!member_is_present (m) || m->is_meddled || lasting_hides (m)))
       return true;
   return false;
 }

@@ -188,6 +188,7 @@ learn_leg (const struct server *s, const struct dm_mirror_status *status, struct
     sim_count ("a spare takes the place of a leg");
   m->was_in_use |= leg != NULL && leg->state == DM_MIRROR_IN_SYNC;
   m->belongs = leg != NULL;
+  m->is_set_aside = leg != NULL && leg->by_user;
   m->number = leg != NULL ? (int)leg->number : -1;
   m->is_leaving = false;
   for (unsigned int i = 0; leg != NULL && i < status->num_legs; i++)

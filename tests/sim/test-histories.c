@@ -33,8 +33,8 @@
 #define SHORT_CUTS 50
 
 static const char *const fault_names[FAULTS_KINDS] = {
-  "lies",     "errors",  "absence", "hangs", "changes",
-  "operator", "network", "full",    "clock", "strangers",
+  "lies",    "errors", "absence", "hangs",     "changes", "operator",
+  "network", "full",   "clock",   "strangers", "lasting",
 };
 
 static struct {

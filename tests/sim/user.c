@@ -633,7 +633,7 @@ take_legs_back (struct server *s, bool insists)
     if (insists && m->belongs && m->kind == MEMBER_MACHINE && member_leg (m) == NULL)
       user_fail (s, m); /* its disk is new */
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->has_leg && m->leg_since == 0 && may_need_command (s, m) &&
+    if (m->belongs && m->has_leg && m->leg_since == 0 && !m->is_dead && may_need_command (s, m) &&
         !user_add (s, m) && insists && (m->may_be_foreign || world.has_wrong_clock))
       add_again (s, m, true, true);
 }
@@ -734,6 +734,29 @@ give_up_forked_logs (struct server *s)
     }
 }
 
+/* It may have been on its way into the mirror. */
+static void
+replace_dead_member (struct server *s)
+{
+  struct member *dead = lasting_dead_member ();
+  g_autofree char *error = NULL;
+
+  if (dead == NULL || !(dead->belongs || dead->is_listed))
+    return;
+  sim_count ("a dead member is replaced");
+  if (dead->belongs && dead->has_leg && dead->was_in_use)
+    user_replace (s, dead, false);
+  else if (dead->belongs && dead->has_leg)
+    user_remove (s, dead);
+  else if (world.setup != SETUP_MACHINES)
+    user_remove_copy (s, dead);
+  else if (member_new (MEMBER_WITNESS) != NULL) {
+    sim_sleep (MSEC);
+    user_obey (s, "replace", member_spec (dead, ""),
+               spec_of (&world.members[world.num_members - 1]), &error);
+  }
+}
+
 /* An idle server finds out within minutes that new connections can be made again. */
 static void
 expect_takeover (struct server *s)
@@ -771,6 +794,8 @@ user_mend (struct server *s, void *is_done)
       sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));
     if (round > 0 || status_has_leg_to_add (s))
       take_legs_back (s, round > 0);
+    if (round % 3 == 1)
+      replace_dead_member (s);
     if (round > 1)
       choose_among_peers (s);
     if (round > 2)

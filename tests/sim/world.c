@@ -310,6 +310,8 @@ attach (struct member *m)
 void
 member_plug (struct member *m)
 {
+  if (m->is_dead)
+    return;
   if (m->is_pulled || !member_is_present (m))
     status_doubt (m, sim_now);
   m->is_pulled = false;
@@ -366,7 +368,9 @@ machine_cut_power (struct sim_machine *machine)
 void
 machine_boot (struct sim_machine *machine)
 {
-  if (!machine->is_off)
+  const struct member *dead = lasting_dead_member ();
+
+  if (!machine->is_off || (dead != NULL && member_is_remote (dead) && dead->machine == machine))
     return;
   sim_trace ("%s boots", machine->name);
   machine->is_off = false;

@@ -44,7 +44,8 @@ enum {
   FAULTS_FULL = 1 << 7,      /* file systems */
   FAULTS_CLOCK = 1 << 8,     /* somebody sets the date */
   FAULTS_STRANGERS = 1 << 9, /* other disks and files take the names of members */
-  FAULTS_KINDS = 10
+  FAULTS_LASTING = 1 << 10,  /* those that do not go away */
+  FAULTS_KINDS = 11
 };
 
 /* What a medium that holds the volume is going to do wrong. */
@@ -76,6 +77,8 @@ struct member {
 
   /* What has been done to it. */
   bool is_pulled;
+  bool is_dead;               /* and never returns */
+  struct sim_process *holder; /* NULL, or another program that has its leg open */
   uint64_t pulled_at;
   uint64_t fails_until;  /* its requests, or its connections */
   bool was_commanded;    /* since the mirror was last whole */
@@ -104,6 +107,7 @@ struct member {
   bool is_on_line;        /* the configuration names it */
   bool is_listed;         /* among the copies of the log, which may outlast its leg */
   bool was_in_use;        /* ever */
+  bool is_set_aside;      /* by 'dmioctl fail', so no start uses its leg */
   bool is_added;          /* by a command */
   bool is_removed;        /* or the user has tried to */
   bool is_spare;          /* it may come to belong without a command */
@@ -181,6 +185,9 @@ struct world {
   unsigned int num_members;
   struct server servers[MAX_SERVERS];
   unsigned int num_servers;
+
+  const struct sim_medium *bad_metadata; /* NULL, or a log or checksums with a bad sector */
+  uint64_t bad_metadata_block;
 
   bool has_dead_claimant; /* a server has ended during its start on machines */
   bool omits_takeover;    /* as a refusal has said */
@@ -408,8 +415,8 @@ struct act_kind {
 };
 
 /* Each list ends with an empty act, and the list of all with NULL. */
-extern const struct act_kind server_acts[], client_acts[], fault_acts[], user_acts[],
-  operator_acts[], stranger_acts[], machine_acts[], ending_acts[];
+extern const struct act_kind server_acts[], client_acts[], fault_acts[], lasting_acts[],
+  user_acts[], operator_acts[], stranger_acts[], machine_acts[], ending_acts[];
 extern const struct act_kind *const all_acts[];
 
 /* server-acts.c: as server_start, with what a user would say now. */
@@ -425,7 +432,15 @@ extern void fault_cut_off (struct sim_machine *machine, uint64_t until);
 extern void fault_suspend (struct sim_machine *machine, uint64_t nsec);
 extern void fault_plug_later (struct member *m);
 extern void fault_damage_label (struct member *m, bool is_second);
+extern uint32_t fault_choose_sums_sector (const struct sim_medium *sums, uint64_t offset);
+extern void fault_note_sums_damage (struct member *m, uint32_t sector);
 extern void faults_end (void);
+
+/* lasting.c.  Its faults last until this time, and lasting_end. */
+#define SIM_LASTING (SIM_NEVER / 2)
+extern struct member *lasting_dead_member (void);   /* or NULL */
+extern bool lasting_hides (const struct member *m); /* a part of its log or checksums */
+extern void lasting_end (void);
 
 /* user.c, in a fiber of the server. */
 extern bool user_fail (struct server *s, struct member *m);

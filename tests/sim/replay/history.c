@@ -152,8 +152,9 @@ history_remove (struct history *h, unsigned int first, unsigned int count)
 static char *
 symptom_of (const char *finding)
 {
-  static const char *const names[] = { "host", "north", "south", "west", "east", "five",
-                                       "six",  "seven", "eight", "nine", "",     NULL };
+  static const char *const names[] = { "host", "north",        "south", "west",  "east",
+                                       "five", "six",          "seven", "eight", "nine",
+                                       "nbd",  "write-mostly", "",      NULL };
   g_auto (GStrv) words = g_strsplit_set (finding, " ,:;()'", -1);
   GString *symptom = g_string_new ("");
 

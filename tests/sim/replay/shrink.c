@@ -91,6 +91,17 @@ take_candidate (struct shrinker *s)
   return true;
 }
 
+static void
+remove_idle_acts (struct shrinker *s)
+{
+  history_copy (&s->candidate, s->best);
+  for (unsigned int i = s->best->num_acts; i-- > 1;)
+    if (!s->struck[i])
+      history_remove (&s->candidate, i, 1);
+  if (s->candidate.num_acts < s->best->num_acts)
+    take_candidate (s);
+}
+
 /* From the end, first many at a time.  'create' stays. */
 static bool
 remove_acts (struct shrinker *s)
@@ -142,6 +153,7 @@ shrink_history (struct history *h, double seconds)
     return false;
   for (s.tries = 1; runs_seconds () < s.until; s.tries *= 4) {
     measure (&s, 2 * RARE * MIN (s.tries, 8));
+    remove_idle_acts (&s);
 
     const bool has_fewer_acts = remove_acts (&s);
 

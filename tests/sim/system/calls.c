@@ -231,6 +231,8 @@ may_change (const char *path)
 
   if (drive == NULL)
     return ENOENT;
+  if (drive->is_read_only)
+    return EROFS;
   return drive->fault.kinds & SIM_WRITES && sim_now < drive->fault.until ? EIO : 0;
 }
 
@@ -343,6 +345,8 @@ __wrap_open (const char *path, int flags, ...)
 
   const struct sim_node node = names_follow (path, NULL);
 
+  if (node.medium != NULL && node.drive->is_read_only && (flags & O_ACCMODE) != O_RDONLY)
+    return result (EROFS);
   if (flags & O_TRUNC && node.medium != NULL)
     medium_resize (node.medium, 0);
   return node.type == NODE_NONE ? result (ENOENT) : sim_fd_open (node);

@@ -150,7 +150,8 @@ error_by (const struct sim_fault *fault, unsigned int kind)
 int
 sim_fault_error (const struct sim_medium *m, unsigned int kind)
 {
-  const int error = error_by (&m->fault, kind);
+  const int error =
+    m->drive->is_read_only && kind != SIM_READS ? EROFS : error_by (&m->fault, kind);
 
   return error != 0 ? error : error_by (&m->drive->fault, kind);
 }
@@ -519,10 +520,24 @@ is_locked (const struct sim_medium *m)
          m->lock->attachment == m->drive->attachment;
 }
 
+struct sim_process *
+sim_hold (struct sim_medium *m)
+{
+  if (is_locked (m))
+    return NULL;
+  m->lock = g_new (struct sim_lock, 1);
+  *m->lock = (struct sim_lock){ { .users = 1 },
+                                sim_process_new ("other", m->drive->machine),
+                                m->drive->attachment };
+  return m->lock->process;
+}
+
 /* F uses M from now on.  Returns 0 or an errno. */
 static int
 take (struct file *f, struct sim_medium *m)
 {
+  if (m->drive->is_read_only && !(f->flags & DM_BDEV_READ_ONLY))
+    return EROFS;
   if (f->flags & BDEV_NO_LOCK)
     ;
   else if (!is_locked (m)) {

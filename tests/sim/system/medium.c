@@ -104,6 +104,8 @@ set_allocated (struct sim_medium *m, struct cached_page *page, bool is_allocated
 {
   m->drive->free += page->is_allocated - is_allocated;
   page->is_allocated = is_allocated;
+  if (!is_allocated)
+    page->bad = 0;
 }
 
 static uint8_t
@@ -245,7 +247,8 @@ change_page (struct sim_medium *m, uint64_t offset, uint32_t length, const void 
     page->dirtied_at = m->version;
   page->is_dirty = true;
   page->is_forgotten = false;
-  page->bad &= ~sectors_of (offset % BLOCK, length);
+  if (!m->keeps_bad_sectors)
+    page->bad &= ~sectors_of (offset % BLOCK, length);
   if (is_stored)
     store (&page->data, offset % BLOCK, length, data);
   if (chance (m->drive->write_back))

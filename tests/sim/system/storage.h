@@ -48,7 +48,7 @@ struct sim_drive {
   unsigned int attachment; /* grows when it is pulled: what was open stays dead */
   unsigned int block_size;
   unsigned int write_back; /* percent of the writes are stable at once */
-  bool can_punch;
+  bool can_punch, is_read_only;
   enum { CACHE_UNDECIDED, CACHE_LOCAL, CACHE_REMOTE } cache; /* see sim_is_local */
   int64_t free;                                              /* blocks */
   struct sim_fault fault;
@@ -65,10 +65,11 @@ struct sim_medium {
   struct sim_fault fault;
   const char *off_limits;             /* NULL, or why it is a finding if the product changes it */
   uint64_t bytes_read, bytes_written; /* by the product */
-  bool was_opaque;       /* a read or flush has failed, or a range stayed in the cache */
-  uint64_t version;      /* grows with each change, also of what is stable */
-  struct sim_lock *lock; /* of file.c */
-  struct leg *leg;       /* NULL, or for the hooks below */
+  bool was_opaque;        /* a read or flush has failed, or a range stayed in the cache */
+  bool keeps_bad_sectors; /* a write does not cure them */
+  uint64_t version;       /* grows with each change, also of what is stable */
+  struct sim_lock *lock;  /* of file.c */
+  struct leg *leg;        /* NULL, or for the hooks below */
 
   /* For medium.c. */
   struct page_table **tables;
@@ -218,6 +219,9 @@ extern bool sim_has_dead_device (const struct sim_process *process, const struct
 
 /* Does it have something of the drive open as a member? */
 extern bool sim_has_locked (const struct sim_process *process, const struct sim_drive *drive);
+
+/* Returns a new process that has locked it; NULL if it is locked already. */
+extern struct sim_process *sim_hold (struct sim_medium *m);
 
 /* The kernel keeps the name of a disk that has gone, as long as that is open. */
 extern bool sim_is_device_name_free (const char *path);
