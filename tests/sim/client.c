@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "oracle.h"
 #include "request/reply.h"
+#include "snapshots/commands.h"
 
 /* A client that has waited so long gives up. */
 #define PATIENCE (60 * SECOND)
@@ -68,20 +69,24 @@ end (bool ok, const struct volume_outcome *outcome)
                           ok ? 0 : reply_errno (outcome->results, outcome->num_legs) };
 }
 
-static void
+static bool
 connect_client (struct client *c, struct server *s)
 {
+  if (!snapshot_admit_client (s))
+    return false;
   *c = (struct client){ .server = s, .may_be_old = !choose_flag ("new", chance (30)) };
   dm_mirror_client_init_born (volume_mirror (s->volume), &c->connection,
                               c->may_be_old ? 0 : clock_since_boot ());
   c->may_be_old |= s->losses > s->inherited;
   c->heard = s->losses;
+  return true;
 }
 
 static void
 disconnect_client (const struct client *c)
 {
   dm_mirror_client_end (volume_mirror (c->server->volume), &c->connection);
+  snapshot_dismiss_client (c->server);
 }
 
 /*----------------------------------------------------------------------
@@ -299,7 +304,11 @@ client_run (struct server *s, void *unused)
   for (unsigned int n = a->is_new ? pick (1, 8) : 0; n > 0; n--)
     draw_request (a);
   sim_leave_stream (0);
-  connect_client (&c, s);
+  if (!connect_client (&c, s)) {
+    if (choose_flag ("must-succeed", false))
+      sim_fail ("a client that must succeed is refused");
+    return;
+  }
   FOR_EACH_WORD (w, a)
     for (const struct request_kind *kind = request_kinds; kind->key != NULL; kind++)
       if (strcmp (w->key, kind->key) == 0 && !s->is_stopping) {
@@ -314,8 +323,12 @@ client_read (struct server *s, void *arg)
 {
   struct client_order *order = arg;
 
+  order->ok = snapshot_admit_client (s);
+  if (!order->ok)
+    return;
   order->ok = read_range (
     (struct request){ s, order->block * BLOCK_SECTORS, .count = order->count * BLOCK_SECTORS });
+  snapshot_dismiss_client (s);
 }
 
 void
@@ -341,7 +354,9 @@ client_write (struct server *s, void *arg)
                              .count = order->count * BLOCK_SECTORS - order->is_partial };
   struct client c;
 
-  connect_client (&c, s);
+  order->ok = connect_client (&c, s);
+  if (!order->ok)
+    return;
   if (s->losses > 0)
     flush (&c);
   order->ok = (r.count == 0 || write_range (r, order->trims ? DM_IO_DISCARD : DM_IO_WRITE,

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include "oracle.h"
+#include "snapshots/snapshot-oracle.h"
 
 #define ROLL(expression) ((uint32_t)DRAW (STREAM_FAULTS, expression))
 
@@ -127,6 +128,33 @@ test_a_failed_leg (void)
   perform ("hold-open member=%u", member);
 }
 
+static void act (unsigned int without);
+
+static void
+strike_during_a_snapshot (void)
+{
+  if (server_current () == NULL)
+    return;
+  perform ("snapshot until=%s", ROLL (chance (50)) ? "begun" : "recorded");
+  start_clients ();
+  wait_for_events (world.setup == SETUP_MACHINES ? 250 : 50, 100);
+  act (FAULTS_SNAPSHOTS);
+}
+
+static void
+strike_during_a_rollback (void)
+{
+  if (server_current () == NULL)
+    return;
+  if (snapshot_oracle_count_listed () == 0) {
+    perform ("snapshot until=done");
+    start_clients ();
+  }
+  perform ("roll-back at-once=no until=%s", ROLL (chance (30)) ? "begun" : "recorded");
+  wait_for_events (world.setup == SETUP_MACHINES ? 200 : 70, 100);
+  act (FAULTS_SNAPSHOTS);
+}
+
 static const struct act_kind sequences[] = {
   { NULL, die_during_a_drain, FAULTS_LASTING | FAULTS_CHANGES, { 0, 0, 5 } },
   { NULL, test_a_failed_leg, FAULTS_LASTING | FAULTS_CHANGES, { 4, 4, 2 } },
@@ -136,6 +164,8 @@ static const struct act_kind sequences[] = {
   { NULL, take_over_behind_a_cut, FAULTS_NETWORK, { 0, 0, 4 } },
   { NULL, displace_during_a_start, FAULTS_STRANGERS, { 2, 10, 0 } },
   { NULL, displace_during_a_command, FAULTS_STRANGERS | FAULTS_CHANGES, { 4, 25, 0 } },
+  { NULL, strike_during_a_snapshot, FAULTS_SNAPSHOTS, { 12, 12, 12 } },
+  { NULL, strike_during_a_rollback, FAULTS_SNAPSHOTS, { 24, 24, 24 } },
   { .run = NULL },
 };
 
@@ -146,13 +176,14 @@ static const struct act_kind sequences[] = {
 struct lottery {
   const struct act_kind *winner;
   unsigned int sum;
+  unsigned int faults; /* that may win */
 };
 
 static void
 enter (struct lottery *lottery, const struct act_kind *list)
 {
   for (const struct act_kind *a = list; a->run != NULL; a++) {
-    const unsigned int weight = (a->faults & ~world.faults) == 0 ? a->weights[world.setup] : 0;
+    const unsigned int weight = (a->faults & ~lottery->faults) == 0 ? a->weights[world.setup] : 0;
 
     lottery->sum += weight;
     if (weight > 0 && ROLL (pick (1, lottery->sum)) <= weight)
@@ -174,9 +205,9 @@ perform_command (const char *name)
 }
 
 static void
-act (void)
+act (unsigned int without)
 {
-  struct lottery lottery = { NULL, 0 };
+  struct lottery lottery = { .faults = world.faults & ~without };
 
   enter (&lottery, sequences);
   for (size_t i = 0; all_acts[i] != NULL; i++)
@@ -215,7 +246,7 @@ work (void)
       start_clients ();
     if (server_alive () != NULL)
       pause_between_acts ();
-    act ();
+    act (0);
   }
   start_clients ();
   pause_between_acts ();
@@ -228,7 +259,7 @@ work (void)
 static void
 perhaps_strike (unsigned int percent)
 {
-  struct lottery lottery = { NULL, 0 };
+  struct lottery lottery = { .faults = world.faults };
 
   enter (&lottery, fault_acts);
   if (lottery.winner != NULL && ROLL (chance (percent)))
@@ -264,7 +295,8 @@ history_finish (void)
 static unsigned int
 pick_faults (void)
 {
-  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30, 40, 15, 4, 55, 15 };
+  static const unsigned char percents[FAULTS_KINDS] = { 55, 30, 45, 15, 35, 30,
+                                                        40, 15, 4,  55, 15, 25 };
   unsigned int faults = 0;
 
   for (unsigned int i = 0; i < FAULTS_KINDS; i++)

@@ -11,6 +11,7 @@
 
 #include "logs.h"
 #include "oracle.h"
+#include "snapshots/snapshot-oracle.h"
 
 /* For so long after its last write, a block of a whole mirror is in the recent set (E7). */
 #define RECENT (65 * SECOND)
@@ -553,7 +554,7 @@ find_rollback (const struct server *s)
         !lasting_hides (m) && !m->is_restored && !(is_deleted && s->start.degraded))
       return LIMIT_NONE;
     is_restored |= m->is_restored;
-    lacks_data |= lacks_flushed_data (m);
+    lacks_data |= lacks_flushed_data (m) || snapshot_oracle_first () != 0; /* the log lists those */
   }
   if (!lacks_data || status_has_other (NULL))
     return LIMIT_NONE;

@@ -14,6 +14,7 @@
 #include "cluster/switch-off.h"
 #include "control/message.h"
 #include "oracle.h"
+#include "snapshots/snapshot-oracle.h"
 #include "tool/die.h"
 #include "tool/machines/call.h"
 #include "tool/machines/delete.h"
@@ -450,6 +451,7 @@ sim_on_removal (const struct sim_medium *medium)
 {
   struct member *m = world.members;
 
+  snapshot_oracle_removal (medium);
   while (m < world.members + world.num_members && m->drive != medium->drive)
     m++;
   for (size_t i = 0; i < G_N_ELEMENTS (replica_files); i++)

@@ -477,6 +477,7 @@ bring_stranger (void)
   sim_trace ("$ a leg of another mirror is mounted at %s", m->drive->path);
   act_strikes ("a leg of another mirror turns up");
   begin_meddling (m);
+  m->was_replaced = true;
   drive_copy (m->drive, done.stranger);
   end_meddling (m, ALL, true);
   for (unsigned int i = 0; i < 2; i++)

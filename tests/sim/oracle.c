@@ -28,6 +28,8 @@
 #include "logs.h"
 #include "oracle.h"
 #include "cluster/predecessor.h"
+#include "snapshots/rollback-oracle.h"
+#include "snapshots/snapshot-oracle.h"
 
 /* A report may come so much later than what it is about. */
 #define REPORT_DELAY (15 * SECOND)
@@ -184,6 +186,7 @@ oracle_notice (struct server *s, const struct notice *notice)
   case NOTICE_DATA_LOST:
   case NOTICE_SCRUB_DIFFERENCE:
     if (!oracle_has_lies () && limits_rollback () == LIMIT_NONE &&
+        !snapshot_oracle_has_rot (notice->name) &&
         !(notice->kind == NOTICE_LEG_WRONG && oracle.has_void_write))
       sim_fail ("false alarm: %s", notice->message);
     if (notice->kind == NOTICE_DATA_LOST)
@@ -345,6 +348,7 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   oracle.has_diverged |= oracle.newest != 0;
   memcpy (block, old, BLOCK);
   memcpy (block + offset % BLOCK, data, length);
+  rollback_oracle_leg_write (b, old, block);
   check_intent (m, b);
   if (!was_bad &&
       (length == BLOCK || !blocks[b].was_lost)) /* half of a wrong block can mend another */

@@ -34,7 +34,7 @@
 
 static const char *const fault_names[FAULTS_KINDS] = {
   "lies",    "errors", "absence", "hangs",     "changes", "operator",
-  "network", "full",   "clock",   "strangers", "lasting",
+  "network", "full",   "clock",   "strangers", "lasting", "snapshots",
 };
 
 static struct {

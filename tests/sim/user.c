@@ -11,6 +11,7 @@
 
 #include "logs.h"
 #include "oracle.h"
+#include "snapshots/commands.h"
 #include "volume/scrub/scrub.h"
 
 /* Seconds in which a mirror whose members work has to become whole. */
@@ -565,6 +566,8 @@ user_obey (struct server *s, const char *method, const char *what, const char *t
                             strcmp (method, "enlarge") == 0 ? volume_enlarge :
                                                               volume_spare_remove;
 
+  if (strcmp (method, "snapshot_list") == 0)
+    return volume_snapshot_list (s->volume, &change, error);
   while (s->has_command)
     sim_block (s, SIM_NEVER, "a command");
   s->has_command = true;
@@ -800,10 +803,13 @@ user_mend (struct server *s, void *is_done)
       choose_among_peers (s);
     if (round > 2)
       give_up_forked_logs (s);
+    if (round > 2)
+      snapshot_give_up_rollback (s);
     if (round > 0)
       write_unreadable_blocks (s, damage);
   }
   client_read_all (s, NULL);
+  snapshot_await_copies (s);
   if (!scrub (s, true, 0, PATIENCE))
     sim_fail ("hang: a scrub does not end");
   if (!user_wait (s, PATIENCE))
@@ -812,6 +818,7 @@ user_mend (struct server *s, void *is_done)
   oracle_scrubbed (damage, dm_log_volume (volume_log (s->volume)) / BLOCK_SECTORS);
   world.keeps_damage = damage->n > 0;
   oracle_sums_mended ();
+  snapshot_read_all (s);
   expect_takeover (s);
   status_look (s);
 }

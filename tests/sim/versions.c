@@ -265,3 +265,76 @@ versions_describe (uint32_t sector)
                                                    "");
   return g_string_free (text, FALSE);
 }
+
+/*----------------------------------------------------------------------
+ * Snapshots and rollbacks
+ */
+
+struct span
+versions_span (uint32_t sector, uint32_t value, struct span within)
+{
+  struct span span = { NEVER, 0 };
+
+  FOR_EACH_VERSION (v, sector)
+    if (v->value == value && v->begun < within.end && v->replaced > within.begin)
+      span = (struct span){ MIN (span.begin, v->begun), MAX (span.end, v->replaced) };
+  return (struct span){ MAX (span.begin, within.begin), MIN (span.end, within.end) };
+}
+
+bool
+versions_precedes (uint32_t sector, uint32_t value, uint32_t later)
+{
+  const struct version *write = NULL;
+  uint32_t replaced = 0;
+
+  FOR_EACH_VERSION (v, sector)
+    if (v->value == value)
+      replaced = MAX (replaced, v->replaced);
+    else if (v->value == later)
+      write = v;
+  return later != 0 && write != NULL && replaced != NEVER && replaced == write->ended;
+}
+
+void
+versions_rollback_begin (const uint32_t *values, uint32_t begun)
+{
+  for (uint32_t s = 0; s < world.blocks * BLOCK_SECTORS; s++)
+    versions_write_begin (&(struct request){ NULL, s, 1, values[s], .begun = begun });
+}
+
+static void
+end_rollback (uint32_t sector, uint32_t begun, enum rollback_outcome outcome, uint32_t now)
+{
+  struct version **link = versions_of (sector);
+
+  while (*link != NULL && (*link)->begun != begun)
+    link = &(*link)->next;
+  if (*link == NULL)
+    return; /* the volume has grown */
+  blocks[sector / BLOCK_SECTORS]->changed = (*link)->ended = now;
+  if (outcome == ROLLBACK_NONE)
+    *link = (*link)->next;
+  FOR_EACH_VERSION (v, sector)
+    if (outcome == ROLLBACK_ALL && v->begun != begun) {
+      v->replaced = MIN (v->replaced, now);
+      v->is_gone = true;
+    }
+}
+
+void
+versions_rollback_end (uint32_t begun, enum rollback_outcome outcome)
+{
+  const uint32_t now = tick ();
+
+  for (uint32_t s = 0; s < world.blocks * BLOCK_SECTORS; s++)
+    end_rollback (s, begun, outcome, now);
+}
+
+bool
+versions_has_other (uint32_t sector, uint32_t value, uint32_t begun)
+{
+  FOR_EACH_VERSION (v, sector)
+    if (v->value == value && v->begun != begun && v->replaced > begun)
+      return true;
+  return false;
+}

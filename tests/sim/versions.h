@@ -77,6 +77,25 @@ extern bool versions_is_flushed (uint32_t block);
 extern bool versions_is_certain (uint32_t block, uint32_t since);
 extern bool versions_is_being_written (uint32_t block);
 
+/* The ticks from BEGIN to before END. */
+struct span {
+  uint32_t begin, end;
+};
+
+/* The part of WITHIN from the first to the last tick at which the sector may have had VALUE. */
+extern struct span versions_span (uint32_t sector, uint32_t value, struct span within);
+
+/* The write of LATER has replaced VALUE in the sector, and nothing can have brought that back. */
+extern bool versions_precedes (uint32_t sector, uint32_t value, uint32_t later);
+
+/* A rollback is a write of VALUES to all sectors, which outlasts its server.  BEGUN is its tick. */
+enum rollback_outcome { ROLLBACK_NONE, ROLLBACK_PART, ROLLBACK_ALL };
+extern void versions_rollback_begin (const uint32_t *values, uint32_t begun);
+extern void versions_rollback_end (uint32_t begun, enum rollback_outcome outcome);
+
+/* Since it has begun, the sector may have had VALUE without it. */
+extern bool versions_has_other (uint32_t sector, uint32_t value, uint32_t begun);
+
 /* For a finding. */
 extern char *versions_describe (uint32_t sector);
 

@@ -10,8 +10,10 @@
 #include <string.h>
 
 #include "oracle.h"
+#include "base/path.h"
 #include "inspect/disk-label.h"
 #include "inspect/sidecar.h"
+#include "snapshots/commands.h"
 
 struct world world;
 
@@ -50,7 +52,7 @@ void
 sim_on_name (struct sim_medium *m)
 {
   if (m->leg == NULL && g_str_has_suffix (m->name, ".img") &&
-      !g_str_has_suffix (m->name, "log.img")) {
+      !g_str_has_suffix (m->name, "log.img") && strstr (m->name, POINTS_FOLDER) == NULL) {
     m->leg = g_new0 (struct leg, 1);
     m->leg->offset = world.file_offset;
   }
@@ -619,6 +621,7 @@ world_create (const struct plan *plan)
   operator_reset ();
   strangers_reset ();
   machines_reset ();
+  snapshot_reset ();
   make_members (plan);
   sim_sleep (MSEC);
   server_create (plan);

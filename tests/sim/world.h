@@ -34,18 +34,19 @@ extern const char *const setup_names[SETUPS];
 
 /* What may be drawn for a new history besides requests, stops and crashes: a set. */
 enum {
-  FAULTS_LIES = 1 << 0,      /* rot, lost writes, misreads, damaged checksums */
-  FAULTS_ERRORS = 1 << 1,    /* requests fail, sectors are bad */
-  FAULTS_ABSENCE = 1 << 2,   /* disks are pulled and late, machines are off */
-  FAULTS_HANGS = 1 << 3,     /* disks hang or are slow */
-  FAULTS_CHANGES = 1 << 4,   /* commands of dmioctl */
-  FAULTS_OPERATOR = 1 << 5,  /* edits, swaps, restored images, clones */
-  FAULTS_NETWORK = 1 << 6,   /* cables, late messages, suspends, rival servers */
-  FAULTS_FULL = 1 << 7,      /* file systems */
-  FAULTS_CLOCK = 1 << 8,     /* somebody sets the date */
-  FAULTS_STRANGERS = 1 << 9, /* other disks and files take the names of members */
-  FAULTS_LASTING = 1 << 10,  /* those that do not go away */
-  FAULTS_KINDS = 11
+  FAULTS_LIES = 1 << 0,       /* rot, lost writes, misreads, damaged checksums */
+  FAULTS_ERRORS = 1 << 1,     /* requests fail, sectors are bad */
+  FAULTS_ABSENCE = 1 << 2,    /* disks are pulled and late, machines are off */
+  FAULTS_HANGS = 1 << 3,      /* disks hang or are slow */
+  FAULTS_CHANGES = 1 << 4,    /* commands of dmioctl */
+  FAULTS_OPERATOR = 1 << 5,   /* edits, swaps, restored images, clones */
+  FAULTS_NETWORK = 1 << 6,    /* cables, late messages, suspends, rival servers */
+  FAULTS_FULL = 1 << 7,       /* file systems */
+  FAULTS_CLOCK = 1 << 8,      /* somebody sets the date */
+  FAULTS_STRANGERS = 1 << 9,  /* other disks and files take the names of members */
+  FAULTS_LASTING = 1 << 10,   /* those that do not go away */
+  FAULTS_SNAPSHOTS = 1 << 11, /* they are made, read, deleted and rolled back to */
+  FAULTS_KINDS = 12
 };
 
 /* What a medium that holds the volume is going to do wrong. */
@@ -416,7 +417,7 @@ struct act_kind {
 
 /* Each list ends with an empty act, and the list of all with NULL. */
 extern const struct act_kind server_acts[], client_acts[], fault_acts[], lasting_acts[],
-  user_acts[], operator_acts[], stranger_acts[], machine_acts[], ending_acts[];
+  user_acts[], operator_acts[], stranger_acts[], machine_acts[], snapshot_acts[], ending_acts[];
 extern const struct act_kind *const all_acts[];
 
 /* server-acts.c: as server_start, with what a user would say now. */

@@ -376,13 +376,15 @@ estimate_data (const struct making *m)
 {
   const uint64_t blocks = m->entry.sectors / DM_SUM_SECTORS,
                  zero = digest_of (NULL, DM_SUM_SECTORS);
+  const uint64_t samples = CLAMP (blocks, 1, SAMPLES);
   uint64_t hits = 0;
 
-  for (unsigned int i = 0; i < SAMPLES && blocks > 0; i++)
-    hits += known_digest (
-              m, (uint64_t)((i + g_random_double ()) * (double)blocks / SAMPLES) * DM_SUM_SECTORS,
-              DM_SUM_SECTORS) != zero;
-  return hits * blocks / SAMPLES * DM_SUM_BYTES;
+  for (unsigned int i = 0; i < samples && blocks > 0; i++)
+    hits += known_digest (m,
+                          (uint64_t)((i + g_random_double ()) * (double)blocks / (double)samples) *
+                            DM_SUM_SECTORS,
+                          DM_SUM_SECTORS) != zero;
+  return hits * blocks / samples * DM_SUM_BYTES;
 }
 
 /* How many copies up to C are on its file system. */

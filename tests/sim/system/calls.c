@@ -19,6 +19,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "base/path.h"
 #include "block-device/file/open-file.h"
 #include "descriptors.h"
 
@@ -58,21 +59,12 @@ WRAP (g_file_test);
 WRAP (g_key_file_load_from_file);
 extern ssize_t __wrap___read_chk (int fd, void *data, size_t size, size_t room);
 
-/* Returns what a system call does that ends with ERROR, an errno or 0. */
-static int
-result (int error)
-{
-  if (error != 0)
-    errno = error;
-  return error != 0 ? -1 : 0;
-}
-
 static gboolean
 glib_result (int error, GError **message)
 {
   if (error != 0)
     g_set_error_literal (message, G_FILE_ERROR, g_file_error_from_errno (error), strerror (error));
-  return result (error) == 0;
+  return sim_result (error) == 0;
 }
 
 /*----------------------------------------------------------------------
@@ -86,7 +78,7 @@ describe (struct sim_node node, const char *path, struct stat *st)
   names_describe (node, st);
   if (node.medium == NULL)
     st->st_ino = g_str_hash (path);
-  return result (node.type == NODE_NONE ? ENOENT : 0);
+  return sim_result (node.type == NODE_NONE ? ENOENT : 0);
 }
 
 int
@@ -149,7 +141,7 @@ __wrap_access (const char *path, int mode)
 {
   if (sim_self () == NULL)
     return __real_access (path, mode);
-  return result (names_follow (path, NULL).type == NODE_NONE ? ENOENT : 0);
+  return sim_result (names_follow (path, NULL).type == NODE_NONE ? ENOENT : 0);
 }
 
 int
@@ -181,8 +173,9 @@ char *
 __wrap_realpath (const char *path, char *resolved) /* NOLINT(readability-non-const-parameter) */
 {
   g_assert (resolved == NULL);
-  return result (names_follow (path, &path).type == NODE_NONE ? ENOENT : 0) == 0 ? g_strdup (path) :
-                                                                                   NULL;
+  return sim_result (names_follow (path, &path).type == NODE_NONE ? ENOENT : 0) == 0 ?
+           g_strdup (path) :
+           NULL;
 }
 
 struct listing {
@@ -282,19 +275,19 @@ __wrap_mkdir (const char *path, mode_t mode)
 {
   if (sim_self () == NULL)
     return __real_mkdir (path, mode);
-  return result (make (path, (struct sim_node){ .type = NODE_DIRECTORY }));
+  return sim_result (make (path, (struct sim_node){ .type = NODE_DIRECTORY }));
 }
 
 int
 __wrap_mknod (const char *path, mode_t mode, dev_t device)
 {
-  return result (make (path, (struct sim_node){ .type = NODE_MEDIUM }));
+  return sim_result (make (path, (struct sim_node){ .type = NODE_MEDIUM }));
 }
 
 int
 __wrap_symlink (const char *target, const char *path)
 {
-  return result (make (path, (struct sim_node){ NODE_LINK, .target = g_strdup (target) }));
+  return sim_result (make (path, (struct sim_node){ NODE_LINK, .target = g_strdup (target) }));
 }
 
 int
@@ -303,9 +296,9 @@ __wrap_unlink (const char *path)
   const int error = may_change (path);
 
   if (error != 0 || names_find (path).type == NODE_NONE)
-    return result (error != 0 ? error : ENOENT);
+    return sim_result (error != 0 ? error : ENOENT);
   sim_trace ("%s is removed", path);
-  return result (names_set (path, (struct sim_node){ .type = NODE_NONE }));
+  return sim_result (names_set (path, (struct sim_node){ .type = NODE_NONE }));
 }
 
 int
@@ -313,7 +306,7 @@ __wrap_rmdir (const char *path)
 {
   g_auto (GStrv) names = names_list (path);
 
-  return names[0] != NULL ? result (ENOTEMPTY) : __wrap_unlink (path);
+  return names[0] != NULL ? sim_result (ENOTEMPTY) : __wrap_unlink (path);
 }
 
 int
@@ -324,32 +317,61 @@ __wrap_rename (const char *old, const char *new)
 
   if (error == 0)
     error = node.type == NODE_NONE ? ENOENT : names_set (new, node);
-  return result (error != 0 ? error : names_set (old, (struct sim_node){ .type = NODE_NONE }));
+  return sim_result (error != 0 ? error : names_set (old, (struct sim_node){ .type = NODE_NONE }));
 }
 
 /*----------------------------------------------------------------------
  * Open files
  */
 
+/* Each request for a file of a snapshot opens it.  So this is where those take time, and hang. */
+static void
+await_folder (const char *path)
+{
+  const struct sim_drive *drive =
+    strstr (path, POINTS_FOLDER "/") != NULL ? names_drive (path) : NULL;
+
+  if (drive == NULL)
+    return;
+  if (drive->fault.hangs_until > sim_now && drive->fault.has_hung != NULL)
+    *drive->fault.has_hung = true;
+  sim_block (NULL, MAX (drive->fault.hangs_until, sim_now + pick (0, 60) * USEC), "a folder");
+}
+
+static int
+open_unnamed (const char *directory)
+{
+  struct sim_drive *drive = names_drive (directory);
+
+  if (drive == NULL)
+    return sim_result (ENOENT);
+  return sim_fd_open ((struct sim_node){ NODE_MEDIUM, medium_new (drive, 0), .drive = drive });
+}
+
 int
 __wrap_open (const char *path, int flags, ...)
 {
   if (sim_self () == NULL)
     return __real_open (path, flags, 0666);
+  if ((flags & O_TMPFILE) == O_TMPFILE)
+    return open_unnamed (path);
+  await_folder (path);
   if (flags & O_CREAT && names_follow (path, NULL).type == NODE_NONE) {
-    if (result (make (path, (struct sim_node){ .type = NODE_MEDIUM })) == -1)
+    if (sim_result (make (path, (struct sim_node){ .type = NODE_MEDIUM })) == -1)
       return -1;
   }
   else if (flags & O_CREAT && flags & O_EXCL)
-    return result (EEXIST);
+    return sim_result (EEXIST);
 
   const struct sim_node node = names_follow (path, NULL);
 
   if (node.medium != NULL && node.drive->is_read_only && (flags & O_ACCMODE) != O_RDONLY)
-    return result (EROFS);
-  if (flags & O_TRUNC && node.medium != NULL)
+    return sim_result (EROFS);
+  if (flags & O_TRUNC && node.medium != NULL) {
+    sim_on_removal (node.medium);
     medium_resize (node.medium, 0);
-  return node.type == NODE_NONE ? result (ENOENT) : sim_fd_open (node);
+  }
+  return node.type == NODE_NONE ? sim_result (ENOENT) : sim_fd_open (node);
 }
 
 /* The directory of a leg server has no other user. */
@@ -359,24 +381,16 @@ __wrap_flock (int fd, int operation)
   return 0;
 }
 
-/* The errno that an operation of this kind gets, or 0. */
-static int
-error_of (const struct sim_description *d, unsigned int kind)
-{
-  if (d->attachment != d->node.drive->attachment)
-    return EIO;
-  return d->node.medium != NULL ? sim_fault_error (d->node.medium, kind) : 0;
-}
-
 ssize_t
 __wrap_pread (int fd, void *data, size_t size, off_t offset)
 {
   struct sim_medium *m = sim_fd (fd)->node.medium;
-  const int error = error_of (sim_fd (fd), SIM_READS);
+  const int error = sim_fd_error (fd, SIM_READS);
 
   size = MIN (size, m->size - MIN (m->size, (uint64_t)offset));
-  return result (error != 0 ? error : medium_read (m, offset, size, data)) == 0 ? (ssize_t)size :
-                                                                                  -1;
+  return sim_result (error != 0 ? error : medium_read (m, offset, size, data)) == 0 ?
+           (ssize_t)size :
+           -1;
 }
 
 ssize_t
@@ -404,11 +418,11 @@ __wrap_pwrite (int fd, const void *data, size_t size, off_t offset)
 {
   sim_on_event ("write", sim_fd (fd)->node.drive, sim_fd (fd)->node.medium, offset);
   sim_yield ();
-  int error = error_of (sim_fd (fd), SIM_WRITES);
+  int error = sim_fd_error (fd, SIM_WRITES);
 
   if (error == 0)
     error = medium_write (sim_fd (fd)->node.medium, offset, size, data);
-  return result (error) == 0 ? (ssize_t)size : -1;
+  return sim_result (error) == 0 ? (ssize_t)size : -1;
 }
 
 int
@@ -417,23 +431,23 @@ __wrap_fsync (int fd)
   sim_on_event ("flush", sim_fd (fd)->node.drive, sim_fd (fd)->node.medium, SIM_WHOLE);
   sim_yield ();
   const struct sim_description *d = sim_fd (fd);
-  const int error = error_of (d, SIM_FLUSHES);
+  const int error = sim_fd_error (fd, SIM_FLUSHES);
 
   if (error == 0 && d->node.medium != NULL)
     medium_flush (d->node.medium, UINT64_MAX);
   else if (error == 0)
     names_flush (d->node.drive);
-  return result (error);
+  return sim_result (error);
 }
 
 int
 __wrap_ftruncate (int fd, off_t size)
 {
-  const int error = error_of (sim_fd (fd), SIM_WRITES);
+  const int error = sim_fd_error (fd, SIM_WRITES);
 
   if (error == 0)
     medium_resize (sim_fd (fd)->node.medium, size);
-  return result (error);
+  return sim_result (error);
 }
 
 int
@@ -443,7 +457,7 @@ __wrap_truncate (const char *path, off_t size)
 
   if (m != NULL)
     medium_resize (m, size);
-  return result (m != NULL ? 0 : ENOENT);
+  return sim_result (m != NULL ? 0 : ENOENT);
 }
 
 /*----------------------------------------------------------------------

@@ -76,6 +76,24 @@ sim_fd (int fd)
   return descriptors[i].description;
 }
 
+int
+sim_fd_error (int fd, unsigned int kind)
+{
+  const struct sim_description *d = sim_fd (fd);
+
+  if (d->attachment != d->node.drive->attachment)
+    return EIO;
+  return d->node.medium != NULL ? sim_fault_error (d->node.medium, kind) : 0;
+}
+
+int
+sim_result (int error)
+{
+  if (error != 0)
+    errno = error;
+  return error != 0 ? -1 : 0;
+}
+
 static void
 close_descriptor (struct descriptor *fd)
 {

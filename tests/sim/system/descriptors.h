@@ -26,6 +26,12 @@ extern int sim_fd_new (struct sim_description *description);
 extern int sim_fd_open (struct sim_node node);
 extern struct sim_description *sim_fd (int fd);
 
+/* The errno that an operation of this kind on a file gets, or 0. */
+extern int sim_fd_error (int fd, unsigned int kind);
+
+/* Returns what a system call does that ends with ERROR, an errno or 0. */
+extern int sim_result (int error);
+
 /* Something has changed for those who poll it. */
 extern void sim_fd_wake (const struct sim_description *description);
 

@@ -48,7 +48,7 @@ struct sim_drive {
   unsigned int attachment; /* grows when it is pulled: what was open stays dead */
   unsigned int block_size;
   unsigned int write_back; /* percent of the writes are stable at once */
-  bool can_punch, is_read_only;
+  bool can_punch, can_clone, is_read_only;
   enum { CACHE_UNDECIDED, CACHE_LOCAL, CACHE_REMOTE } cache; /* see sim_is_local */
   int64_t free;                                              /* blocks */
   struct sim_fault fault;
@@ -99,7 +99,7 @@ extern void sim_on_failed_flush (const struct sim_medium *medium);
 extern void sim_on_event (const char *name, const struct sim_drive *drive,
                           const struct sim_medium *medium, uint64_t offset);
 
-/* Before the product takes the name from a file. */
+/* Before the product takes the name from a file, or empties it. */
 extern void sim_on_removal (const struct sim_medium *medium);
 
 /* And before the product changes one that is off limits.  That is a finding unless this is true. */
