@@ -137,6 +137,21 @@ is_wanted (const struct snapshots *s, const struct catalog_entry *e, const struc
          (place->slot < 0 || dm_mirror_get_slots (s->v->mirror).in_sync >> place->slot & 1);
 }
 
+/* A folder looks empty while its file system is away.  So a listing proves that the image is absent
+ * only if it shows a file that was just made.  Returns 0 or an errno.
+ */
+static int
+check_absent (struct folder *f, const struct catalog_files *files, bool *is_absent)
+{
+  g_auto (GStrv) names = NULL;
+  const int err = folder_create (f, files->new_label, 0) ?: folder_list (f, &names);
+
+  if (err != 0 || !g_strv_contains ((const char *const *)names, files->new_label))
+    return err ?: ENOENT;
+  *is_absent = !g_strv_contains ((const char *const *)names, files->image);
+  return 0;
+}
+
 /* An image that has only lost its label may be the only one, so it is neither emptied nor removed.
  */
 static int
@@ -144,13 +159,14 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
       const struct catalog_entry *e, const struct catalog_entry *newer)
 {
   const struct catalog_files files = catalog_files (e);
-  const bool is_new = !g_strv_contains ((const char *const *)place->files, files.image);
   g_autoptr (Folder) f = place_open (s, place, false);
   struct label similar = { .digests = NULL };
   struct scrub_step found = { .lost = 0 };
-  int err =
-    is_new ? folder_remove (f, files.label) ?: folder_create (f, files.image, point_size (p)) : 0;
+  bool is_new = false;
+  int err = check_absent (f, &files, &is_new);
 
+  if (is_new)
+    err = folder_remove (f, files.label) ?: folder_create (f, files.image, point_size (p));
   catalog_read_label (&similar, f, newer);
   for (uint64_t i = 0; i < extents_count (p->label.header.extents) && err == 0;
        i += batch_at (p, i)) {
