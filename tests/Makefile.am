@@ -95,8 +95,6 @@ unit_tests = \
 	unit/test-path \
 	unit/test-range-lock \
 	unit/test-scheduler \
-	unit/test-sums-copies \
-	unit/test-sums-memory \
 	unit/test-read-balance \
 	unit/test-release \
 	nbd/test-reconnect \
@@ -367,6 +365,7 @@ plain_tests = \
 	failover/test-pacemaker.sh \
 	harness/test-listed.sh \
 	harness/test-processes.sh \
+	harness/test-runner.sh \
 	lint/test-lint.sh \
 	plugin/test-resource-agent.sh \
 	plugin/test-examples.sh \
@@ -385,154 +384,7 @@ if !SANITIZER
 TESTS += $(plain_tests) $(vm_tests)
 endif
 
-# Not in the short run: these need packages that it does not install,
-long_tests = \
-	$(vm_tests) \
-	csi/test-kubelet.sh \
-	clients/test-fio-verify.sh \
-	failover/test-day-two.sh \
-	failover/test-pacemaker.sh \
-	plugin/test-examples.sh \
-	plugin/test-metrics.sh \
-	plugin/test-systemd.sh \
-	plugin/test-valgrind.sh
-# and these take long over variants of what it has.
-long_tests += \
-	$(disk_long_tests) \
-	backup/test-disks.sh \
-	backup/test-faults.sh \
-	backup/test-room.sh \
-	backup/test-snapshot-machines.sh \
-	clients/test-luks.sh \
-	compat/test-labels.sh \
-	compat/test-releases.sh \
-	compat/test-upgrade.sh \
-	crash/test-crash-log-servers.sh \
-	crash/test-failover.sh \
-	crash/test-life.sh \
-	space/test-checksums.sh \
-	space/test-file-systems.sh \
-	space/test-thick.sh \
-	space/test-xfs.sh \
-	names/test-grow-machines.sh \
-	names/test-leftovers.sh \
-	names/test-only-copies.sh \
-	names/test-destroy-doubts.sh \
-	names/test-cluster-many.sh \
-	names/test-cluster-quorum.sh \
-	names/test-machine-codes.sh \
-	names/test-machine-doubts.sh \
-	names/test-machine-hangs.sh \
-	names/test-machine-keys.sh \
-	names/test-machine-list.sh \
-	names/test-machine-metrics.sh \
-	names/test-machine-spares.sh \
-	names/test-machine-waits.sh \
-	nbd/test-far-compare.sh \
-	names/test-calls.sh \
-	names/test-drain.sh \
-	names/test-clones.sh \
-	names/test-create-disks.sh \
-	names/test-create-from-disk.sh \
-	names/test-hung-kill-state.sh \
-	names/test-hung-log-disk.sh \
-	names/test-drain-restart.sh \
-	names/test-drain-return.sh \
-	names/test-drain-gives-way.sh \
-	succession/test-dead-claimant.sh \
-	names/test-heal-loss.sh \
-	names/test-heal-own-files.sh \
-	nbd/test-state-export.sh \
-	plugin/test-overwrite-hung.sh \
-	names/test-many.sh \
-	nbd/test-late-write.sh \
-	nbd/test-nbd-servers.sh \
-	nbd/test-netns-cable.sh \
-	nbd/test-other-servers.sh \
-	plugin/test-added-log.sh \
-	plugin/test-displaced.sh \
-	plugin/test-fail-closes.sh \
-	plugin/test-health.sh \
-	plugin/test-integrity-files.sh \
-	plugin/test-integrity-servers.sh \
-	plugin/test-legs-refused.sh \
-	plugin/test-links.sh \
-	plugin/test-log-change.sh \
-	plugin/test-log-copies.sh \
-	plugin/test-log-first-start.sh \
-	plugin/test-log-geometry.sh \
-	plugin/test-names.sh \
-	plugin/test-other-disk.sh \
-	plugin/test-overwrite.sh \
-	plugin/test-parts.sh \
-	plugin/test-recovery-changed.sh \
-	plugin/test-recovery-hang.sh \
-	plugin/test-recovery-interrupted.sh \
-	plugin/test-recovery-last-chunk.sh \
-	plugin/test-scrub.sh \
-	plugin/test-start-table.sh
-
-# The short run has the C tests only under ASan, where they do the same; but these take long there,
-# or cannot do all.
-quicker_plain = $(sim_quicker_plain) unit/test-kinds unit/test-log-epochs unit/test-volumes
-sanitized_tests = $(filter-out $(quicker_plain),$(unit_tests))
-
-# In both runs: with DMIO_SHORT they do fewer rounds or histories.
-sliced_tests = names/test-create-killed.sh \
-	crash/test-cluster.sh crash/test-crash.sh crash/test-crash-remotes.sh $(sim_sliced) \
-	crash/test-operator-real.sh crash/test-rot.sh \
-	plugin/test-layers.sh crash/test-hangs.sh plugin/test-slow-leg.sh names/test-cluster-pace.sh \
-	backup/test-instant.sh backup/test-servers.sh csi/test-controller.sh csi/test-node.sh \
-	$(disk_sliced)
-
-# Of the C tests in which threads meet, the short run has these under TSan, too.
-thread_tests = \
-	nbd/test-nbd \
-	nbd/test-nbd-faults \
-	unit/test-locks \
-	unit/test-log \
-	unit/test-mirror \
-	unit/test-mirror-flush \
-	unit/test-mirror-loss \
-	unit/test-mirror-remove \
-	unit/test-ordering \
-	unit/test-range-lock \
-	unit/test-scheduler
-
-# What run.sh runs in each build.  What is not in a short set is in the long one.
-all_tests = $(unit_tests) $(plugin_tests) $(plain_tests) $(vm_tests)
-set_short_plain = $(filter-out $(long_tests) $(sanitized_tests),$(all_tests))
-set_short_asan = $(sanitized_tests)
-set_short_tsan = $(thread_tests)
-set_long_plain = $(sort $(long_tests) $(sliced_tests) $(fast_clock_tests) $(sanitized_tests))
-set_long_asan = $(sort $(plugin_tests) $(quicker_plain) $(sim_tests) unit/test-log-power-cuts)
-set_long_tsan = $(filter-out $(thread_tests),$(unit_tests)) $(plugin_tests)
-# The simulator uses nothing of the machine, so it would only repeat its histories on another release.
-set_without_vm = $(filter-out $(vm_tests) compat/test-labels.sh compat/test-releases.sh \
-	compat/test-upgrade.sh csi/test-kubelet.sh failover/% sim/%,$(all_tests)) vm/test-packages.sh
-
-# 'make check-set SET=short_plain', or SET="names of tests", builds no more than these need.
-chosen = $(or $(set_$(SET)),$(SET))
-chosen_scripts = $(filter %.sh,$(chosen))
-chosen_programs = $(filter-out %.sh,$(chosen)) $(if $(chosen_scripts),$(load_programs))
-
-# These begin first, so that no run ends with one of them alone.  The others are mixed, always in
-# the same way, so that some wait while others work.
-lengthy = $(vm_tests) $(sliced_tests) compat/test-releases.sh crash/test-life.sh crash/test-rot.sh \
-	nbd/test-late-write.sh nbd/test-reconnect nbd/test-revive plugin/test-displaced.sh \
-	plugin/test-split-brain.sh unit/test-kinds unit/test-log-epochs unit/test-log-power-cuts
-in_order = $(filter $(lengthy),$(chosen)) \
-	$$(printf '%s\n' $(filter-out $(lengthy),$(chosen)) | sort -R --random-source=/dev/zero)
-
-.PHONY: build-set check-set
-build-set:
-	$(MAKE) -C ../lib $(if $(filter short_tsan,$(SET)),libdmio-core.la)
-	for dir in $(if $(chosen_scripts)$(filter unit/test-volumes,$(SET)),plugin examples); do \
-	  $(MAKE) -C ../$$dir || exit; \
-	done
-	$(MAKE) $(chosen_programs)
-check-set:
-	$(MAKE) check check_PROGRAMS="$(chosen_programs)" TESTS="$$(echo $(in_order))"
+include $(srcdir)/runner/sets.am
 
 load_programs = clients/client-model crash/crash-load
 check_PROGRAMS = $(unit_tests) $(load_programs)
@@ -866,6 +718,18 @@ EXTRA_DIST = \
 	lib/remotes.sh \
 	lib/scrub.sh \
 	run.sh \
+	runner/build.sh \
+	runner/checks.sh \
+	runner/jobs.py \
+	runner/main.py \
+	runner/pool.py \
+	runner/report.py \
+	runner/results.py \
+	runner/runs.py \
+	runner/stage.py \
+	runner/supervise.py \
+	runner/tree.py \
+	$(sim_release_tests) \
 	$(sim_files) \
 	lib/source.sh \
 	nbd/stuck-tls.py \

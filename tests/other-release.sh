@@ -4,7 +4,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 # The quickstart, a build and all tests but virtual machines and the simulator, on another
-# release of Debian than the one that is running: 'other-release.sh trixie'.
+# release of Debian than the one that is running: 'other-release.sh trixie [STAGE]'.
+# runner/runs.py has the stages.
 #
 # The release is in a directory, which debootstrap makes the first time and
 # which is kept for the next: dmio-RELEASE in $DMIO_RELEASES, by default
@@ -25,8 +26,14 @@ die ()
   exit 1
 }
 
-[ $# -eq 1 ] || die "name a release of Debian, for example trixie"
-[ "$(id -u)" -eq 0 ] || die "only root can make another release: use sudo"
+skip ()
+{
+  echo "${0##*/}: skipped: $*" >&2
+  exit 77
+}
+
+[ $# -ge 1 ] || die "name a release of Debian, for example trixie"
+[ "$(id -u)" -eq 0 ] || skip "only root can make another release: use sudo"
 release=$1
 root=${DMIO_RELEASES:-/var/tmp}/dmio-$release
 
@@ -34,7 +41,7 @@ if [ -z "${DMIO_IN_NAMESPACES:-}" ]; then
   install_packages debootstrap util-linux
   exec env DMIO_IN_NAMESPACES=1 flock "$root.lock" \
        unshare --mount --propagation private --pid --fork --kill-child \
-               --mount-proc bash tests/other-release.sh "$release"
+               --mount-proc bash tests/other-release.sh "$@"
 fi
 
 # The first process of a namespace gets only the signals that it asks for.
@@ -45,7 +52,7 @@ if [ ! -d "$root" ]; then
   rm -rf --one-file-system "$root.new"
   make_release "$release" "$root.new" >"$root.log" 2>&1 || {
     tail -n 20 "$root.log" >&2
-    die "debootstrap cannot make $release; all that it said is in $root.log"
+    skip "debootstrap cannot make $release; all that it said is in $root.log"
   }
   mv "$root.new" "$root"
 fi
@@ -58,5 +65,8 @@ mount --rbind /dev "$root/dev"
 mount --rbind /sys "$root/sys"
 mount -t proc proc "$root/proc"
 mount -t tmpfs tmpfs "$root/run"
-chroot "$root" env -u TMPDIR PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root \
-       LC_ALL=C bash /source/tests/run.sh without-vm
+inside=(chroot "$root" env -u TMPDIR -u DMIO_GIT -u DMIO_RUNS
+        PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C)
+# The last run may have been interrupted while it installed packages.
+"${inside[@]}" DEBIAN_FRONTEND=noninteractive sh -c 'dpkg --configure -a || apt-get install -f -y'
+"${inside[@]}" bash /source/tests/run.sh without-vm "${@:2}"

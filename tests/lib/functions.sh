@@ -161,7 +161,7 @@ tmp=$(mktemp -d "${TMPDIR:-/tmp}/dmio.XXXXXX")
 trap finish EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
-trap 'exit 143' TERM
+trap 'trap "" TERM; exit 143' TERM      # timeout passes on a second one, which would cut finish short
 cd "$tmp"
 # shellcheck source=lib/processes.sh
 . "$srcdir/lib/processes.sh"

@@ -4,13 +4,14 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # 'timed.sh COMMAND...': make runs each test through this.  It ends a test that hangs, and adds a
-# line to the test's log from which run.sh tells the slowest.
+# line to the test's log with the time that it took.
 
 LC_NUMERIC=C
 TIMEFORMAT='# seconds: %1R elapsed, %1U user, %1S system'
-case $* in
+case ${!#} in
   *vm/test-packages.sh*) limit=10800 ;;
-  *sim/test-histories*) limit=3600 ;;
+  ./sim/* | */tests/sim/*) limit=3600 ;;
+  */backup/test-faults.sh | */names/test-create-killed.sh) limit=3000 ;;
   *) limit=1500 ;;
 esac
 time timeout --foreground --verbose -k 30 "$limit" "$@"

@@ -28,7 +28,7 @@ boot ()
   end_vm
 }
 
-# prepare_reboots SYSTEM: makes disk.img of that directory, where the packages and a mail server are installed.
+# prepare_reboots SYSTEM: makes fresh.img of that directory, where the packages and a mail server are installed.
 prepare_reboots ()
 {
   local unit
@@ -52,15 +52,21 @@ UNIT
   done
   make_regions 2G disk.img
   bounded mkfs.ext4 -q -d "$1" disk.img
-  cp --sparse=always disk.img fresh.img
+  mv disk.img fresh.img
+}
+
+run_two_reboots ()
+{
+  cp --sparse=always fresh.img disk.img
   make_regions 256M one.disk two.disk three.disk
+  boot create one two
+  boot use one two
+  more_parameters=modprobe.blacklist=nbd boot swapped two one
 }
 
 run_reboots ()
 {
-  boot create one two
-  boot use one two
-  more_parameters=modprobe.blacklist=nbd boot swapped two one
+  run_two_reboots
   boot pulled two
   boot replace three two
   boot replacing two three

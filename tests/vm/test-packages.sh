@@ -10,7 +10,8 @@
 # vm/systemd.sh.  Then fstab mounts one there while its disks change, and a volume on leg servers outlives a power
 # cut: see vm/reboots.sh.  Disks are pulled and plugged in while it runs: see vm/hotplug.sh.  The packages are
 # upgraded under ext4, LVM and LUKS, which then live through reboots: see vm/stack.sh.
-# DMIO_WITHOUT_VM=yes leaves all that out.
+# DMIO_WITHOUT_VM=yes leaves all that out.  DMIO_SCENARIOS chooses among what follows vm/systemd.sh: reboots (or only
+# the first two_reboots), machines, hotplug and stack.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -31,6 +32,10 @@ if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   . "$srcdir/vm/hotplug.sh"
   # shellcheck source=vm/stack.sh
   . "$srcdir/vm/stack.sh"
+  : "${DMIO_SCENARIOS:=reboots machines hotplug stack}"
+  for scenario in $DMIO_SCENARIOS; do
+    declare -F "run_$scenario" || die "there is no scenario '$scenario'; the top of this script names them"
+  done
 fi
 set -x
 
@@ -110,10 +115,13 @@ UNIT
   units=(dmio@disk1.socket dmio@disk1.service dmio-monitor@disk1.service dmio-test.service)
   inside systemctl enable "${units[@]}"
   inside systemctl mask serial-getty@ttyS0        # the host reads what is written there
+  inside systemctl mask getty.target e2scrub_reap.service       # these only take time
   truncate -s 2G disk.img
   bounded mkfs.ext4 -q -d system disk.img
   build_vm
-  start_vm user,id=net "dmio.scenario=system" -drive file=disk.img,format=raw,if=virtio,cache=unsafe
+  # On a busy host two emulated cores wait for each other, until systemd's timeouts strike.
+  start_vm user,id=net "dmio.scenario=system systemd.show_status=no" -smp 1 \
+           -drive file=disk.img,format=raw,if=virtio,cache=unsafe
   end_vm
   rm -r system/etc/dmio/* system/etc/systemd/system{,/multi-user.target.wants}/dmio-test.service
 
@@ -123,13 +131,12 @@ UNIT
     apt-get install -y --no-install-recommends cryptsetup dma e2fsprogs kmod lvm2 xfsprogs
     apt-get install -y --no-install-recommends libjsonrpc-glib-1.0-1    # for the old packages
     apt-get install -y systemd-cryptsetup || :" > second.log 2>&1       # Debian 12 has that in systemd
-  build_old_packages 43df8f5 second/old-packages
+  [[ $DMIO_SCENARIOS != *stack* ]] || build_old_packages 43df8f5 second/old-packages
   prepare_reboots second
   rm -r second
-  run_reboots
-  run_machines
-  run_hotplug
-  run_stack
+  for scenario in $DMIO_SCENARIOS; do
+    "run_$scenario"
+  done
 fi
 
 inside dpkg -L nbdkit-plugin-dmio dmioctl libdmio0 libdmio-dev | sort -u > files

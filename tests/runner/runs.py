@@ -1,0 +1,66 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+
+"""The stages of each run.  sets.am says which tests a set has."""
+
+from stage import Check, Stage, Tests
+
+FEW_ROUNDS = {"DMIO_SHORT": "yes"}
+FIXED_SEED = {"DMIO_SEED": "3"}
+EACH_FAULT_ONCE = FIXED_SEED | {"DMIO_POINTS": "12"}
+REAL_CLOCK = {"DMIO_REAL_CLOCK": "yes"}
+WITHOUT_VM = {"DMIO_WITHOUT_VM": "yes"}
+
+
+def sharded(name, shards, *tests):
+    return [Stage(f"{name}-{number}", 55, [Tests(*tests, shard=(number, shards))])
+            for number in range(1, shards + 1)]
+
+
+def packages(scenarios):
+    return Tests("plain", "vm/test-packages.sh", 1, {"DMIO_SCENARIOS": scenarios})
+
+
+SHORT = [
+    Stage("short", 12,
+          [Tests("plain", "short_plain", 5, FEW_ROUNDS),
+           Tests("asan", "short_asan", 3, FEW_ROUNDS),
+           Tests("tsan", "short_tsan", 3, FEW_ROUNDS)],
+          [Check("lint", FEW_ROUNDS, niceness=19)]),
+]
+
+LONG = SHORT + [
+    Stage("scripts", 16, [Tests("plain", "backup/test-faults.sh", 4, EACH_FAULT_ONCE),
+                          Tests("plain", "long_scripts", 4, FIXED_SEED)]),
+    Stage("sanitizers", 6, [Tests("asan", "long_asan", 3, FEW_ROUNDS),
+                            Tests("tsan", "long_tsan", 3, FEW_ROUNDS)]),
+    Stage("histories", 4, [Tests("plain", "histories", 1)]),
+    Stage("systems", 12, [packages("two_reboots"), Tests("plain", "long_systems", 2, FIXED_SEED)]),
+]
+
+# other-release.sh runs these on another release of Debian.
+OTHER_DEBIAN = [
+    Stage("build", 55, [Tests("plain", "vm/test-packages.sh", 1, WITHOUT_VM)],
+          [Check("quickstart"), Check("distcheck")]),
+    *sharded("tests", 2, "plain", "without_vm", 3),
+]
+
+RELEASE = [
+    Stage("source", 30, checks=[Check("lint"), Check("distcheck")]),
+    *sharded("plain", 3, "plain", "release_plain", 2, REAL_CLOCK),
+    *sharded("asan", 2, "asan", "release_sanitized", 3),
+    *sharded("tsan", 3, "tsan", "release_sanitized", 3),
+    Stage("simulator", 55, [Tests("plain", "release_simulator", 1),
+                            Tests("asan", "histories", 1),
+                            Tests("tsan", "histories", 1)]),
+    Stage("reboots", 55, [packages("reboots machines")]),
+    Stage("hotplug", 55, [packages("hotplug")]),
+    Stage("stack", 55, [packages("stack")]),
+    Stage("day-two", 30, [Tests("plain", "day_two", 1)]),
+    Stage("kubernetes", 20, [Tests("plain", "kubernetes", 1)]),
+    *[Stage(f"other-debian-{stage.name}", 55, checks=[Check(f"other_debian {stage.name}")])
+      for stage in OTHER_DEBIAN],
+]
+
+RUNS = {"short": SHORT, "long": LONG, "release": RELEASE, "without-vm": OTHER_DEBIAN}
