@@ -737,7 +737,7 @@ give_up_forked_logs (struct server *s)
     }
 }
 
-/* It may have been on its way into the mirror. */
+/* If it was to replace another, that is cancelled. */
 static void
 replace_dead_member (struct server *s)
 {
@@ -747,6 +747,9 @@ replace_dead_member (struct server *s)
   if (dead == NULL || !(dead->belongs || dead->is_listed))
     return;
   sim_count ("a dead member is replaced");
+  FOR_EACH_MEMBER (m)
+    if (m != dead && m->is_leaving && dead->is_added && COMMAND (s, volume_leg_replace, .what = number_of (m)))
+      return;
   if (dead->belongs && dead->has_leg && dead->was_in_use)
     user_replace (s, dead, false);
   else if (dead->belongs && dead->has_leg)

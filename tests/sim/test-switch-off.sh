@@ -1,0 +1,154 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# The simulator notices it if a rule of docs/design.md is taken out, or a mended fault put back.
+#
+#   bash tests/sim/test-switch-off.sh [RULE... | histories]
+#
+# In a copy of the source, one function at a time is spoilt.  A scripted case or stored history has
+# to pass before.  Then a case has to find wrong data, a lost copy, too many bytes or a broken
+# promise; a hang does not count.  A history has to show its own finding, and to do so again after
+# an unrelated lock has been added to the write path.
+
+set -e -u -o pipefail
+
+# RULE FILE FUNCTION TEST, and what that function does instead; or a substitution within it.
+switches='
+E6 dm-mirror/start.c has_own_sums late_disk_serves_no_rot return false;
+E7 dm-mirror/repair/recent-set.c recent_blocks dead_machine_costs_little return NULL;
+E7 dm-mirror/repair/remote-compare.c remote_compare_written rot_after_trim_is_known return false;
+E8 dm-mirror/repair/unverified.c unverified_add power_cut_blesses_no_rot return;
+E8 dm-mirror/repair/compare.c must_dispute stale_leg_overrules_none return false;
+E9 dm-mirror/repair/recent-set.c recent_skip takeover_costs_little return 0;
+E9 dm-mirror/repair/remote-compare.c remote_compare_run dead_machine_costs_little return false;
+E10 dm-mirror/io/undo.c undo_write full_files_keep_their_data return true;
+E10 dm-mirror/io/write.c find_needed_full full_machines_keep_their_data return 0;
+H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return true;
+H4 cluster/inventory.c inventory_can_serve dead_server_is_taken_over return false;
+H4 cluster/inventory.c inventory_goes_on needed_machine_stays_on return true;
+H4 cluster/inventory.c inventory_goes_on dead_server_is_taken_over return false;
+H4 cluster/switch-off.c check_server serving_machine_stays_on return;
+L7 devices/write-gate.c permit_of_log stranger_comes_during_a_start return permit_of_user (NULL);
+L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
+L8 assemble/plan-history.c is_wrong_disk start_leaves_a_clone_alone return false;
+L8 assemble/judge.c judge_is_clone search_leaves_a_clone_alone return false;
+L8 assemble/judge.c judge_is_clone clone_of_spare_is_left_alone return false;
+L9 devices/devices.c devices_are_read_only source_is_read_as_a_volume return false;
+L9 devices/sum-files.c open_sums_to_read source_is_read_as_a_volume return -ENOTSUP;
+L10 volume/members/labels.c labels_verify damaged_label_is_mended return;
+P1 block-device/file/timeout/timeout-calls.c locate_again returned_disk_may_flush_for_long return result;
+P2 block-device/file/timeout/timeout-inline.c timeout_call_handlers inline_writes_pass_a_hung_file return;
+P2 block-device/file/timeout/timeout-watchdog.c check start_passes_a_hung_disk return;
+P2 block-device/file/timeout/probe.c is_overdue start_passes_a_hung_disk return false;
+Q11 cluster/claim.c may_wait killed_claimant_costs_only_time return false;
+Q14 cluster/predecessor.c gives_way maintenance_loses_each_race return false;
+Q7 dm-log/log-epochs.c has_lost_commit newest_copy_is_left_alone return false;
+E6 dm-mirror/start.c has_own_sums late-disk-serves-no-rot.history return false;
+E10 dm-mirror/io/undo.c undo_write full-file-undoes-a-write.history return true;
+Q11 cluster/claim.c may_wait killed-claimant-costs-only-time.history return false;
+W1 dm-log/log-where.c dm_log_get_copy failed-log-copy-is-not-in-use.history s/&& working/\&\& log->current/
+W6 dm-mirror/monitor/monitor.c revive returned-disk-stays-for-the-scrub.history s/bdev_shares_failure (bdev)/false/
+'
+
+top=$(cd "$(dirname "$0")/../.." && pwd)
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+# quietly COMMAND...: its output is shown only if it fails.
+quietly ()
+{
+  "$@" > "$scratch/log" 2>&1 || { cat "$scratch/log" >&2; exit 1; }
+}
+
+build ()
+{
+  quietly make -j"$(nproc)" -C lib
+  quietly make -j"$(nproc)" -C tests sim/test-histories
+}
+
+# notices TEST: prints the finding, and succeeds if that is the right one.
+notices ()
+{
+  local right='^# --case [^:]*: (wrong data|lost copy|bytes|promise)'
+
+  if [[ $1 == *.history ]]; then
+    right='# TODO open'
+    { echo 'cause: unknown'; cat "tests/sim/histories/$1"; } > "$1"
+    tests/sim/test-histories "$1"
+  else
+    tests/sim/test-histories --case "$1"
+  fi > "$scratch/log" || true
+  sed -n 's/^# [^:]*--schedule /schedule /p' "$scratch/log"
+  grep -qE -- "$right" "$scratch/log"
+}
+
+passes ()
+{
+  case $1 in
+    *.history) "$scratch/intact" "tests/sim/histories/$1" ;;
+    *) "$scratch/intact" --case "$1" ;;
+  esac > /dev/null
+}
+
+# edit FILE SCRIPT
+edit ()
+{
+  cp "$1" "$scratch/saved"
+  sed -i "$2" "$1"
+  if cmp -s "$1" "$scratch/saved"; then
+    echo "'$2' no longer changes $1; correct it in $0"
+    exit 1
+  fi
+}
+
+# try_switches: reads their lines.
+try_switches ()
+{
+  local rule file function test instead found
+
+  build
+  cp tests/sim/test-histories "$scratch/intact"
+  while read -r rule file function test instead; do
+    case $instead in
+      s/*) edit "lib/$file" "/^$function (/,/^}/$instead" ;;
+      *) edit "lib/$file" "/^$function (/,/^{/s/^{/{ $instead/" ;;
+    esac
+    build
+    if ! passes "$test"; then
+      found="FAILED, as it fails anyway"
+    elif ! found=$(notices "$test"); then
+      found="FAILED, as it finds ${found:-nothing}"
+    fi
+    [[ $found != FAILED* ]] || status=1
+    echo "$rule without $function, $test: $found"
+    cp "$scratch/saved" "lib/$file"
+  done
+}
+
+case $* in
+  '') chosen=. ;;
+  histories) chosen='\.history ' ;;
+  *) chosen="^($(IFS='|'; echo "$*")) " ;;
+esac
+switches=$(grep -E "$chosen" <<< "$switches") || { echo "no switch is for '$*'"; exit 2; }
+
+# shellcheck source=../lib/source.sh
+. "$top/tests/lib/source.sh"
+mkdir "$scratch/source"
+(cd "$top" && copy_source "$scratch/source")
+cd "$scratch/source"
+quietly autoreconf -i
+quietly ./configure --disable-csi CFLAGS=-O0
+
+status=0
+edit lib/dm-mirror/mirror-private.h '/^struct dm_mirror {/,/^}/s/^}/pthread_mutex_t unrelated; }/'
+try_switches <<< "$switches"
+if switches=$(grep '\.history ' <<< "$switches"); then
+  echo "With one more lock in the write path:"
+  edit lib/dm-mirror/io/write.c '/^dm_mirror_write (/,/^{/s/^{/{ \
+    pthread_mutex_lock (\&m->unrelated); pthread_mutex_unlock (\&m->unrelated);/'
+  try_switches <<< "$switches"
+fi
+exit $status
