@@ -742,9 +742,9 @@ static void
 replace_dead_member (struct server *s)
 {
   struct member *dead = lasting_dead_member ();
-  g_autofree char *error = NULL;
+  g_autofree char *error = NULL, *health = dead != NULL ? status_describe (s) : NULL;
 
-  if (dead == NULL || !(dead->belongs || dead->is_listed))
+ if (dead == NULL || !(dead->belongs || strstr (health, member_spec (dead, "")) != NULL))
     return;
   sim_count ("a dead member is replaced");
   FOR_EACH_MEMBER (m)

@@ -15,7 +15,7 @@
 #include "runs.h"
 #include "suite.h"
 
-#define CASE_SCHEDULES 30
+#define CASE_SCHEDULES 60
 
 static const struct suite *suite;
 
