@@ -11,6 +11,7 @@
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
+#include "dm-log/log-rivals.h"
 #include "inspect/identity.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
@@ -296,9 +297,8 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
   if (!m->is_found)
     return;
 
-  /* The connection of a server that was superseded can linger. */
   const struct term_report *report = &inventory_export (m, m->place.replica)->report;
-  if (report->in_use && report->term.number >= v->log->term.number &&
+  if (log_rivals_may_serve (report, v->log->term.number) &&
       (v->server == NULL || report->term.number > v->server->number))
     v->server = &report->term;
 }

@@ -56,6 +56,12 @@ enum log_contest {
 extern enum log_contest log_rivals_settle (struct log_rivals *r, struct dm_log *log,
                                            uint64_t timeout);
 
+/* True if REPORT, which may be NULL, shows a connection of a server that may still be serving.
+ * RECORDED is the term of a superblock of a majority log, or 0.  A majority has obeyed that, so a
+ * connection with a lower term only lingers on a leg server that was cut off.
+ */
+extern bool log_rivals_may_serve (const struct term_report *report, uint64_t recorded);
+
 /* Those of the N COPIES that have a vote, as a set, and in *VOTERS how many voters there are.  Only
  * reads, as dm_log_look_ahead does.
  */

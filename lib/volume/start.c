@@ -23,6 +23,7 @@
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
+#include "dm-log/log-rivals.h"
 #include "inspect/mounted.h"
 #include "volume/members/cluster.h"
 #include "volume/members/returns.h"
@@ -63,9 +64,19 @@ get_devices (const struct volume *v, struct claim_devices *d)
       d->num_legs++;
 }
 
+static bool
+is_served (const struct findings *found, const struct term_report *report)
+{
+  const struct membership *last = found->members.plan != NULL ? found->members.plan->log : NULL;
+
+  return log_rivals_may_serve (report,
+                               last != NULL && last->log.voters != 0 ? last->log.term.number : 0);
+}
+
 /* Maintenance has no clients, so a start takes over from it unasked, if it can fence it (Q14). */
 static bool
-may_end_maintenance (const struct volume *v, const struct claim_devices *d)
+may_end_maintenance (const struct volume *v, const struct findings *found,
+                     const struct claim_devices *d)
 {
   const struct params *p = &v->params;
   bool is_in_use = false;
@@ -76,7 +87,7 @@ may_end_maintenance (const struct volume *v, const struct claim_devices *d)
     const struct block_device *bdev =
       i < d->num_copies ? d->copies[i].region.bdev : d->legs[i - d->num_copies];
     const struct term_report *server = bdev->leg_server;
-    const bool is_used = server != NULL && server->in_use;
+    const bool is_used = is_served (found, server);
 
     if (bdev->late > 0 || (is_used && !term_is_maintenance (&server->term)))
       return false;
@@ -92,7 +103,7 @@ choose_term (struct volume *v, struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
-  rules.takeover |= may_end_maintenance (v, &devices);
+  rules.takeover |= may_end_maintenance (v, found, &devices);
   if (v->params.maintenance)
     claim_for_maintenance (v->claim);
   found->outlook = claim_look (v->claim, &rules, &devices, error);
@@ -754,7 +765,7 @@ may_start_later (struct volume *v, const struct findings *found)
   for (unsigned int i = 0; i < d.num_copies; i++) {
     const struct term_report *server = d.copies[i].region.bdev->leg_server;
 
-    if (server == NULL || !server->in_use || !bdev_is_unclaimed (d.copies[i].region.bdev))
+    if (!is_served (found, server) || !bdev_is_unclaimed (d.copies[i].region.bdev))
       continue;
     if (!term_is_of_host (&server->term, g_get_host_name ()) &&
         !term_is_maintenance (&server->term))
