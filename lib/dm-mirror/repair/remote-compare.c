@@ -5,6 +5,8 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include "dm-io/digests.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/io/verify.h"
@@ -138,11 +140,17 @@ remote_compare_written (struct dm_mirror *m, unsigned long legs, sector_t sector
 {
   USE_CONNECTIONS (m);
   uint64_t own[COMPARE_BLOCKS];
+  bool is_remembered[COMPARE_BLOCKS] = { false };
 
+  memset (sums, 0, n * sizeof *sums);
   FOR_EACH_LEG (i, legs) {
     if (!fetch (m, i, AS_WRITTEN, false, sector, (sector_t)n * DM_SUM_SECTORS, own))
       return false;
-    keep_common (sums, own, n, i == FIRST (legs));
+    for (unsigned int k = 0; k < n; k++)
+      if (own[k] != 0) {
+        keep_common (&sums[k], &own[k], 1, !is_remembered[k]);
+        is_remembered[k] = true;
+      }
   }
   return legs != 0;
 }

@@ -36,8 +36,8 @@ extern bool remote_compare_run (struct dm_mirror *m, unsigned long targets, sect
 extern bool remote_compare_agree (struct dm_mirror *m, unsigned long legs, bool only_recent,
                                   sector_t sector, sector_t count, uint64_t *digests);
 
-/* Set SUMS for each of N blocks to the checksum of its last write, as the servers of all LEGS
- * remember it, or to 0.  False if a server does not answer that.
+/* Set SUMS for each of N blocks to the checksum of its last write, if those servers of LEGS that
+ * remember one agree on it, or else to 0.  False if a server does not answer that.
  */
 extern bool remote_compare_written (struct dm_mirror *m, unsigned long legs, sector_t sector,
                                     unsigned int n, uint64_t *sums);
