@@ -16,6 +16,9 @@
 /* For so long after its last write, a block of a whole mirror is in the recent set (E7). */
 #define RECENT (65 * SECOND)
 
+/* Within this time, a whole mirror lets a new leg server begin its recent set. */
+#define FIRST_CHECKPOINT (3 * SECOND)
+
 /* So long the state file may lag behind a change of the members. */
 #define STATE_LAG SECOND
 
@@ -180,6 +183,18 @@ limits_was_under_way (uint32_t b)
          ((limits.crashes > 0 || blocks[b].is_doubted) && blocks[b].asked > limits.stopped);
 }
 
+/* A leg server that has just rejoined has no recent set yet, and has not seen earlier writes. */
+static bool
+is_known_to_a_server (const struct block *block)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->leg_since != 0 && !m->has_lost_cache &&
+        (m->rejoined_at <= block->written_at ||
+         m->rejoined_at + FIRST_CHECKPOINT <= limits.whole_at))
+      return true;
+  return false;
+}
+
 /* E7.  The leg that knows the recent set may fail before it has been asked. */
 static bool
 is_doubted_after_crash (uint32_t b)
@@ -188,7 +203,7 @@ is_doubted_after_crash (uint32_t b)
 
   if (!limits.is_recovering || !block->was_dirty)
     return false;
-  if (!limits_has_kept_cache ())
+  if (!limits_has_kept_cache () || (world.setup == SETUP_MACHINES && !is_known_to_a_server (block)))
     return true;
   if (world.setup == SETUP_MACHINES)
     return is_recent (block) &&
@@ -459,6 +474,7 @@ limits_write_end (const struct request *write, bool ok)
 
     block->written = tick ();
     block->written_at = sim_now;
+    block->has_taken_write |= ok;
     block->is_doubted |= !ok;
     block->has_wrong_rest |= !covers (write, b) && (block->is_lied || block->is_bad);
     block->is_bare |= !covers (write, b) && may_be_unreadable_everywhere (b);
@@ -672,7 +688,7 @@ note_unwritten_blocks (void)
     if (versions_is_flushed (b) && !versions_match (b, zeroes))
       return;
   for (uint32_t b = 0; b < world.blocks; b++)
-    blocks[b].is_bare |= blocks[b].asked == 0;
+    blocks[b].is_bare |= !blocks[b].has_taken_write;
 }
 
 void

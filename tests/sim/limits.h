@@ -45,6 +45,7 @@ struct block {
   bool is_bad;            /* a leg cannot read it */
   bool is_bare;           /* it need not have a checksum */
   bool is_destroyed;      /* as that was destroyed */
+  bool has_taken_write;   /* a client's write to it has succeeded, or has reached a leg */
   bool is_doubted;        /* a crash or loss may have left its checksum behind (E7) */
   bool was_dirty;         /* its chunk, at a crash that is not dealt with yet */
   bool was_lost;          /* no leg in sync had it, at some time since it was written */

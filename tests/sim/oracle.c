@@ -338,6 +338,7 @@ sim_on_write (struct sim_medium *leg, uint64_t offset, uint32_t length, const vo
   leg->leg->mends = was_bad && (offset + length) % BLOCK != 0 ? b + 1 : 0;
   blocks[b].written = tick ();
   blocks[b].written_at = sim_now;
+  blocks[b].has_taken_write |= versions_is_being_written (b);
   oracle.has_written_leg |= !network_serves_the_dead (sim_process ());
   if (m == NULL || !m->belongs || world.uuid[0] == '\0' || world.is_doomed)
     return true;

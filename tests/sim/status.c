@@ -278,6 +278,8 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
   const bool is_whole = is_complete && status_is_whole ();
 
   FOR_EACH_MEMBER (m) {
+    if (is_whole && m->has_lost_cache)
+      m->rejoined_at = sim_now;
     if (is_whole)
       m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
         m->has_lapsed = false;

@@ -86,6 +86,7 @@ struct member {
   bool is_to_be_renamed; /* a disk, when it is plugged in */
   bool is_daemon_ending;
   uint64_t troubled_until; /* a fault lasts until then, or the server may not have noticed */
+  uint64_t rejoined_at;    /* when the mirror became whole after it had lost its cache; or 0 */
   bool has_lost_cache;     /* since the mirror was last whole; so are the next three */
   bool may_be_rewritten;   /* after an error its cache proves nothing (E1) */
   bool is_meddled;         /* the operator has changed its files */
