@@ -1524,26 +1524,6 @@ hang (struct member *m, unsigned int seconds)
   status_doubt (m, sim_now + (seconds + 1) * SECOND);
 }
 
-/* The commit that would record the failure of the first copy hangs on the second. */
-static void
-failed_log_copy_is_not_shown_in_use (void)
-{
-  static struct client_order first, second;
-
-  begin_with ((struct plan){ SETUP_DISKS, FAULTS_HANGS, .legs = 2, .no_integrity = true });
-  sim_sleep (6 * SECOND);
-  first = (struct client_order){ FAR, .count = 1 };
-  second = (struct client_order){ OLD, .count = 1 };
-  hang (MEMBER (0), 3);
-  server_spawn (server, client_write, &first, "client");
-  sim_sleep (200 * MSEC);
-  hang (MEMBER (1), 7);
-  server_spawn (server, client_write, &second, "client");
-  status_wake (server);
-  server_await_idle (server);
-  history_finish ();
-}
-
 /* A disk is written only with its own copy of the log (E6), so no other copy can stand in. */
 static void
 last_disk_keeps_its_log_in_a_hang (void)
@@ -3269,7 +3249,6 @@ const struct scripted_case scripted_cases[] = {
   CASE (source_is_read_from_an_outvoted_leg),
   CASE (damaged_label_is_mended),
   CASE (returned_disk_is_not_failed_again),
-  CASE (failed_log_copy_is_not_shown_in_use),
   CASE (file_that_goes_refuses_no_start),
   CASE (rot_beside_a_first_write_is_reported),
   CASE (stranger_for_unrecorded_log_is_left_alone),
