@@ -52,6 +52,7 @@ struct snapshots {
   GHashTable *rooms;    /* bytes by id */
   uint64_t making_id;   /* or 0 */
   char *failure, *copy_failure;
+  char *ending; /* the snapshot of the rollback whose end is being recorded, or NULL */
   unsigned int users;
   uint64_t cut_off_until; /* clock_now until which a client may return */
   bool is_closed;         /* to users, until a rollback is recorded */

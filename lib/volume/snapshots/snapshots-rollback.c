@@ -149,12 +149,21 @@ set_closed (struct snapshots *s, bool is_closed)
  * The job
  */
 
+/* Whoever waits for the health finds clients admitted, and whoever waits for the status finds the
+ * health changed.
+ */
 bool
 rollback_end (struct snapshots *s, char **error)
 {
-  dm_mirror_set_concern (s->v->mirror, DM_MIRROR_ROLLING_BACK, NULL);
-  return store (s, RECORD_ROLLBACK, NULL, error) && (dm_log_set_rollback (s->v->log, false) == 0 ||
-                                                     refuse (error, "the log cannot be written"));
+  g_autofree char *name = recorded_name (s);
+
+  snapshots_set_text (s, &s->ending, name);
+  const bool is_stored = store (s, RECORD_ROLLBACK, NULL, error);
+  if (is_stored)
+    dm_mirror_set_concern (s->v->mirror, DM_MIRROR_ROLLING_BACK, NULL);
+  snapshots_set_text (s, &s->ending, NULL);
+  return is_stored && (dm_log_set_rollback (s->v->log, false) == 0 ||
+                       refuse (error, "the log cannot be written"));
 }
 
 /* Commands wait for one attempt. */

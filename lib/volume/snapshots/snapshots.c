@@ -308,11 +308,11 @@ snapshots_get_status (struct snapshots *s)
           0;
   }
   status.failure = g_strdup (s->failure);
+  status.rollback = record_get (record, RECORD_ROLLBACK) ?: g_strdup (s->ending);
   pthread_mutex_unlock (&s->lock);
 
   const uint64_t copied = __atomic_load_n (&s->copied, __ATOMIC_RELAXED);
   status.to_copy -= copied < status.to_copy ? copied : 0;
-  status.rollback = record_get (record, RECORD_ROLLBACK);
   status.left = __atomic_load_n (&s->left, __ATOMIC_RELAXED);
   return status;
 }
