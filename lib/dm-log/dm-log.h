@@ -229,7 +229,7 @@ struct dm_log_progress {
 extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 
 /* The record is a text about the volume, which the log keeps and does not look at (M1).  Returns it, to be freed with
- * g_free; or NULL.
+ * g_free; or NULL.  After dm_log_start, a new text shows only when it is durable.
  */
 extern char *dm_log_record (struct dm_log *log);
 /* TEXT has 1 to DM_LOG_MAX_ID bytes.  As dm_log_rename; -ENOSPC: see DM_LOG_RECORD_LEGS. */

@@ -447,7 +447,7 @@ dm_log_record (struct dm_log *log)
   char *text;
 
   pthread_mutex_lock (&log->lock);
-  text = g_strdup (log->legs[LOG_RECORD].names.id);
+  text = g_strdup ((log->legs[LOG_RECORD].former ?: &log->legs[LOG_RECORD].names)->id);
   pthread_mutex_unlock (&log->lock);
   return text;
 }

@@ -62,6 +62,7 @@ struct log_leg {
   struct log_names names;       /* changed by a thread that has set both restoring and leading */
   bool is_renamed;              /* at the start, and the copies still have */
   struct log_names recorded;    /* this description, whose strings are in old_strings */
+  const struct log_names *former; /* NULL, or its names until the commit of new ones has ended */
   struct log_super_leg info;    /* for the next superblock */
   uint64_t until, stamp;        /* on the copies: end of its lease; mtime of stamp, or 0 */
 };

@@ -339,7 +339,10 @@ take_names (struct dm_log *log, unsigned int leg, const struct log_names *names,
   for (unsigned int i = 0; has_moved && i < log->num_copies; i++)
     if (g_strcmp0 (log->copies[i].leg, old.id) == 0)
       log_replace_string (log, &log->copies[i].leg, names->id);
-  if (log->starting || (!log->dead && commit_change (log)) || has_moved) {
+  l->former = &old;
+  const bool is_taken = log->starting || (!log->dead && commit_change (log)) || has_moved;
+  l->former = NULL;
+  if (is_taken) {
     keep_old_names (log, &old);
     return 0;
   }

@@ -319,23 +319,23 @@ add_directory (struct snapshots *s, const char *directory, const char *location,
   FOR_EACH_SNAPSHOT (e, catalog)
     are_all_found &= !catalog_is_readable (e) || places_count (places, e) > 0;
 
-  char *record = snapshots_begin_change (s);
+  char *record = registry_begin (s->v->registry);
   FOR_EACH_PLACE (p, places)
     if (p->slot < 0 && are_all_found && !holds_any (p, catalog))
       record_remove (&record, RECORD_SNAPSHOT_DIR, p->location);
   record_remove (&record, RECORD_SNAPSHOT_DIR, location);
   record_add (&record, RECORD_SNAPSHOT_DIR, location);
-  return snapshots_end_change (s, record, error);
+  return registry_end (s->v->registry, record, error);
 }
 
 static void
 forget_directory (struct snapshots *s, const char *location)
 {
-  char *record = snapshots_begin_change (s);
+  char *record = registry_begin (s->v->registry);
   g_autofree char *why = NULL;
 
   record_remove (&record, RECORD_SNAPSHOT_DIR, location);
-  if (!snapshots_end_change (s, record, &why))
+  if (!registry_end (s->v->registry, record, &why))
     owner_error (&s->v->owner, "%s may stay a place for snapshots: %s", location, why);
   g_array_unref (places_survey (s));
 }
@@ -436,7 +436,7 @@ check_room (struct snapshots *s, struct making *m, struct command_context *cmd, 
 static bool
 record_begin (struct snapshots *s, const struct catalog_entry *entry, char **error)
 {
-  char *record = snapshots_begin_change (s);
+  char *record = registry_begin (s->v->registry);
   g_autoptr (GArray) catalog = catalog_read (record);
 
   catalog_write (&record, entry);
@@ -447,7 +447,7 @@ record_begin (struct snapshots *s, const struct catalog_entry *entry, char **err
   const bool fits = strlen (record) <= DM_LOG_MAX_ID - RECORD_RESERVE;
   if (!fits)
     g_clear_pointer (&record, g_free);
-  return snapshots_end_change (s, record, error) &&
+  return registry_end (s->v->registry, record, error) &&
          (fits || refuse (error, "the log has no room for another snapshot; delete one, or use "
                                  "'dmioctl backup --keep'"));
 }
@@ -505,7 +505,7 @@ snapshots_create (struct snapshots *s, const char *name, const char *directory,
   if (!snapshots_enter (s, error))
     return false;
   pthread_mutex_lock (&s->command_lock);
-  g_autofree char *record = snapshots_record (s),
+  g_autofree char *record = dm_log_record (s->v->log),
                   *location =
                     directory != NULL ?
                       g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL) :

@@ -45,7 +45,7 @@ static GArray *
 find_places (const struct snapshots *s)
 {
   g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
   g_auto (GStrv) directories = record_values (record, RECORD_SNAPSHOT_DIR);
   GArray *places = new_places ();
 
@@ -279,7 +279,7 @@ places_survey (struct snapshots *s)
 static bool
 has_any (const struct snapshots *s)
 {
-  g_autofree char *record = s != NULL ? snapshots_record (s) : NULL;
+  g_autofree char *record = s != NULL ? dm_log_record (s->v->log) : NULL;
 
   return record_has (record, RECORD_SNAPSHOT, NULL);
 }

@@ -36,7 +36,6 @@ struct snapshots {
   struct volume *v;
   unsigned int timeout; /* seconds for which a client may wait for a place */
   struct job *maker, *copier, *roller;
-  struct record_change *change;
 
   bool is_stopping; /* atomic, as are the next three */
   uint64_t left, copied;
@@ -47,7 +46,7 @@ struct snapshots {
   /* In this order, and before the lock of the record.  The first two are held over I/O. */
   pthread_mutex_t command_lock, survey_lock;
 
-  pthread_mutex_t lock; /* owns the rest; only those of snapshots_record are taken under it */
+  pthread_mutex_t lock; /* owns the rest; only that of the log is taken under it */
   GArray *places;       /* as they were seen last */
   GHashTable *rooms;    /* bytes by id */
   uint64_t making_id;   /* or 0 */
@@ -61,12 +60,6 @@ struct snapshots {
 };
 
 /* snapshots.c */
-
-/* The record, without a change of this module that is not durable yet.  To be freed with g_free. */
-extern char *snapshots_record (const struct snapshots *s);
-/* As registry_begin and registry_end. */
-extern char *snapshots_begin_change (struct snapshots *s);
-extern bool snapshots_end_change (struct snapshots *s, char *record, char **error);
 
 extern GArray *snapshots_catalog (const struct snapshots *s);
 extern struct catalog_entry snapshots_find (const struct snapshots *s, const char *name,

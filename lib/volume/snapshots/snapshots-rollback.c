@@ -25,18 +25,18 @@
 static bool
 store (struct snapshots *s, const char *key, const char *value, char **error)
 {
-  char *record = snapshots_begin_change (s);
+  char *record = registry_begin (s->v->registry);
 
   record_remove (&record, key, NULL);
   if (value != NULL)
     record_add (&record, key, value);
-  return snapshots_end_change (s, record, error);
+  return registry_end (s->v->registry, record, error);
 }
 
 static char *
 recorded_name (const struct snapshots *s)
 {
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
 
   return record_get (record, RECORD_ROLLBACK);
 }
@@ -60,7 +60,7 @@ static void
 expect_return (struct snapshots *s)
 {
   const struct params *p = &s->v->params;
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
 
   pthread_mutex_lock (&s->lock);
   if (record_has (record, RECORD_SNAPSHOT, NULL))
@@ -73,7 +73,7 @@ void
 rollback_start (struct snapshots *s)
 {
   const struct params *p = &s->v->params;
-  g_autofree char *record = snapshots_record (s),
+  g_autofree char *record = dm_log_record (s->v->log),
                   *last = g_strdup_printf ("%" PRIu64, claim_number (s->v->claim) - 1);
   const bool was_quiet = record_has (record, RECORD_NO_CLIENTS, last);
 
@@ -91,7 +91,7 @@ rollback_start (struct snapshots *s)
 void
 rollback_stop (struct snapshots *s)
 {
-  g_autofree char *record = snapshots_record (s), *why = NULL;
+  g_autofree char *record = dm_log_record (s->v->log), *why = NULL;
   g_autofree char *term = g_strdup_printf ("%" PRIu64, claim_number (s->v->claim));
 
   if (record_has (record, RECORD_SNAPSHOT, NULL) && !s->v->params.readonly && s->users == 0 &&

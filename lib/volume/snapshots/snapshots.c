@@ -12,49 +12,10 @@
 
 #include "volume/snapshots/snapshots-private.h"
 
-/* The log shows a new record while its commit is under way, which can fail or be cut short. */
-struct record_change {
-  pthread_mutex_t lock; /* only that of the log is taken under it */
-  char *before;         /* the record, which the thread that changes it owns; or NULL */
-};
-
-char *
-snapshots_record (const struct snapshots *s)
-{
-  pthread_mutex_lock (&s->change->lock);
-  char *record = g_strdup (s->change->before) ?: dm_log_record (s->v->log);
-  pthread_mutex_unlock (&s->change->lock);
-  return record;
-}
-
-char *
-snapshots_begin_change (struct snapshots *s)
-{
-  char *record = registry_begin (s->v->registry);
-
-  pthread_mutex_lock (&s->change->lock);
-  s->change->before = g_strdup (record ?: "");
-  pthread_mutex_unlock (&s->change->lock);
-  return record;
-}
-
-bool
-snapshots_end_change (struct snapshots *s, char *record, char **error)
-{
-  g_autofree char *before = s->change->before;
-  const bool ok = registry_end (s->v->registry, record, error);
-
-  pthread_mutex_lock (&s->change->lock);
-  if (s->change->before == before) /* or else the next change has begun */
-    s->change->before = NULL;
-  pthread_mutex_unlock (&s->change->lock);
-  return ok;
-}
-
 GArray *
 snapshots_catalog (const struct snapshots *s)
 {
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
 
   return catalog_read (record);
 }
@@ -62,7 +23,7 @@ snapshots_catalog (const struct snapshots *s)
 struct catalog_entry
 snapshots_find (const struct snapshots *s, const char *name, uint64_t id)
 {
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
 
   return catalog_find (record, name, id);
 }
@@ -70,7 +31,7 @@ snapshots_find (const struct snapshots *s, const char *name, uint64_t id)
 bool
 snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_state state, char **error)
 {
-  char *record = snapshots_begin_change (s);
+  char *record = registry_begin (s->v->registry);
   struct catalog_entry e = catalog_find (record, NULL, id);
   const bool exists =
     state == CATALOG_NONE || (e.state != CATALOG_NONE && e.state != CATALOG_DELETED);
@@ -79,7 +40,8 @@ snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_state state,
     e.state = state;
     catalog_write (&record, &e);
   }
-  return snapshots_end_change (s, record, error) && (exists || refuse (error, "it was deleted"));
+  return registry_end (s->v->registry, record, error) &&
+         (exists || refuse (error, "it was deleted"));
 }
 
 void
@@ -109,13 +71,11 @@ snapshots_new (struct volume *v)
     job_new (v->scheduler, make_job, s),
     job_new (v->scheduler, copies_job, s),
     job_new (v->scheduler, rollback_job, s),
-    .change = g_new0 (struct record_change, 1),
     .rooms = g_hash_table_new (NULL, NULL),
   };
   pthread_mutex_init (&s->command_lock, NULL);
   pthread_mutex_init (&s->survey_lock, NULL);
   pthread_mutex_init (&s->lock, NULL);
-  pthread_mutex_init (&s->change->lock, NULL);
   rollback_start (s);
   return s;
 }
@@ -143,8 +103,6 @@ snapshots_free (struct snapshots *s)
   pthread_mutex_destroy (&s->command_lock);
   pthread_mutex_destroy (&s->survey_lock);
   pthread_mutex_destroy (&s->lock);
-  pthread_mutex_destroy (&s->change->lock);
-  g_free (s->change);
   g_clear_pointer (&s->places, g_array_unref);
   g_hash_table_destroy (s->rooms);
   g_free (s->failure);
@@ -191,7 +149,7 @@ record_deletion (struct snapshots *s, const struct catalog_entry *e, char **erro
 static bool
 delete_locked (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
 {
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
   const struct catalog_entry e = catalog_find (record, name, 0);
   const bool is_needed = record_has (record, RECORD_ROLLBACK, name);
 
@@ -225,7 +183,7 @@ void
 snapshots_measure (struct snapshots *s)
 {
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
-  g_autofree char *record = snapshots_record (s), *text = NULL;
+  g_autofree char *record = dm_log_record (s->v->log), *text = NULL;
   GHashTable *rooms = g_hash_table_new (NULL, NULL);
   const char *largest = NULL;
   uint64_t most = 0, room;
@@ -294,7 +252,7 @@ snapshots_get_status (struct snapshots *s)
 
   g_autoptr (GArray) places = places_get (s);
   pthread_mutex_lock (&s->lock); /* first, so that a snapshot that has just been made is whole */
-  g_autofree char *record = snapshots_record (s);
+  g_autofree char *record = dm_log_record (s->v->log);
   g_autoptr (GArray) catalog = catalog_read (record);
   FOR_EACH_SNAPSHOT (e, catalog) {
     const struct snapshot_status each = status_of (s, e);
