@@ -570,7 +570,9 @@ find_rollback (const struct server *s)
         !lasting_hides (m) && !m->is_restored && !(is_deleted && s->start.degraded))
       return LIMIT_NONE;
     is_restored |= m->is_restored;
-    lacks_data |= lacks_flushed_data (m) || snapshot_oracle_first () != 0; /* the log lists those */
+    lacks_data |= lacks_flushed_data (m);
+    if (snapshot_oracle_first () != 0) /* an older log has an older list of them */
+      lacks_data |= m->is_restored || is_deleted || logs_is_newer (&limits.newest, &view);
   }
   if (!lacks_data || status_has_other (NULL))
     return LIMIT_NONE;
