@@ -578,6 +578,8 @@ oracle_write_end (const struct request *write, struct answer answer, bool is_sur
     sim_count ("a client of an old server is refused a write");
     return;
   }
+  if (answer.ok && is_sure)
+    rollback_oracle_written (write->server, write->begun);
   versions_write_end (write, answer.ok && is_sure);
   limits_write_end (write, answer.ok && is_sure);
   write->server->has_written |= answer.ok;

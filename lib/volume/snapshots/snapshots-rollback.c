@@ -235,6 +235,19 @@ close_to_users (struct snapshots *s, char **error)
                  (s->cut_off_until - now) / NSEC_PER_SEC + 1);
 }
 
+/* A commit that fails may have reached a copy of the log. */
+static bool
+record_rollback (struct snapshots *s, const char *name, char **error)
+{
+  g_autofree char *why = NULL;
+
+  return store (s, RECORD_ROLLBACK, name, &why) ||
+         refuse (
+           error,
+           "%s; the next server may still roll back, unless this one can write the log again first",
+           why);
+}
+
 /* The feature keeps earlier releases away, and the new run all devices (D1). */
 bool
 snapshots_roll_back (struct snapshots *s, const char *name, char **error)
@@ -244,7 +257,7 @@ snapshots_roll_back (struct snapshots *s, const char *name, char **error)
   const bool ok =
     may_begin &&
     (dm_log_set_rollback (s->v->log, true) == 0 || refuse (error, "the log cannot be written")) &&
-    run_renew (s->v->run, error) && store (s, RECORD_ROLLBACK, name, error);
+    run_renew (s->v->run, error) && record_rollback (s, name, error);
 
   if (s->is_closed)
     show (s, NULL);

@@ -276,7 +276,7 @@ roll_back (struct server *s, const struct sim_snapshot *p, struct snapshot_order
   g_autofree char *why =
     run (s, volume_snapshot_rollback, "rollback", p, (struct volume_change){ .what = NULL });
 
-  rollback_oracle_answer (s, why == NULL);
+  rollback_oracle_answer (s, why);
   if (why == NULL) {
     note_recorded (s, order);
     why = await (s, is_rolling_back);

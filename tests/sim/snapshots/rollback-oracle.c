@@ -18,6 +18,7 @@ static struct rollback {
   const uint32_t *values;          /* NULL: none is pending */
   uint32_t begun, answered, ended; /* ticks, or 0 */
   bool is_acknowledged, has_written, is_given_up;
+  bool is_in_doubt; /* its commit has failed (limit 1) */
 } rollback;
 
 static unsigned int clients[MAX_SERVERS];
@@ -43,12 +44,13 @@ rollback_oracle_begin (const struct server *s, const uint32_t *values)
 }
 
 void
-rollback_oracle_answer (const struct server *s, bool ok)
+rollback_oracle_answer (const struct server *s, const char *refusal)
 {
   if (s != rollback.server)
     return;
   rollback.answered = tick ();
-  rollback.is_acknowledged = ok;
+  rollback.is_acknowledged = refusal == NULL;
+  rollback.is_in_doubt = refusal != NULL && strstr (refusal, "may still roll back") != NULL;
 }
 
 void
@@ -123,7 +125,16 @@ rollback_oracle_admit (const struct server *s, uint32_t begun, bool ok)
     end (s, ROLLBACK_PART);
   else if (rollback.is_acknowledged || rollback.has_written)
     end (s, ROLLBACK_ALL);
+  else if (rollback.is_in_doubt && s == rollback.server && (s->is_contested || !status_is_whole ()))
+    limit_use (LIMIT_UNFLUSHED);
   else if (!s->start.readonly && (s != rollback.server || rollback.answered != 0))
+    end (s, ROLLBACK_NONE);
+}
+
+void
+rollback_oracle_written (const struct server *s, uint32_t begun)
+{
+  if (rollback_oracle_is_pending () && rollback.is_in_doubt && rollback.answered < begun)
     end (s, ROLLBACK_NONE);
 }
 

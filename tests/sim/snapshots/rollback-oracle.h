@@ -20,7 +20,10 @@ extern bool rollback_oracle_is_pending (void);
 
 /* The command begins, with the value of each sector of the largest volume; and it returns. */
 extern void rollback_oracle_begin (const struct server *s, const uint32_t *values);
-extern void rollback_oracle_answer (const struct server *s, bool ok);
+extern void rollback_oracle_answer (const struct server *s, const char *refusal);
+
+/* A write of a client has succeeded, which began at that tick. */
+extern void rollback_oracle_written (const struct server *s, uint32_t begun);
 
 /* The user gives it up, with 'snapshot delete --force'. */
 extern void rollback_oracle_give_up (void);
