@@ -272,9 +272,12 @@ bool
 registry_end (struct registry *r, char *record, char **error)
 {
   g_autofree char *new = record, *old = dm_log_record (r->log);
-  const int err = new == NULL || g_strcmp0 (new, old) == 0 ? 0 : -dm_log_set_record (r->log, new);
+  const bool is_changed = new != NULL &&g_strcmp0 (new, old) != 0;
+  const int err = is_changed ? -dm_log_set_record (r->log, new) : 0;
 
   pthread_mutex_unlock (&r->record_lock);
+  if (is_changed && err == 0) /* the commit has woken the job before the new record showed */
+    registry_wake (r);
   if (err == ENOSPC)
     return refuse (error,
                    "with more than %d legs the log has no room for settings, spares and "
