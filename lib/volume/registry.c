@@ -272,7 +272,7 @@ bool
 registry_end (struct registry *r, char *record, char **error)
 {
   g_autofree char *new = record, *old = dm_log_record (r->log);
-  const bool is_changed = new != NULL &&g_strcmp0 (new, old) != 0;
+  const bool is_changed = record != NULL && g_strcmp0 (record, old) != 0;
   const int err = is_changed ? -dm_log_set_record (r->log, new) : 0;
 
   pthread_mutex_unlock (&r->record_lock);
