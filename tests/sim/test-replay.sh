@@ -100,6 +100,18 @@ history 'shedules: 3'
 expect 2 'h:4: the fields' h
 expect 2 'No such file' missing
 
+printf '\xef\xbb\xbfschedules: 1\r\ncreate\r\nstart\r\n' > h
+expect 0 '^ok' h
+history '# Why.' "${failing[@]}"
+expect 0 '^# Why' h --shrink
+
+mkdir store
+history explode
+mv h store/renamed
+expect 2 'end its name with' --store store
+mv store/renamed store/bad.history
+expect 2 'none of the acts' --store store
+
 # A history is open if it is in that folder, and only then.
 for file in "$here"/histories/*.history "$here"/histories/open/*.history; do
   [ -e "$file" ] || continue

@@ -10,6 +10,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@
 #include "history.h"
 
 #define DEFAULT_SCHEDULES 40
+#define BOM "\xef\xbb\xbf"
 
 /* So many words of a finding tell its kind. */
 #define SYMPTOM_WORDS 14
@@ -191,7 +193,7 @@ char *
 history_format (const struct history *h)
 {
   g_auto (GStrv) findings = g_strsplit (h->findings, "\n", -1);
-  GString *text = g_string_new ("");
+  GString *text = g_string_new (h->comments);
 
   if (h->cause[0] != '\0')
     g_string_append_printf (text, "cause: %s\n", h->cause);
@@ -218,10 +220,19 @@ parse_schedules (struct history *h, const char *text)
           g_ascii_string_to_unsigned (parts[1], 10, 0, UINT64_MAX, &h->first_schedule, NULL));
 }
 
+static void
+append_line (char *text, const char *line)
+{
+  g_strlcat (text, line, MAX_TEXT - 1);
+  g_strlcat (text, "\n", MAX_TEXT);
+}
+
 /* Returns NULL, or what is wrong. */
 static const char *
 parse_line (struct history *h, char *line)
 {
+  if (line[0] == '#')
+    append_line (h->comments, line);
   if (line[0] == '\0' || line[0] == '#')
     return NULL;
   if (strchr (line, ':') == NULL)
@@ -231,10 +242,8 @@ parse_line (struct history *h, char *line)
 
   if (strcmp (key, "schedules") == 0)
     return parse_schedules (h, value) ? NULL : "write 'schedules: 40' or 'schedules: 40 from 7'";
-  if (strcmp (key, "finding") == 0) {
-    g_strlcat (h->findings, value, MAX_TEXT);
-    g_strlcat (h->findings, "\n", MAX_TEXT);
-  }
+  if (strcmp (key, "finding") == 0)
+    append_line (h->findings, value);
   else if (strcmp (key, "cause") == 0)
     g_strlcpy (h->cause, value, MAX_TEXT);
   else if (strcmp (key, "cut") == 0 && strcmp (value, "everywhere") == 0)
@@ -254,7 +263,8 @@ history_read (struct history *h, const char *path)
     usage_error ("%s: %s", path, strerror (errno));
   history_clear (h);
   for (unsigned int number = 1; fgets (line, sizeof line, file) != NULL; number++) {
-    const char *wrong = parse_line (h, g_strstrip (line));
+    const char *wrong =
+      parse_line (h, g_strstrip (line + (g_str_has_prefix (line, BOM) ? strlen (BOM) : 0)));
 
     if (wrong != NULL)
       usage_error ("%s:%u: %s", path, number, wrong);
@@ -268,9 +278,12 @@ void
 history_write (const struct history *h, const char *path)
 {
   g_autofree char *text = history_format (h);
-  FILE *file = fopen (path, "w");
+  g_autofree char *directory = g_path_get_dirname (path), *name = g_path_get_basename (path);
+  g_autofree char *new = g_strdup_printf ("%s/.%s.new", directory, name);
+  FILE *file = fopen (new, "w");
 
-  if (file == NULL || fputs (text, file) == EOF || fclose (file) == EOF)
+  if (file == NULL || fputs (text, file) == EOF || fclose (file) == EOF ||
+      renameat (AT_FDCWD, new, AT_FDCWD, path) == -1)
     usage_error ("%s: %s; this history is not stored:\n%s", path, strerror (errno), text);
 }
 
@@ -284,8 +297,12 @@ history_list (const char *directory)
   if (n == -1)
     usage_error ("%s: %s", directory, strerror (errno));
   for (int i = 0; i < n; i++) {
-    if (g_str_has_suffix (entries[i]->d_name, ".history"))
-      g_ptr_array_add (paths, g_build_filename (directory, entries[i]->d_name, NULL));
+    const char *name = entries[i]->d_name;
+
+    if (g_str_has_suffix (name, ".history"))
+      g_ptr_array_add (paths, g_build_filename (directory, name, NULL));
+    else if (name[0] != '.' && strcmp (name, "open") != 0 && strcmp (name, "README.md") != 0)
+      usage_error ("%s/%s would not be replayed; end its name with .history", directory, name);
     free (entries[i]);
   }
   free ((void *)entries);

@@ -39,7 +39,8 @@ struct act {
 
 struct history {
   char findings[MAX_TEXT]; /* what it shows if the fault is there, a line for each symptom */
-  char cause[MAX_TEXT];    /* of one that is open */
+  char comments[MAX_TEXT];
+  char cause[MAX_TEXT]; /* of one that is open */
   uint64_t first_schedule, schedules;
   bool is_cut_everywhere;
   unsigned int num_acts;
@@ -78,7 +79,8 @@ extern void history_read (struct history *h, const char *path);
 extern void history_write (const struct history *h, const char *path);
 extern void usage_error (const char *fmt, ...) G_GNUC_NORETURN G_GNUC_PRINTF (1, 2);
 
-/* The paths of the histories in a directory, sorted. */
+/* The paths of the histories in a directory, sorted.  Any other file there but README.md is an
+ * error. */
 extern GPtrArray *history_list (const char *directory);
 
 /* Is FINDING among those of H, apart from numbers and names? */

@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "runs.h"
 #include "search.h"
@@ -94,10 +95,23 @@ count_repeat (const struct history *h, uint64_t seed)
   return false;
 }
 
+/* With other options or another commit, the seed may have had another finding. */
+static char *
+new_path (uint64_t seed)
+{
+  char *path = g_strdup_printf ("%s/seed-%" PRIu64 ".history", search->store, seed);
+
+  for (unsigned int i = 2; access (path, F_OK) == 0; i++) {
+    g_free (path);
+    path = g_strdup_printf ("%s/seed-%" PRIu64 "-%u.history", search->store, seed, i);
+  }
+  return path;
+}
+
 static void
 store (struct history *h, uint64_t seed)
 {
-  g_autofree char *path = g_strdup_printf ("%s/seed-%" PRIu64 ".history", search->store, seed);
+  g_autofree char *path = new_path (seed);
   const unsigned int before = h->num_acts;
 
   g_strlcpy (h->cause, "unknown", MAX_TEXT);
@@ -118,10 +132,10 @@ note_finding (const struct outcome *o)
 
   history_copy (&h, &o->history);
   g_strlcpy (h.findings, o->finding, MAX_TEXT);
+  runs_report (o, NULL);
   if (search->store != NULL && count_repeat (&h, seed))
     return;
   totals->findings++;
-  printf ("# --seed %" PRIu64 ": %s\n", seed, h.findings);
   if (search->store != NULL)
     store (&h, seed);
 }
@@ -154,13 +168,14 @@ work (void)
 bool
 search_histories (const struct search *order)
 {
+  static struct history none;
   const struct play *how = &order->how;
 
   search = order;
   deadline = runs_clock () + search->seconds;
   totals = runs_share (sizeof *totals);
   if (search->store != NULL)
-    g_ptr_array_unref (history_list (search->store)); /* it has to be there */
+    count_repeat (&none, 0); /* a bad file is refused now */
   runs_in_parallel (search->jobs, work);
 
   const bool is_complete = totals->histories < ENOUGH_FOR_ALL || how->setup >= 0 ||

@@ -166,7 +166,8 @@ shrink_history (struct history *h, double seconds)
   /* A finding may end the last act before it has struck. */
   for (unsigned int i = 0; i + 1 < h->num_acts; i++)
     h->acts[i].is_optional = !s.struck[i];
-  g_snprintf (h->findings, MAX_TEXT, "%.300s\n",
-              runs_play (h, (struct play){ .number = h->first_schedule }, 1)->finding);
+  if (strchr (h->findings, '\n') == NULL) /* it is not from a file */
+    g_snprintf (h->findings, MAX_TEXT, "%.300s\n",
+                runs_play (h, (struct play){ .number = h->first_schedule }, 1)->finding);
   return true;
 }
