@@ -256,14 +256,22 @@ draw_request (struct act *a)
     act_append (a, "flush", "");
 }
 
+static uint32_t
+parse_sectors (const char *text, char **end)
+{
+ const unsigned long n = strtoul (text, end, 10);
+
+ return MIN (n, MAX_BLOCKS * BLOCK_SECTORS);
+}
+
 /* A server may have less than the volume that is growing. */
 static struct request
 parse_range (struct server *s, const struct word *w)
 {
   char *end;
-  struct request r = { s, .sector = strtoul (w->value, &end, 10) };
+  struct request r = { s, .sector = parse_sectors (w->value, &end) };
 
-  r.count = *end == '+' ? strtoul (end + 1, &end, 10) : 0;
+  r.count = *end == '+' ? parse_sectors (end + 1, &end) : 0;
   if (r.count == 0 || *end != '\0' || (r.sector | r.count) % world.unit != 0)
     usage_error ("client %s=%s: write the first sector and their number, such as %s=24+8", w->key,
                  w->value, w->key);

@@ -202,7 +202,7 @@ run_by_hand (int argc, char **argv)
   const bool replays = argc > 1 || given.scripted != NULL;
 
   if (given.jobs < 1 || given.histories < 0 || given.schedules < 0 || given.cut < 0 ||
-      given.minutes < 0)
+      !(given.minutes >= 0) || given.seed < -1 || given.schedule < -1)
     usage_error ("numbers have to be positive; see --help");
   if (replays ?
         given.seed >= 0 || given.histories != 0 || given.minutes != 0 || given.prints ||

@@ -132,7 +132,7 @@ history_append (struct history *h, const char *line)
     char *value = *word;
     const char *key = strsep (&value, "=");
 
-    if (strcmp (key, "optional") == 0)
+    if (strcmp (key, "optional") == 0 && value == NULL)
       a->is_optional = true;
     else if (key[0] != '\0' && act_append (a, key, value != NULL ? value : "") == NULL)
       return NULL;

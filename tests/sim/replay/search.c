@@ -4,8 +4,7 @@
  */
 
 /* See search.h.  A finding is stored at once, and again when it has been shrunk.  It is only
- * counted if it repeats an open history: if it has the same symptom and all faults of that history,
- * and passes without these.
+ * counted if it repeats an open history: if it has the same symptom, and needs each fault of that history.
  */
 
 #include <config.h>
@@ -33,44 +32,34 @@ static struct totals {
   _Atomic uint64_t histories, findings, repeats[G_N_ELEMENTS (causes)];
 } *totals;
 
+/* Members, places and times may differ. */
 static bool
-is_alike (const struct act *a, const struct act *b)
+is_alike (const struct act *known, const struct act *a)
 {
-  static const char *const keys[] = { "command", "part" };
+  FOR_EACH_WORD (w, known) {
+    const struct word *same = act_find (a, w->key);
+    const bool matters = strcmp (w->key, "command") == 0 || strcmp (w->key, "part") == 0 ||
+      (w->value[0] == '\0' && strcmp (w->key, "background") != 0);
 
-  for (size_t i = 0; i < G_N_ELEMENTS (keys); i++) {
-    const struct word *x = act_find (a, keys[i]), *y = act_find (b, keys[i]);
-
-    if (x != NULL && (y == NULL || strcmp (x->value, y->value) != 0))
+    if (matters && (same == NULL || strcmp (w->value, same->value) != 0))
       return false;
   }
-  return strcmp (a->name, b->name) == 0;
+  return strcmp (known->name, a->name) == 0;
 }
 
+/* H has only the faults that it needs. */
 static bool
 repeats (const struct history *h, const struct history *open)
 {
-  static struct history rest;
+  FOR_EACH_ACT (known, open) {
+    bool has_it = !play_is_fault (known) || g_str_has_prefix (known->name, "plug");
 
-  if (!history_shows (open, h->findings))
-    return false;
-  history_copy (&rest, h);
-  FOR_EACH_ACT (fault, open) {
-    bool has_it = false;
-
-    if (!play_is_fault (fault))
-      continue;
     FOR_EACH_ACT (a, h)
-      has_it |= is_alike (fault, a);
+      has_it |= is_alike (known, a);
     if (!has_it)
       return false;
-    for (unsigned int i = rest.num_acts; i-- > 0;)
-      if (is_alike (fault, &rest.acts[i]))
-        history_remove (&rest, i, 1);
   }
-  return rest.num_acts == h->num_acts ||
-         !history_shows (
-           h, runs_play (&rest, (struct play){ .number = h->first_schedule }, 1)->finding);
+  return history_shows (open, h->findings);
 }
 
 static bool
@@ -121,7 +110,7 @@ store (struct history *h, uint64_t seed)
     return;
   }
   history_write (h, path);
-  printf ("# %s has %u of its %u acts\n", path, h->num_acts, before);
+ printf ("# %s has %u of its %u acts\n", path, h->num_acts, before);
 }
 
 static void
@@ -133,7 +122,9 @@ note_finding (const struct outcome *o)
   history_copy (&h, &o->history);
   g_strlcpy (h.findings, o->finding, MAX_TEXT);
   runs_report (o, NULL);
-  if (search->store != NULL && count_repeat (&h, seed))
+  if (search->store != NULL)
+ shrink_faults (&h);
+ if (search->store != NULL && count_repeat (&h, seed))
     return;
   totals->findings++;
   if (search->store != NULL)

@@ -142,6 +142,19 @@ remove_words (struct shrinker *s)
   return has_removed;
 }
 
+void
+shrink_faults (struct history *h)
+{
+  static struct shrinker s;
+
+  for (unsigned int i = h->num_acts; i-- > 1;) {
+    history_copy (&s.candidate, h);
+    history_remove (&s.candidate, i, 1);
+    if (play_is_fault (&h->acts[i]) && sample (&s, &s.candidate, 1, 4).failures > 0)
+      history_copy (h, &s.candidate);
+  }
+}
+
 bool
 shrink_history (struct history *h, double seconds)
 {

@@ -16,4 +16,7 @@
  */
 extern bool shrink_history (struct history *h, double seconds);
 
+/* The same in a few runs, and only with the acts that are faults. */
+extern void shrink_faults (struct history *h);
+
 #endif /* DMIO_SIM_SHRINK_H */
