@@ -74,18 +74,23 @@ ask greedy "write 7680 8192 1 ENOSPC" "read 0 8192 1" "read 8192 8192 0" flush
 has greedy 3 3
 
 # A full machine that the quorum needs goes away during a write, for which only the other has room.
+# The second time it is silent at first, until the mtime window has to be extended (S4).
 kill_named w
 relieve n
-ask greedy "write 0 4096 1" flush
-brim s
-kill -STOP "${named_pid[s]}"
-ask greedy "write 8192 524288 2 ENOSPC" &
-writer=$!
-wait_for holds n/greedy/leg.img 8192 524288 2
-kill_named s
-boot s
-wait $writer
-ask greedy "read 8192 524288 0" "trim 0 8192" flush
+for silence in 0 12; do
+  ask greedy "write 0 4096 1" flush
+  brim s
+  kill -STOP "${named_pid[s]}"
+  ask greedy "write 8192 524288 2 ENOSPC" &
+  writer=$!
+  wait_for holds n/greedy/leg.img 8192 524288 2
+  sleep $silence
+  kill_named s
+  boot s
+  wait $writer
+  ask greedy "read 8192 524288 0" flush
+done
+ask greedy "trim 0 8192" flush
 dmioctl stop greedy
 dmioctl stop quiet
 stop_named n s

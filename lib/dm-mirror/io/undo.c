@@ -276,6 +276,26 @@ was_zero (struct dm_mirror *m, sector_t sector)
   return old.trust == DM_SUM_SURE && old.sum == dm_sum_of (NULL, 0);
 }
 
+/* The leg that has gone may have taken the majority along, and then the mtime window cannot be
+ * extended.  A leg on a leg server needs none: it has no stamp, and its term fences this write
+ * (T1).
+ */
+static void
+zero_again (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
+{
+  const struct dm_io_request zero = leg_io_request (DM_IO_WRITE_ZEROES, 0, NULL, 0);
+  struct leg_failure failure = { zero.op, sector, count, .source = legs & members_in_sync (m) };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  const bool has_window = dm_log_keep_lease (m->log) == 0;
+  unsigned long targets = 0;
+
+  FOR_EACH_LEG (i, legs & members_written (m))
+    if (has_window || members_bdev (m, i)->leg_server != NULL)
+      targets |= 1UL << i;
+  if (targets != 0)
+    leg_io_end_copy (m, &failure, leg_io_run (m, &zero, targets, sector, count, results), results);
+}
+
 bool
 undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t count)
 {
@@ -287,8 +307,7 @@ undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t sector, sec
     for (end = at; end < sector + count && was_zero (m, end);)
       end += DM_SUM_SECTORS;
     if (end > at)
-      leg_io_write_copy (m, legs, legs & members_in_sync (m), 0, NULL, at,
-                         MIN (end, sector + count) - at);
+      zero_again (m, legs, at, MIN (end, sector + count) - at);
     any = any || end > at;
   }
   return any;
