@@ -56,10 +56,19 @@ on two
 kill_named w
 rm -r w
 boot w
-dmioctl heal > heal.text 2>&1 &
+dmioctl heal > heal.log 2>&1 &
 heal=$!
-wait_for grep 'waiting until its last server returns' heal.text
+wait_for grep 'waiting until its last server returns' heal.log
 dmioctl import "$(at n)"
+# A start that is refused has a control socket for a moment.  This one has it until heal asks there.
+mkdir -p "$DMIO_ROOT/run/dmio/vol"
+bounded python3 - "$DMIO_ROOT/run/dmio/vol/control" <<'END'
+import os, socket, sys
+listener = socket.create_server(sys.argv[1], family=socket.AF_UNIX)
+while not (connection := listener.accept()[0]).recv(1):
+    pass
+os.unlink(sys.argv[1])
+END
 exits 2 dead-after start vol --takeover-if-dead
 on one
 dmioctl start vol

@@ -157,8 +157,17 @@ callee_is_own (const struct callee *c)
   return c->own != NULL;
 }
 
+static bool
+changes_nothing (const char *method)
+{
+  return strcmp (method, "status") == 0;
+}
+
+/* Sets *IS_GONE if the mirror's server has ended, and the call can be repeated.  A start that is
+ * about to be refused has a control socket, too.
+ */
 static GVariant *
-call_here (const struct callee *c, const char *method, GVariant *params, char **error)
+call_here (struct callee *c, const char *method, GVariant *params, bool *is_gone, char **error)
 {
   const char *control = c->own != NULL ? own_server_control (c->own) : c->mirror->control;
   bool is_denied;
@@ -175,6 +184,10 @@ call_here (const struct callee *c, const char *method, GVariant *params, char **
   g_autofree char *failure = result == NULL && c->own != NULL ? own_server_failure (c->own) : NULL;
   if (failure != NULL)
     refuse (error, "%s", failure);
+  *is_gone = result == NULL && c->mirror != NULL && (fd == -1 || changes_nothing (method)) &&
+             rpc_client_is_stopped (c->mirror);
+  if (*is_gone)
+    g_clear_pointer (&c->mirror, mirror_free);
   return result;
 }
 
@@ -255,12 +268,6 @@ send_through_voters (struct callee *c, const char *request, char **text)
   return CALL_NOT_TAKEN;
 }
 
-static bool
-changes_nothing (const char *method)
-{
-  return strcmp (method, "status") == 0;
-}
-
 /* Sets *IS_GONE if that server may have ended since the inventory, and the call can be repeated. */
 static GVariant *
 call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is_gone, char **error)
@@ -295,7 +302,7 @@ callee_call (struct callee *c, const char *method, GVariant *params, char **erro
     g_autofree char *why = NULL;
     bool is_gone = false;
     GVariant *result = c->own != NULL || c->mirror != NULL ?
-                         call_here (c, method, owned, &why) :
+                         call_here (c, method, owned, &is_gone, &why) :
                          call_elsewhere (c, method, owned, &is_gone, &why);
 
     if (result != NULL)
