@@ -11,7 +11,7 @@ TIMEFORMAT='# seconds: %1R elapsed, %1U user, %1S system'
 case ${!#} in
   *vm/test-packages.sh*) limit=10800 ;;
   ./sim/* | */tests/sim/*) limit=3600 ;;
-  */backup/test-faults.sh | */names/test-create-killed.sh) limit=3000 ;;
+  */backup/test-faults.sh | */compat/test-* | */names/test-create-killed.sh) limit=3000 ;;
   *) limit=1500 ;;
 esac
 time timeout --foreground --verbose -k 30 "$limit" "$@"

@@ -31,12 +31,13 @@ SHORT = [
 ]
 
 LONG = SHORT + [
-    Stage("scripts", 16, [Tests("plain", "backup/test-faults.sh", 4, EACH_FAULT_ONCE),
-                          Tests("plain", "long_scripts", 4, FIXED_SEED)]),
+    Stage("scripts", 18, [Tests("plain", "backup/test-faults.sh", 5, EACH_FAULT_ONCE),
+                          Tests("plain", "long_rounds", 5, FEW_ROUNDS),
+                          Tests("plain", "long_scripts", 5, FIXED_SEED)]),
     Stage("sanitizers", 6, [Tests("asan", "long_asan", 3, FEW_ROUNDS),
                             Tests("tsan", "long_tsan", 3, FEW_ROUNDS)]),
     Stage("histories", 4, [Tests("plain", "histories", 1)]),
-    Stage("systems", 12, [packages("two_reboots"), Tests("plain", "long_systems", 2, FIXED_SEED)]),
+    Stage("systems", 10, [packages("two_reboots"), Tests("plain", "long_systems", 2, FIXED_SEED)]),
 ]
 
 # other-release.sh runs these on another release of Debian.
