@@ -336,6 +336,8 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   const unsigned long first = log->seats != 0 ? log_oldest_needed (log, copies) : 0;
   if (first != 0)
     copies &= ~log_bring_in (log, first, LOG_LABEL_USED);
+  if (first != 0 && log->dead)  /* one has failed, which has put the good ones out of use, too */
+    copies |= log->before_death & log_unused_copies (log);
   if (copies != 0)
     log_bring_in (log, copies, LOG_LABEL_USED);
   r = log_commit (log, true);

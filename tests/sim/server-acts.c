@@ -118,8 +118,13 @@ start (void)
   act_strikes ("a server is started");
   if (s->is_harmless)
     sim_count ("a start with takeover=if-dead meets a living server");
-  if (!choose_flag ("background", chance (15)))
-    server_await_start (s);
+  if (choose_flag ("background", chance (15)))
+    return;
+
+  const bool must_succeed = choose_flag ("must-succeed", false);
+
+  if (!server_await_start (s) && must_succeed)
+    sim_fail ("it does not start: %s", s->refusal ?: "it has ended");
 }
 
 /*----------------------------------------------------------------------
