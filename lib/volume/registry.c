@@ -24,7 +24,7 @@
 struct registry {
   struct dm_log *log;
   const struct volume_owner *owner;
-  const char *path;           /* of the state file, or NULL */
+  const char *path;           /* of the state file; NULL if none is written */
   struct job *job, *watchdog; /* if there is a state file */
   uint64_t timeout;           /* nsec for one write of the file */
   bool is_log_elsewhere;
@@ -401,7 +401,7 @@ registry_new (struct volume *v, const struct application *a)
 
   *r = (struct registry){ v->log,
                           &v->owner,
-                          p->state,
+                          p->readonly ? NULL : p->state,
                           .timeout = (uint64_t)(p->timeout ?: DM_BDEV_TIMEOUT) * NSEC_PER_SEC,
                           .is_log_elsewhere = !plan->in_sidecars,
                           .devices = v->devices,
