@@ -482,9 +482,22 @@ admit (struct dm_mirror *m, unsigned int leg)
   return delay;
 }
 
+/* No request goes to a leg that waits for its resync, so none fails when its disk is pulled.  But
+ * only a FAILED leg gets a spare, or a new disk at the same location.
+ */
+static void
+fail_if_pulled (struct dm_mirror *m, unsigned int leg)
+{
+  if (bdev_is_pulled (members_bdev (m, leg)) &&
+      members_get (m, leg).state == DM_MIRROR_OUT_OF_SYNC && members_hold (m, leg, MEMBERS_PULLED))
+    members_report (m, leg, NOTICE_LEG_FAILED, "has failed, as " MEMBERS_PULLED);
+}
+
 static void
 retry (struct dm_mirror *m, unsigned int leg)
 {
+  fail_if_pulled (m, leg);
+
   const int r = revive (m, leg);
   const uint64_t delay = r == 0 ? admit (m, leg) : r == -EAGAIN ? ROUND_NSEC : JOB_NEVER;
   const uint64_t version = members_snapshot (m).version;
