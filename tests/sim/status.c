@@ -391,6 +391,28 @@ status_find_stray_leg (struct server *s)
   return found;
 }
 
+char *
+status_find_unused_copy (struct server *s)
+{
+  struct dm_mirror_status status;
+
+  dm_mirror_get_status (volume_mirror (s->volume), &status);
+
+  const char *place = status.concerns[DM_MIRROR_COPIES_UNOPENED];
+  unsigned int unused = status.log_copies_unopened;
+
+  for (unsigned int i = 0; i < status.log_copies_all; i++)
+    if (status.copies[i].place != NULL && !status.copies[i].in_use) {
+      place = status.copies[i].place;
+      unused++;
+    }
+
+  char *name = unused == 1 ? g_strdup (place) : NULL;
+
+  dm_mirror_status_clear (&status);
+  return name;
+}
+
 bool
 status_has_leg_to_add (struct server *s)
 {

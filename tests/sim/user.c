@@ -382,11 +382,26 @@ user_add_copy (struct server *s)
     sim_count ("dmioctl log add");
 }
 
+/* The server may know a dead disk by another name than the user does. */
+static char *
+name_of_copy (struct server *s, const struct member *m)
+{
+  char *last = member_spec (m, "/v/log");
+
+  if (!world.is_ending || !m->is_dead || m->kind != MEMBER_DISK || m->has_leg)
+    return last;
+
+  g_autofree char *health = status_describe (s);
+  char *listed = strstr (health, last) == NULL ? status_find_unused_copy (s) : NULL;
+
+  return listed != NULL ? listed : last;
+}
+
 void
 user_remove_copy (struct server *s, void *member)
 {
   struct member *old = member, *m = NULL;
-  char *what = member_spec (old, "/v/log");
+  char *what = name_of_copy (s, old);
 
   if (old->kind != MEMBER_WITNESS && choose_flag ("move", chance (40)))
     m = new_copy ();

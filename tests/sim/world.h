@@ -389,6 +389,9 @@ extern bool status_waits_for_user (struct server *s, const struct member *m);
 /* And the number of one that is no member, which an 'add' that was cut short can leave; or -1. */
 extern int status_find_stray_leg (struct server *s);
 
+/* The name of the only copy of the log that is not in use, or not even open; or NULL. */
+extern char *status_find_unused_copy (struct server *s);
+
 /* A fiber that does so after each event; and its wake-up. */
 extern void status_watch (struct server *s, void *unused);
 extern void status_wake (struct server *s);
