@@ -759,11 +759,12 @@ replace_dead_member (struct server *s)
   struct member *dead = lasting_dead_member ();
   g_autofree char *error = NULL, *health = dead != NULL ? status_describe (s) : NULL;
 
- if (dead == NULL || !(dead->belongs || strstr (health, member_spec (dead, "")) != NULL))
+  if (dead == NULL || !(dead->belongs || strstr (health, member_spec (dead, "")) != NULL))
     return;
   sim_count ("a dead member is replaced");
   FOR_EACH_MEMBER (m)
-    if (m != dead && m->is_leaving && dead->is_added && COMMAND (s, volume_leg_replace, .what = number_of (m)))
+    if (m != dead && m->is_leaving && dead->is_added &&
+        COMMAND (s, volume_leg_replace, .what = number_of (m)))
       return;
   if (dead->belongs && dead->has_leg && dead->was_in_use)
     user_replace (s, dead, false);
