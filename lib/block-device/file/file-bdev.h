@@ -54,7 +54,7 @@ struct file_bdev {
   pthread_mutex_t choice;       /* owns which file is open as fd, and left; held while another is
                                  * opened.  Only the lock of open-file.c is taken below it */
   struct stat left;             /* what a released file was like when it was closed */
-  bool must_not_seek;           /* for its size: lseek waits for another that hangs in SEEK_DATA */
+  _Atomic bool must_not_seek;   /* for its size: lseek waits for another that hangs in SEEK_DATA */
   bool remake;                  /* BDEV_REMAKE */
   bool renewed;                 /* atomic: another file was opened since the last stamp */
   uint64_t unproved;            /* atomic: mtime of the last stamp, or 0 once a later mtime is

@@ -69,7 +69,7 @@ find_extents (const struct timeout_layer *layer, struct arguments *a)
            layer->inner->extents (&layer->file->common, a->offset, a->length, a->output, a->max);
 }
 
-/* A device that is opened again may have another path and device number.  Returns RESULT. */
+/* A device that is opened again may have another path and medium.  Returns RESULT. */
 static int
 locate_again (struct timeout_layer *layer, int result)
 {
@@ -493,16 +493,14 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
                                    .inner = bdev->ops,
                                    .file = f,
                                    .is_disk = S_ISBLK (st->st_mode),
-                                   .is_local = fd_has_local_cache (f->fd),
                                    .timeout = timeout * NSEC_PER_SEC };
   pthread_cond_init (&layer->slot_is_free, NULL);
   if (f->direct && fd_is_local (f->fd))
     layer->ring_thread = ring_thread_new ();
   replace_operations (&layer->ops);
-  f->must_not_seek = layer->is_local;
+  timeout_locate (layer, st);
   bdev->always_waits |= !layer->is_local;
   bdev->ops = &layer->ops;
-  timeout_locate (layer, st);
   timeout_enlist (layer);
   timeout_watchdog_add (layer);
 }

@@ -72,7 +72,7 @@ struct timeout_layer {
   _Atomic dev_t medium;
   int fds[2]; /* the descriptor for I/O, and the one that holds the file's lock or else -1 */
   bool is_disk;
-  bool is_local;                   /* fstat never waits, and a write is a copy in memory */
+  _Atomic bool is_local;           /* fstat never waits, and a write is a copy in memory */
   struct ring_thread *ring_thread; /* NULL unless the device is direct and local */
 
   uint64_t timeout;   /* atomic to read: its own timeout in nsec, or 0 */
@@ -115,7 +115,7 @@ layer_of (const struct block_device *bdev)
  * timeout.c
  */
 
-/* Set the stems and the medium, whenever the device has been opened.  ST describes its file. */
+/* Note where the device lies, whenever it has been opened.  ST describes its file. */
 extern void timeout_locate (struct timeout_layer *layer, const struct stat *st);
 /* Set the descriptors of a new layer, and put it on the list. */
 extern void timeout_enlist (struct timeout_layer *layer);

@@ -33,6 +33,8 @@ timeout_locate (struct timeout_layer *layer, const struct stat *st)
   const char *path = __atomic_load_n (&layer->file->path, __ATOMIC_ACQUIRE);
   char *real = realpath (path, NULL);
 
+  layer->is_local = fd_has_local_cache (layer->file->fd);
+  layer->file->must_not_seek = layer->is_local;
   pthread_mutex_lock (&timeout_lock);
   g_free (layer->stem);
   g_free (layer->real_stem);
