@@ -96,7 +96,9 @@ for disk in a b; do
   new_disks a b
   create_on a b
   write_new data
+  signal_server STOP m            # else it may drop the first while the second still works
   pull_disk "${dev[a]}" "${dev[b]}"
+  signal_server CONT m
   unplug a b
   plug $disk
   wait_for has_causes leg-not-in-sync log-copy-unused
