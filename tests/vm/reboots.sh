@@ -57,6 +57,8 @@ UNIT
 
 run_two_reboots ()
 {
+  local cores=${cores:-1}         # see run_machines
+
   cp --sparse=always fresh.img disk.img
   make_regions 256M one.disk two.disk three.disk
   boot create one two
@@ -66,6 +68,8 @@ run_two_reboots ()
 
 run_reboots ()
 {
+  local cores=2
+
   run_two_reboots
   boot pulled two
   boot replace three two
