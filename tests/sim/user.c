@@ -386,15 +386,10 @@ user_add_copy (struct server *s)
 static char *
 name_of_copy (struct server *s, const struct member *m)
 {
-  char *last = member_spec (m, "/v/log");
+  const bool is_dead_disk = world.is_ending && m->is_dead && m->kind == MEMBER_DISK && !m->has_leg;
+  char *listed = is_dead_disk ? status_find_unused_copy (s) : NULL;
 
-  if (!world.is_ending || !m->is_dead || m->kind != MEMBER_DISK || m->has_leg)
-    return last;
-
-  g_autofree char *health = status_describe (s);
-  char *listed = strstr (health, last) == NULL ? status_find_unused_copy (s) : NULL;
-
-  return listed != NULL ? listed : last;
+  return listed != NULL ? listed : member_spec (m, "/v/log");
 }
 
 void
