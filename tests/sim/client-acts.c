@@ -113,7 +113,7 @@ const struct act_kind client_acts[] = {
   { "read-all", read_all, 0, { 4, 4, 4 } },
   { "sleep", sleep_a_while, 0, { 0, 0, 0 } },
   { "wait", sim_events_wait, 0, { 0, 0, 0 } },
-  { "wait-for-start", wait_for_start, 0, { 0, 0, 0 } },
+  { "wait-for-start", wait_for_start, 0, { 1, 1, 1 } },
   { "wait-until-idle", wait_until_idle, 0, { 0, 0, 0 } },
   { "wait-until-whole", wait_until_whole, 0, { 6, 6, 6 } },
   { "rest", rest, 0, { 1, 1, 1 } },
