@@ -168,6 +168,7 @@ oracle_notice (struct server *s, const struct notice *notice)
 
   FOR_EACH_MEMBER (m)
     has_trouble |= m->troubled_until != 0 || m->has_bad_journal;
+  rollback_oracle_notice (s, notice);
   switch (notice->kind) {
   case NOTICE_WRITES_LOST:
     sim_count ("a loss is announced");

@@ -17,7 +17,7 @@ static struct rollback {
   const struct server *server;     /* that got the last command */
   const uint32_t *values;          /* NULL: none is pending */
   uint32_t begun, answered, ended; /* ticks, or 0 */
-  bool is_acknowledged, has_written, is_given_up;
+  bool is_acknowledged, is_announced, has_written, is_given_up;
   bool is_in_doubt; /* its commit has failed (limit 1) */
 } rollback;
 
@@ -51,6 +51,15 @@ rollback_oracle_answer (const struct server *s, const char *refusal)
   rollback.answered = tick ();
   rollback.is_acknowledged = refusal == NULL;
   rollback.is_in_doubt = refusal != NULL && strstr (refusal, "may still roll back") != NULL;
+}
+
+/* The server that got the command may still be speaking of the rollback before. */
+void
+rollback_oracle_notice (const struct server *s, const struct notice *notice)
+{
+  if (rollback_oracle_is_pending () && s->number > rollback.server->number && !s->start.readonly)
+    rollback.is_announced |= notice->kind == NOTICE_ROLLED_BACK ||
+                             strstr (notice->message, "until it is rolled back") != NULL;
 }
 
 void
@@ -123,7 +132,7 @@ rollback_oracle_admit (const struct server *s, uint32_t begun, bool ok)
     return;
   if (rollback.is_given_up)
     end (s, ROLLBACK_PART);
-  else if (rollback.is_acknowledged || rollback.has_written)
+  else if (rollback.is_acknowledged || rollback.is_announced || rollback.has_written)
     end (s, ROLLBACK_ALL);
   else if (rollback.is_in_doubt && s == rollback.server && (s->is_contested || !status_is_whole ()))
     limit_use (LIMIT_UNFLUSHED);

@@ -6,8 +6,9 @@
 /* What a user was promised of a rollback (B10): no client sees half of one.
  *
  * A rollback counts as one write of the whole volume, which is under way from its command until a
- * server admits the next client.  If it was acknowledged or has changed a leg, it is then complete
- * and durable.  Otherwise it has never been.  oracle.c judges reads and legs by that.
+ * server admits the next client.  If it was acknowledged, was announced by a later server or has
+ * changed a leg, it is then complete and durable.  Otherwise it has never been.  oracle.c judges
+ * reads and legs by that.
  */
 
 #ifndef DMIO_SIM_SNAPSHOTS_ROLLBACK_ORACLE_H
@@ -21,6 +22,9 @@ extern bool rollback_oracle_is_pending (void);
 /* The command begins, with the value of each sector of the largest volume; and it returns. */
 extern void rollback_oracle_begin (const struct server *s, const uint32_t *values);
 extern void rollback_oracle_answer (const struct server *s, const char *refusal);
+
+/* A server has sent an event. */
+extern void rollback_oracle_notice (const struct server *s, const struct notice *notice);
 
 /* A write of a client has succeeded, which began at that tick. */
 extern void rollback_oracle_written (const struct server *s, uint32_t begun);
