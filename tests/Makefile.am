@@ -134,6 +134,7 @@ plugin_tests = \
 	backup/test-room.sh \
 	backup/test-servers.sh \
 	backup/test-snapshot-machines.sh \
+	backup/test-snapshot-mounts.sh \
 	backup/test-snapshots.sh \
 	compat/test-stored.sh \
 	$(disk_tests) \

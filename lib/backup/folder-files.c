@@ -92,6 +92,52 @@ outcome (int result)
 }
 
 /*----------------------------------------------------------------------
+ * File systems that go away
+ */
+
+/* A name that is not found proves nothing unless this succeeds, both before and after the search.
+ */
+static int
+check_mounted (const struct paths *p)
+{
+  struct stat st;
+
+  if (p->base != NULL && stat (p->base, &st) == 0)
+    return S_ISREG (st.st_mode) ? 0 : EMEDIUMTYPE;
+  return outcome (stat (p->folder, &st));
+}
+
+/* See struct folder_mount. */
+static int
+hold_mount (const struct paths *p, struct folder_mount *mount)
+{
+  const int fd = open (p->folder, O_PATH | O_CLOEXEC);
+  uint64_t held = 0;
+  struct stat st;
+
+  if (fd == -1 || fstat (fd, &st) == -1) {
+    const int err = errno;
+
+    clear_fd (&fd);
+    return err;
+  }
+  if (__atomic_compare_exchange_n (&mount->device, &held, st.st_dev, false, __ATOMIC_RELAXED,
+                                   __ATOMIC_RELAXED)) {
+    mount->fd = fd;
+    return 0;
+  }
+  close (fd);
+  return held == st.st_dev ? 0 : ESTALE;
+}
+
+void
+folder_mount_release (const struct folder_mount *mount)
+{
+  if (mount->device != 0)
+    close (mount->fd);
+}
+
+/*----------------------------------------------------------------------
  * Reading
  */
 
@@ -114,10 +160,8 @@ list (const struct paths *p, char *text, uint64_t length)
   struct stat st;
 
   memset (text, 0, length);
-  if (p->base != NULL && stat (p->base, &st) == 0 && !S_ISREG (st.st_mode))
-    return EMEDIUMTYPE;
   if (stat (p->folder, &st) == -1)
-    return errno == ENOENT && p->base != NULL ? 0 : errno;
+    return errno == ENOENT && p->base != NULL ? check_mounted (p) : errno;
 
   DIR *dir = opendir (p->folder);
   uint64_t used = 0;
@@ -378,7 +422,7 @@ change_name (const struct paths *p, const struct folder_request *r)
   g_autofree char *path = path_of (p, r->name), *other = path_of (p, r->other);
 
   if ((r->op == FOLDER_RENAME ? rename (path, other) : unlink (path)) == -1)
-    return r->op == FOLDER_REMOVE && errno == ENOENT ? 0 : errno;
+    return r->op == FOLDER_REMOVE && errno == ENOENT ? check_mounted (p) : errno;
 
   const int err = -open_file_sync_directory (path);
   if (r->op == FOLDER_REMOVE && p->base != NULL)
@@ -445,7 +489,8 @@ run_on_file (const struct paths *p, const struct folder_request *r, void *data)
 }
 
 int
-folder_files_run (const char *location, const struct folder_request *r, void *data)
+folder_files_run (const char *location, struct folder_mount *mount, const struct folder_request *r,
+                  void *data)
 {
   AUTO_PATHS p = paths_of (location);
 
@@ -454,16 +499,20 @@ folder_files_run (const char *location, const struct folder_request *r, void *da
     return EINVAL;
   switch (r->op) {
   case FOLDER_LIST:
-    return list (&p, data, r->length);
+    return check_mounted (&p) ?: list (&p, data, r->length);
   case FOLDER_SPACE:
     return r->length == sizeof (struct folder_space) ? measure_space (&p, data) : EINVAL;
   case FOLDER_TEST_PIN:
     return test_pin (location, r->offset);
   case FOLDER_CREATE:
-    return create (&p, r);
+    return create (&p, r) ?: hold_mount (&p, mount);
+  case FOLDER_WRITE:
+  case FOLDER_COPY:
+  case FOLDER_SYNC:
+    return hold_mount (&p, mount) ?: run_on_file (&p, r, data) ?: hold_mount (&p, mount);
   case FOLDER_RENAME:
   case FOLDER_REMOVE:
-    return change_name (&p, r);
+    return check_mounted (&p) ?: change_name (&p, r);
   default:
     return run_on_file (&p, r, data);
   }

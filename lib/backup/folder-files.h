@@ -71,13 +71,26 @@ struct folder_message {
   char owner[192]; /* of the term that the leg server has to obey, for a change */
 };
 
+/* Each request opens its file anew, so no sync would tell that the file system has lost its cache
+ * and was mounted again.  Therefore a writer keeps the folder open.  Its file system can then
+ * return only with another device number, and writes and syncs fail with ESTALE.  All zero at
+ * first.
+ */
+struct folder_mount {
+  uint64_t device; /* atomic; 0: nothing is open */
+  int fd;
+};
+
+extern void folder_mount_release (const struct folder_mount *mount);
+
 /* Between little endian and the order of this machine. */
 extern void folder_message_swap (struct folder_message *m);
 
 /* LOCATION is the path of the base file, or of a folder without one.  These return 0 or an errno:
- * EMEDIUMTYPE if the base is no regular file.
+ * EMEDIUMTYPE if the base is no regular file, and ENOENT if neither it nor the folder is there.
  */
-extern int folder_files_run (const char *location, const struct folder_request *r, void *data);
+extern int folder_files_run (const char *location, struct folder_mount *mount,
+                             const struct folder_request *r, void *data);
 /* Remove the snapshots, and the folder unless it has other files.  STAYS may be NULL. */
 extern int folder_files_remove_all (const char *location,
                                     bool (*stays) (const char *path, const char *uuid),

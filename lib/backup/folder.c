@@ -23,8 +23,10 @@
 struct folder {
   char *location;
   struct folder_options o;
-  int pins;    /* see folder_files_pin */
-  int failure; /* atomic: of all requests from now on, or 0 */
+  int pins;          /* see folder_files_pin */
+  int failure;       /* atomic: of all requests from now on, or 0 */
+  unsigned int refs; /* atomic: its user, and calls that have not ended */
+  struct folder_mount mount;
 
   pthread_mutex_t lock;      /* owns the rest; held over a request to a leg server; a leaf */
   struct block_device *bdev; /* the connection, or NULL */
@@ -37,9 +39,19 @@ folder_new (const char *location, struct folder_options options)
 {
   struct folder *f = g_new (struct folder, 1);
 
-  *f = (struct folder){ g_strdup (location), options, .pins = -1 };
+  *f = (struct folder){ g_strdup (location), options, .pins = -1, .refs = 1 };
   pthread_mutex_init (&f->lock, NULL);
   return f;
+}
+
+static void
+unref_folder (struct folder *f)
+{
+  if (__atomic_sub_fetch (&f->refs, 1, __ATOMIC_ACQ_REL) > 0)
+    return;
+  folder_mount_release (&f->mount);
+  g_free (f->location);
+  g_free (f);
 }
 
 void
@@ -49,8 +61,7 @@ folder_free (struct folder *f)
   if (f->pins != -1)
     close (f->pins);
   pthread_mutex_destroy (&f->lock);
-  g_free (f->location);
-  g_free (f);
+  unref_folder (f);
 }
 
 const char *
@@ -66,6 +77,7 @@ folder_strerror (int err)
            "its leg server is too old for restore points, and needs an upgrade" :
          err == ESHUTDOWN ? "its leg server obeys another host" :
          err == EHOSTDOWN ? "it is damaged, and another copy does not answer" :
+         err == ESTALE    ? "its file system was away meanwhile" :
          err == EBADMSG   ? "it is damaged" :
                             g_strerror (err);
 }
@@ -78,7 +90,7 @@ struct call {
   struct work work;
   unsigned int refs; /* atomic */
   sem_t done;
-  char *location;
+  struct folder *folder;
   int error;
   struct folder_request request;
   uint64_t data[];
@@ -90,7 +102,7 @@ unref_call (struct call *c)
   if (__atomic_sub_fetch (&c->refs, 1, __ATOMIC_ACQ_REL) > 0)
     return;
   sem_destroy (&c->done);
-  g_free (c->location);
+  unref_folder (c->folder);
   g_free (c);
 }
 
@@ -99,7 +111,7 @@ run_call (struct work *work)
 {
   struct call *c = (struct call *)work;
   struct blocking_call *blocking = closer_call_begin (0);
-  const int err = folder_files_run (c->location, &c->request, c->data);
+  const int err = folder_files_run (c->folder->location, &c->folder->mount, &c->request, c->data);
 
   closer_call_end (blocking);
   __atomic_store_n (&c->error, err, __ATOMIC_RELEASE);
@@ -113,9 +125,8 @@ run_here (struct folder *f, const struct folder_request *r, void *data)
   struct call *c = g_malloc (sizeof *c + r->length);
   int err = ETIMEDOUT;
 
-  *c = (struct call){
-    .work.run = run_call, .refs = 2, .location = g_strdup (f->location), .request = *r
-  };
+  *c = (struct call){ .work.run = run_call, .refs = 2, .folder = f, .request = *r };
+  __atomic_add_fetch (&f->refs, 1, __ATOMIC_RELAXED);
   sem_init (&c->done, 0, 0);
   if (r->op >= FOLDER_CREATE && data != NULL)
     memcpy (c->data, data, r->length);
@@ -220,7 +231,7 @@ run (struct folder *f, struct folder_request r, const char *name, const char *ot
   if (nbdev_is_uri (f->location))
     return run_there (f, &r, data);
   if (f->o.timeout == 0)
-    return folder_files_run (f->location, &r, data);
+    return folder_files_run (f->location, &f->mount, &r, data);
   return __atomic_load_n (&f->failure, __ATOMIC_RELAXED) ?: run_here (f, &r, data);
 }
 

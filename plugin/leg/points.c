@@ -15,6 +15,7 @@ struct points {
   struct folder_message reply; /* little endian */
   uint64_t data[FOLDER_MAX_DATA / sizeof (uint64_t)];
   int pins;
+  struct folder_mount mount;
 };
 
 struct points *
@@ -33,6 +34,7 @@ points_free (struct points *p)
 {
   if (p->pins != -1)
     close (p->pins);
+  folder_mount_release (&p->mount);
   g_free (p);
 }
 
@@ -69,7 +71,7 @@ points_write (struct points *p, struct export *e, const void *data, uint32_t cou
   else
     m.error = changes && !obeys (e, &m) ?
                 ESHUTDOWN :
-                folder_files_run (export_bdev (e)->name, &m.request, p->data);
+                folder_files_run (export_bdev (e)->name, &p->mount, &m.request, p->data);
   folder_message_swap (&m);
   p->reply = m;
   return true;

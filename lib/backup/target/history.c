@@ -77,7 +77,7 @@ history_reload (struct history *h)
   g_array_set_size (h->entries, 0);
   for (char **file = files; *file != NULL; file++)
     add_if_point (h->entries, *file);
-  return err;
+  return err != ENOENT ? err : 0; /* the image may be still to be made */
 }
 
 static bool

@@ -18,26 +18,12 @@
 
 #define SURVEY_NSEC (300 * NSEC_PER_SEC)
 
-/* Each request opens the image anew, so no sync tells that its disk was pulled and mounted again.
- * But a disk that was pulled while a leg was open on it returns with another device number.
- */
-static int
-check_same_mount (struct folder *f, const struct folder_space *before)
-{
-  struct folder_space now;
-
-  return folder_space (f, &now) ?: now.device != before->device ? ESTALE : 0;
-}
-
 int
-copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label,
-             const struct folder_space *before)
+copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label)
 {
   const struct catalog_files files = catalog_files (e);
   int err = folder_sync (f, files.image);
 
-  if (err == 0 && before != NULL)
-    err = check_same_mount (f, before);
   err = err ?: folder_create (f, files.new_label, 0);
   err = err ?: label_write (label, f, files.new_label, 0);
   err = err ?: folder_sync (f, files.new_label);
@@ -151,8 +137,8 @@ is_wanted (const struct snapshots *s, const struct catalog_entry *e, const struc
          (place->slot < 0 || dm_mirror_get_slots (s->v->mirror).in_sync >> place->slot & 1);
 }
 
-/* A folder looks empty while its file system is away.  So a listing proves that the image is absent
- * only if it shows a file that was just made.  Returns 0 or an errno.
+/* An earlier leg server lists a folder as empty while its file system is away.  So a listing proves
+ * that the image is absent only if it shows a file that was just made.  Returns 0 or an errno.
  */
 static int
 check_absent (struct folder *f, const struct catalog_files *files, bool *is_absent)
@@ -177,8 +163,7 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
   struct label similar = { .digests = NULL };
   struct scrub_step found = { .lost = 0 };
   bool is_new = false;
-  struct folder_space before;
-  int err = folder_space (f, &before) ?: check_absent (f, &files, &is_new);
+  int err = check_absent (f, &files, &is_new);
 
   if (is_new)
     err = folder_remove (f, files.label) ?: folder_create (f, files.image, point_size (p));
@@ -195,7 +180,7 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
   g_free (similar.digests);
   if (err == 0 && found.lost > 0)
     snapshots_set_state (s, e->id, CATALOG_DAMAGED, NULL);
-  err = err ?: copies_seal (f, e, &p->label, &before);
+  err = err ?: copies_seal (f, e, &p->label);
   if ((err != 0 && is_new) || *snapshots_find (s, NULL, e->id).name == '\0') {
     folder_remove (f, files.new_label);
     folder_remove (f, files.label);
@@ -299,7 +284,7 @@ repair_label (const struct scrubbing *b, struct folder *f, struct scrub_step *st
   if (err != EBADMSG && err != EIO)
     return err;
   step->repaired += BACKUP_BLOCK;
-  return copies_seal (f, &b->entry, &b->point->label, NULL);
+  return copies_seal (f, &b->entry, &b->point->label);
 }
 
 /* False when it has ended. */

@@ -244,7 +244,7 @@ static bool
 seal (struct snapshots *s, struct making *m, char **error)
 {
   for (struct copy *c = m->copies; c < m->copies + m->n; c++)
-    note_result (c, error_of (c) ?: copies_seal (c->folder, &m->entry, &m->label, &c->space));
+    note_result (c, error_of (c) ?: copies_seal (c->folder, &m->entry, &m->label));
   return has_enough_copies (m, error) &&
          snapshots_set_state (
            s, m->entry.id, m->label.header.damage.n > 0 ? CATALOG_DAMAGED : CATALOG_WHOLE, error);

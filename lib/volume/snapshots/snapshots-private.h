@@ -93,10 +93,8 @@ extern struct folder *place_open (const struct snapshots *s, const struct place 
 
 /* snapshots-copies.c */
 
-/* Make the image durable, and then give it its label.  BEFORE is from before the image was written,
- * or NULL.  Returns 0 or an errno. */
-extern int copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label,
-                        const struct folder_space *before);
+/* Make the image durable, and then give it its label.  Returns 0 or an errno. */
+extern int copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label);
 extern void copies_end_scrub (struct snapshots *s);
 extern job_fn copies_job;
 

@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# B6: the file system of a folder of snapshots goes away and comes back.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=backup/backup.sh
+. "$srcdir/backup/backup.sh"
+is_root || skip "loop devices need root"
+requires mkfs.ext4 e2fsprogs
+requires xfs_io xfsprogs
+set -x
+
+disk=''
+make_regions 64M usb.disk
+mkfs.ext4 -q usb.disk
+new_disk disk usb.disk
+mkdir usb
+mount "$disk" usb || skip "this machine cannot mount ext4"
+at_exit "umount -l $(printf %q "$tmp/usb")"
+
+# The legs on this server have no folders.  Reads past the first 2 MiB wait while the file "gate" exists.
+mkdir far
+make_regions 4M far/{a,b}
+start_nbdkit eval open="echo $tmp/far/\$3" get_size='echo 4M' flush=: \
+  pwrite="dd of=\$2 seek=\$4 bs=1M oflag=seek_bytes conv=notrunc status=none" \
+  pread="while [ \$4 -ge 2097152 ] && [ -e $tmp/gate ]; do touch $tmp/waiting; sleep 0.1; done
+         dd if=\$2 skip=\$4 count=\$3 bs=1M iflag=skip_bytes,count_bytes status=none"
+
+# A folder that is away does not pass for an empty one.
+dmioctl create m --size 4M usb/leg "${uri/\?/a?}"
+change 'write -P 1 0 64k'
+dmioctl snapshot create kept
+dmioctl snapshot create deleted
+umount -l usb
+exits 0 'removed later' snapshot delete deleted
+exits 1 "no other place has a copy of snapshot 'kept'" remove 0
+mount "$disk" usb
+dmioctl restart
+dmioctl wait
+snapshots_are 'kept whole 1'
+[ -z "$(find usb -name 'deleted.*')" ]
+dmioctl destroy --yes m
+
+# The disk loses the first half of an image, and returns with the same device number.
+dmioctl create m "${uri/\?/b?},timeout=$patience"
+change 'write -P 2 0 4M'
+dmioctl wait
+touch gate
+exits 1 'cannot be made' snapshot create --dir usb lost &
+maker=$!
+wait_for test -e waiting
+xfs_io -x -c shutdown usb
+umount -l usb
+mount "$disk" usb
+rm gate
+wait "$maker"
+snapshots_are 'lost incomplete 0'
+
+# The server has let go of the dead file system.
+wait_for umount usb
+mount "$disk" usb
+dmioctl snapshot create again
+snapshot_is again far/b
+dmioctl stop
+stop_server
