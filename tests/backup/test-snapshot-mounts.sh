@@ -65,7 +65,28 @@ snapshots_are 'lost incomplete 0'
 # The server has let go of the dead file system.
 wait_for umount usb
 mount "$disk" usb
-dmioctl snapshot create again
+dmioctl snapshot create first
+mkdir other
+dmioctl snapshot create --dir other again
 snapshot_is again far/b
+
+# The source of a new copy drops out, which is no damage.  The copy stops at the gate, since it needs
+# the volume for a block that has rotted.
+cp far/b instant
+change 'write -P 3 3M 1M'
+scribble usb/*/again.*.img 2097152
+rm waiting
+touch gate
+image=$(echo other/*/again.*.img)
+rm "$image" "$image.dmbackup"
+dmioctl snapshot list
+wait_for test -e waiting
+xfs_io -x -c shutdown usb
+rm gate
+wait_for test ! -e "$image.dmnew"
+wait_for umount usb
+mount "$disk" usb
+wait_for test -e "$image.dmbackup"
+same instant "$image"
 dmioctl stop
 stop_server
