@@ -178,8 +178,9 @@ rollback_job (void *context)
   g_autoptr (Point) p = name != NULL ? snapshots_open_entry (s, &e, &why) : NULL;
   const bool ok =
     (name == NULL || (p != NULL && restore_volume (s, p, &why))) && rollback_end (s, &why);
+  g_autofree char *pending = recorded_name (s);
 
-  if (ok && name != NULL)
+  if (name != NULL && pending == NULL) /* even if the feature is still to be cleared */
     notice (&s->v->owner.notices, NOTICE_ROLLED_BACK, -1, name,
             "the volume is rolled back to snapshot '%s'", name);
   show (s, why);
