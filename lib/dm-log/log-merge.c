@@ -135,6 +135,49 @@ find_names (struct log_finds *f, struct merge *m, unsigned int leg)
   return m->log->legs[leg].names.id != NULL;
 }
 
+/* A disk that has dropped out is not damaged.  False with a message in *F->error if a copy no longer
+ * gives either of its superblocks.
+ */
+static bool
+copies_still_answer (struct log_finds *f)
+{
+  for (unsigned int i = 0; i < f->n; i++)
+    if (f->find[i].current &&
+        log_read_blocks (&f->copies[i].region, LOG_SUPER_AT, 1, f->writer.buffer) != 0 &&
+        log_read_blocks (&f->copies[i].region, LOG_SUPER_AT + 1, 1, f->writer.buffer) != 0) {
+      log_refuse (f->error, "log copy %s: it has failed while it was being read; start again",
+                  log_name_of_find (f, &f->find[i]));
+      return false;
+    }
+  return true;
+}
+
+/* A start goes on without a damaged record, and forgets the snapshots and settings for good.  So a
+ * passing error must not count as damage.  False with a message in *F->error.
+ */
+static bool
+read_record (struct log_finds *f, struct merge *m)
+{
+  const unsigned int attempts = 8;
+
+  for (unsigned int i = 0; i < attempts; i++) {
+    if (find_names (f, m, LOG_RECORD))
+      return true;
+    if (!copies_still_answer (f))
+      return false;
+  }
+  if (f->ruling->super.features & DM_LOG_ROLLBACK) {
+    log_refuse (f->error, "log copy %s: the volume may be half rolled back, and the block that names "
+                "the snapshot is damaged; name another copy, too, or make a new mirror from a copy "
+                "of the snapshot's image", log_name_of_find (f, f->ruling));
+    return false;
+  }
+  g_warning ("log copy %s: the block with the settings, name and spares of the volume is damaged, "
+             "as on all other copies; give them again", log_name_of_find (f, f->ruling));
+  m->log->legs[LOG_RECORD].info.revision = 0;
+  return true;
+}
+
 /* False with a message in *F->error if no copy has the description of a leg. */
 static bool
 read_all_names (struct log_finds *f, struct merge *m)
@@ -142,15 +185,14 @@ read_all_names (struct log_finds *f, struct merge *m)
   unsigned long legs = log_all_legs (m->log);
   unsigned int leg;
 
-  if (log_has_record (m->log) && !find_names (f, m, LOG_RECORD)) {
-    g_warning ("log copy %s: the block with the settings, name and spares of the volume is damaged, "
-               "as on all other copies; give them again", log_name_of_find (f, f->ruling));
-    m->log->legs[LOG_RECORD].info.revision = 0;
-  }
+  if (log_has_record (m->log) && !read_record (f, m))
+    return false;
   for (; legs != 0; legs &= legs - 1) {
     leg = __builtin_ctzl (legs);
     if (find_names (f, m, leg))
       continue;
+    if (!copies_still_answer (f))
+      return false;
     log_refuse (f->error, "log copy %s: the block with the name of region %u is "
                 "damaged; name another copy, too, or make a new mirror: "
                 DM_LOG_SET_ASIDE ", name a region that is right first and use init=sync",
