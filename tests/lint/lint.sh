@@ -87,7 +87,7 @@ read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 libmicrohttpd \
                                 blkid libnbd libudev liburing libxxhash nbdkit)
 # Without carets, clang does not count the warnings that it has left out, in a line for each file.
 flags=(-xc -std=gnu11 -fno-caret-diagnostics "${flags[@]/#-I/-isystem}" "-I$build"
-       "-I$PWD/"{lib,plugin,tests/lib} '-DPLUGINDIR=""')
+       "-I$PWD/"{lib,plugin,tests/lib} '-DPLUGINDIR=""' '-DHISTORIES=""')
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
 # In the short run it follows fewer paths through each function, which takes a sixth of the time.

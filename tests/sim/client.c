@@ -259,9 +259,9 @@ draw_request (struct act *a)
 static uint32_t
 parse_sectors (const char *text, char **end)
 {
- const unsigned long n = strtoul (text, end, 10);
+  const unsigned long n = strtoul (text, end, 10);
 
- return MIN (n, MAX_BLOCKS * BLOCK_SECTORS);
+  return MIN (n, MAX_BLOCKS * BLOCK_SECTORS);
 }
 
 /* A server may have less than the volume that is growing. */

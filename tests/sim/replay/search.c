@@ -4,7 +4,8 @@
  */
 
 /* See search.h.  A finding is stored at once, and again when it has been shrunk.  It is only
- * counted if it repeats an open history: if it has the same symptom, and needs each fault of that history.
+ * counted if it repeats an open history: if it has the same symptom, and needs each fault of that
+ * history.
  */
 
 #include <config.h>
@@ -39,7 +40,7 @@ is_alike (const struct act *known, const struct act *a)
   FOR_EACH_WORD (w, known) {
     const struct word *same = act_find (a, w->key);
     const bool matters = strcmp (w->key, "command") == 0 || strcmp (w->key, "part") == 0 ||
-      (w->value[0] == '\0' && strcmp (w->key, "background") != 0);
+                         (w->value[0] == '\0' && strcmp (w->key, "background") != 0);
 
     if (matters && (same == NULL || strcmp (w->value, same->value) != 0))
       return false;
@@ -110,7 +111,7 @@ store (struct history *h, uint64_t seed)
     return;
   }
   history_write (h, path);
- printf ("# %s has %u of its %u acts\n", path, h->num_acts, before);
+  printf ("# %s has %u of its %u acts\n", path, h->num_acts, before);
 }
 
 static void
@@ -123,8 +124,8 @@ note_finding (const struct outcome *o)
   g_strlcpy (h.findings, o->finding, MAX_TEXT);
   runs_report (o, NULL);
   if (search->store != NULL)
- shrink_faults (&h);
- if (search->store != NULL && count_repeat (&h, seed))
+    shrink_faults (&h);
+  if (search->store != NULL && count_repeat (&h, seed))
     return;
   totals->findings++;
   if (search->store != NULL)
