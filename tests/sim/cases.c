@@ -2280,6 +2280,7 @@ wake_claimant_after (unsigned int claims)
   if (race.claimant->process->is_alive == server->process->is_alive)
     sim_fail ("not just one of two servers is left: %s", race.claimant->refusal ?: "");
   server = server->process->is_alive ? server : race.claimant;
+  server->is_contested = false;
   write_and_flush (OLD);
   wait_until_whole ();
   history_finish ();
