@@ -642,7 +642,8 @@ include $(srcdir)/disks/files.am
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = bash $(srcdir)/lib/timed.sh
 SH_LOG_COMPILER = $(LOG_COMPILER) bash
-LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) \
+# A case that fails shows at once, so that an interrupted run can keep it.
+LOG_DRIVER = env AM_TAP_AWK='stdbuf -oL $(AWK)' $(SHELL) \
 	$(top_srcdir)/build-aux/tap-driver.sh
 # GLib before 2.76 hands memory from thread to thread under locks that ThreadSanitizer does not see.
 AM_TESTS_ENVIRONMENT = \

@@ -34,7 +34,7 @@ TESTS = fake/test-first.sh fake/test-second.sh fake/test-tap
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = bash
 SH_LOG_COMPILER = bash
-LOG_DRIVER = $(SHELL) $(top_srcdir)/tap-driver.sh
+LOG_DRIVER = env AM_TAP_AWK='stdbuf -oL awk' $(SHELL) $(top_srcdir)/tap-driver.sh
 precompile: ; echo >> $(OUTSIDE)/configured
 build-set: ; test ! -e $(OUTSIDE)/unbuildable
 list-set: ; @echo $(SET)
@@ -97,7 +97,7 @@ rm unbuildable
 before=$(seconds_of_stage_one)
 
 # An interrupted test can clean up, and even its daemon ends.  The tests before it run only once.
-echo '! printenv DMIO_ROUNDS' > first
+echo '! printenv DMIO_ROUNDS && ! printenv ASAN_OPTIONS' > first
 tap 'not ok 2 - known # TODO open: not mended'
 cat > second <<'END'
 trap 'touch cleaned; exit 1' TERM
@@ -106,7 +106,7 @@ sleep 600 & wait
 END
 for signal in INT TERM KILL; do
   rm -f daemon cleaned
-  DMIO_ROUNDS=1 bash project/tests/run.sh long > interrupted.log 2>&1 &
+  DMIO_ROUNDS=1 ASAN_OPTIONS=detect_leaks=0 bash project/tests/run.sh long > interrupted.log 2>&1 &
   runner=$!
   servers+=("$runner")
   wait_for test -s daemon
@@ -129,6 +129,12 @@ runs 77 second long
 ends_with 'OPEN: fake/test-tap: known: not mended' 'SKIP: fake/test-second.sh (plain): no such disk' \
           '1 open' '2 passed, 0 failed, 1 skipped'
 grep -E '^two +[0-9:]+ +2:00' run.log
+
+runs 77 second test-second
+
+# A signal that reaches a test before the runner is an interruption, too.
+echo 'kill -TERM 0' > second
+runs 143 second long
 
 # A pass by name counts for no other run.
 echo true > second
@@ -176,3 +182,18 @@ runs 1 first test-first
 echo true > first
 runs 1 first test-first
 runs 1 '' long
+
+# An interruption does not erase a case that has failed.  awk may wait for a full buffer.
+touch project/other
+echo 'echo 1..2; echo not ok 1 - bad; yes "# more" | head -n 9000; sleep 600' > tap
+rm runs/*/builds/output/*
+bash project/tests/run.sh > interrupted.log 2>&1 &
+runner=$!
+servers+=("$runner")
+wait_for grep -rq --include='fake-test-tap-plain.log' '^FAIL' runs
+kill -INT $runner
+wait_for has_ended $runner
+forget_server $runner
+tap 'ok 2 - good'
+! bounded bash project/tests/run.sh > run.log || die "a failed case is forgotten"
+ends_with '1 passed, 1 failed'

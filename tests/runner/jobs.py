@@ -38,6 +38,10 @@ class Job:
     def clear(self):
         self.output.parent.mkdir(exist_ok=True)
 
+    def failure_so_far(self):
+        """The result of a job that has not ended, if one of its cases has failed."""
+        return None
+
     def result(self, status):
         result = Result(self.name, log=str(self.output))
         if status == 0:
@@ -87,6 +91,10 @@ class Test(Job):
     def _cases(self, verdict):
         """What the driver has said of each case with this verdict."""
         return re.findall(rf"^{verdict}: \S+(?: \d+)?(?: -)? ?(.*)", text_of(self.output), re.M)
+
+    def failure_so_far(self):
+        failed = len(re.findall(r"^FAIL: \S+ \d+", text_of(self.output), re.M))
+        return Result(self.name, failed=failed, log=str(self.output)) if failed else None
 
     def result(self, status):
         verdicts = []

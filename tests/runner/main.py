@@ -5,6 +5,7 @@
 """'main.py RUN [ARGUMENT...]' goes through the stages of a run.  run.sh starts it."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -21,13 +22,15 @@ from stage import Check, Stage, Tests
 from tree import Refusal, Tree
 
 CHECKOUT = Path(__file__).resolve().parents[2]
-# Other variables of ours change what a test does, and a kept result must not depend on them.
+# No kept build or result may depend on the caller's variables.
+OF_BUILDS = "CC", "CPPFLAGS", "CFLAGS", "LDFLAGS", "LIBS", "CONFIG_SITE"
+OF_TESTS = re.compile(r"DMIO_|G_|\w+SAN_OPTIONS|SHELLCHECK_OPTS|VALGRIND_OPTS")
 INHERITED = "DMIO_GIT", "DMIO_PATIENCE", "DMIO_RELEASES"
 
 
 def environment(tree, inherit_all):
     variables = {name: value for name, value in os.environ.items()
-                 if inherit_all or name in INHERITED or not name.startswith("DMIO_")}
+                 if inherit_all or name in INHERITED or not OF_TESTS.match(name)}
     if (CHECKOUT / ".git").exists():
         variables.setdefault("DMIO_GIT", str(CHECKOUT))
     variables.setdefault("DMIO_BUILDS", str(tree.builds / "releases"))
@@ -46,14 +49,14 @@ class Run:
         print(f"== {report.clock(time.monotonic() - self._began):>5}  {text}")
 
     def _on_result(self, job, result):
+        if result.failed:
+            report.failure(job.label, result)
         if not isinstance(job, jobs.Build):
             self._results.add(job.label, result)
         elif not result.failed:
             self._say(f"{job.label} is done")
             return
         self._outcomes[job.label] = result
-        if result.failed:
-            report.failure(job.label, result)
 
     def _execute(self, stage_name, some):
         self._pool.run(some, self._on_result,
@@ -90,7 +93,7 @@ class Run:
         self._outcomes |= self._results.failures({job.name for job in every})
 
     def run(self, stages, skips_fail):
-        """Returns how many cases have failed, and how many were skipped."""
+        """Returns how many cases have passed, failed and been skipped."""
         self._say(f"builds and results are in {self._tree.directory}")
         if self.build(stages[0].name, "config"):
             for stage in stages:
@@ -118,11 +121,11 @@ def stages_of(mode, arguments):
 def test(store, mode, arguments):
     stages = stages_of(mode, arguments)
     run = Run(Tree(CHECKOUT, store), inherit_all=mode == "named")
-    failed, skipped = run.run(stages, skips_fail=mode == "ci")
+    passed, failed, skipped = run.run(stages, skips_fail=mode == "ci")
     if failed:
         return 1
     # Somebody who is not root cannot run all, and still wants to know whether the rest works.
-    return jobs.SKIPPED if skipped and mode not in ("short", "named") else 0
+    return jobs.SKIPPED if not passed or (skipped and mode not in ("short", "named")) else 0
 
 
 def search(store, arguments):
@@ -142,7 +145,7 @@ def search(store, arguments):
 def main(mode, *arguments):
     sys.stdout.reconfigure(line_buffering=True, errors="replace")
     os.umask(0o022)
-    for name in "MAKEFLAGS", "MAKELEVEL", "MFLAGS", "AM_COLOR_TESTS":
+    for name in "MAKEFLAGS", "MAKELEVEL", "MFLAGS", "AM_COLOR_TESTS", *OF_BUILDS:
         os.environ.pop(name, None)
     if mode == "ci":
         with tempfile.TemporaryDirectory(prefix="dmio-runs.") as store:

@@ -92,6 +92,11 @@ class Pool:
                 if (seconds := time.monotonic() - counted) > 5:
                     on_time(seconds)
                     counted += seconds
+        except Interrupted:
+            for job in self._running:
+                if result := job.failure_so_far():
+                    on_result(job, result)
+            raise
         finally:
             self._stop()
             on_time(time.monotonic() - counted)

@@ -44,7 +44,7 @@ def times(stages, results):
 
 
 def totals(outcomes, skips_fail):
-    """Lists all that has not passed, counts the cases, and returns the failed and skipped."""
+    """Lists all that has not passed, and returns the numbers of its closing line."""
     passed = sum(result.passed for result in outcomes.values())
     failed = sum(result.failed for result in outcomes.values())
     skips = [f"SKIP: {label}: {case}" for label, one in outcomes.items() for case in one.skipped]
@@ -58,4 +58,4 @@ def totals(outcomes, skips_fail):
     if skips_fail:
         failed, skips = failed + len(skips), []
     print(f"{passed} passed, {failed} failed" + (f", {len(skips)} skipped" if skips else ""))
-    return failed, len(skips)
+    return passed, failed, len(skips)

@@ -11,6 +11,9 @@ from dataclasses import dataclass, field
 
 from tree import Refusal
 
+# Bytes that are set aside, so that a test which has filled the disk is still recorded.
+RESERVE = 1 << 19
+
 
 @dataclass
 class Result:
@@ -33,6 +36,9 @@ class Results:
         self._logs = directory / "failed"
         self._results = {}
         self._seconds = {}
+        self._logs.mkdir(exist_ok=True)
+        self._reserve = directory / "reserve"
+        self._reserve.write_bytes(os.urandom(RESERVE))
         if self._file.exists():
             try:
                 stored = json.loads(self._file.read_text())
@@ -43,8 +49,12 @@ class Results:
 
     def _save(self):
         new = self._file.with_suffix(".new")
-        new.write_text(json.dumps({"results": self._results, "seconds": self._seconds},
-                                  default=vars))
+        text = json.dumps({"results": self._results, "seconds": self._seconds}, default=vars)
+        try:
+            new.write_text(text)
+        except OSError:
+            self._reserve.unlink(missing_ok=True)
+            new.write_text(text)
         new.replace(self._file)
 
     def settled(self, label):
@@ -62,9 +72,8 @@ class Results:
         if label in self.failures([result.test]):
             return
         if result.failed:
-            self._logs.mkdir(exist_ok=True)
             name = f"{len(os.listdir(self._logs)) + 1}-{os.path.basename(result.log)}"
-            result.log = str(shutil.copy(result.log, self._logs / name))
+            result.log = str(shutil.move(result.log, self._logs / name))
         self._results[label] = result
         self._save()
 

@@ -74,6 +74,8 @@ def wait(child, signals):
         while (ended := os.waitpid(-1, os.WNOHANG))[0]:
             if ended[0] == child.pid:
                 status = os.waitstatus_to_exitcode(ended[1])
+                if -status in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+                    return None
                 return status if status >= 0 else 128 - status
     return None
 

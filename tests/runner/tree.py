@@ -5,8 +5,8 @@
 """The directory that is kept for one state of the source, named by the hash of its files.
 
     lock           held by the runner
-    jobs.lock      held by all that it starts, which take a moment to end after it is killed
-    results.json   see results.py
+    jobs.lock      held by its supervisors, which take a moment to end after it is killed
+    results.json   see results.py, also for reserve
     failed/        the logs of the tests that have failed
     builds/        a copy of the files, and all that is made of them; only recent trees have it
 """
@@ -34,6 +34,8 @@ def read_source(checkout):
     files = []
     for name in sorted(set(os.fsdecode(listed.stdout).split("\0")[:-1])):
         path = checkout / name
+        if not path.is_file():
+            raise Refusal(f"{path} is no file; remove it, or let git ignore it")
         mode = 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644
         files.append((name, mode, path.read_bytes()))
     return files
