@@ -205,6 +205,7 @@ lasting_end (void)
 {
   FOR_EACH_MEMBER (m) {
     m->is_dead = m->is_dead && can_do_without (m);
+    m->is_daemon_ending |= m->drive->is_read_only && m->daemon != NULL; /* to unmount it */
     m->drive->is_read_only = false;
     for (struct sim_medium *medium = m->drive->media; medium != NULL; medium = medium->next)
       medium->keeps_bad_sectors = false;

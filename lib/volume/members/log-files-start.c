@@ -159,14 +159,6 @@ find_open_leg (const struct log_files *f, const char *id)
   return leg;
 }
 
-/* True if ERR, from a leg's own copy, shows that their disk or file system has just failed. */
-static bool
-fails_with_leg (const struct copy *c, int err)
-{
-  return c->dev.spec->has_sector ? device_may_return (&c->dev, err) :
-                                   err == EXDEV || err == EROFS || err == EIO;
-}
-
 /* The sidecar of a missing leg is not created, and may be read-only: it is worth reading, but is
  * not written before the next start.  A missing copy behind a link may be newer than the others,
  * which have recorded that it is in use (S2).
@@ -191,8 +183,9 @@ open_one (struct log_files *f, const struct planned_copy *planned, struct copy *
     return true;
   if (c->kind == COPY_NAMED)
     return may_lack_named (f, c, err, why, error);
-  if (c->kind == COPY_OWN && !lacks_leg && fails_with_leg (c, err)) {
-    struct device *leg = find_open_leg (f, c->leg);
+  if (c->kind == COPY_OWN && !lacks_leg &&
+      (c->dev.spec->has_sector ? device_may_return (&c->dev, err) : err == EXDEV)) {
+    struct device *leg = find_open_leg (f, c->leg); /* its disk has just gone */
 
     device_close (f->devices, leg);
     leg->has_changed = c->dev.has_changed;

@@ -701,7 +701,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   struct file *f = g_new0 (struct file, 1);
 
   f->process = sim_process ();
-  f->flags = options->flags;
+  f->flags = options->flags | (m != NULL && m->drive->is_read_only ? DM_BDEV_READ_ONLY : 0);
   f->bdev.name = (char *)path;
 
   const int err = m != NULL ? take (f, m) : ENOENT;
@@ -717,7 +717,7 @@ file_bdev_open (const char *path, const struct dm_bdev_options *options, char **
   f->bdev.file = f->base.file = f->lock != NULL ? &f->lock->file : NULL;
   f->bdev.shared_flush = f->lock != NULL && f->lock->file.in_parts ? &f->lock->file.flushes : NULL;
   f->bdev.in_use = f->lock == NULL && is_locked (m) && m->lock->process != f->process;
-  f->bdev.read_only = options->flags & DM_BDEV_READ_ONLY;
+  f->bdev.read_only = f->flags & DM_BDEV_READ_ONLY;
   f->bdev.fua_by_flush = true;
   f->bdev.may_fill = m->drive->disk == NULL;
   f->bdev.can_punch = m->drive->can_punch && !f->bdev.read_only ? CAN_PUNCH : CANNOT_PUNCH;
