@@ -163,26 +163,6 @@ combine (const struct label *l, uint64_t index, char *data, const char *other)
   return false;
 }
 
-/* EBADMSG for a bad sector, and EIO if the whole disk fails.  The label tells which: its digest is
- * taken from the medium.  The disk may have returned just before that, so the extent is read again.
- */
-static int
-read_copy (const struct copies *c, struct folder *f, uint64_t index, void *data)
-{
-  const struct extents extents = c->point.label.header.extents;
-  const uint64_t bytes = extents_bytes (extents, index), offset = extents_offset (extents, index);
-  uint64_t digest = DIGEST_UNKNOWN;
-  int err = folder_read (f, c->files.image, data, bytes, offset);
-
-  if (err != EIO)
-    return err;
-  err = folder_digests (f, c->files.label, EXTENT_MAX_BYTES, 0, 1, &digest);
-  if (err != 0 || digest == DIGEST_UNKNOWN)
-    return err ?: EIO;
-  err = folder_read (f, c->files.image, data, bytes, offset);
-  return err == EIO ? EBADMSG : err;
-}
-
 /* A second round connects again to leg servers that were restarted.  A part counts as damaged only
  * if all that have the file have answered.
  */
@@ -197,16 +177,17 @@ fetch (struct point *point, uint64_t index, void *data)
   for (unsigned int round = 0; round < 2 && worst == ENOTCONN; round++) {
     worst = ENOENT;
     for (guint i = 0; i < c->folders->len; i++, c->good = (c->good + 1) % c->folders->len) {
-      const int err = read_copy (c, c->folders->pdata[c->good], index, data);
+      const int err = folder_read (c->folders->pdata[c->good], c->files.image, data,
+                                   extents_bytes (extents, index), extents_offset (extents, index));
 
       if (err == 0 && (label_matches (&point->label, index, data) ||
                        (wrong != NULL && combine (&point->label, index, data, wrong))))
         return 0;
       if (err == 0 && wrong == NULL)
         wrong = g_memdup2 (data, extents_bytes (extents, index));
-      if (err == ENOTCONN || err == ETIMEDOUT || (err == EIO && worst != ENOTCONN))
+      if (err == ENOTCONN || err == ETIMEDOUT)
         worst = err;
-      else if (worst == ENOENT && (err == 0 || err == EBADMSG))
+      else if (worst == ENOENT && (err == 0 || err == EIO))
         worst = EBADMSG;
     }
   }

@@ -88,5 +88,14 @@ wait_for umount usb
 mount "$disk" usb
 wait_for test -e "$image.dmbackup"
 same instant "$image"
+
+# A scrub that has mended a copy and is stopped does not keep its file system busy.
+dmioctl snapshot delete first
+scribble usb/*/again.*.img 0
+dmioctl scrub start --repair --rate 1M
+wait_for cmp -n 4096 instant usb/*/again.*.img
+dmioctl scrub stop || [ "$(dmioctl status --json | jq -r .scrub.state)" != running ]
+wait_for umount usb
+mount "$disk" usb
 dmioctl stop
 stop_server
