@@ -101,7 +101,7 @@ echo '! printenv DMIO_ROUNDS && ! printenv ASAN_OPTIONS' > first
 tap 'not ok 2 - known # TODO open: not mended'
 cat > second <<'END'
 trap 'touch cleaned; exit 1' TERM
-setsid --fork sh -c 'echo $$ > daemon; exec sleep 600'
+setsid --fork flock alive sh -c 'echo $$ > daemon; exec sleep 600'
 sleep 600 & wait
 END
 for signal in INT TERM KILL; do
@@ -117,8 +117,8 @@ for signal in INT TERM KILL; do
   wait_for has_ended $runner
   forget_server $runner
   ! wait $runner || die "an interrupted run has succeeded"
-  [ $signal != KILL ] || wait_for has_ended "$(cat daemon)"
-  has_ended "$(cat daemon)"
+  [ $signal != KILL ] || wait_for flock -n alive true
+  flock -n alive true
   wait_for test -e cleaned
 done
 jq -ne "$(seconds_of_stage_one) > $before"

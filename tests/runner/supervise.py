@@ -74,8 +74,6 @@ def wait(child, signals):
         while (ended := os.waitpid(-1, os.WNOHANG))[0]:
             if ended[0] == child.pid:
                 status = os.waitstatus_to_exitcode(ended[1])
-                if -status in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
-                    return None
                 return status if status >= 0 else 128 - status
     return None
 
@@ -87,7 +85,8 @@ def main():
     signal.set_wakeup_fd(wakeup)
     for number in signal.SIGCHLD, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM:
         signal.signal(number, lambda *_: None)
-    child = subprocess.Popen(sys.argv[1:], stdin=subprocess.DEVNULL, process_group=0)
+    # In our process group, so that a signal to that is an interruption and no failure.
+    child = subprocess.Popen(sys.argv[1:], stdin=subprocess.DEVNULL)
     status = wait(child, signals)
     if status is None:
         end_descendants(CLEANUP_SECONDS)
