@@ -70,8 +70,9 @@ mkdir other
 dmioctl snapshot create --dir other again
 snapshot_is again far/b
 
-# The source of a new copy drops out, which is no damage.  The copy stops at the gate, since it needs
-# the volume for a block that has rotted.
+# The source of a new copy drops out.  What has been copied is kept, since that disk may be dead, and
+# a scrub mends the rest when it is back.  The copy stops at the gate, since it needs the volume for
+# a block that has rotted.
 cp far/b instant
 change 'write -P 3 3M 1M'
 scribble usb/*/again.*.img 2097152
@@ -83,10 +84,12 @@ dmioctl snapshot list
 wait_for test -e waiting
 xfs_io -x -c shutdown usb
 rm gate
-wait_for test ! -e "$image.dmnew"
+wait_for test -e "$image.dmbackup"
+cmp -n 2097152 instant "$image"
+[[ $(dmioctl snapshot list) == *damaged* ]]
 wait_for umount usb
 mount "$disk" usb
-wait_for test -e "$image.dmbackup"
+dmioctl scrub m --wait
 same instant "$image"
 
 # A scrub that has mended a copy and is stopped does not keep its file system busy.

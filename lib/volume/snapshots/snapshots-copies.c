@@ -152,25 +152,6 @@ check_absent (struct folder *f, const struct catalog_files *files, bool *is_abse
   return 0;
 }
 
-/* What cannot be read is no damage if the disks of all sources have dropped out.  The digest of a
- * label shows that, as it is taken from the medium.  Returns 0 or ENXIO.
- */
-static int
-check_sources (struct snapshots *s, const struct catalog_files *files)
-{
-  g_autoptr (GArray) places = places_get (s);
-
-  FOR_EACH_PLACE (p, places) {
-    g_autoptr (Folder) f = place_open (s, p, true);
-    uint64_t digest = DIGEST_UNKNOWN;
-
-    if (folder_digests (f, files->label, EXTENT_MAX_BYTES, 0, 1, &digest) == 0 &&
-        digest != DIGEST_UNKNOWN)
-      return 0;
-  }
-  return ENXIO;
-}
-
 /* An image that has only lost its label may be the only one, so it is neither emptied nor removed.
  */
 static int
@@ -189,15 +170,11 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
   catalog_read_label (&similar, f, newer);
   for (uint64_t i = 0; i < extents_count (p->label.header.extents) && err == 0;
        i += batch_at (p, i)) {
-    const uint64_t lost = found.lost;
-
     if (is_new && !has_data (p, i))
       continue;
     clone_batch (s, p, f, files.image, i, &similar, catalog_files (newer).image);
     err =
       is_wanted (s, e, place) ? repair_batch (s, p, f, files.image, i, is_new, &found) : ECANCELED;
-    if (err == 0 && found.lost > lost)
-      err = check_sources (s, &files);
     __atomic_store_n (&s->copied, extents_offset (p->label.header.extents, i), __ATOMIC_RELAXED);
   }
   g_free (similar.digests);
