@@ -90,7 +90,7 @@ dmioctl upgrade --dry-run | grep disk-labels
 for disk in a b c; do
   ! has_second_copy $disk || die "$disk has changed before the upgrade"
 done
-pull c
+pull_idle c
 dmioctl upgrade --yes
 ! lacks_labels || die "the upgrade has not brought the labels"
 for disk in a b; do

@@ -52,6 +52,14 @@ pull ()
   unplug "$1"
 }
 
+# The same while no checkpoint is due.  One that is under way rightly warns of the log copy, too.
+pull_idle ()
+{
+  dmioctl restart m
+  is_whole
+  pull "$1"
+}
+
 unplug_all ()
 {
   end_named_servers

@@ -21,7 +21,7 @@ write_new data
 is_whole
 
 # It stays away for several rounds of retries.
-pull b
+pull_idle b
 rm by-id
 wait_for has_causes leg-not-in-sync log-copy-unused
 shows '.legs[1] | [.state, .stuck, (.reason | test("removed"))] | @csv' '"failed",false,true'
