@@ -375,6 +375,7 @@ check_backups ()
   named create restored --from "$dir/usb" restored-a.img restored-b.img
   named stop restored
   same old-volume restored-a.img restored-b.img
+  rm restored-*
   named start vol
   as_stored '[.backups[] | [.target, .instant, .whole]] | sort'
   for target in "${targets[@]}"; do
