@@ -18,7 +18,15 @@ requires_python_nbd
 
 declare -A dev sector_size sealed
 disk_size=96M
-next_loop=$(( 10000 + $$ % 400 * 100 ))
+
+# The test holds a lock on its range of numbers until it ends.
+mkdir -p /run/lock/dmio-tests
+for (( next_loop = 10000; ; next_loop += 1000 )); do
+  [ $next_loop -lt 200000 ] || die "other tests hold all locks in /run/lock/dmio-tests; wait for them"
+  exec {range_lock}> "/run/lock/dmio-tests/loop$next_loop"
+  ! flock --nonblock $range_lock || break
+  exec {range_lock}>&-
+done
 
 #-----------------------------------------------------------------------
 # Disks
