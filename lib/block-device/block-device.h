@@ -159,6 +159,8 @@ struct bdev_ops {
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
   /* Optional.  See bdev_set_mark. */
   int (*set_mark) (struct block_device *bdev, struct replica_mark mark);
+  /* Optional.  See bdev_renew_cache_id. */
+  void (*renew_cache_id) (struct block_device *bdev);
   /* Optional.  See bdev_welcome. */
   void (*welcome) (struct block_device *bdev, bool overwrite);
   /* Needed if leg_server is set.  See bdev_try_connection. */
@@ -766,6 +768,16 @@ extern bool bdev_uncache (struct block_device *bdev, uint64_t offset, uint64_t l
  */
 #define BDEV_MAX_CACHE_ID UINT32_MAX
 extern uint64_t bdev_cache_id (struct block_device *bdev);
+
+/* A failed flush gives a leg server another cache id, and ends no connection.  Ask for that id, so that a loss which
+ * the caller has recorded does not count again.  May take two seconds.
+ */
+static inline void
+bdev_renew_cache_id (struct block_device *bdev)
+{
+  if (bdev->ops->renew_cache_id != NULL)
+    bdev->ops->renew_cache_id (bdev);
+}
 
 /* True if it is a file that has space for all its bytes, even where its extents show holes.  Waits no
  * longer than fstat.

@@ -695,7 +695,7 @@ nbdev_open_beside (struct block_device *bdev, const char *suffix)
 }
 
 static const struct bdev_ops ops = {
-  .open_beside = nbdev_open_beside,
+  .open_beside = nbdev_open_beside, .renew_cache_id = nbdev_renew_cache_id,
   .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark, .space = nbdev_space,
   .start = nbdev_start,
   .attend = nbdev_attend,

@@ -381,6 +381,9 @@ extern bool nbdev_connect_beside (struct nbdev *nbd, struct nbdev_connections *c
 /* See bdev_set_mark.  Takes the lock. */
 extern int nbdev_set_mark (struct block_device *bdev, struct replica_mark mark);
 
+/* See bdev_renew_cache_id.  Takes the lock. */
+extern void nbdev_renew_cache_id (struct block_device *bdev);
+
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
 /* Connections with a term have just been closed.  Wait a little until the leg server has noticed: else whoever opens it

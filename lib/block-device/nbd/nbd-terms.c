@@ -213,6 +213,21 @@ nbdev_ask (struct nbdev *nbd, struct nbdev_export *export)
   return ask_until (nbd, UINT64_MAX, export);
 }
 
+void
+nbdev_renew_cache_id (struct block_device *bdev)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+  const uint64_t old = __atomic_load_n (&nbd->cache, __ATOMIC_RELAXED);
+  struct nbdev_export export;
+
+  if (old == 0 || !__atomic_load_n (&bdev->cache_in_doubt, __ATOMIC_RELAXED) || !nbdev_ask (nbd, &export))
+    return;
+  pthread_mutex_lock (&nbd->lock);
+  if (nbd->cache == old && replica_equal (&export.report.replica, &nbd->wish.replica))
+    __atomic_store_n (&nbd->cache, export.report.cache, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&nbd->lock);
+}
+
 struct bdev_space
 nbdev_space (struct block_device *bdev)
 {

@@ -20,7 +20,13 @@
 bool
 members_begin_retry (struct dm_mirror *m, unsigned int leg)
 {
+  const bool is_needed =
+    m->has_majority && mirror_count (m, members_reachable (m)) < mirror_quorum (m);
   struct leg *l = &members_lock (m)->legs[leg];
+
+  if (is_needed && l->retry_at != JOB_NEVER)
+    l->retry_at = MIN (l->retry_at, clock_now () + RETRY_NEEDED_DELAY);
+
   const bool is_due = clock_now () >= l->retry_at && members_may_return (l);
 
   if (is_due)

@@ -381,6 +381,7 @@ begin_resync (struct dm_mirror *m, unsigned int leg, uint64_t version)
   if (m->options.before_recovery != NULL)
     m->options.before_recovery (m->options.context, l->id, &l->region,
                                 all ? &members_leg (m, FIRST (sources))->region : NULL);
+  bdev_renew_cache_id (l->region.bdev);
   return lapse_allows_recovery (m, leg) &&
          members_recover (m, leg, version, &stamp, dm_mirror_is_paused (m));
 }
