@@ -85,7 +85,8 @@ enum digest_finding { DIGEST_NO_NEWS, DIGEST_CONFIRMS, DIGEST_REPLACES, DIGEST_O
 
 /* Judge as a comparison would, where that needs neither the data nor another leg. */
 static enum digest_finding
-judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long legs)
+judge_digest (const struct dm_mirror *m, const struct dm_sum_entry *entry, uint64_t digest,
+              unsigned long legs)
 {
   if (digest == 0 || (entry->trust == DM_SUM_SURE && entry->sum == digest))
     return DIGEST_NO_NEWS;
@@ -94,7 +95,8 @@ judge_digest (const struct dm_sum_entry *entry, uint64_t digest, unsigned long l
   if (COUNT (legs) < 2 || entry->trust == DM_SUM_SURE || entry->unread ||
       compare_is_marked (entry->sum))
     return DIGEST_OPEN;
-  return entry->trust == DM_SUM_UNKNOWN || entry->sum == digest || entry->before == digest ?
+  return entry->trust == DM_SUM_UNKNOWN || entry->sum == digest ||
+             (entry->before == digest && dm_sum_was_kept (m->sums)) ?
            DIGEST_CONFIRMS :
            DIGEST_REPLACES;
 }
@@ -132,9 +134,9 @@ findings_learn_digests (struct dm_mirror *m, uint64_t ticket, unsigned long legs
   dm_sum_get (m->sums, first, n, entries);
   open_damaged (m, legs, sector, n, entries, digests, is_open);
   for (unsigned int i = 0, end; i < n; i = end) {
-    const enum digest_finding found = judge_digest (&entries[i], digests[i], legs);
+    const enum digest_finding found = judge_digest (m, &entries[i], digests[i], legs);
 
-    for (end = i; end < n && judge_digest (&entries[end], digests[end], legs) == found; end++)
+    for (end = i; end < n && judge_digest (m, &entries[end], digests[end], legs) == found; end++)
       is_open[end] = is_open[end] || found == DIGEST_OPEN;
     if (found == DIGEST_REPLACES)
       unverified_add (m, UNVERIFIED_IN_DOUBT, legs, (first + i) * DM_SUM_SECTORS,
@@ -228,8 +230,8 @@ findings_list (const struct comparison *s, const struct finding *f, bool repaire
     mirror_damage_remove (s->mirror, all ? DAMAGE_ANY : DAMAGE_FAILS_READS, f->sector, f->count);
 }
 
-/* Legs that agree on the data from before the last write are normal after a crash.  A single leg
- * with that data may have lost a write that was flushed just before the crash.
+/* The data from before the last write is normal after a crash.  But unless the journal is whole, it
+ * does not show whether a flush of that write had ended, and the legs may have lost it.
  */
 void
 findings_report_unverified (const struct comparison *s, const struct finding *f, bool is_used)
@@ -237,7 +239,8 @@ findings_report_unverified (const struct comparison *s, const struct finding *f,
   if (f->unverified && is_used)
     unverified_add (s->mirror, UNVERIFIED_UNREAD, f->right, f->sector, f->count);
   else if (f->trust != DM_SUM_UNKNOWN && f->verdict >= VERDICT_AGREED && !f->matches &&
-           !f->by_user && (!f->was_before || COUNT (f->right & s->legs) < 2))
+           !f->by_user &&
+           (!f->was_before || COUNT (f->right & s->legs) < 2 || !dm_sum_was_kept (s->mirror->sums)))
     unverified_add (s->mirror, f->trust == DM_SUM_WEAK ? UNVERIFIED_WEAK : UNVERIFIED_IN_DOUBT,
                     f->right & s->legs, f->sector, f->count);
 }
