@@ -142,6 +142,7 @@ plugin_tests = \
 	integrity/test-files.sh \
 	integrity/test-journal.sh \
 	integrity/test-machines.sh \
+	integrity/test-read-only-leg.sh \
 	integrity/test-table-cost.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \

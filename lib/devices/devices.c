@@ -405,9 +405,8 @@ device_is_raw (const struct device *d, char **error)
                       format, format);
 }
 
-/* Of a file or disk that is open only to be read.  An NBD server is taken to allow it. */
-static bool
-could_be_written (const struct device *d)
+bool
+device_could_be_written (const struct device *d)
 {
   const struct open_file *file = d->region.bdev->file;
   int is_read_only = 0;
@@ -436,7 +435,7 @@ check (const struct devices *all, struct device *d, unsigned int flags, char **e
     return d->remains != REMAINS_NONE ? ENOENT : EINVAL;
   }
   if (flags & OPEN_READ_ONLY ||
-      (all->is_dry_run ? could_be_written (d) : bdev_can_be_written (d->region.bdev)))
+      (all->is_dry_run ? device_could_be_written (d) : bdev_can_be_written (d->region.bdev)))
     return 0;
   spec_refuse (error, d->spec,
                "cannot be written; make it%s writable for the user of this process%s",

@@ -178,6 +178,10 @@ extern bool device_may_return (const struct device *d, int err);
 /* True if the open device D is on a regular file. */
 extern bool device_is_file (const struct device *d);
 
+/* True if the open device D could be opened for writing now.  An NBD server is taken to allow it.
+ */
+extern bool device_could_be_written (const struct device *d);
+
 /* Of an open copy of the log. */
 extern enum device_remains device_remains (const struct device *d);
 

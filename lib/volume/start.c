@@ -469,6 +469,8 @@ open_log (struct volume *v, struct findings *found, char **error)
                    "a member has gone during the start, and state=%s shows that the others are "
                    "outdated; bring it back, and try again",
                    v->params.state);
+  if (!found->members.plan->is_copy)
+    log_files_expect_disks (v->files, v->log);
   return check_params (v, copies[0].name, dm_log_uuid (v->log), dm_log_chunk (v->log), error) &&
          adopt_log (v, found, error) &&
          legs_adopt (v->legs, found->members.plan, found->members.seen, v->log, error) &&

@@ -559,10 +559,31 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct command_conte
     dm_log_restore_copy (f->log, c->dev.region.bdev);
 }
 
+/* The start could open this sidecar only for reading.  If it can be written now, it leaves the log
+ * and the table, without being erased.  Returns true then.
+ */
+static bool
+drop_if_read_only (struct log_files *f, struct copy *c)
+{
+  struct block_device *bdev = c->dev.region.bdev;
+
+  if (!IS_OPEN (c) || bdev_can_be_written (bdev) || !device_could_be_written (&c->dev) ||
+      bdev_release (bdev) < 0 || dm_log_remove_copy (f->log, bdev, NULL, NULL) != 0)
+    return false;
+  copies_drop (f, c);
+  return true;
+}
+
 void
 log_files_heal_sidecar (struct log_files *f, const char *id)
 {
+  bool has_dropped = false;
+
   LOCK_COPIES (f, NULL);
+  FOR_EACH_COPY (c, f)
+    has_dropped |= g_strcmp0 (c->leg, id) == 0 && drop_if_read_only (f, c);
+  if (has_dropped)
+    find_sidecar (f, id);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
       make_sidecar (f, c);

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "assemble/judge.h"
 #include "devices/overwrite.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
@@ -77,6 +78,12 @@ find_copy (const GPtrArray *copies, const struct planned_copy *planned)
   return NULL;
 }
 
+static bool
+is_disk (const struct identity *identity)
+{
+  return identity->kind == IDENTITY_LABEL || identity->kind == IDENTITY_DEVICE;
+}
+
 /* No file is created for a copy on a disk, or in the file of a leg, which is just missing. */
 static void
 begin (struct log_files *f, const struct plan *plan, const struct planned_copy *planned,
@@ -91,7 +98,7 @@ begin (struct log_files *f, const struct plan *plan, const struct planned_copy *
   if (planned->left != NULL || (planned->kind != COPY_NAMED && !planned->spec->is_uri))
     return;
   if (!copy_begin (f, c, OPEN_AS_GIVEN) && planned->kind == COPY_NAMED && !planned->spec->is_uri &&
-      !planned->spec->is_absent && known.kind != IDENTITY_LABEL && known.kind != IDENTITY_DEVICE)
+      !planned->spec->is_absent && !is_disk (&known))
     c->mode = S_IRUSR | S_IWUSR;
 }
 
@@ -159,8 +166,18 @@ find_open_leg (const struct log_files *f, const char *id)
   return leg;
 }
 
+/* The leg has gone or become read-only since it was opened, and so is about to fail. */
+static bool
+has_lost_its_leg (const struct log_files *f, const struct copy *c)
+{
+  const struct device *leg = c->kind == COPY_OWN ? find_open_leg (f, c->leg) : NULL;
+
+  return leg != NULL && (bdev_place (leg->region.bdev) != BDEV_IN_PLACE ||
+                         (!f->params->readonly && !device_could_be_written (leg)));
+}
+
 /* The sidecar of a missing leg is not created, and may be read-only: it is worth reading, but is
- * not written before the next start.  A missing copy behind a link may be newer than the others,
+ * not written before the leg is back.  A missing copy behind a link may be newer than the others,
  * which have recorded that it is in use (S2).
  */
 static bool
@@ -202,6 +219,24 @@ open_one (struct log_files *f, const struct planned_copy *planned, struct copy *
   return true;
 }
 
+/* If the leg has failed along with its copy, the start goes on as if that had happened earlier. The
+ * copy is still read, since it may show that the other legs are stale.
+ */
+static bool
+open_with_or_without_leg (struct log_files *f, const struct planned_copy *planned, struct copy *c,
+                          char **error)
+{
+  if (open_one (f, planned, c, error))
+    return true;
+  if (f->params->init != INIT_NOT_SAID || !has_lost_its_leg (f, c))
+    return false;
+  owner_error (f->owner, "%s", *error);
+  g_clear_pointer (error, g_free);
+  device_close (f->devices, find_open_leg (f, c->leg));
+  c->mode = 0;
+  return open_one (f, planned, c, error);
+}
+
 bool
 log_files_open (struct log_files *f, const struct plan *plan, char **error)
 {
@@ -210,7 +245,7 @@ log_files_open (struct log_files *f, const struct plan *plan, char **error)
   for (guint i = 0; i < copies->len; i++) {
     struct copy *c = copies->pdata[i];
 
-    if (!c->is_tried && !open_one (f, PLANNED_COPY (plan, i), c, error))
+    if (!c->is_tried && !open_with_or_without_leg (f, PLANNED_COPY (plan, i), c, error))
       return false;
     c->is_tried = true;
   }
@@ -333,13 +368,20 @@ log_files_check (struct log_files *f, bool by_majority, char **error)
   return check_remains (f, error);
 }
 
-/* The leg has gone since it was opened, and so is about to fail. */
-static bool
-has_lost_its_leg (const struct log_files *f, const struct copy *c)
+void
+log_files_expect_disks (struct log_files *f, struct dm_log *log)
 {
-  const struct device *leg = c->kind == COPY_OWN ? find_open_leg (f, c->leg) : NULL;
+  g_autoptr (Membership) loaded = membership_of_log (log);
 
-  return leg != NULL && bdev_place (leg->region.bdev) != BDEV_IN_PLACE;
+  FOR_EACH_COPY (c, f) {
+    const struct identity known = judge_recorded_copy (loaded, c->dev.spec);
+
+    if (!IS_OPEN (c) && c->kind == COPY_NAMED && c->dev.known.kind == IDENTITY_NONE &&
+        is_disk (&known)) {
+      c->dev.known = known;
+      c->mode = 0;
+    }
+  }
 }
 
 static bool

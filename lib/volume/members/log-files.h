@@ -49,6 +49,11 @@ extern char *log_files_names (struct log_files *f);
 extern sector_t log_files_least_room (struct log_files *f);
 /* Enlarge the files of copies that the volume has outgrown, and notify LOG. */
 extern void log_files_catch_up (struct log_files *f, struct dm_log *log);
+/* Learn from the loaded LOG which of the missing copies are disks, since a read error may have kept
+ * that from the plan.  No file is created for those, and they are known when they return.
+ */
+extern void log_files_expect_disks (struct log_files *f, struct dm_log *log);
+
 /* Check that the copies that exist have at least LEAST sectors, and create the others with SECTORS,
  * durably.  With degraded=yes, one that log= names may be created later.
  */

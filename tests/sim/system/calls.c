@@ -141,7 +141,12 @@ __wrap_access (const char *path, int mode)
 {
   if (sim_self () == NULL)
     return __real_access (path, mode);
-  return sim_result (names_follow (path, NULL).type == NODE_NONE ? ENOENT : 0);
+
+  const struct sim_node node = names_follow (path, NULL);
+
+  if (node.type == NODE_NONE)
+    return sim_result (ENOENT);
+  return sim_result (mode & W_OK && node.medium != NULL && node.drive->is_read_only ? EROFS : 0);
 }
 
 int
