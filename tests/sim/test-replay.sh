@@ -69,7 +69,7 @@ expect 1 '0 of 4 times: pull' h
 
 # A wait ends at its event: the leg has been written, and the client has no answer yet.
 history 'client background write=24+8' 'wait for=written member=1 part=leg' kill
-steps h | sed '/is killed/q' > first
+steps h | sed -n '1,/is killed/p' > first
 grep -q '/sim/1/v.img: write 24+8' first
 [ "$(sed -n '/server 1 serves/,$p' first | grep -c 'client: write.*done')" -eq 0 ]
 
