@@ -3,9 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* See search.h.  A finding is stored at once, and again when it has been shrunk.  It is only
- * counted if it repeats an open history: if it has the same symptom, and needs each fault of that
- * history.
+/* See search.h.  A finding is stored at once, and again when it has been shrunk.  It goes into the
+ * folder "repeats", which the gate does not replay, if it has the symptom of an open history and
+ * needs each fault of that history.
  */
 
 #include <config.h>
@@ -87,26 +87,26 @@ count_repeat (const struct history *h, uint64_t seed)
 
 /* With other options or another commit, the seed may have had another finding. */
 static char *
-new_path (uint64_t seed)
+new_path (const char *folder, uint64_t seed)
 {
-  char *path = g_strdup_printf ("%s/seed-%" PRIu64 ".history", search->store, seed);
+  char *path = g_strdup_printf ("%s/seed-%" PRIu64 ".history", folder, seed);
 
   for (unsigned int i = 2; access (path, F_OK) == 0; i++) {
     g_free (path);
-    path = g_strdup_printf ("%s/seed-%" PRIu64 "-%u.history", search->store, seed, i);
+    path = g_strdup_printf ("%s/seed-%" PRIu64 "-%u.history", folder, seed, i);
   }
   return path;
 }
 
 static void
-store (struct history *h, uint64_t seed)
+store (struct history *h, const char *folder, uint64_t seed, double seconds)
 {
-  g_autofree char *path = new_path (seed);
+  g_autofree char *path = new_path (folder, seed);
   const unsigned int before = h->num_acts;
 
   g_strlcpy (h->cause, "unknown", MAX_TEXT);
   history_write (h, path);
-  if (!shrink_history (h, search->shrink_seconds)) {
+  if (!shrink_history (h, seconds)) {
     printf ("# %s does not fail when it is replayed: the simulator is at fault\n", path);
     return;
   }
@@ -125,11 +125,16 @@ note_finding (const struct outcome *o)
   runs_report (o, NULL);
   if (search->store != NULL)
     shrink_faults (&h);
-  if (search->store != NULL && count_repeat (&h, seed))
+  if (search->store != NULL && count_repeat (&h, seed)) {
+    g_autofree char *folder = g_build_filename (search->store, "repeats", NULL);
+
+    g_mkdir_with_parents (folder, 0777); /* history_write reports a failure */
+    store (&h, folder, seed, search->shrink_seconds / 10);
     return;
+  }
   totals->findings++;
   if (search->store != NULL)
-    store (&h, seed);
+    store (&h, search->store, seed, search->shrink_seconds);
 }
 
 static int

@@ -22,6 +22,10 @@
 /* If fewer than one in so many fail, one failure is enough for a candidate. */
 #define RARE 16
 
+/* While a history has more acts than this, it gets so many seconds more than it was given. */
+#define READABLE_ACTS 30
+#define EXTRA_SECONDS 90
+
 struct shrinker {
   struct history *best;
   struct history candidate;
@@ -80,12 +84,18 @@ measure (struct shrinker *s, uint64_t gap)
 }
 
 static bool
+has_time (const struct shrinker *s)
+{
+  return runs_seconds () < s->until + (s->best->num_acts > READABLE_ACTS ? EXTRA_SECONDS : 0);
+}
+
+static bool
 take_candidate (struct shrinker *s)
 {
   const uint64_t enough = s->interval > RARE ? 1 : 3;
   const uint64_t gap = s->interval > RARE ? MIN (s->tries, s->interval) : 2 * s->interval;
 
-  if (runs_seconds () > s->until || sample (s, &s->candidate, enough, gap).failures < enough)
+  if (!has_time (s) || sample (s, &s->candidate, enough, gap).failures < enough)
     return false;
   history_copy (s->best, &s->candidate);
   return true;
@@ -164,7 +174,7 @@ shrink_history (struct history *h, double seconds)
   s.until = runs_seconds () + seconds;
   if (sample (&s, h, 1, h->schedules).failures == 0)
     return false;
-  for (s.tries = 1; runs_seconds () < s.until; s.tries *= 4) {
+  for (s.tries = 1; has_time (&s); s.tries *= 4) {
     measure (&s, 2 * RARE * MIN (s.tries, 8));
     remove_idle_acts (&s);
 
