@@ -34,6 +34,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	shutdown.c \
 	control/attachment.c \
 	control/attachment.h \
+	control/write-back.c \
+	control/write-back.h \
 	control/backup-stream.c \
 	control/backup-wire.c \
 	control/backup-wire.h \
@@ -151,16 +153,20 @@ dmioctl_SOURCES = \
 	tool/terminal.h \
 	tool/tool-private.h \
 	tool/upgrade.c \
+	control/write-back.c \
 	tool/attach/attach-private.h \
 	tool/attach/attach.c \
 	tool/attach/attach.h \
+	tool/attach/block.c \
+	tool/attach/clean-up.c \
+	tool/attach/files.c \
 	tool/attach/fuse.c \
 	tool/attach/kernel.c \
+	tool/attach/loop.c \
 	tool/attach/relay.c \
 	tool/attach/samples.c \
 	tool/attach/state.c \
 	tool/attach/supervisor.c \
-	tool/attach/supervisor.h \
 	tool/attach/upstream.c \
 	tool/backup/backup.c \
 	tool/backup/backup.h \

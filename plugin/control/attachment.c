@@ -57,13 +57,17 @@ attachment_read (const char *control, struct attachment *a)
   const bool is_read = fcntl (fd, F_GETLK, &lock) == 0 && read (fd, text, sizeof text - 1) > 0;
   const bool is_served = lock.l_type != F_UNLCK;
   g_auto (GStrv) lines = g_strsplit (text, "\n", 0);
+  g_autofree char *instance = last_value (lines, ATTACHMENT_INSTANCE);
 
   close (fd);
+  a->last_device = last_value (lines, ATTACHMENT_DEVICE);
+  a->instance = g_ascii_strtoull (instance ?: "0", NULL, 10);
+  a->is_served = is_served;
+  a->relay = is_served ? MAX (lock.l_pid, 0) : 0;
   if (!is_read || (!is_served && record_has (text, ATTACHMENT_ENDING, NULL)))
     return;
-  a->device = last_value (lines, ATTACHMENT_DEVICE);
+  a->device = g_strdup (a->last_device);
   a->run_id = last_value (lines, ATTACHMENT_RUN);
-  a->relay = is_served ? MAX (lock.l_pid, 0) : 0;
   if (a->device != NULL && !is_served)
     a->failure =
       last_value (lines, ATTACHMENT_FAILURE) ?: g_strdup ("the process that serves it has ended");
@@ -73,6 +77,7 @@ void
 attachment_clear (struct attachment *a)
 {
   g_clear_pointer (&a->device, g_free);
+  g_clear_pointer (&a->last_device, g_free);
   g_clear_pointer (&a->run_id, g_free);
   g_clear_pointer (&a->failure, g_free);
 }
@@ -96,9 +101,8 @@ add_matches (GPtrArray *names, const char *pattern)
   globfree (&found);
 }
 
-/* The kernel's names for DEVICE and for all that is stacked on it. */
-static GPtrArray *
-list_stack (const char *device)
+GPtrArray *
+attachment_list_stack (const char *device)
 {
   GPtrArray *names = g_ptr_array_new_with_free_func (g_free);
 
@@ -150,7 +154,7 @@ has_swap (GPtrArray *stack, const GPtrArray *mounts)
 GPtrArray *
 attachment_list_mounts (const char *device)
 {
-  g_autoptr (GPtrArray) stack = list_stack (device);
+  g_autoptr (GPtrArray) stack = attachment_list_stack (device);
   GPtrArray *mounts = g_ptr_array_new_with_free_func (g_free);
   FILE *table = setmntent ("/proc/self/mounts", "re");
   struct mntent entry;

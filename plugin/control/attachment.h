@@ -14,9 +14,11 @@
 
 #include <glib.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #define ATTACHMENT_DEVICE "device"
+#define ATTACHMENT_INSTANCE "instance"
 #define ATTACHMENT_RUN "run"
 #define ATTACHMENT_FAILURE "failure"
 #define ATTACHMENT_ENDING "ending"
@@ -31,6 +33,11 @@ struct attachment {
   char *run_id;  /* see volume/run.h; NULL: not known */
   char *failure; /* why it gives errors for good, or NULL */
   pid_t relay;   /* 0 if it has ended, or is in another PID namespace */
+
+  /* For whoever takes the device away.  These are also set after an end that was asked for. */
+  char *last_device;
+  uint64_t instance; /* tells it from later devices with its number; 0: an earlier release's */
+  bool is_served;    /* the relay lives */
 };
 
 /* Returns the path of the file, to be freed with g_free; NULL if CONTROL has another name. */
@@ -40,6 +47,11 @@ extern char *attachment_path (const char *control);
 extern void attachment_read (const char *control, struct attachment *a);
 extern void attachment_clear (struct attachment *a);
 #define AUTO_ATTACHMENT __attribute__ ((cleanup (attachment_clear))) struct attachment
+
+/* The kernel's names for DEVICE and then for all that is stacked on it, in an array that frees
+ * them.
+ */
+extern GPtrArray *attachment_list_stack (const char *device);
 
 /* Where DEVICE is mounted, also by way of partitions, LVM or LUKS, in an array that frees them.
  * Swap is listed as ATTACHMENT_SWAP.  This touches no file system that could hang.

@@ -23,9 +23,11 @@
 #include "control/control.h"
 #include "control/frame.h"
 #include "control/message.h"
+#include "control/write-back.h"
 #include "volume/members/cluster.h"
 
 #define MAX_REPLY (256 << 10)
+#define WRITE_BACK_SECONDS 60 /* half of what the caller waits */
 
 static const char *const methods[] = {
   "status",  "replace",         "remove",          "spare_add",     "spare_remove",
@@ -76,7 +78,7 @@ is_allowed (struct volume *volume, const char *key, GVariant *value)
 
 /* Returns the request for the control socket; or NULL. */
 static char *
-admit (struct volume *volume, const char *text, char **error)
+admit (struct volume *volume, const char *text, bool *is_snapshot, char **error)
 {
   struct span span;
   GVariant *parsed =
@@ -110,6 +112,8 @@ admit (struct volume *volume, const char *text, char **error)
       return NULL;
     }
   }
+
+  *is_snapshot = strcmp (method, "snapshot_create") == 0;
 
   g_autofree char *json = json_gvariant_serialize_data (params, NULL);
   return g_strdup_printf ("{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":%s}", method,
@@ -157,14 +161,29 @@ pass_on (const char *path, const char *request, char **error)
   return reply;
 }
 
+static bool
+has_result (const char *reply)
+{
+  g_autoptr (JsonNode) node = json_from_string (reply, NULL);
+
+  return node != NULL && JSON_NODE_HOLDS_OBJECT (node) &&
+         json_object_has_member (json_node_get_object (node), "result");
+}
+
+/* dmioctl on another host cannot write back the cache of this host's device. */
 static char *
 handle (void *volume, const char *text)
 {
-  g_autofree char *why = NULL, *request = admit (volume, text, &why);
-  char *reply = request != NULL ? pass_on (volume_control_path (volume), request, &why) : NULL;
+  const char *control = volume_control_path (volume);
+  bool is_snapshot = false;
+  g_autofree char *why = NULL, *request = admit (volume, text, &is_snapshot, &why);
+  g_autofree char *unwritten = is_snapshot ? write_back_device (control, WRITE_BACK_SECONDS) : NULL;
+  g_autofree char *reply = request != NULL ? pass_on (control, request, &why) : NULL;
 
+  if (reply != NULL && (unwritten == NULL || !has_result (reply)))
+    return g_steal_pointer (&reply);
   if (reply != NULL)
-    return reply;
+    refuse (&why, "the snapshot is being made, but %s", unwritten);
 
   g_autoptr (GVariant) refusal = g_variant_ref_sink (g_variant_new_parsed (
     "{'jsonrpc': <'2.0'>, 'id': <1>, 'error': <{'code': <%i>, 'message': %v}>}", RPC_FAILED,

@@ -246,7 +246,7 @@ static const GOptionEntry scrub_options[] = {
   { "exec", 0, 0, G_OPTION_ARG_FILENAME, &options.exec, \
     "Run this before and after the instant, with freeze or thaw as $1", "COMMAND" }, \
   { "exec-timeout", 0, 0, G_OPTION_ARG_STRING, &options.exec_timeout, \
-    "End that command after so long (default 2m)", "SECONDS" }
+    "Time limit for that, and for writing back a cache (default 2m)", "SECONDS" }
 #define KEEP_OPTION \
   { "keep", 0, 0, G_OPTION_ARG_STRING, &options.keep, \
     "From now on keep these older points, such as 24h,7d,4w; or none", "RULE" }
@@ -334,6 +334,8 @@ static const GOptionEntry stop_options[] = {
 static const GOptionEntry detach_options[] = {
   { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
     "Also if it is in use: all its requests fail from now on", NULL },
+  { "if-dead", 0, 0, G_OPTION_ARG_NONE, &options.if_dead,
+    "Only if its process was killed; it returns at the next boot", NULL },
   YES_OPTION,
   G_OPTION_ENTRY_NULL
 };

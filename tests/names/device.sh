@@ -29,8 +29,17 @@ relay ()
   holders "$DMIO_ROOT/run/dmio/$1@attach/state"
 }
 
+# The guard of a device may not have the time to take it away.
+end_devices ()
+{
+  local conf name
+  for conf in "$tmp"/*/etc/dmio/*.conf; do
+    name=$(basename "$conf" .conf)
+    [ ! -e "${conf%/etc/*}/run/dmio/$name@attach/state" ] || DMIO_ROOT=${conf%/etc/*} dmioctl detach --if-dead "$name"
+  done
+}
 # shellcheck disable=SC2016
-at_exit 'kill -KILL $(holders "$tmp/*@attach/lock") $(holders "$memory/*@attach/lock"); umount -l "$tmp/mnt"'
+at_exit 'kill -KILL $(holders "$tmp/*@attach/lock") $(holders "$memory/*@attach/lock"); end_devices; umount -l "$tmp/mnt"'
 
 # causes NAME "CAUSE...": its health has these.
 causes ()

@@ -14,7 +14,54 @@
 
 #include <libnbd.h>
 
+#include "control/attachment.h"
+#include "tool/attach/attach.h"
 #include "tool/names.h"
+
+/* supervisor.c: Attaches MIRROR.  After SIGTERM or SIGINT its link goes at once, and the device
+ * when its last user has closed it and all is flushed; then this returns.  The process must not
+ * have had other threads.
+ */
+extern void supervisor_run (const struct mirror *mirror);
+
+/* Make the server check the device, and report a change as an event. */
+extern void supervisor_notify_server (const struct mirror *mirror);
+
+/* files.c: The lock and the link of a device.  Paths are to be freed with g_free. */
+
+extern char *attach_own_file (const struct mirror *mirror, const char *name);
+
+/* For the supervisor, which must not call the next two for its own mirror afterwards. */
+extern void attach_lock (const struct mirror *mirror);
+/* Returns a descriptor that keeps a supervisor from starting; -1 if one or its relay runs, or none
+ * ever has. */
+extern int attach_lock_out (const struct mirror *mirror);
+/* 0 if there is none, or it is in another PID namespace.  *RUNS, unless NULL, tells these apart. */
+extern pid_t attach_find_supervisor (const struct mirror *mirror, bool *runs);
+
+/* Where the link is while there is a device: for root /dev/dmio/NAME. */
+extern char *attach_link (const struct mirror *mirror);
+extern void attach_make_link (const struct mirror *mirror, const char *target);
+extern void attach_remove_link (const struct mirror *mirror);
+/* The link, and the mount of nbdfuse. */
+extern void attach_remove_files (const struct mirror *mirror);
+
+/* clean-up.c: Does what processes that were killed have left undone. */
+
+/* If the relay has ended, end the requests of its device, and remove what is left. */
+extern void attach_clean_up (const struct mirror *mirror);
+
+/* If the supervisor has ended, let its device go with the last user.  Does not wait for that. */
+extern void attach_release_orphan (const struct mirror *mirror);
+
+/* Both, and between them wait for the relay's end: 'dmioctl detach --if-dead'. */
+extern void attach_end_orphan (const struct mirror *mirror);
+
+/* Returns a process that runs that command when this process has ended; or 0. */
+extern pid_t attach_start_guard (const struct mirror *mirror);
+
+/* Exits while a failed device is claimed: a new one would hide it. */
+extern void attach_refuse_if_failed_in_use (const struct mirror *mirror);
 
 /* samples.c: The last flushed writes of a device.  A volume that was rolled back has lost at least
  * the very last one, which reading them back shows (D1).
@@ -106,7 +153,7 @@ extern void attach_widen_socket (int fd);
  */
 extern bool relay_run (struct upstream *upstream, int client, bool trim_zeroes);
 
-/* fuse.c: The volume as a file of nbdfuse, and a loop device on that file. */
+/* fuse.c: The volume as a file of nbdfuse. */
 
 /* Exits unless this user can run nbdfuse. */
 extern void fuse_require (void);
@@ -117,42 +164,69 @@ extern GBytes *fuse_greeting (const struct export_shape *shape, bool for_loop);
 /* Starts nbdfuse on SOCKET, and mounts it on DIRECTORY, which is made.  Returns the path of the one
  * file there, whose name shows udev the mirror's NAME; to be freed with g_free.
  */
-extern char *fuse_mount_volume (const char *name, int socket, const char *directory);
+extern char *fuse_mount_volume (const char *name, int socket, const char *directory, pid_t *pid);
 
 /* Unmounts DIRECTORY, if it is mounted.  nbdfuse ends when its file's last user closes it. */
 extern void fuse_unmount_volume (const char *directory);
 
-/* Returns an open descriptor of a new loop device on FILE, and its path, to be freed with g_free.
- * The device lets go of FILE when its last user closes it.  Returns -1 with errno if that fails.
+/* block.c: A block device of either driver.  None of our processes keeps it open (D3), so its
+ * number may belong to another device at any time.
  */
-extern int loop_open_device (const char *file, const struct export_shape *shape, char **path);
 
-/* True if the device at PATH is such a loop device of the mirror NAME. */
-extern bool loop_is_device (const char *name, const char *path);
+/* A driver's operations on the device at PATH of the mirror NAME.  They return 0 or an error
+ * number. */
+struct block_driver {
+  const char *prefix;    /* of the paths */
+  const char *attribute; /* a file in sysfs that exists while the device is set up */
+  /* True if TEXT, the contents of that file, names the mirror. */
+  bool (*is_of) (const char *name, const char *text);
+  int (*resize) (const char *name, const char *path, uint64_t size);
+  /* Let the device go at its last close.  FD has it open. */
+  int (*release) (const char *name, const char *path, int fd);
+  /* The same after the relay's end; all requests fail.  This does not wait for any. */
+  int (*disconnect) (const char *name, const struct attachment *a);
+};
 
-/* Returns 0 or an error number. */
-extern int loop_resize (const char *path, uint64_t size);
+extern const struct block_driver kernel_driver, loop_driver;
+
+/* Record the new device or file at PATH in the state file. */
+extern void block_record (const struct mirror *mirror, const char *path);
+
+/* The driver of the last device in A; NULL if that is a file, or has gone. */
+extern const struct block_driver *block_find (const char *name, const struct attachment *a);
+
+/* These do nothing if block_find finds none.  The first does not wait. */
+extern void block_release (const char *name, const struct attachment *a);
+extern void block_disconnect (const char *name, const struct attachment *a);
+
+/* Open and close the device in a child, which is returned, so that the kernel reads its partitions.
+ * The exit status is 0 or an error number.
+ */
+extern pid_t block_begin_scan (const char *path);
+
+/* True if a file system, swap or another device has the block device at this path. */
+extern bool block_is_claimed (const char *path);
+
+/* Write to a file of the device in sysfs.  Returns 0 or an error number. */
+extern int block_set (const char *path, const char *attribute, const char *value);
+
+/* loop.c: Makes and records a loop device on FILE.  Returns its path, to be freed with g_free. */
+extern char *loop_make_device (const struct mirror *mirror, const char *file,
+                               const struct export_shape *shape);
 
 /* kernel.c: A block device by the kernel's NBD client. */
 
-/* Whether the kernel has that client; its module is loaded unless it is blacklisted. */
+/* Whether the kernel has that client, as of Linux 5.14; its module is loaded unless it is
+ * blacklisted. */
 extern bool kernel_has_nbd (void);
 
-/* Gives SOCKET, in NBD's transmission phase, to a free device, and shows udev the mirror's NAME.
- * Returns an open descriptor of it, and its path, to be freed with g_free.  The device is
- * disconnected when its last user closes it.  Exits with a message if that fails.
+/* Gives SOCKET, in NBD's transmission phase, to a free device, and records that.  Returns its path,
+ * to be freed with g_free.
  */
-extern int kernel_open_device (const char *name, int socket, const struct export_shape *shape,
-                               char **path);
+extern char *kernel_make_device (const struct mirror *mirror, int socket,
+                                 const struct export_shape *shape);
 
-/* True if the device at PATH is an NBD device of the mirror NAME.  The next two act on no other. */
-extern bool kernel_is_device (const char *name, const char *path);
-
-/* Make all requests of the device fail.  Those that a dead relay has not answered would wait for
- * ever. */
-extern void kernel_disconnect (const char *name, const char *path);
-
-/* Returns 0 or an error number. */
-extern int kernel_resize (const char *name, const char *path, uint64_t size);
+/* Take the I/O scheduler off the device at PATH, or else print a warning. */
+extern void kernel_remove_scheduler (const char *path);
 
 #endif /* DMIO_ATTACH_PRIVATE_H */

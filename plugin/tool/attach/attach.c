@@ -25,7 +25,6 @@
 
 #include "control/attachment.h"
 #include "tool/attach/attach-private.h"
-#include "tool/attach/supervisor.h"
 #include "tool/attach/attach.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
@@ -57,15 +56,15 @@ pause_until (int64_t end)
 static bool
 is_attached (const struct mirror *mirror)
 {
-  g_autofree char *link = supervisor_link (mirror);
+  g_autofree char *link = attach_link (mirror);
 
-  return g_file_test (link, G_FILE_TEST_IS_SYMLINK) && supervisor_is_there (mirror);
+  return g_file_test (link, G_FILE_TEST_IS_SYMLINK) && attach_has_processes (mirror);
 }
 
 char *
 attach_find_device (const struct mirror *mirror)
 {
-  return is_attached (mirror) ? supervisor_link (mirror) : NULL;
+  return is_attached (mirror) ? attach_link (mirror) : NULL;
 }
 
 /*----------------------------------------------------------------------
@@ -125,9 +124,9 @@ is_in_fstab (const struct mirror *mirror)
 
 /* Returns 0 or an error number. */
 static int
-resize (const char *name, const char *device, uint64_t size)
+resize (const char *name, const struct attachment *a, uint64_t size)
 {
-  const int fd = open (device, O_RDONLY | O_CLOEXEC);
+  const int fd = open (a->device, O_RDONLY | O_CLOEXEC);
   uint64_t now = 0;
   int sector = 0;
 
@@ -142,8 +141,10 @@ resize (const char *name, const char *device, uint64_t size)
   size -= size % sector;
   if (size <= now)
     return 0;
-  return loop_is_device (name, device) ? loop_resize (device, size) :
-                                         kernel_resize (name, device, size);
+
+  const struct block_driver *driver = block_find (name, a);
+
+  return driver != NULL ? driver->resize (name, a->device, size) : ENODEV;
 }
 
 bool
@@ -164,12 +165,15 @@ attach_follow_size (const char *control, GVariant *status)
     return false;
   }
 
-  const int error = resize (name, a.device, size);
+  const int error = resize (name, &a, size);
 
   if (error != 0)
     die ("the volume has %" PRIu64 " bytes, but its device %s cannot grow: %s; try 'dmioctl attach "
          "%s' again, or detach it first",
-         size, a.device, g_strerror (error), name);
+         size, a.device,
+         error == EAGAIN ? "before Linux 5.19, a loop device has to be unmounted for that" :
+                           g_strerror (error),
+         name);
   return true;
 }
 
@@ -240,11 +244,11 @@ start_in_background (const struct mirror *mirror)
 static void
 start_supervisor (const struct mirror *mirror)
 {
-  if (supervisor_is_there (mirror))
+  if (attach_has_processes (mirror))
     die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
          mirror->name);
-  supervisor_clean_up (mirror);
-  supervisor_refuse_if_failed_in_use (mirror);
+  attach_clean_up (mirror);
+  attach_refuse_if_failed_in_use (mirror);
   service_start (mirror, TAKEOVER_NO);
   if (mirrors_use_systemd ()) {
     systemctl_succeeds ("reset-failed", mirror); /* fails unless it is loaded */
@@ -279,11 +283,22 @@ review_device (const struct mirror *mirror)
     attach_follow_size (mirror->control, status);
 }
 
+/* Also for the device of an earlier release, and so that the user sees a warning. */
+static void
+remove_scheduler (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (block_find (mirror->name, &a) == &kernel_driver)
+    kernel_remove_scheduler (a.device);
+}
+
 void
 command_attach (char **arguments)
 {
   g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
-  g_autofree char *link = supervisor_link (mirror);
+  g_autofree char *link = attach_link (mirror);
 
   if (options.foreground) {
     supervisor_run (mirror);
@@ -293,6 +308,7 @@ command_attach (char **arguments)
     review_device (mirror);
   if (!is_attached (mirror))
     start_supervisor (mirror);
+  remove_scheduler (mirror);
   if (mirrors_use_systemd ())
     systemctl ("enable", mirror);
   else if (geteuid () == 0)
@@ -331,7 +347,9 @@ has_open (const char *pid, const char *device)
   return false;
 }
 
-/* Returns a process other than SUPERVISOR that has DEVICE open, or 0. */
+/* Returns a process other than SUPERVISOR that has DEVICE open, or 0.  The supervisor of an earlier
+ * release keeps it open.
+ */
 static pid_t
 find_opener (const char *device, pid_t supervisor)
 {
@@ -347,21 +365,32 @@ find_opener (const char *device, pid_t supervisor)
   return 0;
 }
 
+/* A device that has lost its link, and still serves its last users; or NULL. */
+static char *
+find_ending (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  return a.is_served && block_find (mirror->name, &a) != NULL ? g_strdup (a.device) : NULL;
+}
+
 void
 attach_refuse_if_in_use (const struct mirror *mirror)
 {
-  g_autofree char *link = attach_find_device (mirror);
-  g_autofree char *device = link != NULL ? realpath (link, NULL) : NULL;
+  g_autofree char *found = attach_find_device (mirror);
+  g_autofree char *device = found != NULL ? realpath (found, NULL) : find_ending (mirror);
+  const char *link = found ?: device;
   const int64_t end = in_seconds (UDEV_SECONDS);
   pid_t pid;
 
   if (device == NULL)
     return;
-  if (supervisor_is_claimed (device))
+  if (block_is_claimed (device))
     die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
          "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
          link, link, mirror->name, mirror->name);
-  while ((pid = find_opener (device, supervisor_pid (mirror))) != 0)
+  while ((pid = find_opener (device, attach_find_supervisor (mirror, NULL))) != 0)
     if (!pause_until (end))
       die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
            "use 'dmioctl detach --force %s'",
@@ -387,33 +416,38 @@ kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
                  -supervisor :
                  a.relay,
                SIGKILL);
-  if (a.device != NULL || device != NULL)
-    kernel_disconnect (mirror->name, a.device ?: device);
+  if (a.last_device == NULL)
+    a.last_device = g_strdup (device);
+  if (a.last_device != NULL)
+    attach_remove_link (mirror);
+  block_disconnect (mirror->name, &a);
 }
 
 static void
 stop_supervisor (const struct mirror *mirror, bool by_force)
 {
-  g_autofree char *link = supervisor_link (mirror), *device = realpath (link, NULL);
+  g_autofree char *link = attach_link (mirror), *device = realpath (link, NULL);
   const int64_t end = in_seconds (SUPERVISOR_SECONDS);
-  const pid_t pid = supervisor_pid (mirror);
+  const pid_t pid = attach_find_supervisor (mirror, NULL);
 
   send_signal (pid, SIGTERM);
   if (by_force)
     kill_relay (mirror, pid, device);
-  supervisor_clean_up (mirror);
-  for (const int64_t soon = in_seconds (3); supervisor_is_there (mirror) && pause_until (soon);)
+  else
+    attach_release_orphan (mirror);
+  attach_clean_up (mirror);
+  for (const int64_t soon = in_seconds (3); attach_has_processes (mirror) && pause_until (soon);)
     continue;
-  if (supervisor_is_there (mirror) && !by_force)
+  if (attach_has_processes (mirror) && !by_force)
     note ("waiting for the last writes to the device of %s; if its server will not return, use "
           "'dmioctl detach --force %s'",
           mirror->name, mirror->name);
-  while (supervisor_is_there (mirror))
+  while (attach_has_processes (mirror))
     if (!pause_until (end))
       die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "
            "goes away after that, or with 'dmioctl detach --force %s'",
            mirror->name, mirror->name, mirror->name);
-  supervisor_clean_up (mirror);
+  attach_clean_up (mirror);
   attach_state_remove (mirror);
   /* A start that follows must not find the unit active. */
   while (pid != 0 && mirrors_use_systemd () && systemctl_succeeds ("is-active", mirror) &&
@@ -452,9 +486,16 @@ command_detach (char **arguments)
 {
   g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
 
+  if (options.if_dead && options.force)
+    die ("--if-dead leaves a working device alone, and --force ends it; give only one of them");
+  if (options.if_dead) {
+    attach_end_orphan (mirror);
+    supervisor_notify_server (mirror);
+    return;
+  }
   if (!options.force)
     attach_refuse_if_in_use (mirror);
-  else if (supervisor_is_there (mirror) && !options.yes)
+  else if (attach_has_processes (mirror) && !options.yes)
     confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
              "End it?");
   stop_supervisor (mirror, options.force);

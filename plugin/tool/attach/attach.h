@@ -16,6 +16,12 @@ extern void command_detach (char **arguments);
 /* Returns /dev/dmio/NAME, or a user's file, to be freed with g_free; NULL if it is not attached. */
 extern char *attach_find_device (const struct mirror *mirror);
 
+/* Whether the device exists, or is being made or ended. */
+extern bool attach_has_processes (const struct mirror *mirror);
+
+/* For each device whose relay has ended: end its requests, and remove what is left of it (D3). */
+extern void attach_clean_up_all (void);
+
 /* Both take the device away, if there is one, and refuse while it is in use.  After attach_suspend
  * systemd attaches it again with the mirror's next start; after attach_detach it does not.
  */

@@ -3,35 +3,31 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Runs nbdfuse, and puts a loop device on its file. */
+/* Runs nbdfuse. */
 
 #include <config.h>
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
-#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <linux/loop.h>
 #include <linux/nbd.h>
 
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
 #define MOUNT_SECONDS 60
-#define LOOP_ATTEMPTS 64
 /* The file of nbdfuse cannot grow.  So for a loop device it is huge, and the device is limited. */
 #define LOOP_FILE_BYTES (UINT64_C (1) << 62)
 
 void
 fuse_require (void)
 {
-  const char *why =
-    geteuid () == 0 ? "the kernel has no NBD client" : "only root gets a block device";
+  const char *why = geteuid () == 0 ? "the kernel has no NBD client, or is older than 5.14" :
+                                      "only root gets a block device";
   g_autofree char *nbdfuse = g_find_program_in_path ("nbdfuse");
   g_autofree char *fusermount = g_find_program_in_path ("fusermount3");
 
@@ -76,7 +72,7 @@ fuse_unmount_volume (const char *directory)
 }
 
 char *
-fuse_mount_volume (const char *name, int socket, const char *directory)
+fuse_mount_volume (const char *name, int socket, const char *directory, pid_t *pid)
 {
   char *file = g_strconcat (directory, "/", name, ".dmio-device", NULL);
   const char *const nbdfuse[] = { "nbdfuse", file, "--fd", "3", NULL };
@@ -85,95 +81,19 @@ fuse_mount_volume (const char *name, int socket, const char *directory)
   const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
   const int target = 3;
   g_autoptr (GError) error = NULL;
-  GPid pid;
 
   fuse_unmount_volume (directory); /* a killed nbdfuse leaves its mount */
   if (mkdir (directory, 0700) == -1)
     die ("%s: %m", directory);
   if (!g_spawn_async_with_pipes_and_fds (NULL, nbdfuse, NULL, flags, NULL, NULL, -1, -1, -1,
-                                         &socket, &target, 1, &pid, NULL, NULL, NULL, &error))
+                                         &socket, &target, 1, pid, NULL, NULL, NULL, &error))
     die ("%s", error->message);
   while (access (file, F_OK) == -1) {
-    if (waitpid (pid, NULL, WNOHANG) != 0)
+    if (waitpid (*pid, NULL, WNOHANG) != 0)
       die ("nbdfuse has not mounted %s", directory);
     if (g_get_monotonic_time () > end)
-      kill (pid, SIGKILL);
+      kill (*pid, SIGKILL);
     g_usleep (G_USEC_PER_SEC / 100);
   }
   return file;
-}
-
-static void
-close_quietly (int fd)
-{
-  const int error = errno;
-
-  if (fd != -1)
-    close (fd);
-  errno = error;
-}
-
-static int
-configure_free_device (const struct loop_config *config, char **path)
-{
-  const int control = open ("/dev/loop-control", O_RDWR | O_CLOEXEC);
-  const int number = control != -1 ? ioctl (control, LOOP_CTL_GET_FREE) : -1;
-  int fd;
-
-  close_quietly (control);
-  if (number == -1)
-    return -1;
-  g_free (*path);
-  *path = g_strdup_printf ("/dev/loop%d", number);
-  fd = open (*path, O_RDWR | O_CLOEXEC);
-  if (fd == -1 || ioctl (fd, LOOP_CONFIGURE, config) == 0)
-    return fd;
-  close_quietly (fd);
-  return -1;
-}
-
-int
-loop_open_device (const char *file, const struct export_shape *shape, char **path)
-{
-  const int backing =
-    open (file, (shape->flags & NBD_FLAG_READ_ONLY ? O_RDONLY : O_RDWR) | O_CLOEXEC);
-  const struct loop_config config = {
-    .fd = backing,
-    .block_size = shape->sector_size,
-    .info.lo_sizelimit = shape->size,
-    .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_PARTSCAN | LO_FLAGS_DIRECT_IO,
-  };
-  int fd = -1;
-
-  *path = NULL;
-  /* Somebody else can be quicker to take the free one. */
-  for (int i = 0; backing != -1 && i < LOOP_ATTEMPTS; i++)
-    if ((fd = configure_free_device (&config, path)) != -1 || errno != EBUSY)
-      break;
-  close_quietly (backing);
-  return fd;
-}
-
-bool
-loop_is_device (const char *name, const char *path)
-{
-  g_autofree char *device = g_path_get_basename (path), *text = NULL;
-  g_autofree char *file = g_strdup_printf ("/sys/block/%s/loop/backing_file", device);
-  g_autofree char *own = g_strconcat ("/", name, ".dmio-device\n", NULL);
-
-  return g_file_get_contents (file, &text, NULL, NULL) && g_str_has_suffix (text, own);
-}
-
-int
-loop_resize (const char *path, uint64_t size)
-{
-  const int fd = open (path, O_RDONLY | O_CLOEXEC);
-  struct loop_info64 info;
-  int r = fd != -1 ? ioctl (fd, LOOP_GET_STATUS64, &info) : -1;
-
-  info.lo_sizelimit = size;
-  if (r == 0)
-    r = ioctl (fd, LOOP_SET_STATUS64, &info);
-  close_quietly (fd);
-  return r == 0 ? 0 : errno;
 }

@@ -128,16 +128,19 @@ exchange (struct message *message)
   return error;
 }
 
-/* Returns 0 if the kernel has no NBD. */
+/* Returns 0 if the kernel has no NBD, or cannot show udev whose device one is. */
 static uint16_t
 find_family (void)
 {
   struct message message;
   uint16_t family = 0;
+  uint32_t last_attribute;
 
   begin (&message, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
   put_string (&message, CTRL_ATTR_FAMILY_NAME, NBD_GENL_FAMILY_NAME);
-  if (exchange (&message) == 0)
+  if (exchange (&message) == 0 &&
+      get (&message, CTRL_ATTR_MAXATTR, &last_attribute, sizeof last_attribute) &&
+      last_attribute >= NBD_ATTR_BACKEND_IDENTIFIER)
     get (&message, CTRL_ATTR_FAMILY_ID, &family, sizeof family);
   return family;
 }
@@ -155,7 +158,7 @@ kernel_has_nbd (void)
   return find_family () != 0;
 }
 
-/* The backend identifier names the mirror.  udev and kernel_is_device read it from sysfs. */
+/* The backend identifier names the mirror.  udev and block.c read it from sysfs. */
 static void
 begin_for_mirror (struct message *message, uint8_t command, const char *name)
 {
@@ -165,7 +168,7 @@ begin_for_mirror (struct message *message, uint8_t command, const char *name)
   put_string (message, NBD_ATTR_BACKEND_IDENTIFIER, backend);
 }
 
-/* Returns the number of the device. */
+/* Returns the number of the device.  It has no size yet, and so gets no requests. */
 static uint32_t
 connect_device (const char *name, int socket, const struct export_shape *shape)
 {
@@ -174,7 +177,7 @@ connect_device (const char *name, int socket, const struct export_shape *shape)
   int error;
 
   begin_for_mirror (&message, NBD_CMD_CONNECT, name);
-  put_u64 (&message, NBD_ATTR_SIZE_BYTES, shape->size - shape->size % shape->sector_size);
+  put_u64 (&message, NBD_ATTR_SIZE_BYTES, 0);
   put_u64 (&message, NBD_ATTR_BLOCK_SIZE_BYTES, shape->sector_size);
   put_u64 (&message, NBD_ATTR_SERVER_FLAGS, shape->flags);
   put_u64 (&message, NBD_ATTR_TIMEOUT, 0); /* requests wait for as long as it takes */
@@ -200,50 +203,64 @@ send_to_device (const char *name, const char *path, uint8_t command, uint16_t ty
 }
 
 static int
-send_with_close_flag (const char *name, const char *path, uint8_t command)
+resize (const char *name, const char *path, uint64_t size)
 {
-  return send_to_device (name, path, command, NBD_ATTR_CLIENT_FLAGS, NBD_CFLAG_DISCONNECT_ON_CLOSE);
-}
-
-int
-kernel_open_device (const char *name, int socket, const struct export_shape *shape, char **path)
-{
-  *path = g_strdup_printf (DEVICE "%u", connect_device (name, socket, shape));
-
-  const int fd = open (*path, O_RDONLY | O_CLOEXEC);
-  /* The flag is set only now, or else udev's first look at the device would disconnect it. */
-  const int error = fd == -1 ? errno : send_with_close_flag (name, *path, NBD_CMD_RECONFIGURE);
-
-  if (error != 0) {
-    send_with_close_flag (name, *path, NBD_CMD_DISCONNECT);
-    die ("%s: %s", *path, g_strerror (error));
-  }
-  return fd;
-}
-
-bool
-kernel_is_device (const char *name, const char *path)
-{
-  g_autofree char *device = g_path_get_basename (path), *text = NULL;
-  g_autofree char *file = g_strdup_printf ("/sys/block/%s/backend", device);
-
-  return g_str_has_prefix (path, DEVICE) && g_file_get_contents (file, &text, NULL, NULL) &&
-         g_str_has_prefix (text, BACKEND) &&
-         strcmp (g_strchomp (text) + strlen (BACKEND), name) == 0;
-}
-
-void
-kernel_disconnect (const char *name, const char *path)
-{
-  /* It fails if the device is disconnected already. */
-  if (kernel_is_device (name, path))
-    send_with_close_flag (name, path, NBD_CMD_DISCONNECT);
-}
-
-int
-kernel_resize (const char *name, const char *path, uint64_t size)
-{
-  if (!kernel_is_device (name, path))
-    return ENODEV;
   return send_to_device (name, path, NBD_CMD_RECONFIGURE, NBD_ATTR_SIZE_BYTES, size);
 }
+
+/* Before Linux 6.14, a request whose sending a signal interrupts can get another tag from the
+ * scheduler.  The kernel then rejects the reply, and closes the connection.
+ */
+void
+kernel_remove_scheduler (const char *path)
+{
+  g_autofree char *file = g_strconcat ("/sys/block", strrchr (path, '/'), "/queue/scheduler", NULL);
+  g_autofree char *text = NULL;
+
+  if (g_file_get_contents (file, &text, NULL, NULL) &&
+      (strchr (text, '[') == NULL || strstr (text, "[none]") != NULL))
+    return;
+
+  const int error = block_set (path, "queue/scheduler", "none");
+
+  if (error != 0)
+    note ("%s: %s; write 'none' there, or else a signal to a writing program can end the device",
+          file, g_strerror (error));
+}
+
+char *
+kernel_make_device (const struct mirror *mirror, int socket, const struct export_shape *shape)
+{
+  char *path = g_strdup_printf (DEVICE "%u", connect_device (mirror->name, socket, shape));
+
+  block_record (mirror, path);
+  kernel_remove_scheduler (path);
+
+  const int error = resize (mirror->name, path, shape->size - shape->size % shape->sector_size);
+
+  if (error != 0)
+    die ("%s: does not take the size of the volume: %s; see dmesg", path, g_strerror (error));
+  return path;
+}
+
+static bool
+is_of (const char *name, const char *backend)
+{
+  return g_str_has_prefix (backend, BACKEND) && strcmp (backend + strlen (BACKEND), name) == 0;
+}
+
+static int
+release (const char *name, const char *path, int fd)
+{
+  return send_to_device (name, path, NBD_CMD_RECONFIGURE, NBD_ATTR_CLIENT_FLAGS,
+                         NBD_CFLAG_DISCONNECT_ON_CLOSE);
+}
+
+/* Requests that a dead relay has not answered would wait for ever. */
+static int
+disconnect (const char *name, const struct attachment *a)
+{
+  return send_to_device (name, a->last_device, NBD_CMD_DISCONNECT, NBD_ATTR_CLIENT_FLAGS, 0);
+}
+
+const struct block_driver kernel_driver = { DEVICE, "backend", is_of, resize, release, disconnect };

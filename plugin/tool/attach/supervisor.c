@@ -3,26 +3,23 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The two processes behind an attached device.
+/* The processes behind an attached device.
  *
- * The supervisor makes the device and holds it open; its child, the relay, serves it.  They are two
- * because a process that is killed cannot close a device which waits for that process.  The kernel
- * takes the device away when nobody has it open, which ends the relay.  So a mounted file system
- * outlives the supervisor, and nothing has to be undone after a crash.
- *
- * Both hold a flock on RUNTIME/NAME@attach/lock.  The supervisor also holds a record lock there,
- * which shows its process id.
+ * The supervisor makes the device, and takes it away.  Its child, the relay, serves it.  A guard
+ * takes the place of a supervisor that was killed (clean-up.c), so a mounted file system outlives
+ * that.  None of them keeps the device open: only its last close writes back and drops its cache
+ * (D3).
  */
 
 #include <config.h>
 
 #include <errno.h>
-#include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -30,196 +27,26 @@
 
 #include "control/attachment.h"
 #include "tool/attach/attach-private.h"
-#include "tool/attach/supervisor.h"
 #include "tool/service/daemon.h"
 #include "tool/die.h"
 #include "tool/rpc-client.h"
 
-#define LOCK_ATTEMPTS 50
 #define STATUS_SECONDS 1
 
 enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 
-static char *
-own_file (const struct mirror *mirror, const char *name)
-{
-  return g_strconcat (mirror->runtime, "@attach/", name, NULL);
-}
-
-char *
-supervisor_link (const struct mirror *mirror)
-{
-  return geteuid () == 0 ? g_strdup (mirror->device) : own_file (mirror, "disk");
-}
-
-static void
-make_parents (const char *path, int mode)
-{
-  g_autofree char *directory = g_path_get_dirname (path);
-
-  if (g_mkdir_with_parents (directory, mode) == -1)
-    die ("%s: %m", directory);
-}
+struct supervisor {
+  const struct mirror *mirror;
+  enum way way;
+  char *path;                  /* of the device or file */
+  pid_t relay, nbdfuse, guard; /* 0: there is none */
+  int socket;   /* the device's end; it stays open here only for the kernel's client */
+  int children; /* a signalfd for SIGCHLD, and for SIGHUP, which does nothing */
+  int stops;    /* a signalfd for SIGTERM and SIGINT */
+};
 
 /*----------------------------------------------------------------------
- * The lock and the link
- */
-
-static int
-open_lock (const struct mirror *mirror, int flags)
-{
-  g_autofree char *path = own_file (mirror, "lock");
-  int fd;
-
-  if (flags & O_CREAT)
-    make_parents (path, 0755);
-  fd = open (path, flags | O_CLOEXEC, 0600);
-  if (fd == -1 && (errno != ENOENT || flags & O_CREAT))
-    die ("%s: %m", path);
-  return fd;
-}
-
-/* For the life of the process.  It tries again, since others test the lock by taking it. */
-static void
-take_lock (const struct mirror *mirror)
-{
-  const struct flock record = { .l_type = F_WRLCK };
-  const int fd = open_lock (mirror, O_RDWR | O_CREAT);
-
-  for (int i = 0; flock (fd, LOCK_EX | LOCK_NB) == -1; i++) {
-    if (i == LOCK_ATTEMPTS)
-      die ("%s is attached already", mirror->name);
-    g_usleep (G_USEC_PER_SEC / 50);
-  }
-  if (fcntl (fd, F_SETLK, &record) == -1)
-    die ("cannot lock the device of %s: %m", mirror->name);
-}
-
-bool
-supervisor_is_there (const struct mirror *mirror)
-{
-  const int fd = open_lock (mirror, O_RDONLY);
-  const bool is_locked = fd != -1 && flock (fd, LOCK_SH | LOCK_NB) == -1;
-
-  if (fd != -1)
-    close (fd);
-  return is_locked;
-}
-
-pid_t
-supervisor_pid (const struct mirror *mirror)
-{
-  struct flock record = { .l_type = F_WRLCK };
-  const int fd = open_lock (mirror, O_RDONLY);
-
-  if (fd == -1)
-    return 0;
-  fcntl (fd, F_GETLK, &record);
-  close (fd);
-  return MAX (record.l_pid, 0);
-}
-
-static void
-remove_link (const struct mirror *mirror)
-{
-  g_autofree char *link = supervisor_link (mirror);
-
-  if (unlink (link) == -1 && errno != ENOENT)
-    die ("%s: %m", link);
-}
-
-/* The link of a mirror whose processes were killed still has the number that its device had, and
- * the kernel may give that to this one.
- */
-void
-supervisor_remove_dead_links (const struct mirror *own)
-{
-  g_autofree char *error = NULL;
-  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
-
-  for (guint i = 0; mirrors != NULL && i < mirrors->len; i++) {
-    const struct mirror *other = mirrors->pdata[i];
-    /* To close its own lock file would end the supervisor's record lock. */
-    const int fd =
-      own == NULL || strcmp (other->name, own->name) != 0 ? open_lock (other, O_RDONLY) : -1;
-
-    if (fd != -1 && flock (fd, LOCK_SH | LOCK_NB) == 0)
-      remove_link (other);
-    if (fd != -1)
-      close (fd);
-  }
-}
-
-/* Where there is udev, its rule makes the same link, and may be first. */
-static void
-make_link (const struct mirror *mirror, const char *target)
-{
-  g_autofree char *link = supervisor_link (mirror);
-
-  make_parents (link, 0755);
-  if (symlink (target, link) == -1 && errno != EEXIST)
-    die ("%s: %m", link);
-}
-
-static void
-remove_files (const struct mirror *mirror)
-{
-  g_autofree char *directory = own_file (mirror, "fuse");
-
-  remove_link (mirror);
-  if (!(access (directory, F_OK) == -1 && errno == ENOENT))
-    fuse_unmount_volume (directory);
-}
-
-void
-supervisor_clean_up (const struct mirror *mirror)
-{
-  const int fd = open_lock (mirror, O_RDONLY);
-
-  if (fd == -1)
-    return;
-  /* A file goes only when it is unmounted, which its supervisor would have done. */
-  if (flock (fd, LOCK_SH | LOCK_NB) == 0 || (geteuid () != 0 && supervisor_pid (mirror) == 0)) {
-    AUTO_ATTACHMENT a;
-
-    attachment_read (mirror->control, &a);
-    if (a.failure != NULL)
-      kernel_disconnect (mirror->name, a.device);
-    remove_files (mirror);
-  }
-  close (fd);
-}
-
-bool
-supervisor_is_claimed (const char *device)
-{
-  if (g_str_has_suffix (device, ".dmio-device"))
-    return false; /* to open a file of FUSE waits for its writes */
-
-  const int fd = open (device, O_RDONLY | O_EXCL | O_CLOEXEC);
-
-  if (fd == -1)
-    return errno == EBUSY;
-  close (fd);
-  return false;
-}
-
-void
-supervisor_refuse_if_failed_in_use (const struct mirror *mirror)
-{
-  AUTO_ATTACHMENT a;
-
-  attachment_read (mirror->control, &a);
-  if (a.failure != NULL &&
-      (kernel_is_device (mirror->name, a.device) || loop_is_device (mirror->name, a.device)) &&
-      supervisor_is_claimed (a.device))
-    die ("the device %s of %s has failed, and is still in use: unmount it first; 'lsblk %s' shows "
-         "what is on it, and 'dmioctl detach --force %s' forgets it",
-         a.device, mirror->name, a.device, mirror->name);
-}
-
-/*----------------------------------------------------------------------
- * Notifications.  Neither udev nor systemd need be there.
+ * Notifications.  systemd need not be there.
  */
 
 /* The server checks the device whenever it is asked something. */
@@ -227,19 +54,6 @@ void
 supervisor_notify_server (const struct mirror *mirror)
 {
   g_autoptr (GVariant) status = rpc_client_status (mirror, STATUS_SECONDS);
-}
-
-static void
-notify_udev (const char *device, const char *action)
-{
-  g_autofree char *path = g_strconcat ("/sys/block", strrchr (device, '/'), "/uevent", NULL);
-  const int fd = open (path, O_WRONLY | O_CLOEXEC);
-  G_GNUC_UNUSED ssize_t written;
-
-  if (fd == -1)
-    return;
-  written = write (fd, action, strlen (action));
-  close (fd);
 }
 
 static void
@@ -290,7 +104,7 @@ serve (const struct mirror *mirror, enum way way, int socket)
   const bool is_flushed = relay_run (&upstream, socket, way != BY_KERNEL);
   if (!is_flushed)
     upstream_say (&upstream, "it is detached, but its last writes may be lost");
-  remove_link (mirror);
+  attach_remove_link (mirror);
   return is_flushed;
 }
 
@@ -325,69 +139,136 @@ choose_way (void)
   return geteuid () == 0 ? BY_LOOP : BY_FILE;
 }
 
-/* Returns a descriptor of the device, or -1 for a file. */
-static int
-make_device (const struct mirror *mirror, enum way way, int socket, char **path)
-{
-  g_autofree char *directory = own_file (mirror, "fuse"), *file = NULL;
-  struct export_shape shape;
-  int fd, error;
-
-  if (recv (socket, &shape, sizeof shape, MSG_WAITALL) != sizeof shape)
-    exit (EXIT_FAILURE); /* the relay has said why */
-  if (way == BY_KERNEL)
-    return kernel_open_device (mirror->name, socket, &shape, path);
-  file = fuse_mount_volume (mirror->name, socket, directory);
-  if (way == BY_FILE) {
-    *path = g_steal_pointer (&file);
-    return -1;
-  }
-  fd = loop_open_device (file, &shape, path);
-  error = errno;
-  /* The loop device keeps the file.  At a shutdown this mount would be in the way. */
-  fuse_unmount_volume (directory);
-  if (fd == -1)
-    die ("the kernel has neither an NBD client nor a loop device: %s", g_strerror (error));
-  return fd;
-}
-
-/* Returns true after a signal to end; false if the relay has ended.  The relay is not reaped. */
+/* The child is not reaped. */
 static bool
-await_signal (const sigset_t *signals, pid_t relay)
+has_ended (pid_t child)
 {
-  for (;;) {
-    siginfo_t ended = { .si_pid = 0 };
-    const int number = sigwaitinfo (signals, NULL); /* the lowest first */
+  siginfo_t ended = { .si_pid = 0 };
 
-    if (number == SIGTERM || number == SIGINT)
-      return true;
-    if (waitid (P_PID, relay, &ended, WEXITED | WNOHANG | WNOWAIT) == -1 || ended.si_pid != 0)
-      return false;
-  }
+  return child != 0 &&
+         (waitid (P_PID, child, &ended, WEXITED | WNOHANG | WNOWAIT) == -1 || ended.si_pid != 0);
 }
 
-static void *
-close_device (void *device)
+static void
+await_child (const struct supervisor *s)
 {
-  if (GPOINTER_TO_INT (device) != -1)
-    close (GPOINTER_TO_INT (device));
-  return NULL;
+  struct signalfd_siginfo signal;
+
+  if (read (s->children, &signal, sizeof signal) == -1 && errno != EINTR)
+    die ("cannot wait for a process: %m");
 }
 
-/* Returns the status of the relay.  A close waits for requests, which may have to be ended. */
-static int
-close_and_reap (const struct mirror *mirror, int device, const char *path, pid_t relay)
+/* Without udev, nobody else opens a new NBD device before its partitions are needed. */
+static void
+scan_partitions (const struct supervisor *s)
 {
-  GThread *closer = g_thread_new ("close", close_device, GINT_TO_POINTER (device));
+  const pid_t scan = block_begin_scan (s->path);
   int status = 0;
 
-  waitpid (relay, &status, 0);
-  if (status != 0)
-    kernel_disconnect (mirror->name, path);
-  g_thread_join (closer);
-  if (device != -1)
-    notify_udev (path, "change");
+  while (waitpid (scan, &status, WNOHANG) == 0 && !has_ended (s->relay))
+    await_child (s);
+  if (WEXITSTATUS (status) == 0)
+    return;
+  kill (s->relay, SIGKILL);
+  die ("%s: %s", s->path, g_strerror (WEXITSTATUS (status)));
+}
+
+static void
+make_device_by_fuse (struct supervisor *s, const struct export_shape *shape)
+{
+  g_autofree char *directory = attach_own_file (s->mirror, "fuse");
+  g_autofree char *file = fuse_mount_volume (s->mirror->name, s->socket, directory, &s->nbdfuse);
+
+  close (g_steal_fd (&s->socket));
+  if (s->way == BY_FILE) {
+    s->path = g_steal_pointer (&file);
+    block_record (s->mirror, s->path);
+    return;
+  }
+  s->path = loop_make_device (s->mirror, file, shape);
+  /* The loop device keeps the file.  At a shutdown this mount would be in the way. */
+  fuse_unmount_volume (directory);
+}
+
+static void
+make_device (struct supervisor *s)
+{
+  struct export_shape shape;
+
+  if (recv (s->socket, &shape, sizeof shape, MSG_WAITALL) != sizeof shape)
+    exit (EXIT_FAILURE); /* the relay has said why */
+  s->guard = attach_start_guard (s->mirror);
+  if (s->way != BY_KERNEL) {
+    make_device_by_fuse (s, &shape);
+    return;
+  }
+  s->path = kernel_make_device (s->mirror, s->socket, &shape);
+  scan_partitions (s);
+}
+
+static void
+notify_udev (const struct supervisor *s, const char *action)
+{
+  if (s->way != BY_FILE)
+    block_set (s->path, "uevent", action); /* fails in a container, which has no udev */
+}
+
+/* Returns true after a signal to end.  False if the relay has ended, or somebody else has taken the
+ * device away; the relay may then wait long for its server, while the link has to go at once.
+ */
+static bool
+await_signal (const struct supervisor *s)
+{
+  for (;;) {
+    struct pollfd fds[] = { { s->stops, POLLIN, 0 },
+                            { s->children, POLLIN, 0 },
+                            { s->socket, 0, 0 } };
+    const bool is_over = has_ended (s->relay) || has_ended (s->nbdfuse);
+
+    poll (fds, G_N_ELEMENTS (fds), is_over ? 0 : -1);
+    if (fds[0].revents != 0 || fds[2].revents != 0 || is_over)
+      return fds[0].revents != 0;
+    if (fds[1].revents != 0)
+      await_child (s);
+  }
+}
+
+/* Returns the status of the relay. */
+static int
+end_device (const struct supervisor *s, const struct attachment *a, bool is_asked)
+{
+  int status = 0;
+
+  attach_remove_files (s->mirror);
+  (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
+  if (has_ended (s->nbdfuse))
+    waitpid (s->nbdfuse, NULL, 0);
+  waitpid (s->relay, &status, 0);
+  block_disconnect (s->mirror->name, a);
+  notify_udev (s, "change");
+  if (s->guard != 0) {
+    kill (s->guard, SIGKILL);
+    waitpid (s->guard, NULL, 0);
+  }
   return status;
+}
+
+/* Blocks the signals A and B, and returns a descriptor for them. */
+static int
+catch_signals (int a, int b)
+{
+  sigset_t set;
+
+  sigemptyset (&set);
+  sigaddset (&set, a);
+  sigaddset (&set, b);
+  sigprocmask (SIG_BLOCK, &set, NULL);
+
+  const int fd = signalfd (-1, &set, SFD_CLOEXEC);
+
+  if (fd == -1)
+    die ("cannot wait for signals: %m");
+  return fd;
 }
 
 /* Children inherit all this.  They must neither wait for the writeback that they serve, nor be
@@ -395,58 +276,47 @@ close_and_reap (const struct mirror *mirror, int device, const char *path, pid_t
  * signal that is sent to all of them.
  */
 static void
-protect_processes (sigset_t *signals)
+protect_processes (struct supervisor *s)
 {
   prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
   daemon_adjust_oom_score ("-1000");
-  sigemptyset (signals);
-  sigaddset (signals, SIGTERM);
-  sigaddset (signals, SIGINT);
-  sigaddset (signals, SIGHUP);
-  sigaddset (signals, SIGCHLD);
-  sigprocmask (SIG_BLOCK, signals, NULL);
+  signal (SIGCHLD, SIG_DFL);
+  s->stops = catch_signals (SIGTERM, SIGINT);
+  s->children = catch_signals (SIGCHLD, SIGHUP);
 }
 
 void
 supervisor_run (const struct mirror *mirror)
 {
-  const enum way way = choose_way ();
-  g_autofree char *path = NULL;
-  sigset_t signals;
-  int socket;
+  static struct supervisor s;
+  AUTO_ATTACHMENT a;
 
-  take_lock (mirror);
-  supervisor_refuse_if_failed_in_use (mirror);
-  remove_files (mirror);
-  supervisor_remove_dead_links (mirror);
-  protect_processes (&signals);
-
-  const pid_t relay = start_relay (mirror, way, &socket);
-  const int device = make_device (mirror, way, socket, &path);
-
-  close (socket);
-  supervisor_remove_dead_links (mirror);
-  attach_state_add (mirror, ATTACHMENT_DEVICE, path);
-  make_link (mirror, path);
-  if (device != -1) {
-    notify_udev (path, "change");
-    notify_udev (path, "add"); /* LVM looks at an NBD device only then */
-  }
+  s = (struct supervisor){ .mirror = mirror, .way = choose_way () };
+  attach_clean_up_all ();
+  attach_lock (mirror);
+  attach_refuse_if_failed_in_use (mirror);
+  attach_remove_files (mirror);
+  protect_processes (&s);
+  s.relay = start_relay (mirror, s.way, &s.socket);
+  make_device (&s);
+  attachment_read (mirror->control, &a);
+  attach_make_link (mirror, s.path);
+  notify_udev (&s, "change");
+  notify_udev (&s, "add"); /* LVM looks at an NBD device only then */
   notify_systemd ("READY=1");
   supervisor_notify_server (mirror);
 
-  const bool is_asked = await_signal (&signals, relay);
+  const bool is_asked = await_signal (&s);
 
   if (is_asked)
     attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
-  else
+
+  const int status = end_device (&s, &a, is_asked);
+
+  if (!is_asked) {
     supervisor_notify_server (mirror);
-  remove_files (mirror);
-
-  const int status = close_and_reap (mirror, device, path, relay);
-
-  if (!is_asked)
     die ("the device of %s has failed; unmount it, and attach it again", mirror->name);
+  }
   attach_state_remove (mirror);
   if (WIFSIGNALED (status) && WTERMSIG (status) == SIGKILL)
     note ("the device of %s was ended by force; what it had not flushed may be lost", mirror->name);

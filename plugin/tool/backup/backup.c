@@ -325,13 +325,15 @@ static void
 finish (const struct run *r, bool is_thawed)
 {
   g_autofree char *flaw = target_finish (r->target);
-  g_autofree char *failure = flaw == NULL && is_thawed ?
+  const char *fault = is_thawed ? r->hook.unwritten : "--exec has failed to thaw";
+  g_autofree char *failure = flaw == NULL && fault == NULL ?
                                g_strdup ("") :
-                               g_strconcat ("the image is whole, but ",
-                                            is_thawed ? flaw : "--exec has failed to thaw", NULL);
+                               g_strconcat (fault != NULL && is_thawed ? "the image is made, but " :
+                                                                         "the image is whole, but ",
+                                            fault ?: flaw, NULL);
 
   source_end (r->source, failure);
-  if (!is_thawed)
+  if (fault != NULL)
     die ("%s", failure);
   backup_show_result (r->name, &target_metadata (r->target)->header, target_sent (r->target));
   if (flaw != NULL) {
@@ -377,6 +379,7 @@ command_backup (char **arguments)
   check_not_volume (&r);
   r.spool = spool_new ();
   open_target (&r, arguments[0]);
+  hook_write_back (&r.hook); /* so that those writes need no room in the spool */
   copy_ahead (&r);
 
   const uint64_t instant = spool_snapshot (&r);

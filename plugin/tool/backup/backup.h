@@ -95,18 +95,25 @@ extern struct extent *spool_get (struct spool *s);
 extern void spool_show (const struct spool *s, struct progress *bar);
 
 /*----------------------------------------------------------------------
- * hook.c: the command of --exec
+ * hook.c: what precedes the instant: the write-back of an attached device, and the command of
+ * --exec
  */
 
 struct hook {
-  GPid pid; /* of the shell that thaws; 0: there is none */
-  int fd;   /* a socket to it */
+  GPid pid;        /* of the shell that thaws; 0: there is none */
+  int fd;          /* a socket to it */
+  char *unwritten; /* why cached writes may be missing, or NULL; to be freed with g_free */
 };
 
 /* The seconds after which a command is ended. */
 extern unsigned int hook_timeout (void);
 
-/* Exits if COMMAND fails.  With NULL, none of these does anything.  *H has to last for die. */
+/* Write back the cache of the chosen server's device (D3).  *H is all zero at first. */
+extern void hook_write_back (struct hook *h);
+
+/* Writes back before and after COMMAND, which may be NULL, and exits if that command fails.  *H has
+ * to last for die.
+ */
 extern void hook_freeze (struct hook *h, const char *command);
 /* Does not wait.  Exits if a signal has caused the thaw already. */
 extern void hook_thaw (const struct hook *h);

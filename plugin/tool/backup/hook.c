@@ -19,8 +19,11 @@
 
 #include "base/clock.h"
 #include "base/value.h"
+#include "control/attachment.h"
+#include "control/write-back.h"
 #include "tool/backup/backup.h"
 #include "tool/die.h"
+#include "tool/dmioctl-server.h"
 #include "tool/options.h"
 
 #define DEFAULT_SECONDS 120
@@ -166,10 +169,35 @@ run_freeze (struct hook *h, const char *script)
   return send (h->fd, "\n", 1, MSG_NOSIGNAL) == 1 && status == 0;
 }
 
+static bool
+may_open_device (void)
+{
+  static bool has_said;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (socket_path, &a);
+  if (a.device == NULL || access (a.device, R_OK) == 0 || errno != EACCES)
+    return true;
+  if (!has_said)
+    note ("this user cannot open %s, so the restore point lacks the writes that are cached for it",
+          a.device);
+  has_said = true;
+  return false;
+}
+
+void
+hook_write_back (struct hook *h)
+{
+  watchdog_excuse (true);
+  if (h->unwritten == NULL && socket_path != NULL && may_open_device ())
+    h->unwritten = write_back_device (socket_path, hook_timeout ());
+  watchdog_excuse (false);
+}
+
 void
 hook_freeze (struct hook *h, const char *command)
 {
-  *h = (struct hook){ .pid = 0 };
+  hook_write_back (h);
   if (command == NULL)
     return;
 
@@ -177,6 +205,7 @@ hook_freeze (struct hook *h, const char *command)
   start_thaw_shell (h, script);
   if (!run_freeze (h, script))
     die ("--exec: '%s' has failed to freeze, so no new image is made", command);
+  hook_write_back (h);
 }
 
 void

@@ -200,7 +200,7 @@ command_snapshot_create (char **arguments)
   const char *name = take_name (arguments[0] ?: date);
   AUTO_SERVER s = find_server ();
   GVariant *params = options.directory != NULL ? with_directory (named (name)) : named (name);
-  struct hook hook;
+  struct hook hook = { .pid = 0 };
 
   g_variant_unref (ask (&s, "status", no_params ()));
   if (s.stream != NULL) /* nothing stays frozen for a server that hangs */
@@ -214,6 +214,8 @@ command_snapshot_create (char **arguments)
   g_autoptr (GVariant) all = await (&s, name, "snapshot");
   report_made (all, name);
   die_forget_undo ();
+  if (hook.unwritten != NULL)
+    die ("the snapshot is made, but %s", hook.unwritten);
   if (!is_thawed)
     options.exit_status = EXIT_FAILURE;
 }

@@ -16,7 +16,6 @@
 #include "inspect/sidecar.h"
 #include "offline/offline.h"
 #include "tool/attach/attach.h"
-#include "tool/attach/supervisor.h"
 #include "tool/backup/backup.h"
 #include "tool/machines/import.h"
 #include "tool/create/rescue.h"
@@ -95,7 +94,7 @@ follow_machines (void)
 static bool
 serve (const struct mirror *mirror, enum takeover takeover)
 {
-  supervisor_remove_dead_links (NULL);
+  attach_clean_up_all ();
 
   const bool has_started = service_start_or_follow (mirror, takeover, follow_machines);
 

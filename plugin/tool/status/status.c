@@ -12,7 +12,7 @@
 
 #include "base/escape.h"
 #include "control/message.h"
-#include "tool/attach/supervisor.h"
+#include "tool/attach/attach.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
@@ -104,7 +104,7 @@ print_answer (const struct answer *answer)
     printf ("mirror %s\n", name);
     print_status (answer->result);
   }
-  if (!terminal_is_there () && answer->result == NULL && supervisor_is_there (answer->mirror))
+  if (!terminal_is_there () && answer->result == NULL && attach_has_processes (answer->mirror))
     printf ("requests to its device wait; 'dmioctl detach --force %s' lets them fail\n", name);
 }
 
@@ -238,7 +238,7 @@ check_row (struct findings *f, const struct overview_row *row)
     add_finding (f, status_health_level (answer->result), "%s: %s", row->name, summary);
   }
   else if (answer == NULL || (answer->is_stopped && row->served == SERVED_ELSEWHERE &&
-                              !supervisor_is_there (answer->mirror)))
+                              !attach_has_processes (answer->mirror)))
     check_volume (f, row);
   else
     add_finding (f, HEALTH_CRITICAL, "%s %s%s", row->name, answer->error,
@@ -294,7 +294,7 @@ void
 command_status (char **unused)
 {
   if (socket_path == NULL && geteuid () == 0)
-    supervisor_remove_dead_links (NULL);
+    attach_clean_up_all ();
   mirrors_show_roots ();
   if (options.check)
     (server_is_named () ? check_server : check_all) ();

@@ -1,0 +1,175 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A device is known by its instance: the inode number of a file that its driver makes in sysfs each
+ * time that it sets a device up.  The mirror's name is not enough, since containers share devices.
+ *
+ * To open or close a device can wait for its requests, and no signal ends that wait.  So children
+ * do it, which hold none of our locks and pipes.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tool/attach/attach-private.h"
+#include "tool/die.h"
+
+#define SCAN_POLLS 100
+
+static const struct block_driver *
+driver_of (const char *path)
+{
+  if (g_str_has_prefix (path, kernel_driver.prefix))
+    return &kernel_driver;
+  return g_str_has_prefix (path, loop_driver.prefix) ? &loop_driver : NULL;
+}
+
+static char *
+attribute_path (const char *path, const char *attribute)
+{
+  return g_strconcat ("/sys/block", strrchr (path, '/'), "/", attribute, NULL);
+}
+
+int
+block_set (const char *path, const char *attribute, const char *value)
+{
+  g_autofree char *file = attribute_path (path, attribute);
+  const int fd = open (file, O_WRONLY | O_CLOEXEC);
+  const int error = fd == -1 || write (fd, value, strlen (value)) == -1 ? errno : 0;
+
+  if (fd != -1)
+    close (fd);
+  return error;
+}
+
+/* 0 if PATH is no device of a mirror with this NAME. */
+static uint64_t
+find_instance (const char *name, const char *path)
+{
+  const struct block_driver *driver = driver_of (path);
+  g_autofree char *file = driver != NULL ? attribute_path (path, driver->attribute) : NULL;
+  g_autofree char *text = NULL;
+  struct stat st;
+
+  return file != NULL && g_file_get_contents (file, &text, NULL, NULL) &&
+             driver->is_of (name, g_strchomp (text)) && stat (file, &st) == 0 ?
+           st.st_ino :
+           0;
+}
+
+void
+block_record (const struct mirror *mirror, const char *path)
+{
+  g_autofree char *instance = g_strdup_printf ("%" PRIu64, find_instance (mirror->name, path));
+  AUTO_ATTACHMENT a;
+
+  attach_state_add (mirror, ATTACHMENT_INSTANCE, instance);
+  attach_state_add (mirror, ATTACHMENT_DEVICE, path);
+  attachment_read (mirror->control, &a);
+  if (driver_of (path) == NULL || block_find (mirror->name, &a) != NULL)
+    return;
+  driver_of (path)->disconnect (mirror->name, &(struct attachment){ .last_device = (char *)path });
+  die ("%s: cannot be recorded, so nobody could take it away; mount /sys, and make room in the "
+       "file system of %s",
+       path, mirror->runtime);
+}
+
+const struct block_driver *
+block_find (const char *name, const struct attachment *a)
+{
+  const uint64_t instance = a->last_device != NULL ? find_instance (name, a->last_device) : 0;
+
+  return instance != 0 && (a->instance == 0 || a->instance == instance) ?
+           driver_of (a->last_device) :
+           NULL;
+}
+
+/* As fork.  The child keeps the descriptors below FIRST_CLOSED. */
+static pid_t
+fork_and_close (int first_closed)
+{
+  const pid_t pid = fork ();
+
+  if (pid == -1)
+    die ("cannot start a process: %m");
+  if (pid == 0)
+    closefrom (first_closed);
+  return pid;
+}
+
+pid_t
+block_begin_scan (const char *path)
+{
+  const pid_t pid = fork_and_close (0);
+
+  if (pid == 0)
+    _exit (open (path, O_RDONLY | O_CLOEXEC) == -1 ? errno : 0);
+  return pid;
+}
+
+void
+block_release (const char *name, const struct attachment *a)
+{
+  if (block_find (name, a) == NULL || fork_and_close (STDERR_FILENO + 1) != 0)
+    return;
+
+  const int fd = open (a->last_device, O_RDONLY | O_CLOEXEC);
+  int error = fd == -1 ? errno : 0;
+  const struct block_driver *driver = block_find (name, a);
+
+  if (driver != NULL && (error != 0 || (error = driver->release (name, a->last_device, fd)) != 0))
+    note ("%s: %s; if the device stays, use 'dmioctl detach --force %s'", a->last_device,
+          g_strerror (error), name);
+  _exit (EXIT_SUCCESS);
+}
+
+/* An NBD device that has ended keeps its partitions until it is opened again. */
+static void
+drop_partitions (const char *path)
+{
+  g_autoptr (GPtrArray) stack = attachment_list_stack (path);
+  g_autofree char *in_use = attribute_path (path, "pid");
+
+  if (stack->len == 1 || g_file_test (in_use, G_FILE_TEST_EXISTS))
+    return;
+
+  const pid_t scan = block_begin_scan (path);
+
+  for (int i = 0; i < SCAN_POLLS && waitpid (scan, NULL, WNOHANG) == 0; i++)
+    g_usleep (G_USEC_PER_SEC / SCAN_POLLS);
+}
+
+void
+block_disconnect (const char *name, const struct attachment *a)
+{
+  const struct block_driver *driver = block_find (name, a);
+  const int error = driver != NULL ? driver->disconnect (name, a) : 0;
+
+  if (error != 0)
+    note ("%s: cannot be ended: %s; use 'dmioctl detach %s' as root, outside any container",
+          a->last_device, g_strerror (error), name);
+  if (a->last_device != NULL && driver_of (a->last_device) == &kernel_driver)
+    drop_partitions (a->last_device);
+}
+
+bool
+block_is_claimed (const char *path)
+{
+  if (driver_of (path) == NULL)
+    return false; /* to open a file of FUSE waits for its writes */
+
+  const int fd = open (path, O_RDONLY | O_EXCL | O_CLOEXEC);
+
+  if (fd == -1)
+    return errno == EBUSY;
+  close (fd);
+  return false;
+}

@@ -1,0 +1,129 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The kernel keeps a device whose processes were killed, and its NBD client lets the requests wait
+ * for ever.  So whoever notices ends it (D3): the supervisor, its guard, systemd, or the next
+ * command. Until then no other device can get its number, so its link leads to no other volume
+ * (D1).
+ */
+
+#include <config.h>
+
+#include <fcntl.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include "tool/attach/attach-private.h"
+#include "tool/die.h"
+
+#define POLL_USEC (G_USEC_PER_SEC / 20)
+
+void
+attach_clean_up (const struct mirror *mirror)
+{
+  const int lock = attach_lock_out (mirror);
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (lock != -1)
+    attach_remove_files (mirror);
+  else if (!a.is_served && block_find (mirror->name, &a) != NULL)
+    attach_remove_link (mirror);
+  if (lock != -1)
+    close (lock);
+  if (!a.is_served)
+    block_disconnect (mirror->name, &a);
+}
+
+void
+attach_clean_up_all (void)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
+
+  for (guint i = 0; mirrors != NULL && i < mirrors->len; i++)
+    attach_clean_up (mirrors->pdata[i]);
+}
+
+static bool
+is_orphan (const struct mirror *mirror)
+{
+  bool has_supervisor;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  attach_find_supervisor (mirror, &has_supervisor);
+  return a.is_served && !has_supervisor;
+}
+
+void
+attach_release_orphan (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (!a.is_served || !is_orphan (mirror))
+    return;
+  if (a.device == NULL && a.relay != 0) /* nobody can have used it yet */
+    kill (a.relay, SIGKILL);
+  attach_remove_files (mirror);
+  block_release (mirror->name, &a);
+}
+
+void
+attach_end_orphan (const struct mirror *mirror)
+{
+  attach_release_orphan (mirror);
+  do /* a process that ends gives up its locks one by one */
+    g_usleep (POLL_USEC);
+  while (is_orphan (mirror));
+  attach_clean_up (mirror);
+}
+
+static void
+leave_session (void *unused)
+{
+  setsid ();
+}
+
+/* It is a shell in a session of its own, so that it outlives a signal to our process group, and one
+ * to all that are called dmioctl.  Our end of its standard input stays open.
+ */
+pid_t
+attach_start_guard (const struct mirror *mirror)
+{
+  const char *const argv[] = {
+    "/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; exec \"$SELF\" detach --if-dead -- \"$0\"",
+    mirror->name, NULL
+  };
+  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
+  g_auto (GStrv) environment = g_environ_setenv (g_get_environ (), "SELF", self ?: "dmioctl", TRUE);
+  g_autoptr (GError) error = NULL;
+  int ends[2];
+  GPid pid;
+
+  if (pipe2 (ends, O_CLOEXEC) == -1)
+    die ("cannot start a process: %m");
+  if (!g_spawn_async_with_fds (NULL, (char **)argv, environment, G_SPAWN_DO_NOT_REAP_CHILD,
+                               leave_session, NULL, &pid, ends[0], -1, -1, &error)) {
+    note ("%s; if the processes of the device are killed, use 'dmioctl detach %s'", error->message,
+          mirror->name);
+    pid = 0;
+  }
+  close (ends[0]);
+  return pid;
+}
+
+void
+attach_refuse_if_failed_in_use (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (a.failure != NULL && block_find (mirror->name, &a) != NULL && block_is_claimed (a.device))
+    die ("the device %s of %s has failed, and is still in use: unmount it first; 'lsblk %s' shows "
+         "what is on it, and 'dmioctl detach --force %s' forgets it",
+         a.device, mirror->name, a.device, mirror->name);
+}

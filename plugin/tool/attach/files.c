@@ -1,0 +1,159 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The supervisor and the relay hold a flock on RUNTIME/NAME@attach/lock.  The supervisor also holds
+ * a record lock there, which shows its process id.  To close any descriptor of the file would end
+ * that.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "tool/attach/attach-private.h"
+#include "tool/die.h"
+
+#define LOCK_ATTEMPTS 50
+
+char *
+attach_own_file (const struct mirror *mirror, const char *name)
+{
+  return g_strconcat (mirror->runtime, "@attach/", name, NULL);
+}
+
+char *
+attach_link (const struct mirror *mirror)
+{
+  return geteuid () == 0 ? g_strdup (mirror->device) : attach_own_file (mirror, "disk");
+}
+
+static void
+make_parents (const char *path, int mode)
+{
+  g_autofree char *directory = g_path_get_dirname (path);
+
+  if (g_mkdir_with_parents (directory, mode) == -1)
+    die ("%s: %m", directory);
+}
+
+static int
+open_lock (const struct mirror *mirror, int flags)
+{
+  g_autofree char *path = attach_own_file (mirror, "lock");
+  int fd;
+
+  if (flags & O_CREAT)
+    make_parents (path, 0755);
+  fd = open (path, flags | O_CLOEXEC, 0600);
+  if (fd == -1 && (errno != ENOENT || flags & O_CREAT))
+    die ("%s: %m", path);
+  return fd;
+}
+
+/* For the life of the process.  It tries again, since others test the lock by taking it. */
+void
+attach_lock (const struct mirror *mirror)
+{
+  const struct flock record = { .l_type = F_WRLCK };
+  const int fd = open_lock (mirror, O_RDWR | O_CREAT);
+
+  for (int i = 0; flock (fd, LOCK_EX | LOCK_NB) == -1; i++) {
+    if (i == LOCK_ATTEMPTS)
+      die ("%s is attached already", mirror->name);
+    g_usleep (G_USEC_PER_SEC / 50);
+  }
+  if (fcntl (fd, F_SETLK, &record) == -1)
+    die ("cannot lock the device of %s: %m", mirror->name);
+}
+
+bool
+attach_has_processes (const struct mirror *mirror)
+{
+  const int fd = open_lock (mirror, O_RDONLY);
+  const bool is_locked = fd != -1 && flock (fd, LOCK_SH | LOCK_NB) == -1;
+
+  if (fd != -1)
+    close (fd);
+  return is_locked;
+}
+
+int
+attach_lock_out (const struct mirror *mirror)
+{
+  const int fd = open_lock (mirror, O_RDONLY);
+
+  if (fd == -1 || flock (fd, LOCK_SH | LOCK_NB) == 0)
+    return fd;
+  close (fd);
+  return -1;
+}
+
+pid_t
+attach_find_supervisor (const struct mirror *mirror, bool *runs)
+{
+  struct flock record = { .l_type = F_WRLCK };
+  const int fd = open_lock (mirror, O_RDONLY);
+
+  if (fd != -1) {
+    fcntl (fd, F_GETLK, &record);
+    close (fd);
+  }
+  if (runs != NULL)
+    *runs = fd != -1 && record.l_type != F_UNLCK;
+  return MAX (record.l_pid, 0);
+}
+
+void
+attach_remove_link (const struct mirror *mirror)
+{
+  g_autofree char *link = attach_link (mirror);
+
+  if (unlink (link) == -1 && errno != ENOENT)
+    die ("%s: %m", link);
+}
+
+/* Another mirror has had this device, which somebody has taken away while its processes were dead
+ * or stopped (D1).
+ */
+static void
+remove_other_links (const struct mirror *own, const char *target)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
+
+  for (guint i = 0; mirrors != NULL && i < mirrors->len; i++) {
+    const struct mirror *other = mirrors->pdata[i];
+    g_autofree char *device = realpath (other->device, NULL);
+
+    if (g_strcmp0 (device, target) == 0 && strcmp (other->name, own->name) != 0)
+      attach_remove_link (other);
+  }
+}
+
+/* Where there is udev, its rule makes the same link, and may be first. */
+void
+attach_make_link (const struct mirror *mirror, const char *target)
+{
+  g_autofree char *link = attach_link (mirror);
+
+  remove_other_links (mirror, target);
+  make_parents (link, 0755);
+  if (symlink (target, link) == -1 && errno != EEXIST)
+    die ("%s: %m", link);
+}
+
+void
+attach_remove_files (const struct mirror *mirror)
+{
+  g_autofree char *directory = attach_own_file (mirror, "fuse");
+
+  attach_remove_link (mirror);
+  if (!(access (directory, F_OK) == -1 && errno == ENOENT))
+    fuse_unmount_volume (directory);
+}

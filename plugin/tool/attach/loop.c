@@ -1,0 +1,140 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A loop device on the file of nbdfuse. */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <linux/loop.h>
+#include <linux/nbd.h>
+
+#include "tool/attach/attach-private.h"
+#include "tool/die.h"
+
+#define LOOP_ATTEMPTS 64
+
+static void
+close_quietly (int fd)
+{
+  const int error = errno;
+
+  if (fd != -1)
+    close (fd);
+  errno = error;
+}
+
+static int
+configure_free_device (const struct loop_config *config, char **path)
+{
+  const int control = open ("/dev/loop-control", O_RDWR | O_CLOEXEC);
+  const int number = control != -1 ? ioctl (control, LOOP_CTL_GET_FREE) : -1;
+  int fd;
+
+  close_quietly (control);
+  if (number == -1)
+    return -1;
+  g_free (*path);
+  *path = g_strdup_printf ("/dev/loop%d", number);
+  fd = open (*path, O_RDWR | O_CLOEXEC);
+  if (fd == -1 || ioctl (fd, LOOP_CONFIGURE, config) == 0)
+    return fd;
+  close_quietly (fd);
+  return -1;
+}
+
+/* Returns 0 or an error number. */
+static int
+set_autoclear (int fd, bool is_on)
+{
+  struct loop_info64 info;
+
+  if (ioctl (fd, LOOP_GET_STATUS64, &info) == -1)
+    return errno;
+  info.lo_flags = (info.lo_flags & ~LO_FLAGS_AUTOCLEAR) | (is_on ? LO_FLAGS_AUTOCLEAR : 0);
+  return ioctl (fd, LOOP_SET_STATUS64, &info) == 0 ? 0 : errno;
+}
+
+/* Until it is recorded, the device goes with this process. */
+char *
+loop_make_device (const struct mirror *mirror, const char *file, const struct export_shape *shape)
+{
+  const int backing =
+    open (file, (shape->flags & NBD_FLAG_READ_ONLY ? O_RDONLY : O_RDWR) | O_CLOEXEC);
+  const struct loop_config config = {
+    .fd = backing,
+    .block_size = shape->sector_size,
+    .info.lo_sizelimit = shape->size,
+    .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_PARTSCAN | LO_FLAGS_DIRECT_IO,
+  };
+  char *path = NULL;
+  int fd = -1;
+
+  /* Somebody else can be quicker to take the free one. */
+  for (int i = 0; backing != -1 && i < LOOP_ATTEMPTS; i++)
+    if ((fd = configure_free_device (&config, &path)) != -1 || errno != EBUSY)
+      break;
+  close_quietly (backing);
+  if (fd == -1)
+    die ("the kernel has neither an NBD client nor a loop device: %m; the first needs Linux 5.14, "
+         "and the second 5.8");
+  block_record (mirror, path);
+
+  const int error = set_autoclear (fd, false);
+
+  if (error != 0)
+    die ("%s: %s", path, g_strerror (error));
+  close (fd);
+  return path;
+}
+
+static bool
+is_of (const char *name, const char *backing_file)
+{
+  g_autofree char *own = g_strconcat ("/", name, ".dmio-device", NULL);
+
+  return strstr (backing_file, own) != NULL;
+}
+
+static int
+resize (const char *name, const char *path, uint64_t size)
+{
+  const int fd = open (path, O_RDONLY | O_CLOEXEC);
+  struct loop_info64 info;
+  int r = fd != -1 ? ioctl (fd, LOOP_GET_STATUS64, &info) : -1;
+
+  info.lo_sizelimit = size;
+  if (r == 0)
+    r = ioctl (fd, LOOP_SET_STATUS64, &info);
+  close_quietly (fd);
+  return r == 0 ? 0 : errno;
+}
+
+/* LOOP_CLR_FD would drop the cached writes of a user who has closed the device since we opened it.
+ */
+static int
+release (const char *name, const char *path, int fd)
+{
+  return set_autoclear (fd, true);
+}
+
+/* nbdfuse fails all requests by itself. */
+static int
+disconnect (const char *name, const struct attachment *a)
+{
+  const int fd = open (a->last_device, O_RDONLY | O_CLOEXEC);
+  const int r = fd == -1 ? -1 : block_find (name, a) != NULL ? ioctl (fd, LOOP_CLR_FD) : 0;
+
+  close_quietly (fd);
+  return r == 0 || errno == ENXIO ? 0 : errno;
+}
+
+const struct block_driver loop_driver = { "/dev/loop", "loop/backing_file", is_of, resize,
+                                          release,     disconnect };
