@@ -74,6 +74,8 @@ EXTRA_DIST = \
 	systemd/dmio-release \
 	systemd/dmio-scrub@.service \
 	systemd/dmio-scrub@.timer \
+	systemd/dmio-sleep \
+	systemd/dmio-sleep.service \
 	systemd/dmio@.service \
 	systemd/dmio@.socket \
 	systemd/dmio-monitor@.service \
