@@ -138,6 +138,8 @@ plugin_tests = \
 	backup/test-snapshots.sh \
 	compat/test-stored.sh \
 	$(disk_tests) \
+	device/test-fuse.sh \
+	device/test-points.sh \
 	integrity/test-disks.sh \
 	integrity/test-files.sh \
 	integrity/test-journal.sh \
@@ -376,6 +378,7 @@ plain_tests = \
 # The same, and in a virtual machine, whose system is its own.
 vm_tests = \
 	clients/test-guestfish.sh \
+	vm/test-device.sh \
 	vm/test-failover-guest.sh \
 	vm/test-kernel-client.sh \
 	vm/test-packages.sh \
@@ -388,8 +391,9 @@ endif
 
 include $(srcdir)/runner/sets.am
 
-load_programs = clients/client-model crash/crash-load
+load_programs = clients/client-model crash/crash-load device/device-user
 check_PROGRAMS = $(unit_tests) $(load_programs)
+device_device_user_LDADD =
 check_LTLIBRARIES = lib/libtest.la
 lib_libtest_la_SOURCES = \
 	lib/async-cases.c \
@@ -667,6 +671,10 @@ EXTRA_DIST = \
 	README.md \
 	data/log-version-1-clean \
 	data/log-version-1-dirty \
+	device/ends.sh \
+	device/guest.sh \
+	device/loads.sh \
+	device/table.sh \
 	integrity/rot.sh \
 	lib/client.py \
 	plugin/check-metrics.py \
@@ -738,6 +746,8 @@ EXTRA_DIST = \
 	nbd/stuck-tls.py \
 	nbd/tls.sh \
 	vm/build-initramfs.sh \
+	vm/database-guest.sh \
+	vm/database.sh \
 	vm/functions.sh \
 	vm/hotplug-guest.sh \
 	vm/hotplug.sh \

@@ -10,6 +10,8 @@ FEW_ROUNDS = {"DMIO_SHORT": "yes"}
 FIXED_SEED = {"DMIO_SEED": "3"}
 EACH_FAULT_ONCE = FIXED_SEED | {"DMIO_POINTS": "12"}
 REAL_CLOCK = {"DMIO_REAL_CLOCK": "yes"}
+BOTH_KERNELS = {"DMIO_KERNELS": "bookworm trixie", "DMIO_ROUNDS": "8"}
+BY_FUSE = {"DMIO_PARTS": "scheduler without_nbd table ends loads"}
 WITHOUT_VM = {"DMIO_WITHOUT_VM": "yes"}
 
 
@@ -58,6 +60,9 @@ RELEASE = [
     Stage("reboots", 55, [packages("reboots machines")]),
     Stage("hotplug", 55, [packages("hotplug")]),
     Stage("stack", 55, [packages("stack")]),
+    Stage("database", 40, [packages("database")]),
+    Stage("kernels", 40, [Tests("plain", "vm/test-device.sh", 1, BOTH_KERNELS)]),
+    Stage("kernels-fuse", 40, [Tests("plain", "vm/test-device.sh", 1, BOTH_KERNELS | BY_FUSE)]),
     Stage("day-two", 30, [Tests("plain", "day_two", 1)]),
     Stage("kubernetes", 20, [Tests("plain", "kubernetes", 1)]),
     *[Stage(f"other-debian-{stage.name}", 55, checks=[Check(f"other_debian {stage.name}")])

@@ -9,6 +9,7 @@
 # beside this one, a few programs of this machine, the files (programs and
 # plugins), which go to /bin, the shared libraries of them all, and the modules
 # of the kernel that will boot.  A FILE called NAME.ko is one more such module.  Needs no root.
+# KERNEL_ROOT is where that kernel is unpacked, unless it is installed.
 
 set -e -u -o pipefail
 
@@ -49,7 +50,7 @@ done
 
 # insmod needs them in this order; what is built into the kernel has no file.
 for m in $modules; do
-  modprobe -S "$kver" --show-depends "$m"
+  modprobe -d "${KERNEL_ROOT:-/}" -S "$kver" --show-depends "$m"
 done | awk '$1 == "insmod" && !seen[$2]++ { print $2 }' |
 while read -r ko; do
   name=$(basename "${ko%%.ko*}")

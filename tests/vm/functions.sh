@@ -24,10 +24,20 @@ version=${kernel#*/vmlinuz-}
 [ -e "/lib/modules/$version/modules.dep" ] ||
   skip "no readable kernel with modules, install linux-image-cloud-amd64"
 
+# use_kernel_of RELEASE: from now on.  It needs lib/release.sh.
+kernel_root=
+use_kernel_of ()
+{
+  kernel_root=$PWD/kernel-$1
+  unpack_kernel "$1" "$kernel_root"
+  kernel=$(echo "$kernel_root"/boot/vmlinuz-*)
+  version=${kernel#*/vmlinuz-}
+}
+
 # build_vm FILE...: its file system; see build-initramfs.sh.
 build_vm ()
 {
-  "$srcdir/vm/build-initramfs.sh" initramfs.cpio.gz "$version" "$@"
+  KERNEL_ROOT=$kernel_root "$srcdir/vm/build-initramfs.sh" initramfs.cpio.gz "$version" "$@"
 }
 
 vm_pid=

@@ -149,6 +149,7 @@ step_use ()
   systemctl start dmio-scrub@tank.service
   wait_for sh -c 'dmioctl scrub status | grep "last scrub ended.*no difference"'
   ! has_mail '' || return 1
+  suspend_under_load /data
   outlives_its_server
 }
 
@@ -159,6 +160,7 @@ step_swapped ()
   [[ $(realpath /dev/dmio/tank) == /dev/loop* ]]
   [ "$(disk two)" = /dev/vdb ]
   is_whole
+  suspend_under_load /data
   outlives_its_server
   ! has_mail leg-failed || return 1
 }
@@ -229,6 +231,8 @@ step_destroy ()
 . /root/hotplug-guest.sh
 # shellcheck source=vm/stack-guest.sh
 . /root/stack-guest.sh
+# shellcheck source=vm/database-guest.sh
+. /root/database-guest.sh
 
 step=$(sed 's/.*dmio\.step=\([a-z_]*\).*/\1/' /proc/cmdline)
 "step_$step"

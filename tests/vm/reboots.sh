@@ -33,10 +33,11 @@ prepare_reboots ()
 {
   local unit
 
+  mkdir -p "$1/usr/lib/modules"
   # shellcheck disable=SC2154
-  cp -r --parents "/lib/modules/$version" "$1/usr"
+  cp -r "$kernel_root/lib/modules/$version" "$1/usr/lib/modules"
   # shellcheck disable=SC2154
-  cp "$srcdir"/vm/{reboots,machines,hotplug,stack}-guest.sh "$1/root"
+  cp "$srcdir"/vm/{reboots,machines,hotplug,stack,database}-guest.sh "$1/root"
   # It also runs if the boot fails.
   cat > "$1/etc/systemd/system/reboots.service" <<'UNIT'
 [Unit]

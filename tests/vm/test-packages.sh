@@ -9,9 +9,10 @@
 # That system also boots in a virtual machine, where systemd serves a mirror with the units of the packages: see
 # vm/systemd.sh.  Then fstab mounts one there while its disks change, and a volume on leg servers outlives a power
 # cut: see vm/reboots.sh.  Disks are pulled and plugged in while it runs: see vm/hotplug.sh.  The packages are
-# upgraded under ext4, LVM and LUKS, which then live through reboots: see vm/stack.sh.
+# upgraded under ext4, LVM and LUKS, which then live through reboots: see vm/stack.sh.  PostgreSQL runs through
+# restarts and suspends: see vm/database.sh.
 # DMIO_WITHOUT_VM=yes leaves all that out.  DMIO_SCENARIOS chooses among what follows vm/systemd.sh: reboots (or only
-# the first two_reboots), machines, hotplug and stack.
+# the first two_reboots), machines, hotplug, stack and database.  With the last, all have the kernel of Debian 13.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -32,6 +33,8 @@ if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
   . "$srcdir/vm/hotplug.sh"
   # shellcheck source=vm/stack.sh
   . "$srcdir/vm/stack.sh"
+  # shellcheck source=vm/database.sh
+  . "$srcdir/vm/database.sh"
   : "${DMIO_SCENARIOS:=reboots machines hotplug stack}"
   for scenario in $DMIO_SCENARIOS; do
     declare -F "run_$scenario" || die "there is no scenario '$scenario'; the top of this script names them"
@@ -118,6 +121,7 @@ UNIT
   inside systemctl mask getty.target e2scrub_reap.service       # these only take time
   truncate -s 2G disk.img
   bounded mkfs.ext4 -q -d system disk.img
+  [[ $DMIO_SCENARIOS != *database* ]] || use_kernel_of trixie
   build_vm
   # On a busy host two emulated cores wait for each other, until systemd's timeouts strike.
   start_vm user,id=net "dmio.scenario=system systemd.show_status=no" -smp 1 \
@@ -132,6 +136,10 @@ UNIT
     apt-get install -y --no-install-recommends libjsonrpc-glib-1.0-1    # for the old packages
     apt-get install -y systemd-cryptsetup || :" > second.log 2>&1       # Debian 12 has that in systemd
   [[ $DMIO_SCENARIOS != *stack* ]] || build_old_packages 43df8f5 second/old-packages
+  [[ $DMIO_SCENARIOS != *database* ]] || system=second inside sh -e -c "
+    apt-get install -y --no-install-recommends postgresql-common
+    echo 'create_main_cluster = false' >> /etc/postgresql-common/createcluster.conf
+    apt-get install -y --no-install-recommends postgresql" > database.log 2>&1
   prepare_reboots second
   rm -r second
   for scenario in $DMIO_SCENARIOS; do

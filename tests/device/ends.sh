@@ -1,0 +1,154 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash disable=SC2154
+#
+# However the processes of a device end, its requests end too, and nothing is left of it (D3).
+
+# Sets dev, instance, and the ids of the processes.
+attach_and_look ()
+{
+  local child children
+
+  link=$(dmioctl attach ends)
+  dev=$(realpath "$link")
+  instance=$(instance_of_device)
+  supervisor=$(lock_holder lock)
+  relay=$(lock_holder state)
+  nbdfuse=
+  read -r -a children < "/proc/$supervisor/task/$supervisor/children" || true
+  for child in "${children[@]}"; do
+    case $(< "/proc/$child/comm") in sh) guard=$child ;; nbdfuse) nbdfuse=$child ;; esac
+  done
+}
+
+lock_holder ()
+{
+  device-user holder "${DMIO_ROOT:-}/run/dmio/ends@attach/$1"
+}
+
+# Another test may get the number of the device at once.
+instance_of_device ()
+{
+  stat -c %i "/sys/block/${dev##*/}"/{backend,loop/backing_file} 2> /dev/null || true
+}
+
+is_all_gone ()
+{
+  local pid
+
+  for pid in $supervisor $relay $guard $nbdfuse; do
+    has_ended "$pid" || return
+  done
+  [ "$(instance_of_device)" != "$instance" ] && [ ! -L "$link" ]
+}
+
+# kill_together ROLE...
+kill_together ()
+{
+  local role pids=()
+
+  for role; do
+    pids+=("${!role}")
+  done
+  kill -STOP "${pids[@]}"
+  kill -KILL "${pids[@]}"
+  for role; do
+    wait_for has_ended "${!role}"
+  done
+  # Nobody is left to notice, until the user asks.
+  [ "$*" != 'guard supervisor relay' ] || (dmioctl status ends &)
+}
+
+has_requests ()
+{
+  grep -q '[1-9]' "/sys/block/${dev##*/}/inflight"
+}
+
+# end_under_requests ROLE...
+end_under_requests ()
+{
+  local server writer
+
+  server=$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")
+  attach_and_look
+  mount -t ext4 "$dev" mnt
+  fill mnt/flushed conv=fsync
+  cp bytes flushed
+  settle
+  kill -STOP "$server"
+  fill mnt/waits conv=fsync &
+  writer=$!
+  wait_for has_requests
+  kill_together "$@"
+  wait_for has_ended $writer
+  fails wait $writer
+  kill -CONT "$server"
+  umount mnt
+  wait_for is_all_gone
+  fails dmioctl status ends --check > health
+  grep 'gives only errors' health
+
+  # What the status advises.  Then the same happens to the idle device.
+  attach_and_look
+  mount -t ext4 "$dev" mnt
+  cmp flushed mnt/flushed
+  umount mnt
+  kill_together "$@"
+  wait_for is_all_gone
+}
+
+# The device serves its last user, whose close writes the cache back.
+end_of_supervisor ()
+{
+  attach_and_look
+  exec 7< "$dev"
+  kill "-$1" "$supervisor"
+  wait_for [ ! -L "$link" ]
+  fails dmioctl stop ends 7<&- 2> error
+  grep 'is in use' error
+  fill "$dev" seek=31
+  settle
+  exec 7<&-
+  wait_for is_all_gone
+  has bytes legs/ends-a 31
+}
+
+# The link goes although the relay still waits to flush.
+end_by_others ()
+{
+  local server
+
+  server=$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")
+  attach_and_look
+  fill "$dev" seek=31 oflag=direct
+  settle
+  kill -STOP "$server"
+  if [ -n "$nbdfuse" ]; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
+  wait_for [ ! -L "$link" ]
+  kill -CONT "$server"
+  wait_for is_all_gone
+  has bytes legs/ends-a 31
+}
+
+run_ends ()
+{
+  dmioctl create ends --size 32M legs/ends-a legs/ends-b
+  attach_and_look
+  mkfs.ext4 -q -F -b 4096 "$dev" 16M
+  dmioctl detach --if-dead ends
+  [ "$link" -ef "$dev" ]
+  settle
+  kill_together guard supervisor
+  dmioctl detach ends
+  wait_for is_all_gone
+
+  end_under_requests relay
+  end_under_requests supervisor relay
+  end_under_requests guard supervisor relay
+  [ -z "$nbdfuse" ] || end_under_requests nbdfuse
+  end_of_supervisor KILL
+  end_of_supervisor TERM
+  end_by_others
+  dmioctl stop ends
+}

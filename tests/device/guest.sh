@@ -1,0 +1,110 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash disable=SC2154
+#
+# What vm/test-device.sh runs in its virtual machine: guest.sh ROUNDS PART...
+
+set -e -u -o pipefail
+# shellcheck disable=SC2034
+DMIOCTL=/bin/dmioctl no_aslr=()
+rounds=$1
+
+wait_for ()
+{
+  local - end=$(( SECONDS + 200 ))
+  set +x
+  until "$@"; do
+    [ $SECONDS -lt $end ] || return
+    sleep 0.1
+  done
+}
+
+has_ended ()
+{
+  ! grep -qs '^State:.[^Z]' "/proc/$1/status"
+}
+
+has_scheduler ()
+{
+  grep -F "[$1]" /sys/block/nbd0/queue/scheduler
+}
+
+start_udev ()
+{
+  mkdir -p /etc/udev/rules.d
+  cp /bin/*.rules /etc/udev/rules.d
+  ln -s udevadm /bin/systemd-udevd
+  systemd-udevd --daemon --resolve-names=never
+  udevadm trigger --settle --subsystem-match=block
+}
+
+# The device has no scheduler without udev, nor with a rule that gives all disks one.
+part_scheduler ()
+{
+  echo mq-deadline > /sys/block/nbd0/queue/scheduler
+  dmioctl create first --size 8M legs/a legs/b
+  dmioctl attach --foreground first &
+  wait_for [ /dev/dmio/first -ef /dev/nbd0 ]
+  has_scheduler none
+  echo mq-deadline > /sys/block/nbd0/queue/scheduler
+  dmioctl attach first
+  has_scheduler none
+  dmioctl detach first
+
+  echo 'KERNEL=="nbd*", ENV{DEVTYPE}=="disk", ATTR{queue/scheduler}="mq-deadline"' > /bin/60-scheduler.rules
+  start_udev
+  has_scheduler mq-deadline
+  dmioctl attach first
+  udevadm trigger --settle /dev/nbd0
+  has_scheduler none
+  dmioctl stop first
+}
+
+# The next parts get a loop device on FUSE.
+part_without_nbd ()
+{
+  settle
+  rmmod nbd
+}
+
+part_table ()
+{
+  run_table
+}
+
+part_ends ()
+{
+  run_ends
+}
+
+part_loads ()
+{
+  dmesg -c > /dev/null
+  dmioctl create load /dev/vda /dev/vdb
+  run_load load ext4 "$rounds"
+  run_load load xfs "$rounds"
+  dmioctl -m load scrub start --wait
+  dmesg > messages
+  fails grep -E 'I/O error|nbd.*repl' messages
+}
+
+# shellcheck source=device/table.sh
+. /bin/table.sh
+# shellcheck source=device/ends.sh
+. /bin/ends.sh
+# shellcheck source=device/loads.sh
+. /bin/loads.sh
+
+mkdir -p /run /usr/bin /tmp/legs /tmp/mnt
+mount -t tmpfs run /run
+ln -s /proc/self/fd /dev/fd
+ln -s /applets/basename /usr/bin
+ln -s /proc/self/mounts /etc/mtab
+ln -s dash /bin/sh
+cd /tmp
+PS4='+ $SECONDS '
+set -x
+for part in "${@:2}"; do
+  "part_$part"
+done

@@ -1,0 +1,140 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash disable=SC2154
+#
+# More steps of reboots-guest.sh.  pgbench runs on an attached mirror, while the server is restarted
+# and killed, backends are killed, and the machine is suspended.
+
+sql ()
+{
+  timeout 120 psql -U postgres -At -c "$1"
+}
+
+start_database ()
+{
+  PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
+  install -d -o postgres /db/data
+  runuser -u postgres -- initdb --data-checksums --auth=trust /db/data
+  systemd-run --unit=database --uid=postgres -p KillSignal=SIGINT -p KillMode=mixed -p TimeoutStopSec=300 \
+    "$(command -v postgres)" -D /db/data -c max_wal_size=64MB -c checkpoint_timeout=30 -c shared_buffers=8MB
+  wait_for pg_isready -q
+  pgbench -U postgres --initialize --scale=2 --quiet
+  # The logs have a line for each commit that was acknowledged.  pgbench ends with its backends.
+  systemd-run --unit=pgbench -p Restart=always -p RestartSec=2 -p StartLimitIntervalSec=0 "$(command -v pgbench)" \
+    -U postgres --no-vacuum --client=4 --time=100000 --log --log-prefix=/run/commits
+}
+
+has_more_commits ()
+{
+  [ "$(sql 'select count(*) from pgbench_history')" -gt "$1" ]
+}
+
+goes_on ()
+{
+  wait_for has_more_commits 0
+  wait_for has_more_commits $(( $(sql 'select count(*) from pgbench_history') + 200 ))
+}
+
+kill_backend ()
+{
+  local pid
+
+  pid=$(sql "select min(pid) from pg_stat_activity where application_name = 'pgbench'")
+  kill -KILL "$pid"
+  wait_for test ! -e "/proc/$pid"
+}
+
+# suspend_under_load DIRECTORY: two more writers always wait for the device.
+suspend_under_load ()
+{
+  local n before
+
+  for n in 1 2; do
+    systemd-run --unit=busy$n sh -ec \
+      "while :; do dd if=/dev/zero of=$1/busy$n bs=16k count=500 oflag=direct conv=notrunc,fsync status=none; done"
+    wait_for test -s "$1/busy$n"
+  done
+  # The alarm stays a few seconds ahead until the kernel freezes this loop.  By its name, the hook does not.
+  systemd-run --unit=dmio-alarm sh -c \
+    'cd /sys/class/rtc/rtc0; while sleep 0.5; do echo 0 > wakealarm; echo +12 > wakealarm; done'
+  before=$(< /sys/power/suspend_stats/success)
+  systemctl start systemd-suspend.service
+  [ "$(< /sys/power/suspend_stats/success)" -eq $(( before + 1 )) ]
+  [ "$(< /sys/power/suspend_stats/fail)" -eq 0 ]
+  rm "$1"/busy?
+  for n in 1 2; do
+    wait_for test -s "$1/busy$n"
+  done
+  systemctl stop busy1 busy2 dmio-alarm
+  rm "$1"/busy?
+}
+
+check_database ()
+{
+  local commits acknowledged
+
+  systemctl stop pgbench
+  commits=$(sql 'select count(*) from pgbench_history')
+  acknowledged=$(cat /run/commits.* | wc -l)
+  echo "DATABASE: $commits commits; pgbench has logged $acknowledged"
+  [ "$commits" -ge "$acknowledged" ]
+  sql 'select sum(delta) from pgbench_history union select sum(abalance) from pgbench_accounts
+       union select sum(tbalance) from pgbench_tellers union select sum(bbalance) from pgbench_branches' |
+    wc -l | grep -x 1
+  systemctl stop database
+  timeout 120 umount /db
+  e2fsck -f -n /dev/dmio/db
+  mount /dev/dmio/db /db
+  pg_checksums --check -D /db/data | sed 's/^/DATABASE: /'
+  ctl -m db scrub start --wait
+  journalctl -b -o cat > /run/journal
+  ! grep -E 'I/O error|Input/output error|blocked for more|PANIC' /run/journal || return 1
+  wait_for sh -c '! grep -s "^State:.D" /proc/[0-9]*/status'
+}
+
+# All processes of the unit are killed while a request waits.
+ends_with_its_unit ()
+{
+  local writer
+
+  systemctl kill --kill-whom=main --signal=STOP dmio@db
+  dd if=/dev/zero of=/db/waits bs=4k count=1 conv=fsync &
+  writer=$!
+  wait_for grep -q '[1-9]' /sys/block/nbd*/inflight
+  echo 1 > "/sys/fs/cgroup$(systemctl show -P ControlGroup dmio-attach@db)/cgroup.kill"
+  wait_for test ! -e /proc/$writer
+  ! wait $writer || return 1
+  systemctl kill --kill-whom=main --signal=CONT dmio@db
+  timeout 120 umount /db
+  ctl attach db
+  ctl status db --check
+}
+
+step_database ()
+{
+  local end rounds=0
+
+  modprobe mq-deadline
+  udevadm settle
+  ctl create db "$(disk one)" "$(disk two)"
+  ctl attach db
+  mkfs.ext4 -q /dev/dmio/db
+  mkdir /db
+  mount /dev/dmio/db /db
+  start_database
+  end=$(( SECONDS + $(sed 's/.*dmio\.seconds=\([0-9]*\).*/\1/' /proc/cmdline) ))
+  while goes_on; [ $SECONDS -lt $end ] || [ $rounds -eq 0 ]; do
+    ctl restart db
+    goes_on
+    kill_backend
+    goes_on
+    systemctl kill --kill-whom=main --signal=KILL dmio@db
+    goes_on
+    suspend_under_load /db
+    rounds=$(( rounds + 1 ))
+  done
+  echo "DATABASE: $rounds rounds on $(realpath /dev/dmio/db) of Linux $(uname -r)"
+  check_database
+  ends_with_its_unit
+}

@@ -1,0 +1,19 @@
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+# shellcheck shell=bash disable=SC2154
+#
+# PostgreSQL on an attached mirror, under the kernel of Debian 13: a part of test-packages.sh.  What
+# happens there is in database-guest.sh.  DMIO_SECONDS is how long pgbench runs.
+
+run_database ()
+{
+  # shellcheck disable=SC2034
+  local memory=1024 cores=2 patience=2400 more_parameters="dmio.seconds=${DMIO_SECONDS:-600}"
+
+  cp --sparse=always fresh.img disk.img
+  rm -f ./*.disk
+  make_regions 800M one.disk two.disk
+  boot database one two
+  grep '^DATABASE: ' guest.log
+}
