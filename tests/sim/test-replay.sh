@@ -105,7 +105,7 @@ expect 0 '^ok' h
 history '# Why.' "${failing[@]}"
 expect 0 '^# Why' h --shrink
 
-mkdir store
+mkdir -p store/repeats
 history explode
 mv h store/renamed
 expect 2 'end its name with' --store store

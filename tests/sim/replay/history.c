@@ -291,6 +291,7 @@ GPtrArray *
 history_list (const char *directory)
 {
   GPtrArray *paths = g_ptr_array_new_with_free_func (g_free);
+  static const char *const others[] = { "open", "repeats", "README.md", NULL };
   struct dirent **entries;
   const int n = scandir (directory, &entries, NULL, alphasort);
 
@@ -301,7 +302,7 @@ history_list (const char *directory)
 
     if (g_str_has_suffix (name, ".history"))
       g_ptr_array_add (paths, g_build_filename (directory, name, NULL));
-    else if (name[0] != '.' && strcmp (name, "open") != 0 && strcmp (name, "README.md") != 0)
+    else if (name[0] != '.' && !g_strv_contains (others, name))
       usage_error ("%s/%s would not be replayed; end its name with .history", directory, name);
     free (entries[i]);
   }
