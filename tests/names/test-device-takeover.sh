@@ -30,6 +30,16 @@ device=$(dmioctl attach vol)
 on two
 dmioctl import "$(at n)"
 
+# A snapshot that another host asks for has the writes in this host's cache (D3).
+exec 7< "$device"
+head -c 4096 /dev/urandom | tee cached | dd "of=$device" bs=4096 seek=100 conv=notrunc status=none
+dmioctl snapshot create vol@cached
+exec 7<&-
+on one
+bounded nbdcopy "$(dmioctl uri vol@cached)" point
+cmp -n 4096 cached point 0 409600
+wait_for dmioctl snapshot delete vol@cached
+
 # crash_with BLOCK BYTE: the device on the first host has that write still to repeat.
 crash_with ()
 {
