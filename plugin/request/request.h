@@ -91,6 +91,8 @@ static inline void
 request_tune_malloc (void)
 {
   mallopt (M_MMAP_THRESHOLD, 3 << 20);
+  /* If another allocator is preloaded, the first call sets up that of glibc, and crashes if two threads make it. */
+  malloc_trim (0);
 }
 
 #endif /* DMIO_REQUEST_H */
