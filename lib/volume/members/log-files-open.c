@@ -316,10 +316,39 @@ retry_named (struct log_files *f, struct copy *c)
     owner_debug (f->owner, "%s", why);
 }
 
+/* The start could open it only for reading. */
+static bool
+is_read_only (const struct copy *c)
+{
+  return IS_OPEN (c) && !bdev_can_be_written (c->dev.region.bdev);
+}
+
+/* If such a copy can be written now, it leaves the log without being erased, and is replaced by one
+ * that is not open yet.  */
+static void
+close_if_writable (struct log_files *f, struct copy *c)
+{
+  struct block_device *bdev = c->dev.region.bdev;
+
+  if (!is_read_only (c) || timeout_path_hangs (c->dev.spec->absolute, NULL) ||
+      !device_could_be_written (&c->dev) || bdev_release (bdev) < 0 ||
+      dm_log_remove_copy (f->log, bdev, NULL, NULL) != 0)
+    return;
+
+  AUTO_SPEC *spec = spec_ref (c->dev.spec);
+  g_autofree char *leg = g_strdup (c->leg);
+  const struct identity known = c->dev.known;
+
+  copies_drop (f, c);
+  c = copies_append (f, spec, leg);
+  if (c != NULL)
+    c->dev.known = known;
+}
+
 static bool
 is_missed (const struct log_files *f, const struct copy *c)
 {
-  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
+  return (!IS_OPEN (c) || is_read_only (c)) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
 }
 
 /* Called with the lock. */
@@ -329,6 +358,9 @@ count_unopened (struct log_files *f, bool retry)
   unsigned int n = 0;
 
   retry = retry && clock_now () >= f->not_before;
+  FOR_EACH_COPY (c, f)
+    if (retry && c->leg == NULL)
+      close_if_writable (f, c);
   FOR_EACH_COPY (c, f) {
     if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
       retry_named (f, c);
@@ -559,31 +591,13 @@ log_files_add_sidecar (struct log_files *f, const char *id, struct command_conte
     dm_log_restore_copy (f->log, c->dev.region.bdev);
 }
 
-/* The start could open this sidecar only for reading.  If it can be written now, it leaves the log
- * and the table, without being erased.  Returns true then.
- */
-static bool
-drop_if_read_only (struct log_files *f, struct copy *c)
-{
-  struct block_device *bdev = c->dev.region.bdev;
-
-  if (!IS_OPEN (c) || bdev_can_be_written (bdev) || !device_could_be_written (&c->dev) ||
-      bdev_release (bdev) < 0 || dm_log_remove_copy (f->log, bdev, NULL, NULL) != 0)
-    return false;
-  copies_drop (f, c);
-  return true;
-}
-
 void
 log_files_heal_sidecar (struct log_files *f, const char *id)
 {
-  bool has_dropped = false;
-
   LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f)
-    has_dropped |= g_strcmp0 (c->leg, id) == 0 && drop_if_read_only (f, c);
-  if (has_dropped)
-    find_sidecar (f, id);
+    if (g_strcmp0 (c->leg, id) == 0)
+      close_if_writable (f, c);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
       make_sidecar (f, c);

@@ -176,6 +176,13 @@ has_lost_its_leg (const struct log_files *f, const struct copy *c)
                          (!f->params->readonly && !device_could_be_written (leg)));
 }
 
+/* A start that could do without this file can also do with reading it. */
+static bool
+may_only_read (const struct log_files *f, const struct copy *c)
+{
+  return c->kind == COPY_NAMED && c->mode != 0 && f->degraded && f->params->init == INIT_NOT_SAID;
+}
+
 /* The sidecar of a missing leg is not created, and may be read-only: it is worth reading, but is
  * not written before the leg is back.  A missing copy behind a link may be newer than the others,
  * which have recorded that it is in use (S2).
@@ -184,7 +191,8 @@ static bool
 open_one (struct log_files *f, const struct planned_copy *planned, struct copy *c, char **error)
 {
   const bool lacks_leg = c->kind == COPY_OWN && find_open_leg (f, c->leg) == NULL;
-  const unsigned int flags = OPEN_AS_GIVEN | (lacks_leg ? OPEN_READ_ONLY : 0);
+  const unsigned int flags =
+    OPEN_AS_GIVEN | (lacks_leg || may_only_read (f, c) ? OPEN_READ_ONLY : 0);
   g_autofree char *why = g_strdup (planned->left);
 
   if (lacks_leg && c->dev.spec->has_sector)
@@ -391,7 +399,8 @@ create (struct log_files *f, struct copy *c, sector_t least, sector_t sectors, c
 
   if (copy_create (c, sectors, &why))
     return copy_open (f, c, OPEN_AS_GIVEN, error) == 0 && device_has_room (&c->dev, least, error);
-  if (f->params->init != INIT_NOT_SAID || (f->in_sidecars && !has_lost_its_leg (f, c)))
+  if (f->params->init != INIT_NOT_SAID ||
+      (f->in_sidecars && !f->degraded && !has_lost_its_leg (f, c)))
     return refuse (error, "%s", why);
   if (!f->degraded)
     return refuse (error, "%s, or say degraded=yes to start without it", why);
