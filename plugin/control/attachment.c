@@ -68,9 +68,9 @@ attachment_read (const char *control, struct attachment *a)
     return;
   a->device = g_strdup (a->last_device);
   a->run_id = last_value (lines, ATTACHMENT_RUN);
-  if (a->device != NULL && !is_served)
-    a->failure =
-      last_value (lines, ATTACHMENT_FAILURE) ?: g_strdup ("the process that serves it has ended");
+  if (a->device != NULL)
+    a->failure = last_value (lines, ATTACHMENT_FAILURE) ?:
+                   g_strdup (is_served ? NULL : "the process that serves it has ended");
 }
 
 void
@@ -101,6 +101,25 @@ add_matches (GPtrArray *names, const char *pattern)
   globfree (&found);
 }
 
+/* A loop device is not among the holders of the device below it. */
+static void
+add_loops (GPtrArray *names, const char *below)
+{
+  g_autofree char *wanted = g_strdup_printf ("/dev/%s\n", below);
+  g_autoptr (GDir) devices = g_dir_open ("/sys/block", 0, NULL);
+  const char *name;
+
+  while (devices != NULL && (name = g_dir_read_name (devices)) != NULL) {
+    g_autofree char *path = g_strconcat ("/sys/block/", name, "/loop/backing_file", NULL),
+                    *text = NULL;
+
+    if (g_str_has_prefix (name, "loop") && g_file_get_contents (path, &text, NULL, NULL) &&
+        strcmp (text, wanted) == 0 &&
+        !g_ptr_array_find_with_equal_func (names, name, g_str_equal, NULL))
+      g_ptr_array_add (names, g_strdup (name));
+  }
+}
+
 GPtrArray *
 attachment_list_stack (const char *device)
 {
@@ -114,6 +133,7 @@ attachment_list_stack (const char *device)
 
     add_matches (names, parts);
     add_matches (names, holders);
+    add_loops (names, name);
   }
   return names;
 }

@@ -3,13 +3,17 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* sync(1) does the work.  A process cannot be ended while it waits for the device, and the server
- * must never wait for its own (D2).
+/* Other programs do the work.  A process cannot be ended while it waits for the device, and the
+ * server must never wait for its own (D2).
  */
 
 #include <config.h>
 
+#include <glob.h>
+#include <mntent.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 
@@ -18,6 +22,14 @@
 #include "control/write-back.h"
 
 #define POLL_USEC 1000
+#define COMMAND(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+struct work {
+  uint64_t until;
+  bool is_late;  /* nothing more is run */
+  char *failure; /* of the last command that has failed */
+  char *problem; /* the first failure that no other command has made up for */
+};
 
 static void *
 reap (void *pid)
@@ -26,29 +38,39 @@ reap (void *pid)
   return NULL;
 }
 
-/* OPTION is for sync(1).  Returns NULL or a message. */
-static char *
-sync_path (const char *option, const char *path, uint64_t until)
+static bool
+fail (struct work *w, const char *const *argv, const char *how)
 {
-  const char *const argv[] = { "sync", option, path, NULL };
+  g_autofree char *command = g_strjoinv (" ", (char **)argv);
+
+  g_free (w->failure);
+  w->failure = g_strdup_printf ("'%s' %s", command, how);
+  return false;
+}
+
+static bool
+run (struct work *w, const char *const *argv)
+{
   /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
   const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD |
                             G_SPAWN_STDOUT_TO_DEV_NULL | G_SPAWN_STDERR_TO_DEV_NULL;
-  g_autoptr (GError) error = NULL;
   int status = 0;
   GPid pid;
 
-  if (!g_spawn_async (NULL, (char **)argv, NULL, flags, NULL, NULL, &pid, &error))
-    return g_strdup (error->message);
+  if (w->is_late)
+    return false;
+  if (!g_spawn_async (NULL, (char **)argv, NULL, flags, NULL, NULL, &pid, NULL))
+    return fail (w, argv, "cannot be started");
   while (waitpid (pid, &status, WNOHANG) == 0) {
-    if (clock_now () > until) {
+    w->is_late = clock_now () > w->until;
+    if (w->is_late) {
       kill (pid, SIGKILL);
       g_thread_unref (g_thread_new ("reap", reap, GINT_TO_POINTER (pid)));
-      return g_strdup_printf ("'sync %s %s' has not ended in time", option, path);
+      return fail (w, argv, "has not ended in time");
     }
     g_usleep (POLL_USEC);
   }
-  return status == 0 ? NULL : g_strdup_printf ("'sync %s %s' has failed", option, path);
+  return status == 0 || fail (w, argv, "has failed");
 }
 
 /* Whoever suspends a device of the device mapper writes it back first.  Later requests would wait.
@@ -66,52 +88,106 @@ has_suspended (const GPtrArray *stack)
   return false;
 }
 
-struct work {
-  uint64_t until;
-  char *problem; /* the first */
-};
-
-/* A failure does not keep the rest from being written.  A path that has gone needs nothing. */
-static void
-write_back (struct work *w, const char *option, const char *path)
+static bool
+is_at_or_below (const char *path, const char *directory)
 {
-  g_autofree char *problem =
-    w->problem == NULL || clock_now () < w->until ? sync_path (option, path, w->until) : NULL;
-
-  if (w->problem == NULL && problem != NULL &&
-      (!g_str_has_prefix (path, "/dev/") || g_file_test (path, G_FILE_TEST_EXISTS)))
-    w->problem = g_steal_pointer (&problem);
+  return g_str_has_prefix (path, directory) && strchr ("/", path[strlen (directory)]) != NULL;
 }
 
-/* From the top down. */
+/* The mount points of DEVICE that no later mount hides. */
+static GPtrArray *
+list_reachable_mounts (const char *device)
+{
+  GPtrArray *mounts = g_ptr_array_new_with_free_func (g_free);
+  FILE *table = setmntent ("/proc/self/mounts", "re");
+  struct mntent entry;
+  char line[8192];
+
+  if (table == NULL)
+    return mounts;
+  while (getmntent_r (table, &entry, line, sizeof line) != NULL) {
+    g_autofree char *source =
+      g_str_has_prefix (entry.mnt_fsname, "/dev/") ? realpath (entry.mnt_fsname, NULL) : NULL;
+
+    for (guint i = mounts->len; i-- > 0;)
+      if (is_at_or_below (mounts->pdata[i], entry.mnt_dir))
+        g_ptr_array_remove_index (mounts, i);
+    if (g_strcmp0 (source, device) == 0)
+      g_ptr_array_add (mounts, g_strdup (entry.mnt_dir));
+  }
+  endmntent (table);
+  return mounts;
+}
+
+/* Most file systems list their devices in sysfs, in whichever namespace they are mounted. */
+static bool
+is_listed (const char *directories, const char *device)
+{
+  g_autofree char *pattern = g_strconcat (directories, strrchr (device, '/'), NULL);
+  glob_t found;
+  const bool exists = glob (pattern, 0, NULL, &found) == 0;
+
+  globfree (&found);
+  return exists;
+}
+
+/* Without a mount point, the device leads to its file system; but not to btrfs, and only with
+ * CAP_SYS_ADMIN.  The last resort waits for all file systems of the host.
+ */
+static bool
+sync_file_system (struct work *w, const char *device)
+{
+  g_autoptr (GPtrArray) mounts = list_reachable_mounts (device);
+
+  for (guint i = 0; i < mounts->len; i++)
+    if (run (w, COMMAND ("sync", "-f", mounts->pdata[i])))
+      return true;
+  if (mounts->len > 0)
+    return false;
+  if (is_listed ("/sys/fs/btrfs/*/devices", device))
+    return run (w, COMMAND ("sync"));
+  return run (w, COMMAND ("/sbin/blockdev", "--flushbufs", device)) ||
+         !is_listed ("/sys/fs/*", device) || run (w, COMMAND ("sync"));
+}
+
+/* A failure does not keep the rest from being written. */
+static void
+check (struct work *w, bool is_written)
+{
+  if (!is_written && w->problem == NULL)
+    w->problem = g_strdup (w->failure);
+}
+
+/* From the top down.  A device that has gone needs nothing. */
 static void
 write_back_stack (struct work *w, const char *device)
 {
   g_autoptr (GPtrArray) stack = attachment_list_stack (device);
-  g_autoptr (GPtrArray) mounts = attachment_list_mounts (device);
   const bool only_partitions = has_suspended (stack);
 
-  for (guint i = mounts->len; i-- > 0 && !only_partitions;)
-    if (strcmp (mounts->pdata[i], ATTACHMENT_SWAP) != 0)
-      write_back (w, "-f", mounts->pdata[i]);
-  for (guint i = stack->len; i-- > 1;) {
-    g_autofree char *path = g_strconcat ("/dev/", stack->pdata[i], NULL);
+  for (guint i = stack->len; i-- > 0;) {
+    g_autofree char *path =
+      i == 0 ? g_strdup (device) : g_strconcat ("/dev/", stack->pdata[i], NULL);
 
-    if (!only_partitions || g_str_has_prefix (path, device))
-      write_back (w, "-d", path);
+    if (only_partitions && !g_str_has_prefix (path, device))
+      continue;
+    check (w, sync_file_system (w, path));
+    check (w, run (w, COMMAND ("sync", "-d", path)) ||
+                (i > 0 && !g_file_test (path, G_FILE_TEST_EXISTS)));
   }
-  write_back (w, "-d", device);
 }
 
 char *
 write_back_device (const char *control, unsigned int seconds)
 {
-  struct work w = { clock_now () + seconds * NSEC_PER_SEC, NULL };
+  struct work w = { .until = clock_now () + seconds * NSEC_PER_SEC };
+  g_autofree char *real = realpath (control, NULL);
   AUTO_ATTACHMENT a;
 
-  attachment_read (control, &a);
+  attachment_read (real ?: control, &a);
   if (a.device != NULL && a.failure == NULL)
     write_back_stack (&w, a.device);
+  g_free (w.failure);
 
   g_autofree char *problem = w.problem;
   return problem == NULL ? NULL :

@@ -114,6 +114,46 @@ end_of_supervisor ()
   has bytes legs/ends-a 31
 }
 
+# Meanwhile the server is dead, and a request waits.  No command hangs, and the next server serves it.
+end_of_supervisor_without_server ()
+{
+  local writer
+
+  attach_and_look
+  settle
+  kill -KILL "$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")"
+  exec 7< "$dev"
+  fill "$dev" seek=31 oflag=direct &
+  writer=$!
+  exec 7<&-
+  wait_for has_requests
+  kill -KILL "$supervisor"
+  wait_for [ ! -L "$link" ]
+  fails dmioctl stop ends
+  dmioctl start ends
+  wait $writer
+  wait_for is_all_gone
+  has bytes legs/ends-a 31
+}
+
+end_of_stopped_processes ()
+{
+  local writer
+
+  attach_and_look
+  settle
+  kill -STOP "$supervisor" "$relay" ${nbdfuse:+"$nbdfuse"}
+  exec 7< "$dev"
+  fill "$dev" seek=31 oflag=direct &
+  writer=$!
+  exec 7<&-
+  wait_for has_requests
+  dmioctl detach --force --yes ends
+  wait_for has_ended $writer
+  fails wait $writer
+  wait_for is_all_gone
+}
+
 # The link goes although the relay still waits to flush.
 end_by_others ()
 {
@@ -123,10 +163,10 @@ end_by_others ()
   attach_and_look
   fill "$dev" seek=31 oflag=direct
   settle
-  kill -STOP "$server"
+  kill -KILL "$server"
   if [ -n "$nbdfuse" ]; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
   wait_for [ ! -L "$link" ]
-  kill -CONT "$server"
+  dmioctl start ends
   wait_for is_all_gone
   has bytes legs/ends-a 31
 }
@@ -149,6 +189,8 @@ run_ends ()
   [ -z "$nbdfuse" ] || end_under_requests nbdfuse
   end_of_supervisor KILL
   end_of_supervisor TERM
+  end_of_supervisor_without_server
+  end_of_stopped_processes
   end_by_others
   dmioctl stop ends
 }

@@ -55,6 +55,34 @@ for make_point in in_backup in_snapshot; do
   umount mnt
 done
 
+# is_saved TEXT: it is written to descriptor 7, and the next backup has it.
+is_saved ()
+{
+  echo "cached $1" >&7
+  dmioctl -s link-to-control backup saved
+  grep -a -c "cached $1" saved
+}
+
+# Mounts that are hard to find.
+ln -s "$DMIO_ROOT/run/dmio/m/control" link-to-control
+mount -o loop "${dev}p1" mnt
+is_saved 'on a loop device' 7> mnt/file
+exits 1 'is in use' detach m
+umount mnt
+wait_for mount "${dev}p1" mnt
+exec 7> mnt/file
+python3 -c 'import socket; socket.socket(socket.AF_UNIX).bind("mnt/socket")'
+touch socket
+mount --bind mnt/socket socket
+is_saved 'beside a bound socket'
+umount socket
+mount -t tmpfs cover mnt
+is_saved 'below another mount'
+umount mnt
+umount --lazy mnt
+is_saved 'without a mount point here'
+exec 7>&-
+
 # The device hangs.  The point is made, but not called a success.
 settle
 exec 7< "$dev"

@@ -14,6 +14,7 @@
 . "$srcdir/names/named.sh"
 # shellcheck source=names/device.sh
 . "$srcdir/names/device.sh"
+requires strace strace
 set -x
 
 dmioctl create m --size 32M legs/a legs/b
@@ -110,6 +111,24 @@ wait_for causes m device-failed
 dmioctl attach n
 dmioctl detach m
 causes m ''
+
+# The device of an earlier release has died, and a mirror of this name in a container has its number.
+mkdir -p other/etc/dmio other/run/dmio/n@attach
+touch other/etc/dmio/n.conf other/run/dmio/n@attach/lock
+echo "device=$(realpath "$DMIO_ROOT/dev/dmio/n")" > other/run/dmio/n@attach/state
+DMIO_ROOT=$tmp/other exits 1 . status n
+rm -r other
+put "$DMIO_ROOT/dev/dmio/n" 0 1
+
+# A detach is slow at its last step, and does not take the state of the next device.
+runner=(strace -o slow.text -P "$DMIO_ROOT/run/dmio/n@attach/state" -e inject=unlink:delay_enter=2s
+        -E ASAN_OPTIONS=detect_leaks=0)
+dmioctl detach n &
+runner=()
+wait_for grep -s ^unlink slow.text
+wait_for dmioctl attach n
+wait $!
+[ "$(status n .device.path)" = "$(realpath "$DMIO_ROOT/dev/dmio/n")" ]
 
 # The server needs what is mounted there.
 bounded mkfs.ext4 -q "$DMIO_ROOT/dev/dmio/n"

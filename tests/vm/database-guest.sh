@@ -19,10 +19,10 @@ start_database ()
   systemd-run --unit=database --uid=postgres -p KillSignal=SIGINT -p KillMode=mixed -p TimeoutStopSec=300 \
     "$(command -v postgres)" -D /db/data -c max_wal_size=64MB -c checkpoint_timeout=30 -c shared_buffers=8MB
   wait_for pg_isready -q
-  pgbench -U postgres --initialize --scale=2 --quiet
+  pgbench -U postgres --initialize --scale=2 --quiet postgres
   # The logs have a line for each commit that was acknowledged.  pgbench ends with its backends.
   systemd-run --unit=pgbench -p Restart=always -p RestartSec=2 -p StartLimitIntervalSec=0 "$(command -v pgbench)" \
-    -U postgres --no-vacuum --client=4 --time=100000 --log --log-prefix=/run/commits
+    -U postgres --no-vacuum --client=4 --time=100000 --log --log-prefix=/run/commits postgres
 }
 
 has_more_commits ()

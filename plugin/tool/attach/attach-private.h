@@ -181,10 +181,10 @@ struct block_driver {
   /* True if TEXT, the contents of that file, names the mirror. */
   bool (*is_of) (const char *name, const char *text);
   int (*resize) (const char *name, const char *path, uint64_t size);
-  /* Let the device go at its last close.  FD has it open. */
-  int (*release) (const char *name, const char *path, int fd);
-  /* The same after the relay's end; all requests fail.  This does not wait for any. */
-  int (*disconnect) (const char *name, const struct attachment *a);
+  /* Let the device go at its last close.  The caller has it open. */
+  int (*release) (const char *name, const char *path);
+  /* The same after the relay's end, and fail all requests.  NULL if they fail by themselves. */
+  int (*disconnect) (const char *name, const char *path);
 };
 
 extern const struct block_driver kernel_driver, loop_driver;
@@ -204,7 +204,8 @@ extern void block_disconnect (const char *name, const struct attachment *a);
  */
 extern pid_t block_begin_scan (const char *path);
 
-/* True if a file system, swap or another device has the block device at this path. */
+/* True if a file system, swap or another device has the block device at this path, or if even an
+ * open waits. */
 extern bool block_is_claimed (const char *path);
 
 /* Write to a file of the device in sysfs.  Returns 0 or an error number. */

@@ -124,9 +124,9 @@ is_in_fstab (const struct mirror *mirror)
 
 /* Returns 0 or an error number. */
 static int
-resize (const char *name, const struct attachment *a, uint64_t size)
+resize (const struct block_driver *driver, const char *name, const char *device, uint64_t size)
 {
-  const int fd = open (a->device, O_RDONLY | O_CLOEXEC);
+  const int fd = open (device, O_RDONLY | O_CLOEXEC);
   uint64_t now = 0;
   int sector = 0;
 
@@ -141,10 +141,7 @@ resize (const char *name, const struct attachment *a, uint64_t size)
   size -= size % sector;
   if (size <= now)
     return 0;
-
-  const struct block_driver *driver = block_find (name, a);
-
-  return driver != NULL ? driver->resize (name, a->device, size) : ENODEV;
+  return driver->resize (name, device, size);
 }
 
 bool
@@ -165,7 +162,8 @@ attach_follow_size (const char *control, GVariant *status)
     return false;
   }
 
-  const int error = resize (name, &a, size);
+  const struct block_driver *driver = block_find (name, &a);
+  const int error = driver != NULL ? resize (driver, name, a.device, size) : 0;
 
   if (error != 0)
     die ("the volume has %" PRIu64 " bytes, but its device %s cannot grow: %s; try 'dmioctl attach "
@@ -174,7 +172,7 @@ attach_follow_size (const char *control, GVariant *status)
          error == EAGAIN ? "before Linux 5.19, a loop device has to be unmounted for that" :
                            g_strerror (error),
          name);
-  return true;
+  return driver != NULL;
 }
 
 /*----------------------------------------------------------------------
@@ -423,6 +421,27 @@ kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
   block_disconnect (mirror->name, &a);
 }
 
+/* False once the device of that SUPERVISOR has gone, even if another has been attached since. */
+static bool
+is_still_there (const struct mirror *mirror, pid_t supervisor)
+{
+  const pid_t now = attach_find_supervisor (mirror, NULL);
+
+  return (now == 0 || now == supervisor) && attach_has_processes (mirror);
+}
+
+static void
+forget_device (const struct mirror *mirror)
+{
+  const int lock = attach_lock_out (mirror);
+
+  if (lock == -1)
+    return;
+  attach_clean_up (mirror);
+  attach_state_remove (mirror);
+  close (lock);
+}
+
 static void
 stop_supervisor (const struct mirror *mirror, bool by_force)
 {
@@ -431,24 +450,24 @@ stop_supervisor (const struct mirror *mirror, bool by_force)
   const pid_t pid = attach_find_supervisor (mirror, NULL);
 
   send_signal (pid, SIGTERM);
+  send_signal (pid, SIGCONT);
   if (by_force)
     kill_relay (mirror, pid, device);
   else
     attach_release_orphan (mirror);
   attach_clean_up (mirror);
-  for (const int64_t soon = in_seconds (3); attach_has_processes (mirror) && pause_until (soon);)
+  for (const int64_t soon = in_seconds (3); is_still_there (mirror, pid) && pause_until (soon);)
     continue;
-  if (attach_has_processes (mirror) && !by_force)
+  if (is_still_there (mirror, pid) && !by_force)
     note ("waiting for the last writes to the device of %s; if its server will not return, use "
           "'dmioctl detach --force %s'",
           mirror->name, mirror->name);
-  while (attach_has_processes (mirror))
+  while (is_still_there (mirror, pid))
     if (!pause_until (end))
       die ("the device of %s is still in use, or its last writes wait for 'dmioctl start %s'; it "
            "goes away after that, or with 'dmioctl detach --force %s'",
            mirror->name, mirror->name, mirror->name);
-  attach_clean_up (mirror);
-  attach_state_remove (mirror);
+  forget_device (mirror);
   /* A start that follows must not find the unit active. */
   while (pid != 0 && mirrors_use_systemd () && systemctl_succeeds ("is-active", mirror) &&
          pause_until (end))

@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,7 +23,8 @@
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
-#define SCAN_POLLS 100
+#define CHILD_USEC (10 * G_USEC_PER_SEC)
+#define POLL_USEC 1000
 
 static const struct block_driver *
 driver_of (const char *path)
@@ -76,7 +78,8 @@ block_record (const struct mirror *mirror, const char *path)
   attachment_read (mirror->control, &a);
   if (driver_of (path) == NULL || block_find (mirror->name, &a) != NULL)
     return;
-  driver_of (path)->disconnect (mirror->name, &(struct attachment){ .last_device = (char *)path });
+  if (driver_of (path)->disconnect != NULL)
+    driver_of (path)->disconnect (mirror->name, path);
   die ("%s: cannot be recorded, so nobody could take it away; mount /sys, and make room in the "
        "file system of %s",
        path, mirror->runtime);
@@ -96,6 +99,8 @@ block_find (const char *name, const struct attachment *a)
 static pid_t
 fork_and_close (int first_closed)
 {
+  signal (SIGCHLD, SIG_DFL); /* if it were ignored, the exit status would be lost */
+
   const pid_t pid = fork ();
 
   if (pid == -1)
@@ -105,14 +110,50 @@ fork_and_close (int first_closed)
   return pid;
 }
 
-pid_t
-block_begin_scan (const char *path)
+/* Returns its exit status, or ETIMEDOUT. */
+static int
+await_child (pid_t child)
+{
+  const int64_t end = g_get_monotonic_time () + CHILD_USEC;
+  int status = 0;
+
+  while (waitpid (child, &status, WNOHANG) == 0) {
+    if (g_get_monotonic_time () > end) {
+      kill (child, SIGKILL);
+      return ETIMEDOUT;
+    }
+    g_usleep (POLL_USEC);
+  }
+  return WEXITSTATUS (status);
+}
+
+static pid_t
+begin_open (const char *path, int flags)
 {
   const pid_t pid = fork_and_close (0);
 
   if (pid == 0)
-    _exit (open (path, O_RDONLY | O_CLOEXEC) == -1 ? errno : 0);
+    _exit (open (path, O_RDONLY | O_CLOEXEC | flags) == -1 ? errno : 0);
   return pid;
+}
+
+pid_t
+block_begin_scan (const char *path)
+{
+  return begin_open (path, 0);
+}
+
+/* In a child.  While the device is open, no other gets its number.  Returns 0 or an error number.
+ */
+static int
+open_and_release (const char *name, const struct attachment *a)
+{
+  const int error = open (a->last_device, O_RDONLY | O_CLOEXEC) == -1 ? errno : 0;
+  const struct block_driver *driver = block_find (name, a);
+
+  if (driver == NULL || error == ENXIO) /* it has gone, or is going */
+    return 0;
+  return error ?: driver->release (name, a->last_device);
 }
 
 void
@@ -121,11 +162,9 @@ block_release (const char *name, const struct attachment *a)
   if (block_find (name, a) == NULL || fork_and_close (STDERR_FILENO + 1) != 0)
     return;
 
-  const int fd = open (a->last_device, O_RDONLY | O_CLOEXEC);
-  int error = fd == -1 ? errno : 0;
-  const struct block_driver *driver = block_find (name, a);
+  const int error = open_and_release (name, a);
 
-  if (driver != NULL && (error != 0 || (error = driver->release (name, a->last_device, fd)) != 0))
+  if (error != 0)
     note ("%s: %s; if the device stays, use 'dmioctl detach --force %s'", a->last_device,
           g_strerror (error), name);
   _exit (EXIT_SUCCESS);
@@ -138,20 +177,31 @@ drop_partitions (const char *path)
   g_autoptr (GPtrArray) stack = attachment_list_stack (path);
   g_autofree char *in_use = attribute_path (path, "pid");
 
-  if (stack->len == 1 || g_file_test (in_use, G_FILE_TEST_EXISTS))
-    return;
+  if (stack->len > 1 && !g_file_test (in_use, G_FILE_TEST_EXISTS))
+    await_child (block_begin_scan (path));
+}
 
-  const pid_t scan = block_begin_scan (path);
+/* Returns 0 or an error number. */
+static int
+disconnect (const struct block_driver *driver, const char *name, const struct attachment *a)
+{
+  if (driver->disconnect != NULL)
+    return driver->disconnect (name, a->last_device);
+  if (a->instance == 0) /* that of an earlier release goes by itself, so this may be another */
+    return 0;
 
-  for (int i = 0; i < SCAN_POLLS && waitpid (scan, NULL, WNOHANG) == 0; i++)
-    g_usleep (G_USEC_PER_SEC / SCAN_POLLS);
+  const pid_t child = fork_and_close (0);
+
+  if (child == 0)
+    _exit (open_and_release (name, a));
+  return await_child (child);
 }
 
 void
 block_disconnect (const char *name, const struct attachment *a)
 {
   const struct block_driver *driver = block_find (name, a);
-  const int error = driver != NULL ? driver->disconnect (name, a) : 0;
+  const int error = driver != NULL ? disconnect (driver, name, a) : 0;
 
   if (error != 0)
     note ("%s: cannot be ended: %s; use 'dmioctl detach %s' as root, outside any container",
@@ -160,16 +210,26 @@ block_disconnect (const char *name, const struct attachment *a)
     drop_partitions (a->last_device);
 }
 
+/* A loop device does not claim the device below it. */
+static bool
+has_device_on_top (const char *path)
+{
+  g_autoptr (GPtrArray) stack = attachment_list_stack (path);
+  g_autofree char *partition = g_strconcat (stack->pdata[0], "p", NULL);
+
+  for (guint i = 1; i < stack->len; i++)
+    if (!g_str_has_prefix (stack->pdata[i], partition))
+      return true;
+  return false;
+}
+
 bool
 block_is_claimed (const char *path)
 {
   if (driver_of (path) == NULL)
     return false; /* to open a file of FUSE waits for its writes */
 
-  const int fd = open (path, O_RDONLY | O_EXCL | O_CLOEXEC);
+  const int error = await_child (begin_open (path, O_EXCL));
 
-  if (fd == -1)
-    return errno == EBUSY;
-  close (fd);
-  return false;
+  return error == EBUSY || error == ETIMEDOUT || has_device_on_top (path);
 }

@@ -20,8 +20,10 @@
 
 #define POLL_USEC (G_USEC_PER_SEC / 20)
 
-void
-attach_clean_up (const struct mirror *mirror)
+/* The device of an earlier release is known only by its name, so it is ended only if that IS_MEANT.
+ */
+static void
+clean_up (const struct mirror *mirror, bool is_meant)
 {
   const int lock = attach_lock_out (mirror);
   AUTO_ATTACHMENT a;
@@ -33,8 +35,14 @@ attach_clean_up (const struct mirror *mirror)
     attach_remove_link (mirror);
   if (lock != -1)
     close (lock);
-  if (!a.is_served)
+  if (!a.is_served && (is_meant || a.instance != 0))
     block_disconnect (mirror->name, &a);
+}
+
+void
+attach_clean_up (const struct mirror *mirror)
+{
+  clean_up (mirror, true);
 }
 
 void
@@ -44,7 +52,7 @@ attach_clean_up_all (void)
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
 
   for (guint i = 0; mirrors != NULL && i < mirrors->len; i++)
-    attach_clean_up (mirrors->pdata[i]);
+    clean_up (mirrors->pdata[i], false);
 }
 
 static bool

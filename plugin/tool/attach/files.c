@@ -113,8 +113,9 @@ void
 attach_remove_link (const struct mirror *mirror)
 {
   g_autofree char *link = attach_link (mirror);
+  struct stat st;
 
-  if (unlink (link) == -1 && errno != ENOENT)
+  if (lstat (link, &st) == 0 && unlink (link) == -1 && errno != ENOENT)
     die ("%s: %m", link);
 }
 

@@ -250,7 +250,7 @@ is_of (const char *name, const char *backend)
 }
 
 static int
-release (const char *name, const char *path, int fd)
+release (const char *name, const char *path)
 {
   return send_to_device (name, path, NBD_CMD_RECONFIGURE, NBD_ATTR_CLIENT_FLAGS,
                          NBD_CFLAG_DISCONNECT_ON_CLOSE);
@@ -258,9 +258,9 @@ release (const char *name, const char *path, int fd)
 
 /* Requests that a dead relay has not answered would wait for ever. */
 static int
-disconnect (const char *name, const struct attachment *a)
+disconnect (const char *name, const char *path)
 {
-  return send_to_device (name, a->last_device, NBD_CMD_DISCONNECT, NBD_ATTR_CLIENT_FLAGS, 0);
+  return send_to_device (name, path, NBD_CMD_DISCONNECT, NBD_ATTR_CLIENT_FLAGS, 0);
 }
 
 const struct block_driver kernel_driver = { DEVICE, "backend", is_of, resize, release, disconnect };

@@ -52,13 +52,13 @@ configure_free_device (const struct loop_config *config, char **path)
 
 /* Returns 0 or an error number. */
 static int
-set_autoclear (int fd, bool is_on)
+keep_after_close (int fd)
 {
   struct loop_info64 info;
 
   if (ioctl (fd, LOOP_GET_STATUS64, &info) == -1)
     return errno;
-  info.lo_flags = (info.lo_flags & ~LO_FLAGS_AUTOCLEAR) | (is_on ? LO_FLAGS_AUTOCLEAR : 0);
+  info.lo_flags &= ~LO_FLAGS_AUTOCLEAR;
   return ioctl (fd, LOOP_SET_STATUS64, &info) == 0 ? 0 : errno;
 }
 
@@ -87,7 +87,7 @@ loop_make_device (const struct mirror *mirror, const char *file, const struct ex
          "and the second 5.8");
   block_record (mirror, path);
 
-  const int error = set_autoclear (fd, false);
+  const int error = keep_after_close (fd);
 
   if (error != 0)
     die ("%s: %s", path, g_strerror (error));
@@ -117,24 +117,19 @@ resize (const char *name, const char *path, uint64_t size)
   return r == 0 ? 0 : errno;
 }
 
-/* LOOP_CLR_FD would drop the cached writes of a user who has closed the device since we opened it.
+/* The device is opened a second time, so that LOOP_CLR_FD only marks it.  Otherwise that would drop
+ * the cached writes of a user who has just closed it.  LOOP_SET_STATUS64 would wait for all
+ * requests.
  */
 static int
-release (const char *name, const char *path, int fd)
+release (const char *name, const char *path)
 {
-  return set_autoclear (fd, true);
-}
-
-/* nbdfuse fails all requests by itself. */
-static int
-disconnect (const char *name, const struct attachment *a)
-{
-  const int fd = open (a->last_device, O_RDONLY | O_CLOEXEC);
-  const int r = fd == -1 ? -1 : block_find (name, a) != NULL ? ioctl (fd, LOOP_CLR_FD) : 0;
+  const int fd = open (path, O_RDONLY | O_CLOEXEC);
+  const int r = fd != -1 ? ioctl (fd, LOOP_CLR_FD) : -1;
 
   close_quietly (fd);
-  return r == 0 || errno == ENXIO ? 0 : errno;
+  return r == 0 ? 0 : errno;
 }
 
-const struct block_driver loop_driver = { "/dev/loop", "loop/backing_file", is_of, resize,
-                                          release,     disconnect };
+const struct block_driver loop_driver = { "/dev/loop", "loop/backing_file", is_of, resize, release,
+                                          NULL };

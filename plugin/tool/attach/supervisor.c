@@ -241,9 +241,11 @@ end_device (const struct supervisor *s, const struct attachment *a, bool is_aske
 
   attach_remove_files (s->mirror);
   (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
-  if (has_ended (s->nbdfuse))
-    waitpid (s->nbdfuse, NULL, 0);
+  const bool has_nbdfuse = s->nbdfuse != 0 && waitpid (s->nbdfuse, NULL, WNOHANG) == 0;
+
   waitpid (s->relay, &status, 0);
+  if (has_nbdfuse && status != 0) /* it may be stopped, with requests */
+    kill (s->nbdfuse, SIGKILL);
   block_disconnect (s->mirror->name, a);
   notify_udev (s, "change");
   if (s->guard != 0) {
@@ -310,6 +312,8 @@ supervisor_run (const struct mirror *mirror)
 
   if (is_asked)
     attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
+  else if (s.way != BY_FILE && block_find (mirror->name, &a) == NULL && !has_ended (s.relay))
+    attach_state_add (mirror, ATTACHMENT_FAILURE, "another program has taken it away");
 
   const int status = end_device (&s, &a, is_asked);
 
