@@ -107,7 +107,12 @@ user_fail (struct server *s, struct member *m)
 {
   m->may_be_rewritten |= m->troubled_until > sim_now; /* no event tells if its flush fails, too */
   begin_change (m);
-  return end_change (s, m, COMMAND (s, volume_leg_fail, .what = number_of (m)));
+
+  const uint64_t before = m->troubled_until;
+  const bool ok = COMMAND (s, volume_leg_fail, .what = number_of (m));
+
+  m->may_be_rewritten |= !ok && m->troubled_until > before; /* the fault has begun meanwhile */
+  return end_change (s, m, ok);
 }
 
 static bool
