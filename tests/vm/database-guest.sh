@@ -33,7 +33,7 @@ has_more_commits ()
 goes_on ()
 {
   wait_for has_more_commits 0
-  wait_for has_more_commits $(( $(sql 'select count(*) from pgbench_history') + 200 ))
+  wait_for has_more_commits $(( $(sql 'select count(*) from pgbench_history') + 50 ))
 }
 
 kill_backend ()

@@ -6,8 +6,8 @@
 /* The processes behind an attached device.
  *
  * The supervisor makes the device, and takes it away.  Its child, the relay, serves it.  A guard
- * takes the place of a supervisor that was killed (clean-up.c), so a mounted file system outlives
- * that.  None of them keeps the device open: only its last close writes back and drops its cache
+ * takes the place of a supervisor that was killed (clean-up.c), unless systemd then kills all.
+ *  None of them keeps the device open: only its last close writes back and drops its cache
  * (D3).
  */
 
