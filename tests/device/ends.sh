@@ -13,6 +13,8 @@ attach_and_look ()
   link=$(dmioctl attach ends)
   dev=$(realpath "$link")
   instance=$(instance_of_device)
+  settle
+  server=$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")
   supervisor=$(lock_holder lock)
   relay=$(lock_holder state)
   nbdfuse=
@@ -68,9 +70,8 @@ has_requests ()
 # end_under_requests ROLE...
 end_under_requests ()
 {
-  local server writer
+  local writer
 
-  server=$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")
   attach_and_look
   mount -t ext4 "$dev" mnt
   fill mnt/flushed conv=fsync
@@ -83,10 +84,12 @@ end_under_requests ()
   kill_together "$@"
   wait_for has_ended $writer
   fails wait $writer
-  kill -CONT "$server"
   umount mnt
+  kill_together server          # nbdkit 1.32 may abort when it answers a client that has gone
+  [ "$*" = nbdfuse ] || wait_for is_all_gone    # a living relay first flushes its writes
+  dmioctl start ends
   wait_for is_all_gone
-  fails dmioctl status ends --check > health
+  fails dmioctl status ends --check | tee health
   grep 'gives only errors' health
 
   # What the status advises.  Then the same happens to the idle device.
@@ -94,6 +97,7 @@ end_under_requests ()
   mount -t ext4 "$dev" mnt
   cmp flushed mnt/flushed
   umount mnt
+  settle
   kill_together "$@"
   wait_for is_all_gone
 }
@@ -120,8 +124,7 @@ end_of_supervisor_without_server ()
   local writer
 
   attach_and_look
-  settle
-  kill -KILL "$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")"
+  kill_together server
   exec 7< "$dev"
   fill "$dev" seek=31 oflag=direct &
   writer=$!
@@ -141,7 +144,6 @@ end_of_stopped_processes ()
   local writer
 
   attach_and_look
-  settle
   kill -STOP "$supervisor" "$relay" ${nbdfuse:+"$nbdfuse"}
   exec 7< "$dev"
   fill "$dev" seek=31 oflag=direct &
@@ -157,13 +159,10 @@ end_of_stopped_processes ()
 # The link goes although the relay still waits to flush.
 end_by_others ()
 {
-  local server
-
-  server=$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")
   attach_and_look
   fill "$dev" seek=31 oflag=direct
   settle
-  kill -KILL "$server"
+  kill_together server
   if [ -n "$nbdfuse" ]; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
   wait_for [ ! -L "$link" ]
   dmioctl start ends

@@ -12,7 +12,7 @@ rounds=$1
 
 wait_for ()
 {
-  local - end=$(( SECONDS + 200 ))
+  local - end=$(( SECONDS + 120 ))
   set +x
   until "$@"; do
     [ $SECONDS -lt $end ] || return

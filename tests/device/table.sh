@@ -13,10 +13,10 @@ has_udev ()
   [ -S /run/udev/control ]
 }
 
-# udev opens a device after each change.
+# udev opens a device after each change.  udevadm 252 sometimes loses its connection.
 settle ()
 {
-  ! has_udev || udevadm settle
+  ! has_udev || wait_for udevadm settle
 }
 
 fails ()

@@ -107,8 +107,8 @@ ends_with_its_unit ()
   ! wait $writer || return 1
   systemctl kill --kill-whom=main --signal=CONT dmio@db
   timeout 120 umount /db
-  ctl attach db
-  ctl status db --check
+  wait_for ctl attach db
+  wait_for ctl status db --check
 }
 
 step_database ()
