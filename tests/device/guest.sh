@@ -50,6 +50,7 @@ part_scheduler ()
   echo mq-deadline > /sys/block/nbd0/queue/scheduler
   dmioctl attach first
   has_scheduler none
+  blockdev --setro /dev/nbd0
   dmioctl detach first
 
   echo 'KERNEL=="nbd*", ENV{DEVTYPE}=="disk", ATTR{queue/scheduler}="mq-deadline"' > /bin/60-scheduler.rules
@@ -58,6 +59,7 @@ part_scheduler ()
   dmioctl attach first
   udevadm trigger --settle /dev/nbd0
   has_scheduler none
+  [ "$(blockdev --getro /dev/nbd0)" -eq 0 ]      # nor does it inherit that
   dmioctl stop first
 }
 

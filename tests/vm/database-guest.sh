@@ -85,7 +85,7 @@ check_database ()
   systemctl stop database
   timeout 120 umount /db
   e2fsck -f -n /dev/dmio/db
-  mount /dev/dmio/db /db
+  mount -o noinit_itable /dev/dmio/db /db
   pg_checksums --check -D /db/data | sed 's/^/DATABASE: /'
   ctl -m db scrub start --wait
   journalctl -b -o cat > /run/journal
@@ -109,6 +109,24 @@ ends_with_its_unit ()
   timeout 120 umount /db
   wait_for ctl attach db
   wait_for ctl status db --check
+}
+
+# The hook is killed while it waits for a server.  Nothing stays frozen.
+thaws_without_server ()
+{
+  systemd-run --unit=bystander sleep infinity
+  systemctl kill --kill-whom=main --signal=STOP dmio@db
+  # shellcheck disable=SC2016
+  systemd-run --wait --unit=dmio-test timeout 200 sh -ec '
+    frozen=/sys/fs/cgroup/system.slice/bystander.service/cgroup.freeze
+    dd if=/dev/zero of=/db/waits bs=4k count=1 &
+    systemctl start --no-block dmio-sleep
+    until grep -qsx sync /proc/[0-9]*/comm; do sleep 0.5; done
+    grep 1 $frozen
+    systemctl kill --signal=KILL dmio-sleep
+    until grep 0 $frozen; do sleep 0.5; done
+    systemctl kill --kill-whom=main --signal=CONT dmio@db
+    wait'
 }
 
 step_database ()
@@ -136,5 +154,6 @@ step_database ()
   done
   echo "DATABASE: $rounds rounds on $(realpath /dev/dmio/db) of Linux $(uname -r)"
   check_database
+  thaws_without_server
   ends_with_its_unit
 }

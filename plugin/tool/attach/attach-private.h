@@ -201,8 +201,9 @@ extern void block_disconnect (const char *name, const struct attachment *a);
 
 /* Open and close the device in a child, which is returned, so that the kernel reads its partitions.
  * The exit status is 0 or an error number.
+ * IS_WRITABLE undoes a 'blockdev --setro' of an earlier device with this number.
  */
-extern pid_t block_begin_scan (const char *path);
+extern pid_t block_begin_scan (const char *path, bool is_writable);
 
 /* True if a file system, swap or another device has the block device at this path, or if even an
  * open waits. */

@@ -15,8 +15,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -128,19 +130,24 @@ await_child (pid_t child)
 }
 
 static pid_t
-begin_open (const char *path, int flags)
+begin_open (const char *path, int flags, bool is_writable)
 {
   const pid_t pid = fork_and_close (0);
 
-  if (pid == 0)
-    _exit (open (path, O_RDONLY | O_CLOEXEC | flags) == -1 ? errno : 0);
-  return pid;
+  if (pid != 0)
+    return pid;
+
+  const int fd = open (path, O_RDONLY | O_CLOEXEC | flags);
+
+  if (fd != -1 && is_writable)
+    ioctl (fd, BLKROSET, &(int){ 0 });
+  _exit (fd == -1 ? errno : 0);
 }
 
 pid_t
-block_begin_scan (const char *path)
+block_begin_scan (const char *path, bool is_writable)
 {
-  return begin_open (path, 0);
+  return begin_open (path, 0, is_writable);
 }
 
 /* In a child.  While the device is open, no other gets its number.  Returns 0 or an error number.
@@ -178,7 +185,7 @@ drop_partitions (const char *path)
   g_autofree char *in_use = attribute_path (path, "pid");
 
   if (stack->len > 1 && !g_file_test (in_use, G_FILE_TEST_EXISTS))
-    await_child (block_begin_scan (path));
+    await_child (block_begin_scan (path, false));
 }
 
 /* Returns 0 or an error number. */
@@ -229,7 +236,7 @@ block_is_claimed (const char *path)
   if (driver_of (path) == NULL)
     return false; /* to open a file of FUSE waits for its writes */
 
-  const int error = await_child (begin_open (path, O_EXCL));
+  const int error = await_child (begin_open (path, O_EXCL, false));
 
   return error == EBUSY || error == ETIMEDOUT || has_device_on_top (path);
 }

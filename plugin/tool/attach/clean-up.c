@@ -131,7 +131,8 @@ attach_refuse_if_failed_in_use (const struct mirror *mirror)
 
   attachment_read (mirror->control, &a);
   if (a.failure != NULL && block_find (mirror->name, &a) != NULL && block_is_claimed (a.device))
-    die ("the device %s of %s has failed, and is still in use: unmount it first; 'lsblk %s' shows "
-         "what is on it, and 'dmioctl detach --force %s' forgets it",
+    die ("the device %s of %s has failed, and is still in use: unmount it first, and end LVM or "
+         "LUKS on it with 'dmsetup remove'; 'lsblk %s' shows what is on it, and 'dmioctl detach "
+         "--force %s' forgets it",
          a.device, mirror->name, a.device, mirror->name);
 }

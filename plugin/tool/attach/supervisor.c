@@ -25,6 +25,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <linux/nbd.h>
+
 #include "control/attachment.h"
 #include "tool/attach/attach-private.h"
 #include "tool/service/daemon.h"
@@ -160,9 +162,9 @@ await_child (const struct supervisor *s)
 
 /* Without udev, nobody else opens a new NBD device before its partitions are needed. */
 static void
-scan_partitions (const struct supervisor *s)
+scan_partitions (const struct supervisor *s, const struct export_shape *shape)
 {
-  const pid_t scan = block_begin_scan (s->path);
+  const pid_t scan = block_begin_scan (s->path, !(shape->flags & NBD_FLAG_READ_ONLY));
   int status = 0;
 
   while (waitpid (scan, &status, WNOHANG) == 0 && !has_ended (s->relay))
@@ -198,12 +200,12 @@ make_device (struct supervisor *s)
   if (recv (s->socket, &shape, sizeof shape, MSG_WAITALL) != sizeof shape)
     exit (EXIT_FAILURE); /* the relay has said why */
   s->guard = attach_start_guard (s->mirror);
-  if (s->way != BY_KERNEL) {
+  if (s->way == BY_KERNEL)
+    s->path = kernel_make_device (s->mirror, s->socket, &shape);
+  else
     make_device_by_fuse (s, &shape);
-    return;
-  }
-  s->path = kernel_make_device (s->mirror, s->socket, &shape);
-  scan_partitions (s);
+  if (s->way != BY_FILE)
+    scan_partitions (s, &shape);
 }
 
 static void
