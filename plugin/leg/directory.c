@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "block-device/file/open-file.h"
 #include "backup/folder-files.h"
 #include "base/clock.h"
 #include "config/refuse.h"
@@ -290,6 +291,11 @@ directory_remove (struct held *h, const char *name, char **error)
 
     if (unlink (file) == -1 && errno != ENOENT)
       return refuse (error, "%s cannot be removed: %s", file, g_strerror (errno));
+
+    /* After a power cut, nobody could delete an image that has outlived its term or label. */
+    const int r = i == 0 ? open_file_sync_directory (path) : 0;
+    if (r < 0 && r != -ENOENT)
+      return refuse (error, "the directory of %s cannot be flushed: %s", path, g_strerror (-r));
   }
   return true;
 }

@@ -46,7 +46,7 @@ is_due_since (const struct server *s, uint64_t since)
       continue;
     working += m->has_log;
     in_sync += m->leg_since != 0;
-    stale += m->has_leg && m->leg_since == 0 && !m->was_commanded;
+    stale += m->has_leg && m->leg_since == 0 && !m->was_commanded && !m->awaits_choice;
   }
   return !s->is_contested && !s->is_stopping && limits_rollback () == LIMIT_NONE && in_sync > 0 &&
          in_sync + (can_resync () ? stale : 0) >= world.quorum &&

@@ -105,6 +105,8 @@ status_notice (void *server, const struct notice *notice)
         (notice->kind == NOTICE_LEG_FAILED || notice->kind == NOTICE_LEG_OUT_OF_SYNC ||
          notice->kind == NOTICE_LEG_REMOVED || notice->kind == NOTICE_LEG_CHANGED)) {
       m->may_be_rewritten |= notice->kind == NOTICE_LEG_FAILED;
+      m->awaits_choice |= strstr (notice->message, "away at the same time") != NULL &&
+                          limits_lack_sums () && oracle_excuses_difference (notice->message);
       status_doubt (m, 0);
     }
   FOR_EACH_MEMBER (m) /* the number of a leg may not be known yet */
@@ -283,6 +285,7 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
     if (is_whole)
       m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
         m->has_lapsed = false;
+    m->awaits_choice &= !is_whole;
     m->was_commanded &= !is_whole || m->is_changing;
     if (is_whole && member_leg (m) != NULL && !has_requests ())
       member_leg (m)->was_opaque = false;

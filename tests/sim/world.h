@@ -82,6 +82,7 @@ struct member {
   struct sim_process *holder; /* NULL, or another program that has its leg open */
   uint64_t pulled_at;
   uint64_t fails_until;  /* its requests, or its connections */
+  bool awaits_choice;    /* of the user, since the mirror was last whole (limit 11) */
   bool was_commanded;    /* since the mirror was last whole */
   bool is_to_be_renamed; /* a disk, when it is plugged in */
   bool is_daemon_ending;
