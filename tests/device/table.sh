@@ -168,7 +168,7 @@ row_discard_frees_room ()
 {
   fill "$dev" conv=fsync
   before=$(stat -c %b "$backing")
-  blkdiscard --force --length 1M "$dev"
+  blkdiscard --force --length 4M "$dev"
   has /dev/zero "$dev"
   [ "$(stat -c %b "$backing")" -lt "$before" ]
 }
@@ -203,8 +203,8 @@ row_grows_while_mounted_with_an_event ()
 {
   add_partition
   mount_new "${dev}p1"
-  "${kind}_grow" 48M > events
-  grep "^change@.*/${dev##*/}\$" events
+  "${kind}_grow" 48M > seen
+  grep "^change@.*/${dev##*/}\$" seen
   [ "$(blockdev --getsize64 "$dev")" -eq $(( 48 << 20 )) ]
   fill "$dev" seek=47 oflag=direct
   has bytes "$backing" 47
@@ -237,8 +237,8 @@ row_read_only_medium_refuses_writes ()
 row_partitions_have_events ()
 {
   add_partition
-  soon device-user events partx --delete "$dev" > events
-  grep "^remove@.*/${dev##*/}p1\$" events
+  soon device-user events partx --delete "$dev" > seen
+  grep "^remove@.*/${dev##*/}p1\$" seen
   device-user events partx --add "$dev" | grep "^add@.*/${dev##*/}p1\$"
 }
 

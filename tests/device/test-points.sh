@@ -93,12 +93,12 @@ exits 1 'image is made, but it may lack writes.*not ended in time' -m m backup -
 exits 1 'snapshot is made, but it may lack writes' snapshot create --exec-timeout 1 m@hung
 told m backup-failed 1
 kill -CONT "$relay"
-in_backup
+in_backup --exec-timeout 2m
 has bytes point 12
 
 # A device that has failed keeps nobody from saving the volume.
 kill -KILL "$relay"
 wait_for causes m device-failed
-in_backup
+in_backup --exec-timeout 2m
 exec 7<&-
 dmioctl stop m

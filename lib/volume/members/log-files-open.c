@@ -348,7 +348,7 @@ close_if_writable (struct log_files *f, struct copy *c)
 static bool
 is_missed (const struct log_files *f, const struct copy *c)
 {
-  return (!IS_OPEN (c) || is_read_only (c)) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
+  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
 }
 
 /* Called with the lock. */
@@ -379,16 +379,19 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
   copies_lock (f, NULL);
 
   const unsigned int n = count_unopened (f, retry);
+  unsigned int read_only = 0;
 
   FOR_EACH_COPY (c, f)
     if (is_missed (f, c))
       g_string_append_printf (names, "%s%s", names->len > 0 ? "; " : "", c->dev.spec->text);
+    else
+      read_only += c->leg == NULL && is_read_only (c);
   copies_unlock (&f);
   if (mirror != NULL) {
     dm_mirror_set_concern (mirror, DM_MIRROR_COPIES_UNOPENED, n > 0 ? names->str : NULL);
     dm_mirror_set_unopened_copies (mirror, n);
   }
-  return n;
+  return n + read_only;
 }
 
 /* The last server may have changed the voters after this start had opened them.  Until voters have

@@ -79,8 +79,8 @@ extern void log_files_free (struct log_files *f);
  * to the log.  Returns what struct dm_mirror_admission has as copies.
  */
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
-/* The number of copies that log= names and that are not open; with RETRY, after another attempt to
- * open them.  Unless MIRROR is NULL, its status shows the result.
+/* The number of copies that log= names and that are not open for writing; with RETRY, after another
+ * attempt to open them.  Unless MIRROR is NULL, its status shows the result.
  */
 extern unsigned int log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry);
 /* For legs_follow_disk, with F as CONTEXT: the copy on that disk follows, too. */
