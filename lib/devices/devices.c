@@ -441,7 +441,7 @@ check (const struct devices *all, struct device *d, unsigned int flags, char **e
                "cannot be written; make it%s writable for the user of this process%s",
                d->spec->is_log ? "" : ", or its file system or server,",
                flags & OPEN_AT_START ? ", or say readonly=yes" : "");
-  return d->spec->is_log ? EINVAL : EROFS;
+  return d->spec->is_log && flags & OPEN_AS_GIVEN ? EINVAL : EROFS; /* a start may not omit it */
 }
 
 /* A file is locked once for the whole process, so its lock does not keep other volumes away. */

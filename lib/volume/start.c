@@ -712,6 +712,8 @@ finish (struct volume *v, const struct findings *found)
 {
   if (v->log != NULL) {
     v->labels = labels_new (v->mirror, v->log, v->devices, &v->owner);
+    if (!v->params.readonly)
+      log_files_close_read_only (v->files);
     log_files_follow_voters (v->files);
     log_files_unopened (v->files, v->mirror, false);
   }

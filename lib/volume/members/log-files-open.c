@@ -316,39 +316,74 @@ retry_named (struct log_files *f, struct copy *c)
     owner_debug (f->owner, "%s", why);
 }
 
-/* The start could open it only for reading. */
-static bool
-is_read_only (const struct copy *c)
-{
-  return IS_OPEN (c) && !bdev_can_be_written (c->dev.region.bdev);
-}
-
-/* If such a copy can be written now, it leaves the log without being erased, and is replaced by one
- * that is not open yet.  */
+/* It leaves the log without being erased, and is replaced by a copy that is not open. */
 static void
-close_if_writable (struct log_files *f, struct copy *c)
+close_read_only (struct log_files *f, struct copy *c)
 {
-  struct block_device *bdev = c->dev.region.bdev;
-
-  if (!is_read_only (c) || timeout_path_hangs (c->dev.spec->absolute, NULL) ||
-      !device_could_be_written (&c->dev) || bdev_release (bdev) < 0 ||
-      dm_log_remove_copy (f->log, bdev, NULL, NULL) != 0)
-    return;
-
   AUTO_SPEC *spec = spec_ref (c->dev.spec);
   g_autofree char *leg = g_strdup (c->leg);
   const struct identity known = c->dev.known;
+  const bool stays = c->kind != COPY_RECORDED || is_log_disk (c); /* as if it were absent */
 
+  if (bdev_release (c->dev.region.bdev) < 0 ||
+      dm_log_remove_copy (f->log, c->dev.region.bdev, NULL, NULL) != 0)
+    return;
   copies_drop (f, c);
-  c = copies_append (f, spec, leg);
-  if (c != NULL)
+  if (stays && (c = copies_append (f, spec, leg)) != NULL)
     c->dev.known = known;
+}
+
+void
+log_files_close_read_only (struct log_files *f)
+{
+  LOCK_COPIES (f, NULL);
+  FOR_EACH_COPY (c, f)
+    if (IS_OPEN (c) && !bdev_can_be_written (c->dev.region.bdev))
+      close_read_only (f, c);
+}
+
+/* Nobody has named this file, so it is checked as at a start.  It gets its leg's permissions. */
+static void
+make_sidecar (struct log_files *f, struct copy *c)
+{
+  const char *path = c->dev.spec->device;
+  const bool is_file = g_str_has_suffix (path, SIDECAR_LOG);
+  g_autofree char *leg = g_strndup (path, strlen (path) - (is_file ? strlen (SIDECAR_LOG) : 0));
+  g_autofree char *why = NULL, *lost = NULL;
+
+  c->mode = is_file ? sidecar_file_mode (leg) : 0;
+  if (find_permit (f, c, &why) && copy_open_or_create (f, c, &why) &&
+      overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
+    overwrite_report (f->owner, f->cmd, c->dev.spec, lost);
+    copy_give_to_log (f, c);
+    c->reported = 0;
+  }
+  else {
+    if (f->cmd != NULL || g_str_hash (why) != c->reported)
+      shortfall (f, "%s", why);
+    c->reported = g_str_hash (why);
+    device_close (f->devices, &c->dev);
+  }
+  copy_settle (c, IS_OPEN (c));
+}
+
+/* A leg in sync has no resync that would create its sidecar. */
+static void
+retry_sidecars (struct log_files *f, struct dm_mirror *mirror)
+{
+  FOR_EACH_COPY (c, f) {
+    const int slot = c->is_owed && !IS_OPEN (c) ? dm_mirror_find_leg (mirror, c->leg) : -1;
+
+    if (slot >= 0 && dm_mirror_get_slots (mirror).in_sync >> slot & 1 &&
+        !timeout_path_hangs (c->dev.spec->absolute, NULL))
+      make_sidecar (f, c);
+  }
 }
 
 static bool
 is_missed (const struct log_files *f, const struct copy *c)
 {
-  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) : c->leg == NULL);
+  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) || c->is_owed : c->leg == NULL);
 }
 
 /* Called with the lock. */
@@ -358,9 +393,6 @@ count_unopened (struct log_files *f, bool retry)
   unsigned int n = 0;
 
   retry = retry && clock_now () >= f->not_before;
-  FOR_EACH_COPY (c, f)
-    if (retry && c->leg == NULL)
-      close_if_writable (f, c);
   FOR_EACH_COPY (c, f) {
     if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
       retry_named (f, c);
@@ -377,21 +409,20 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
   g_autoptr (GString) names = g_string_new (NULL);
 
   copies_lock (f, NULL);
+  if (retry && clock_now () >= f->not_before)
+    retry_sidecars (f, mirror);
 
   const unsigned int n = count_unopened (f, retry);
-  unsigned int read_only = 0;
 
   FOR_EACH_COPY (c, f)
     if (is_missed (f, c))
       g_string_append_printf (names, "%s%s", names->len > 0 ? "; " : "", c->dev.spec->text);
-    else
-      read_only += c->leg == NULL && is_read_only (c);
   copies_unlock (&f);
   if (mirror != NULL) {
     dm_mirror_set_concern (mirror, DM_MIRROR_COPIES_UNOPENED, n > 0 ? names->str : NULL);
     dm_mirror_set_unopened_copies (mirror, n);
   }
-  return n + read_only;
+  return n;
 }
 
 /* The last server may have changed the voters after this start had opened them.  Until voters have
@@ -552,31 +583,6 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
   return !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
 }
 
-/* Nobody has named this file, so it is checked as at a start.  It gets its leg's permissions. */
-static void
-make_sidecar (struct log_files *f, struct copy *c)
-{
-  const char *path = c->dev.spec->device;
-  const bool is_file = g_str_has_suffix (path, SIDECAR_LOG);
-  g_autofree char *leg = g_strndup (path, strlen (path) - (is_file ? strlen (SIDECAR_LOG) : 0));
-  g_autofree char *why = NULL, *lost = NULL;
-
-  c->mode = is_file ? sidecar_file_mode (leg) : 0;
-  if (find_permit (f, c, &why) && copy_open_or_create (f, c, &why) &&
-      overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
-    overwrite_report (f->owner, f->cmd, c->dev.spec, lost);
-    copy_give_to_log (f, c);
-    c->reported = 0;
-  }
-  else {
-    if (f->cmd != NULL || g_str_hash (why) != c->reported)
-      shortfall (f, "%s", why);
-    c->reported = g_str_hash (why);
-    device_close (f->devices, &c->dev);
-  }
-  copy_settle (c, IS_OPEN (c));
-}
-
 void
 log_files_add_sidecar (struct log_files *f, const char *id, struct command_context *cmd)
 {
@@ -598,9 +604,6 @@ void
 log_files_heal_sidecar (struct log_files *f, const char *id)
 {
   LOCK_COPIES (f, NULL);
-  FOR_EACH_COPY (c, f)
-    if (g_strcmp0 (c->leg, id) == 0)
-      close_if_writable (f, c);
   FOR_EACH_COPY (c, f)
     if (g_strcmp0 (c->leg, id) == 0 && !IS_OPEN (c) && !copy_is_left_behind (f, c))
       make_sidecar (f, c);

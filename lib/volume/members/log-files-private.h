@@ -25,6 +25,7 @@ struct copy {
   enum planned_copy_kind kind;
   bool is_tried;         /* by log_files_open */
   bool is_closed_here;   /* not closed by the log, which would open it again */
+  bool is_owed;          /* a sidecar that the start could not create */
   bool is_other;         /* it is not the file that the log has recorded there */
   char *leg;             /* id of the leg whose sidecar it is, or NULL */
   mode_t mode;           /* permissions to create it with; 0: do not */

@@ -180,7 +180,9 @@ has_lost_its_leg (const struct log_files *f, const struct copy *c)
 static bool
 may_only_read (const struct log_files *f, const struct copy *c)
 {
-  return c->kind == COPY_NAMED && c->mode != 0 && f->degraded && f->params->init == INIT_NOT_SAID;
+  return c->kind == COPY_RECORDED ?
+           !c->dev.spec->is_uri :
+           c->kind == COPY_NAMED && c->mode != 0 && f->degraded && f->params->init == INIT_NOT_SAID;
 }
 
 /* The sidecar of a missing leg is not created, and may be read-only: it is worth reading, but is
@@ -405,6 +407,7 @@ create (struct log_files *f, struct copy *c, sector_t least, sector_t sectors, c
   if (!f->degraded)
     return refuse (error, "%s, or say degraded=yes to start without it", why);
   owner_error (f->owner, "%s; it is missing until then", why);
+  c->is_owed = c->leg != NULL;
   return true;
 }
 

@@ -79,7 +79,7 @@ extern void log_files_free (struct log_files *f);
  * to the log.  Returns what struct dm_mirror_admission has as copies.
  */
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
-/* The number of copies that log= names and that are not open for writing; with RETRY, after another
+/* The number of copies that log= names and that are not open; with RETRY, after another
  * attempt to open them.  Unless MIRROR is NULL, its status shows the result.
  */
 extern unsigned int log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry);
@@ -130,6 +130,11 @@ extern bool log_files_remove_left (struct log_files *f, const char *id,
  */
 extern bool log_files_change (struct log_files *f, const char *from, const char *to,
                               struct command_context *cmd, char **error);
+
+/* Close the copies that the start could only read, so that their disks can be repaired.  They are
+ * then treated as absent, and read again before their legs return.
+ */
+extern void log_files_close_read_only (struct log_files *f);
 
 /* Add the voters that the start has not known of; log_files_unopened then opens them. */
 extern void log_files_follow_voters (struct log_files *f);
