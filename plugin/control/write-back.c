@@ -73,16 +73,20 @@ run (struct work *w, const char *const *argv)
   return status == 0 || fail (w, argv, "has failed");
 }
 
-/* Whoever suspends a device of the device mapper writes it back first.  Later requests would wait.
+/* True if NAME is a suspended device of the device mapper in STACK, or lies on one.  Whoever
+ * suspends it writes it back first, and later requests would wait.
  */
 static bool
-has_suspended (const GPtrArray *stack)
+is_suspended (const GPtrArray *stack, const char *name)
 {
   for (guint i = 0; i < stack->len; i++) {
     g_autofree char *text = NULL;
     g_autofree char *path = g_strconcat ("/sys/block/", stack->pdata[i], "/dm/suspended", NULL);
+    g_autoptr (GPtrArray) above = g_file_get_contents (path, &text, NULL, NULL) && text[0] == '1' ?
+                                    attachment_list_stack (stack->pdata[i]) :
+                                    NULL;
 
-    if (g_file_get_contents (path, &text, NULL, NULL) && text[0] == '1')
+    if (above != NULL && g_ptr_array_find_with_equal_func (above, name, g_str_equal, NULL))
       return true;
   }
   return false;
@@ -163,13 +167,12 @@ static void
 write_back_stack (struct work *w, const char *device)
 {
   g_autoptr (GPtrArray) stack = attachment_list_stack (device);
-  const bool only_partitions = has_suspended (stack);
 
   for (guint i = stack->len; i-- > 0;) {
     g_autofree char *path =
       i == 0 ? g_strdup (device) : g_strconcat ("/dev/", stack->pdata[i], NULL);
 
-    if (only_partitions && !g_str_has_prefix (path, device))
+    if (is_suspended (stack, stack->pdata[i]))
       continue;
     check (w, sync_file_system (w, path));
     check (w, run (w, COMMAND ("sync", "-d", path)) ||

@@ -63,6 +63,24 @@ part_scheduler ()
   dmioctl stop first
 }
 
+# udev gives the link to the present device, and not to one that has failed.
+part_link ()
+{
+  local old new
+
+  old=$(realpath "$(dmioctl attach first)")
+  exec 7< "$old"
+  settle
+  dmioctl detach --force --yes first 7<&-
+  new=$(realpath "$(dmioctl attach first 7<&-)")
+  udevadm trigger --settle "$new"
+  udevadm trigger --settle "$old"
+  udevadm info --query=symlink "$new" | grep -w dmio/first
+  [ /dev/dmio/first -ef "$new" ]
+  exec 7<&-
+  dmioctl stop first
+}
+
 # The next parts get a loop device on FUSE.
 part_without_nbd ()
 {
@@ -101,7 +119,7 @@ part_loads ()
 mkdir -p /run /usr/bin /tmp/legs /tmp/mnt
 mount -t tmpfs run /run
 ln -s /proc/self/fd /dev/fd
-ln -s /applets/basename /usr/bin
+ln -s /applets/{basename,grep} /usr/bin
 ln -s /proc/self/mounts /etc/mtab
 ln -s dash /bin/sh
 cd /tmp

@@ -11,7 +11,7 @@ FIXED_SEED = {"DMIO_SEED": "3"}
 EACH_FAULT_ONCE = FIXED_SEED | {"DMIO_POINTS": "12"}
 REAL_CLOCK = {"DMIO_REAL_CLOCK": "yes"}
 BOTH_KERNELS = {"DMIO_KERNELS": "bookworm trixie", "DMIO_ROUNDS": "8"}
-BY_FUSE = {"DMIO_PARTS": "scheduler without_nbd table ends loads"}
+BY_FUSE = {"DMIO_PARTS": "scheduler without_nbd link table ends loads"}
 WITHOUT_VM = {"DMIO_WITHOUT_VM": "yes"}
 
 

@@ -19,7 +19,7 @@ requires mkfs.xfs xfsprogs
 requires nbdfuse libnbd-bin
 set -x
 
-: "${DMIO_PARTS:=scheduler table ends loads}"
+: "${DMIO_PARTS:=scheduler link table ends loads}"
 # shellcheck disable=SC2034
 patience=1800
 for release in ${DMIO_KERNELS:-trixie}; do
