@@ -167,6 +167,7 @@ dmioctl_SOURCES = \
 	tool/attach/samples.c \
 	tool/attach/state.c \
 	tool/attach/supervisor.c \
+	tool/attach/sysfs.c \
 	tool/attach/upstream.c \
 	tool/backup/backup.c \
 	tool/backup/backup.h \

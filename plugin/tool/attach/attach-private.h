@@ -189,9 +189,6 @@ struct block_driver {
 
 extern const struct block_driver kernel_driver, loop_driver;
 
-/* Record the new device or file at PATH in the state file. */
-extern void block_record (const struct mirror *mirror, const char *path);
-
 /* The driver of the last device in A; NULL if that is a file, or has gone. */
 extern const struct block_driver *block_find (const char *name, const struct attachment *a);
 
@@ -209,8 +206,21 @@ extern pid_t block_begin_scan (const char *path, bool is_writable);
  * open waits. */
 extern bool block_is_claimed (const char *path);
 
-/* Write to a file of the device in sysfs.  Returns 0 or an error number. */
-extern int block_set (const char *path, const char *attribute, const char *value);
+/* sysfs.c: The files that the device at PATH has there. */
+
+/* To be freed with g_free. */
+extern char *sysfs_path (const char *path, const char *attribute);
+
+/* Returns 0 or an error number. */
+extern int sysfs_write (const char *path, const char *attribute, const char *value);
+
+/* 0 unless it is a device of a mirror with this NAME. */
+extern uint64_t sysfs_instance (const struct block_driver *driver, const char *name,
+                                const char *path);
+
+/* Record a new device and its instance in the state file. */
+extern void sysfs_record (const struct block_driver *driver, const struct mirror *mirror,
+                          const char *path);
 
 /* loop.c: Makes and records a loop device on FILE.  Returns its path, to be freed with g_free. */
 extern char *loop_make_device (const struct mirror *mirror, const char *file,

@@ -3,10 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A device is known by its instance: the inode number of a file that its driver makes in sysfs each
- * time that it sets a device up.  The mirror's name is not enough, since containers share devices.
- *
- * To open or close a device can wait for its requests, and no signal ends that wait.  So children
+/* To open or close a device can wait for its requests, and no signal ends that wait.  So children
  * do it, which hold none of our locks and pipes.
  */
 
@@ -14,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <linux/fs.h>
 #include <signal.h>
 #include <string.h>
@@ -36,65 +32,13 @@ driver_of (const char *path)
   return g_str_has_prefix (path, loop_driver.prefix) ? &loop_driver : NULL;
 }
 
-static char *
-attribute_path (const char *path, const char *attribute)
-{
-  return g_strconcat ("/sys/block", strrchr (path, '/'), "/", attribute, NULL);
-}
-
-int
-block_set (const char *path, const char *attribute, const char *value)
-{
-  g_autofree char *file = attribute_path (path, attribute);
-  const int fd = open (file, O_WRONLY | O_CLOEXEC);
-  const int error = fd == -1 || write (fd, value, strlen (value)) == -1 ? errno : 0;
-
-  if (fd != -1)
-    close (fd);
-  return error;
-}
-
-/* 0 if PATH is no device of a mirror with this NAME. */
-static uint64_t
-find_instance (const char *name, const char *path)
-{
-  const struct block_driver *driver = driver_of (path);
-  g_autofree char *file = driver != NULL ? attribute_path (path, driver->attribute) : NULL;
-  g_autofree char *text = NULL;
-  struct stat st;
-
-  return file != NULL && g_file_get_contents (file, &text, NULL, NULL) &&
-             driver->is_of (name, g_strchomp (text)) && stat (file, &st) == 0 ?
-           st.st_ino :
-           0;
-}
-
-void
-block_record (const struct mirror *mirror, const char *path)
-{
-  g_autofree char *instance = g_strdup_printf ("%" PRIu64, find_instance (mirror->name, path));
-  AUTO_ATTACHMENT a;
-
-  attach_state_add (mirror, ATTACHMENT_INSTANCE, instance);
-  attach_state_add (mirror, ATTACHMENT_DEVICE, path);
-  attachment_read (mirror->control, &a);
-  if (driver_of (path) == NULL || block_find (mirror->name, &a) != NULL)
-    return;
-  if (driver_of (path)->disconnect != NULL)
-    driver_of (path)->disconnect (mirror->name, path);
-  die ("%s: cannot be recorded, so nobody could take it away; mount /sys, and make room in the "
-       "file system of %s",
-       path, mirror->runtime);
-}
-
 const struct block_driver *
 block_find (const char *name, const struct attachment *a)
 {
-  const uint64_t instance = a->last_device != NULL ? find_instance (name, a->last_device) : 0;
+  const struct block_driver *driver = a->last_device != NULL ? driver_of (a->last_device) : NULL;
+  const uint64_t instance = driver != NULL ? sysfs_instance (driver, name, a->last_device) : 0;
 
-  return instance != 0 && (a->instance == 0 || a->instance == instance) ?
-           driver_of (a->last_device) :
-           NULL;
+  return instance != 0 && (a->instance == 0 || a->instance == instance) ? driver : NULL;
 }
 
 /* As fork.  The child keeps the descriptors below FIRST_CLOSED. */
@@ -182,7 +126,7 @@ static void
 drop_partitions (const char *path)
 {
   g_autoptr (GPtrArray) stack = attachment_list_stack (path);
-  g_autofree char *in_use = attribute_path (path, "pid");
+  g_autofree char *in_use = sysfs_path (path, "pid");
 
   if (stack->len > 1 && !g_file_test (in_use, G_FILE_TEST_EXISTS))
     await_child (block_begin_scan (path, false));

@@ -158,7 +158,7 @@ kernel_has_nbd (void)
   return find_family () != 0;
 }
 
-/* The backend identifier names the mirror.  udev and block.c read it from sysfs. */
+/* The backend identifier names the mirror.  udev and sysfs.c read it from sysfs. */
 static void
 begin_for_mirror (struct message *message, uint8_t command, const char *name)
 {
@@ -214,14 +214,14 @@ resize (const char *name, const char *path, uint64_t size)
 void
 kernel_remove_scheduler (const char *path)
 {
-  g_autofree char *file = g_strconcat ("/sys/block", strrchr (path, '/'), "/queue/scheduler", NULL);
+  g_autofree char *file = sysfs_path (path, "queue/scheduler");
   g_autofree char *text = NULL;
 
   if (g_file_get_contents (file, &text, NULL, NULL) &&
       (strchr (text, '[') == NULL || strstr (text, "[none]") != NULL))
     return;
 
-  const int error = block_set (path, "queue/scheduler", "none");
+  const int error = sysfs_write (path, "queue/scheduler", "none");
 
   if (error != 0)
     note ("%s: %s; write 'none' there, or else a signal to a writing program can end the device",
@@ -233,7 +233,7 @@ kernel_make_device (const struct mirror *mirror, int socket, const struct export
 {
   char *path = g_strdup_printf (DEVICE "%u", connect_device (mirror->name, socket, shape));
 
-  block_record (mirror, path);
+  sysfs_record (&kernel_driver, mirror, path);
   kernel_remove_scheduler (path);
 
   const int error = resize (mirror->name, path, shape->size - shape->size % shape->sector_size);

@@ -85,7 +85,7 @@ loop_make_device (const struct mirror *mirror, const char *file, const struct ex
   if (fd == -1)
     die ("the kernel has neither an NBD client nor a loop device: %m; the first needs Linux 5.14, "
          "and the second 5.8");
-  block_record (mirror, path);
+  sysfs_record (&loop_driver, mirror, path);
 
   const int error = keep_after_close (fd);
 

@@ -184,7 +184,7 @@ make_device_by_fuse (struct supervisor *s, const struct export_shape *shape)
   close (g_steal_fd (&s->socket));
   if (s->way == BY_FILE) {
     s->path = g_steal_pointer (&file);
-    block_record (s->mirror, s->path);
+    attach_state_add (s->mirror, ATTACHMENT_DEVICE, s->path);
     return;
   }
   s->path = loop_make_device (s->mirror, file, shape);
@@ -212,7 +212,7 @@ static void
 notify_udev (const struct supervisor *s, const char *action)
 {
   if (s->way != BY_FILE)
-    block_set (s->path, "uevent", action); /* fails in a container, which has no udev */
+    sysfs_write (s->path, "uevent", action); /* fails in a container, which has no udev */
 }
 
 /* Returns true after a signal to end.  False if the relay has ended, or somebody else has taken the

@@ -1,0 +1,67 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A device is known by its instance: the inode number of a file that its driver makes in sysfs each
+ * time that it sets a device up.  The mirror's name is not enough, since containers share devices.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tool/attach/attach-private.h"
+#include "tool/die.h"
+
+char *
+sysfs_path (const char *path, const char *attribute)
+{
+  return g_strconcat ("/sys/block", strrchr (path, '/'), "/", attribute, NULL);
+}
+
+int
+sysfs_write (const char *path, const char *attribute, const char *value)
+{
+  g_autofree char *file = sysfs_path (path, attribute);
+  const int fd = open (file, O_WRONLY | O_CLOEXEC);
+  const int error = fd == -1 || write (fd, value, strlen (value)) == -1 ? errno : 0;
+
+  if (fd != -1)
+    close (fd);
+  return error;
+}
+
+uint64_t
+sysfs_instance (const struct block_driver *driver, const char *name, const char *path)
+{
+  g_autofree char *file = sysfs_path (path, driver->attribute), *text = NULL;
+  struct stat st;
+
+  if (!g_file_get_contents (file, &text, NULL, NULL) || !driver->is_of (name, g_strchomp (text)))
+    return 0;
+  return stat (file, &st) == 0 ? st.st_ino : 0;
+}
+
+void
+sysfs_record (const struct block_driver *driver, const struct mirror *mirror, const char *path)
+{
+  g_autofree char *instance =
+    g_strdup_printf ("%" PRIu64, sysfs_instance (driver, mirror->name, path));
+  AUTO_ATTACHMENT a;
+
+  attach_state_add (mirror, ATTACHMENT_INSTANCE, instance);
+  attach_state_add (mirror, ATTACHMENT_DEVICE, path);
+  attachment_read (mirror->control, &a);
+  if (a.instance != 0 && a.last_device != NULL)
+    return;
+  if (driver->disconnect != NULL)
+    driver->disconnect (mirror->name, path);
+  die ("%s: cannot be recorded, so nobody could take it away; mount /sys, and make room in the "
+       "file system of %s",
+       path, mirror->runtime);
+}
