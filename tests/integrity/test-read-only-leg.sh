@@ -67,6 +67,43 @@ dmioctl -m vol wait
 [ -s disk/e.dmlog ]
 dmioctl destroy vol
 
+# A copy that was moved to a disk is read-only, and then away when its leg returns.
+rm disk/*
+mkdir gone
+dmioctl create vol --size 8M legs/i legs/j
+dmioctl -m vol log move 0 disk/log
+dmioctl stop vol
+mount -o remount,ro disk
+dmioctl start vol
+dmioctl stop vol
+mount -o remount,rw disk
+mv legs/i* disk/log* gone
+dmioctl start vol
+use "write 0 4096 0x55" flush
+rot gone/i 8192
+mv gone/i.* gone/i legs
+wait_for has_event leg-stuck 'or remove the link'
+holds legs/i 0 4096 0
+rm legs/i.dmlog
+dmioctl -m vol add 0
+dmioctl -m vol wait
+dmioctl destroy vol
+
+# The start makes a log= file in an empty mount point.  It does not hide the newer one.
+make_regions 8M disk/k legs/l
+line=("$tmp/disk/k" "$tmp/legs/l" "log=$tmp/disk/k.log" "log=$tmp/legs/l.log" degraded=yes)
+start_nbdkit "$DMIO_PLUGIN" "${line[@]}" init=clean
+stop_server
+start_nbdkit "$DMIO_PLUGIN" "$tmp/disk/k" "log=$tmp/disk/k.log" degraded=yes
+client "write 0 4096 0x66" flush
+stop_server
+mount --move disk gone
+start_nbdkit "$DMIO_PLUGIN" "${line[@]}"
+mount --move gone disk
+wait_for grep 'region.*split brain' "$server_log"
+stop_server
+holds disk/k 0 4096 0x66
+
 rm disk/*
 dmioctl create vol --size 8M legs/g legs/h
 dmioctl -m vol log add disk/log

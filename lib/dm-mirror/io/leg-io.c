@@ -292,6 +292,11 @@ leg_io_can_punch (const struct dm_mirror *m, unsigned int leg)
 bool
 leg_io_stamp (struct dm_mirror *m, unsigned int leg, struct bdev_stamp *stamp)
 {
+  if (bdev_is_released (members_bdev (m, leg)) && !(members_written (m) & 1UL << leg)) {
+    *stamp = (struct bdev_stamp){ .valid = false };
+    return false; /* the user has just failed it, which is no failed flush */
+  }
+
   const int r = bdev_stamp (members_bdev (m, leg), stamp);
 
   if (r < 0)

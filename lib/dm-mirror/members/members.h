@@ -18,9 +18,8 @@
 /* Delay before a FAILED leg is retried: the first, and the longest. */
 #define RETRY_FIRST_DELAY NSEC_PER_SEC
 #define RETRY_LAST_DELAY (60 * NSEC_PER_SEC)
-#define RETRY_NEEDED_DELAY                                                                         \
-  (2 * NSEC_PER_SEC) /* the longest while writes wait for the leg (Q11)                            \
-                      */
+/* The longest while writes wait for the leg (Q11). */
+#define RETRY_NEEDED_DELAY (5 * NSEC_PER_SEC)
 
 #define MEMBERS_PULLED "its disk has been removed; it is taken back when it returns, under any name"
 

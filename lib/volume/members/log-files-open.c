@@ -323,14 +323,17 @@ close_read_only (struct log_files *f, struct copy *c)
   AUTO_SPEC *spec = spec_ref (c->dev.spec);
   g_autofree char *leg = g_strdup (c->leg);
   const struct identity known = c->dev.known;
-  const bool stays = c->kind != COPY_RECORDED || is_log_disk (c); /* as if it were absent */
+  const mode_t mode = c->mode;
+  const bool stays = copy_is_awaited (c);
 
   if (bdev_release (c->dev.region.bdev) < 0 ||
       dm_log_remove_copy (f->log, c->dev.region.bdev, NULL, NULL) != 0)
     return;
   copies_drop (f, c);
-  if (stays && (c = copies_append (f, spec, leg)) != NULL)
+  if (stays && (c = copies_append (f, spec, leg)) != NULL) {
     c->dev.known = known;
+    c->mode = mode;
+  }
 }
 
 void
@@ -338,7 +341,7 @@ log_files_close_read_only (struct log_files *f)
 {
   LOCK_COPIES (f, NULL);
   FOR_EACH_COPY (c, f)
-    if (IS_OPEN (c) && !bdev_can_be_written (c->dev.region.bdev))
+    if (copy_is_read_only (c))
       close_read_only (f, c);
 }
 
@@ -377,6 +380,8 @@ retry_sidecars (struct log_files *f, struct dm_mirror *mirror)
     if (slot >= 0 && dm_mirror_get_slots (mirror).in_sync >> slot & 1 &&
         !timeout_path_hangs (c->dev.spec->absolute, NULL))
       make_sidecar (f, c);
+    if (slot >= 0 && IS_OPEN (c))
+      dm_log_restore_copy (f->log, c->dev.region.bdev);
   }
 }
 
@@ -521,6 +526,16 @@ find_sidecar (struct log_files *f, const char *id)
   return copies_append (f, location, link != NULL ? NULL : id);
 }
 
+/* True if the leg was away at the start, and has come back with a link in the place of its sidecar
+ * C. */
+static bool
+has_returned_with_link (struct log_files *f, const struct copy *c, const char *id)
+{
+  AUTO_OWN_LOCATION o = own_location_of (f, id);
+
+  return c->is_tried && o.seen->link != NULL;
+}
+
 /* A link may now lead to a leg of another mirror, which must not be overwritten.  The leg waits for
  * its sidecar, which may be newer than the log, unless that is absent, a directory or too small.
  */
@@ -535,6 +550,13 @@ open_sidecar (struct log_files *f, const char *id, char **error)
   if (!legs_is_unclaimed (f->legs, id, error))
     return -EEXIST;
   err = open_late (f, c, error);
+  if (err == ENOENT && has_returned_with_link (f, c, id)) {
+    refuse (error,
+            "%s; the sidecar of region '%s' links to a log that may show it to be newer: bring "
+            "that back, or remove the link",
+            *error, id);
+    return -EAGAIN;
+  }
   if (err != ENOENT && err != EISDIR && err != EINVAL)
     return -err;
   g_clear_pointer (error, g_free);
@@ -568,6 +590,17 @@ open_votes (struct log_files *f, const char *id)
   return r;
 }
 
+/* Another file is at the path of an open copy, as when a disk is mounted late.  It may be newer. */
+static bool
+has_unread_file (struct log_files *f)
+{
+  FOR_EACH_COPY (c, f)
+    if (IS_OPEN (c) && c->kind == COPY_NAMED && !c->dev.spec->is_uri &&
+        bdev_place (c->dev.region.bdev) == BDEV_REPLACED)
+      return true;
+  return false;
+}
+
 /* Each copy that log= names may have been used with any leg. */
 int
 log_files_open_for_leg (struct log_files *f, const char *id, char **error)
@@ -580,7 +613,9 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
     return r;
   if (!legs_is_unclaimed (f->legs, id, error))
     return -EEXIST;
-  return !may_have_seen_more (f) ? open_votes (f, id) : count_unopened (f, true) > 0 ? -EAGAIN : 0;
+  return !may_have_seen_more (f)                             ? open_votes (f, id) :
+         count_unopened (f, true) > 0 || has_unread_file (f) ? -EAGAIN :
+                                                               0;
 }
 
 void

@@ -136,4 +136,18 @@ is_log_disk (const struct copy *c)
   return c->leg == NULL && c->dev.known.kind == IDENTITY_LABEL;
 }
 
+/* The start could open it only for reading. */
+static inline bool
+copy_is_read_only (const struct copy *c)
+{
+  return IS_OPEN (c) && !bdev_can_be_written (c->dev.region.bdev);
+}
+
+/* False if it leaves the table when it is absent at a start. */
+static inline bool
+copy_is_awaited (const struct copy *c)
+{
+  return c->kind != COPY_LINKED && (c->kind != COPY_RECORDED || is_log_disk (c));
+}
+
 #endif /* DMIO_VOLUME_MEMBERS_LOG_FILES_PRIVATE_H */

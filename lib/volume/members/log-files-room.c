@@ -176,7 +176,7 @@ void
 log_files_catch_up (struct log_files *f, struct dm_log *log)
 {
   FOR_EACH_COPY (c, f)
-    if (IS_OPEN (c) && copy_catch_up (f, c, log))
+    if (IS_OPEN (c) && !copy_is_read_only (c) && copy_catch_up (f, c, log))
       dm_log_resize_copy (log, &c->dev.region, c->dev.region.count);
 }
 

@@ -180,7 +180,7 @@ has_lost_its_leg (const struct log_files *f, const struct copy *c)
 static bool
 may_only_read (const struct log_files *f, const struct copy *c)
 {
-  return c->kind == COPY_RECORDED ?
+  return c->kind == COPY_RECORDED || c->kind == COPY_LINKED ?
            !c->dev.spec->is_uri :
            c->kind == COPY_NAMED && c->mode != 0 && f->degraded && f->params->init == INIT_NOT_SAID;
 }
@@ -270,7 +270,7 @@ log_files_suffice (struct log_files *f, const struct plan *plan, char **error)
   FOR_EACH_COPY (c, f) {
     linked |= c->kind == COPY_LINKED;
     any |= IS_OPEN (c) || c->mode != 0;
-    if (!IS_OPEN (c) && (c->kind == COPY_LINKED || (c->kind == COPY_RECORDED && !is_log_disk (c))))
+    if (!IS_OPEN (c) && !copy_is_awaited (c))
       copies_drop (f, c);
   }
   if (f->in_sidecars ? devices_count (f->devices, DEVICE_COPY) > 0 : any)
@@ -415,7 +415,7 @@ bool
 log_files_create (struct log_files *f, sector_t least, sector_t sectors, char **error)
 {
   FOR_EACH_COPY (c, f)
-    if (!device_has_room (&c->dev, least, error))
+    if (!copy_is_read_only (c) && !device_has_room (&c->dev, least, error))
       return false;
   FOR_EACH_COPY (c, f)
     if (!IS_OPEN (c) && c->mode != 0 && !create (f, c, least, sectors, error))
