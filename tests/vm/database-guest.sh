@@ -129,6 +129,17 @@ thaws_without_server ()
     wait'
 }
 
+# The shutdown that follows has to end nevertheless.
+hang_under_lvm ()
+{
+  vgcreate --yes vg /dev/dmio/db
+  lvcreate --yes --size 32M --name data vg
+  mkfs.ext4 -q /dev/vg/data
+  mount /dev/vg/data /db
+  echo cached > /db/file
+  systemctl kill --kill-whom=main --signal=STOP dmio@db
+}
+
 step_database ()
 {
   local end rounds=0
@@ -156,4 +167,5 @@ step_database ()
   check_database
   thaws_without_server
   ends_with_its_unit
+  hang_under_lvm
 }

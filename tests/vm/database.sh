@@ -14,6 +14,8 @@ run_database ()
   cp --sparse=always fresh.img disk.img
   rm -f ./*.disk
   make_regions 800M one.disk two.disk
-  boot database one two
+  power_on database one two
+  wait_vm success
+  patience=600 end_vm
   grep '^DATABASE: ' guest.log
 }
