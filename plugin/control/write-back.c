@@ -10,9 +10,7 @@
 #include <config.h>
 
 #include <glob.h>
-#include <mntent.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -73,18 +71,21 @@ run (struct work *w, const char *const *argv)
   return status == 0 || fail (w, argv, "has failed");
 }
 
-/* True if NAME is a suspended device of the device mapper in STACK, or lies on one.  Whoever
- * suspends it writes it back first, and later requests would wait.
- */
 static bool
-is_suspended (const GPtrArray *stack, const char *name)
+is_suspended (const char *name)
+{
+  g_autofree char *path = g_strconcat ("/sys/block/", name, "/dm/suspended", NULL), *text = NULL;
+
+  return g_file_get_contents (path, &text, NULL, NULL) && text[0] == '1';
+}
+
+/* True if the requests of NAME would wait for a suspended device of the device mapper in STACK. */
+static bool
+lies_on_suspended (const GPtrArray *stack, const char *name)
 {
   for (guint i = 0; i < stack->len; i++) {
-    g_autofree char *text = NULL;
-    g_autofree char *path = g_strconcat ("/sys/block/", stack->pdata[i], "/dm/suspended", NULL);
-    g_autoptr (GPtrArray) above = g_file_get_contents (path, &text, NULL, NULL) && text[0] == '1' ?
-                                    attachment_list_stack (stack->pdata[i]) :
-                                    NULL;
+    g_autoptr (GPtrArray) above =
+      is_suspended (stack->pdata[i]) ? attachment_list_stack (stack->pdata[i]) : NULL;
 
     if (above != NULL && g_ptr_array_find_with_equal_func (above, name, g_str_equal, NULL))
       return true;
@@ -98,28 +99,45 @@ is_at_or_below (const char *path, const char *directory)
   return g_str_has_prefix (path, directory) && strchr ("/", path[strlen (directory)]) != NULL;
 }
 
+/* FIELDS are those of a line of mountinfo.  Its source may have been renamed, so that counts only
+ * where there is no device number, as for btrfs.
+ */
+static bool
+is_mount_of (char *const *fields, const char *device)
+{
+  const char *source = fields[g_strv_length ((char **)fields) - 2];
+  g_autofree char *path = g_str_has_prefix (fields[2], "0:") && g_str_has_prefix (source, "/dev/") ?
+                            g_strcompress (source) :
+                            g_strconcat ("/sys/dev/block/", fields[2], NULL);
+  g_autofree char *real = realpath (path, NULL);
+
+  return real != NULL && g_str_has_suffix (real, strrchr (device, '/'));
+}
+
 /* The mount points of DEVICE that no later mount hides. */
 static GPtrArray *
 list_reachable_mounts (const char *device)
 {
   GPtrArray *mounts = g_ptr_array_new_with_free_func (g_free);
-  FILE *table = setmntent ("/proc/self/mounts", "re");
-  struct mntent entry;
-  char line[8192];
+  g_autofree char *table = NULL;
 
-  if (table == NULL)
+  if (!g_file_get_contents ("/proc/self/mountinfo", &table, NULL, NULL))
     return mounts;
-  while (getmntent_r (table, &entry, line, sizeof line) != NULL) {
-    g_autofree char *source =
-      g_str_has_prefix (entry.mnt_fsname, "/dev/") ? realpath (entry.mnt_fsname, NULL) : NULL;
 
+  g_auto (GStrv) lines = g_strsplit (table, "\n", 0);
+
+  for (char **line = lines; *line != NULL; line++) {
+    g_auto (GStrv) fields = g_strsplit (*line, " ", 0);
+    g_autofree char *directory = g_strv_length (fields) > 4 ? g_strcompress (fields[4]) : NULL;
+
+    if (directory == NULL)
+      continue;
     for (guint i = mounts->len; i-- > 0;)
-      if (is_at_or_below (mounts->pdata[i], entry.mnt_dir))
+      if (is_at_or_below (mounts->pdata[i], directory))
         g_ptr_array_remove_index (mounts, i);
-    if (g_strcmp0 (source, device) == 0)
-      g_ptr_array_add (mounts, g_strdup (entry.mnt_dir));
+    if (is_mount_of (fields, device))
+      g_ptr_array_add (mounts, g_steal_pointer (&directory));
   }
-  endmntent (table);
   return mounts;
 }
 
@@ -143,7 +161,7 @@ sync_file_system (struct work *w, const char *device)
 {
   g_autoptr (GPtrArray) mounts = list_reachable_mounts (device);
 
-  for (guint i = 0; i < mounts->len; i++)
+  for (guint i = 0; i < mounts->len; i++) /* some may be sockets */
     if (run (w, COMMAND ("sync", "-f", mounts->pdata[i])))
       return true;
   if (mounts->len > 0)
@@ -172,8 +190,12 @@ write_back_stack (struct work *w, const char *device)
     g_autofree char *path =
       i == 0 ? g_strdup (device) : g_strconcat ("/dev/", stack->pdata[i], NULL);
 
-    if (is_suspended (stack, stack->pdata[i]))
+    if (is_suspended (stack->pdata[i])) /* that has written it back */
       continue;
+    if (lies_on_suspended (stack, stack->pdata[i])) {
+      check (w, fail (w, COMMAND ("sync", path), "would wait for a suspended device below it"));
+      continue;
+    }
     check (w, sync_file_system (w, path));
     check (w, run (w, COMMAND ("sync", "-d", path)) ||
                 (i > 0 && !g_file_test (path, G_FILE_TEST_EXISTS)));

@@ -88,6 +88,41 @@ part_without_nbd ()
   rmmod nbd
 }
 
+# map NAME DEVICE MIB [DIRECTORY]: 4 MiB from there on, with a file system on that directory.
+map ()
+{
+  dmsetup create --noudevsync "$1" --table "0 8192 linear $2 $(( $3 * 2048 ))"
+  ln -sf "../$(dmsetup info --columns --noheadings -o blkdevname "$1")" "/dev/mapper/$1"
+  [ $# -gt 3 ] || return 0
+  mkdir "$4"
+  mkfs.ext4 -q "/dev/mapper/$1"
+  mount -t ext4 "/dev/mapper/$1" "$4"
+}
+
+# A backup has the caches of mapped devices, also beside one that was renamed or is suspended.
+part_mapper ()
+{
+  dmioctl create mapped --size 8M legs/c legs/d
+  dmioctl attach mapped
+  map one /dev/dmio/mapped 0 renamed
+  dmsetup rename --noudevsync one renamed
+  map lower /dev/dmio/mapped 4
+  map one /dev/mapper/lower 0 upper
+  settle
+  dmsetup suspend renamed
+  echo 'cached on top' > upper/file
+  dmioctl -m mapped backup saved
+  grep -c 'cached on top' saved
+  dmsetup suspend lower
+  fails dmioctl -m mapped backup saved 2> error
+  grep 'may lack writes.*suspended' error
+  dmsetup resume --noudevsync lower renamed
+  umount upper renamed
+  settle
+  dmsetup remove --noudevsync --retry one lower renamed
+  dmioctl stop mapped
+}
+
 part_table ()
 {
   run_table
@@ -116,7 +151,7 @@ part_loads ()
 # shellcheck source=device/loads.sh
 . /bin/loads.sh
 
-mkdir -p /run /usr/bin /tmp/legs /tmp/mnt
+mkdir -p /run /usr/bin /var/tmp /tmp/legs /tmp/mnt
 mount -t tmpfs run /run
 ln -s /proc/self/fd /dev/fd
 ln -s /applets/{basename,grep} /usr/bin

@@ -14,21 +14,22 @@
 . "$srcdir/lib/release.sh"
 # shellcheck source=vm/functions.sh
 . "$srcdir/vm/functions.sh"
+requires dmsetup dmsetup
 requires udevadm udev
 requires mkfs.xfs xfsprogs
 requires nbdfuse libnbd-bin
 set -x
 
-: "${DMIO_PARTS:=scheduler link table ends loads}"
+: "${DMIO_PARTS:=scheduler link mapper table ends loads}"
 # shellcheck disable=SC2034
 patience=1800
 for release in ${DMIO_KERNELS:-trixie}; do
   use_kernel_of "$release"
-  build_vm {mq-deadline,loop,fuse,xfs}.ko "$builddir"/{../plugin/dmioctl,device/device-user} "$DMIO_PLUGIN" \
+  build_vm {dm-mod,mq-deadline,loop,fuse,xfs}.ko "$builddir"/{../plugin/dmioctl,device/device-user} "$DMIO_PLUGIN" \
     "$srcdir"/device/{guest,table,ends,loads}.sh "$srcdir"/../examples/systemd/*.rules \
     /lib/udev/rules.d/60-{block,persistent-storage}.rules \
     bash blkdiscard blockdev cmp dash dd debugfs fallocate fsfreeze losetup mkfs.xfs mountpoint nbdfuse nbdkit \
-    partx udevadm xfs_repair
+    dmsetup partx sync udevadm xfs_repair
   rm -f ./*.disk
   make_regions 400M one.disk two.disk
   start_vm user,id=net,restrict=on "dmio.scenario=device dmio.rounds=${DMIO_ROUNDS:-2} dmio.parts=${DMIO_PARTS// /,}" \

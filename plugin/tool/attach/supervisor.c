@@ -7,8 +7,7 @@
  *
  * The supervisor makes the device, and takes it away.  Its child, the relay, serves it.  A guard
  * takes the place of a supervisor that was killed (clean-up.c), unless systemd then kills all.
- *  None of them keeps the device open: only its last close writes back and drops its cache
- * (D3).
+ * None of them keeps the device open: only its last close writes back and drops its cache (D3).
  */
 
 #include <config.h>
