@@ -55,7 +55,7 @@ at_exit kill_vm
 # kernel that panics reboots at once, which ends qemu.
 start_vm ()
 {
-  local append="console=ttyS0 loglevel=1 panic=-1 mitigations=off nokaslr no_timer_check"
+  local append="console=ttyS0 loglevel=1 panic=-1 mitigations=off nokaslr no_timer_check no_console_suspend"
 
   rm -f guest.log
   setpriv --pdeathsig KILL \
