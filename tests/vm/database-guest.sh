@@ -56,8 +56,7 @@ suspend_under_load ()
     wait_for test -s "$1/busy$n"
   done
   # The alarm stays a few seconds ahead until the kernel freezes this loop.  By its name, the hook does not.
-  systemd-run --unit=dmio-alarm sh -c \
-    'cd /sys/class/rtc/rtc0; while sleep 0.5; do echo 0 > wakealarm; echo +12 > wakealarm; done'
+  systemd-run --unit=dmio-alarm sh -c 'while rtcwake --utc --mode no --seconds 15 > /dev/null; do sleep 1; done'
   before=$(< /sys/power/suspend_stats/success)
   systemctl start systemd-suspend.service
   [ "$(< /sys/power/suspend_stats/success)" -eq $(( before + 1 )) ]

@@ -9,7 +9,7 @@
 run_database ()
 {
   # shellcheck disable=SC2034
-  local memory=1024 cores=2 patience=2400 more_parameters="dmio.seconds=${DMIO_SECONDS:-600}"
+  local memory=1024 cores=1 patience=2400 more_parameters="dmio.seconds=${DMIO_SECONDS:-600}"
 
   cp --sparse=always fresh.img disk.img
   rm -f ./*.disk
