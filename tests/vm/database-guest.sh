@@ -116,7 +116,7 @@ thaws_without_server ()
   systemd-run --unit=bystander sleep infinity
   systemctl kill --kill-whom=main --signal=STOP dmio@db
   # shellcheck disable=SC2016
-  systemd-run --wait --unit=dmio-test timeout 200 sh -ec '
+  systemd-run --service-type=oneshot --unit=dmio-test timeout 200 sh -ec '
     frozen=/sys/fs/cgroup/system.slice/bystander.service/cgroup.freeze
     dd if=/dev/zero of=/db/waits bs=4k count=1 &
     systemctl start --no-block dmio-sleep
