@@ -139,6 +139,7 @@ try ()
       region:later*:read-only:degraded=yes | \
       copy:later*:missing:* | copy:later*:empty:* | copy:later*:small:* | \
       copy:first:missing:init=* | \
+      copy:later-log:read-only:degraded=yes | \
       copy:later-log:unreadable:degraded=yes)
       accepted "${arguments[@]}" "${options[@]}" ;;
     *) refused "$file" "${arguments[@]}" "${options[@]}" ;;
