@@ -32,6 +32,7 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	points.c \
 	plugin-private.h \
 	shutdown.c \
+	control/attachment-users.c \
 	control/attachment.c \
 	control/attachment.h \
 	control/write-back.c \
@@ -114,6 +115,7 @@ uninstall-hook:
 
 bin_PROGRAMS = dmioctl
 dmioctl_SOURCES = \
+	control/attachment-users.c \
 	control/attachment.c \
 	control/backup-wire.c \
 	control/frame.c \

@@ -59,4 +59,11 @@ extern GPtrArray *attachment_list_stack (const char *device);
 #define ATTACHMENT_SWAP "[SWAP]"
 extern GPtrArray *attachment_list_mounts (const char *device);
 
+/* The mount points of the one device NAME that no other mount hides, likewise. */
+extern GPtrArray *attachment_list_visible_mounts (const char *name);
+
+/* The kernel's name for the block device that LINK, /proc/PID/fd/N, stands for, to be freed with
+ * g_free; or NULL. */
+extern char *attachment_name_of_descriptor (const char *link);
+
 #endif /* DMIO_CONTROL_ATTACHMENT_H */

@@ -52,7 +52,7 @@ run (struct work *w, const char *const *argv)
   /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
   const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD |
                             G_SPAWN_STDOUT_TO_DEV_NULL | G_SPAWN_STDERR_TO_DEV_NULL;
-  int status = 0;
+  int status = -1; /* if it cannot be learnt, the command counts as failed */
   GPid pid;
 
   if (w->is_late)
@@ -93,54 +93,6 @@ lies_on_suspended (const GPtrArray *stack, const char *name)
   return false;
 }
 
-static bool
-is_at_or_below (const char *path, const char *directory)
-{
-  return g_str_has_prefix (path, directory) && strchr ("/", path[strlen (directory)]) != NULL;
-}
-
-/* FIELDS are those of a line of mountinfo.  Its source may have been renamed, so that counts only
- * where there is no device number, as for btrfs.
- */
-static bool
-is_mount_of (char *const *fields, const char *device)
-{
-  const char *source = fields[g_strv_length ((char **)fields) - 2];
-  g_autofree char *path = g_str_has_prefix (fields[2], "0:") && g_str_has_prefix (source, "/dev/") ?
-                            g_strcompress (source) :
-                            g_strconcat ("/sys/dev/block/", fields[2], NULL);
-  g_autofree char *real = realpath (path, NULL);
-
-  return real != NULL && g_str_has_suffix (real, strrchr (device, '/'));
-}
-
-/* The mount points of DEVICE that no later mount hides. */
-static GPtrArray *
-list_reachable_mounts (const char *device)
-{
-  GPtrArray *mounts = g_ptr_array_new_with_free_func (g_free);
-  g_autofree char *table = NULL;
-
-  if (!g_file_get_contents ("/proc/self/mountinfo", &table, NULL, NULL))
-    return mounts;
-
-  g_auto (GStrv) lines = g_strsplit (table, "\n", 0);
-
-  for (char **line = lines; *line != NULL; line++) {
-    g_auto (GStrv) fields = g_strsplit (*line, " ", 0);
-    g_autofree char *directory = g_strv_length (fields) > 4 ? g_strcompress (fields[4]) : NULL;
-
-    if (directory == NULL)
-      continue;
-    for (guint i = mounts->len; i-- > 0;)
-      if (is_at_or_below (mounts->pdata[i], directory))
-        g_ptr_array_remove_index (mounts, i);
-    if (is_mount_of (fields, device))
-      g_ptr_array_add (mounts, g_steal_pointer (&directory));
-  }
-  return mounts;
-}
-
 /* Most file systems list their devices in sysfs, in whichever namespace they are mounted. */
 static bool
 is_listed (const char *directories, const char *device)
@@ -159,7 +111,7 @@ is_listed (const char *directories, const char *device)
 static bool
 sync_file_system (struct work *w, const char *device)
 {
-  g_autoptr (GPtrArray) mounts = list_reachable_mounts (device);
+  g_autoptr (GPtrArray) mounts = attachment_list_visible_mounts (strrchr (device, '/') + 1);
 
   for (guint i = 0; i < mounts->len; i++) /* some may be sockets */
     if (run (w, COMMAND ("sync", "-f", mounts->pdata[i])))

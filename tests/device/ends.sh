@@ -139,6 +139,7 @@ end_of_supervisor_without_server ()
   has bytes legs/ends-a 31
 }
 
+# end_of_stopped_processes [ROLE...]: these are killed, too.
 end_of_stopped_processes ()
 {
   local writer
@@ -150,9 +151,22 @@ end_of_stopped_processes ()
   writer=$!
   exec 7<&-
   wait_for has_requests
+  [ $# = 0 ] || kill_together "$@"
   dmioctl detach --force --yes ends
   wait_for has_ended $writer
   fails wait $writer
+  wait_for is_all_gone
+}
+
+detach_while_failed ()
+{
+  attach_and_look
+  mount -t ext4 "$dev" mnt
+  kill_together relay
+  wait_for has_ended "$supervisor"
+  dmioctl detach ends 2> error
+  grep "$dev .* is still in use" error
+  umount mnt
   wait_for is_all_gone
 }
 
@@ -190,6 +204,8 @@ run_ends ()
   end_of_supervisor TERM
   end_of_supervisor_without_server
   end_of_stopped_processes
+  end_of_stopped_processes supervisor
+  detach_while_failed
   end_by_others
   dmioctl stop ends
 }

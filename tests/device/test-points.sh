@@ -63,12 +63,26 @@ is_saved ()
   grep -a -c "cached $1" saved
 }
 
+has_no_loop ()
+{
+  [ -z "$(losetup -j "$1")" ]
+}
+
 # Mounts that are hard to find.
 ln -s "$DMIO_ROOT/run/dmio/m/control" link-to-control
 mount -o loop "${dev}p1" mnt
 is_saved 'on a loop device' 7> mnt/file
 exits 1 'is in use' detach m
 umount mnt
+cp -a "${dev}p1" node
+wait_for mount -o loop node mnt
+is_saved 'on another node of the device' 7> mnt/file
+exits 1 'is in use' detach m
+umount mnt
+wait_for has_no_loop node
+exits 1 'has it open' detach m 7< node
+mkdir older
+mount -t tmpfs older older
 wait_for mount "${dev}p1" mnt
 exec 7> mnt/file
 python3 -c 'import socket; socket.socket(socket.AF_UNIX).bind("mnt/socket")'
@@ -78,6 +92,9 @@ is_saved 'beside a bound socket'
 umount socket
 mount -t tmpfs cover mnt
 is_saved 'below another mount'
+umount mnt
+mount --move older mnt
+is_saved 'below an older mount'
 umount mnt
 umount --lazy mnt
 is_saved 'without a mount point here'

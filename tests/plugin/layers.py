@@ -96,6 +96,7 @@ MAY_CALL = {
     "plugin/tool/attach/attach.c": "open",
     "plugin/tool/attach/block.c": "open",
     "plugin/tool/attach/files.c": "open symlink unlink",
+    "plugin/tool/attach/fuse.c": "open unlink",
     "plugin/tool/attach/loop.c": "open",
     "plugin/tool/attach/sysfs.c": "open",
     "plugin/tool/attach/state.c": "open unlink",

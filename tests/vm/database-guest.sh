@@ -50,6 +50,7 @@ suspend_under_load ()
 {
   local n before
 
+  mount -o remount,strictatime,nodiratime "$1"
   for n in 1 2; do
     systemd-run --unit=busy$n sh -ec \
       "while :; do dd if=/dev/zero of=$1/busy$n bs=16k count=500 oflag=direct conv=notrunc,fsync status=none; done"
@@ -61,6 +62,7 @@ suspend_under_load ()
   systemctl start systemd-suspend.service
   [ "$(< /sys/power/suspend_stats/success)" -eq $(( before + 1 )) ]
   [ "$(< /sys/power/suspend_stats/fail)" -eq 0 ]
+  [ "$(findmnt --noheadings --output VFS-OPTIONS "$1")" = rw,nodiratime ]
   rm "$1"/busy?
   for n in 1 2; do
     wait_for test -s "$1/busy$n"

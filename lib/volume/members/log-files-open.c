@@ -327,8 +327,13 @@ close_read_only (struct log_files *f, struct copy *c)
   const bool stays = copy_is_awaited (c);
 
   if (bdev_release (c->dev.region.bdev) < 0 ||
-      dm_log_remove_copy (f->log, c->dev.region.bdev, NULL, NULL) != 0)
+      dm_log_remove_copy (f->log, c->dev.region.bdev, NULL, NULL) != 0) {
+    owner_error (f->owner,
+                 "log copy '%s' is read-only, and cannot be closed; restart the server when its "
+                 "disk is repaired",
+                 spec->text);
     return;
+  }
   copies_drop (f, c);
   if (stays && (c = copies_append (f, spec, leg)) != NULL) {
     c->dev.known = known;

@@ -46,6 +46,11 @@ extern void attach_remove_link (const struct mirror *mirror);
 /* The link, and the mount of nbdfuse. */
 extern void attach_remove_files (const struct mirror *mirror);
 
+/* A stopped nbdfuse keeps its requests when the relay has ended.  Its lock on this file shows whom
+ * to kill. */
+#define ATTACH_NBDFUSE_LOCK "nbdfuse"
+extern void attach_kill_nbdfuse (const struct mirror *mirror);
+
 /* clean-up.c: Does what processes that were killed have left undone. */
 
 /* If the relay has ended, end the requests of its device, and remove what is left. */
@@ -62,6 +67,7 @@ extern pid_t attach_start_guard (const struct mirror *mirror);
 
 /* Exits while a failed device is claimed: a new one would hide it. */
 extern void attach_refuse_if_failed_in_use (const struct mirror *mirror);
+extern void attach_warn_if_failed_in_use (const struct mirror *mirror);
 
 /* samples.c: The last flushed writes of a device.  A volume that was rolled back has lost at least
  * the very last one, which reading them back shows (D1).
@@ -162,9 +168,11 @@ extern void fuse_require (void);
 extern GBytes *fuse_greeting (const struct export_shape *shape, bool for_loop);
 
 /* Starts nbdfuse on SOCKET, and mounts it on DIRECTORY, which is made.  Returns the path of the one
- * file there, whose name shows udev the mirror's NAME; to be freed with g_free.
+ * file there, whose name shows udev the mirror's NAME; to be freed with g_free.  nbdfuse holds a
+ * record lock on the file LOCK.
  */
-extern char *fuse_mount_volume (const char *name, int socket, const char *directory, pid_t *pid);
+extern char *fuse_mount_volume (const char *name, int socket, const char *directory,
+                                const char *lock, pid_t *pid);
 
 /* Unmounts DIRECTORY, if it is mounted.  nbdfuse ends when its file's last user closes it. */
 extern void fuse_unmount_volume (const char *directory);

@@ -337,7 +337,9 @@ has_open (const char *pid, const char *device)
 
   while (fds != NULL && (fd = g_dir_read_name (fds)) != NULL) {
     g_autofree char *link = g_build_filename (directory, fd, NULL);
-    g_autofree char *path = g_file_read_link (link, NULL);
+    g_autofree char *name = attachment_name_of_descriptor (link);
+    g_autofree char *path =
+      name != NULL ? g_strconcat ("/dev/", name, NULL) : g_file_read_link (link, NULL);
 
     if (path != NULL && is_part_of (path, device))
       return true;
@@ -438,6 +440,7 @@ forget_device (const struct mirror *mirror)
   if (lock == -1)
     return;
   attach_clean_up (mirror);
+  attach_warn_if_failed_in_use (mirror);
   attach_state_remove (mirror);
   close (lock);
 }

@@ -29,8 +29,10 @@ clean_up (const struct mirror *mirror, bool is_meant)
   AUTO_ATTACHMENT a;
 
   attachment_read (mirror->control, &a);
-  if (lock != -1)
+  if (lock != -1) {
+    attach_kill_nbdfuse (mirror);
     attach_remove_files (mirror);
+  }
   else if (!a.is_served && block_find (mirror->name, &a) != NULL)
     attach_remove_link (mirror);
   if (lock != -1)
@@ -124,13 +126,31 @@ attach_start_guard (const struct mirror *mirror)
   return pid;
 }
 
+static bool
+is_failed_in_use (const struct mirror *mirror, const struct attachment *a)
+{
+  return a->failure != NULL && block_find (mirror->name, a) != NULL && block_is_claimed (a->device);
+}
+
+void
+attach_warn_if_failed_in_use (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (is_failed_in_use (mirror, &a))
+    note ("the failed device %s of %s is still in use, and the status no longer shows it; unmount "
+          "what 'lsblk %s' lists",
+          a.device, mirror->name, a.device);
+}
+
 void
 attach_refuse_if_failed_in_use (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
   attachment_read (mirror->control, &a);
-  if (a.failure != NULL && block_find (mirror->name, &a) != NULL && block_is_claimed (a.device))
+  if (is_failed_in_use (mirror, &a))
     die ("the device %s of %s has failed, and is still in use: unmount it first, and end LVM or "
          "LUKS on it with 'dmsetup remove'; 'lsblk %s' shows what is on it, and 'dmioctl detach "
          "--force %s' forgets it",

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -107,6 +108,20 @@ attach_find_supervisor (const struct mirror *mirror, bool *runs)
   if (runs != NULL)
     *runs = fd != -1 && record.l_type != F_UNLCK;
   return MAX (record.l_pid, 0);
+}
+
+void
+attach_kill_nbdfuse (const struct mirror *mirror)
+{
+  g_autofree char *path = attach_own_file (mirror, ATTACH_NBDFUSE_LOCK);
+  struct flock record = { .l_type = F_WRLCK };
+  const int fd = open (path, O_RDONLY | O_CLOEXEC);
+
+  if (fd == -1)
+    return;
+  if (fcntl (fd, F_GETLK, &record) == 0 && record.l_pid > 0)
+    kill (record.l_pid, SIGKILL);
+  close (fd);
 }
 
 void

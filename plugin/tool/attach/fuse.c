@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -71,8 +72,23 @@ fuse_unmount_volume (const char *directory)
     die ("%s: cannot unmount and remove it: %m", directory);
 }
 
+/* Between fork and exec. */
+static void
+take_lock (void *path)
+{
+  const struct flock record = { .l_type = F_WRLCK };
+
+  unlink (path); /* an earlier nbdfuse may still be ending */
+
+  const int fd = open (path, O_RDWR | O_CREAT, 0600);
+
+  if (fd == -1 || fcntl (fd, F_SETLK, &record) == -1)
+    _exit (EXIT_FAILURE);
+}
+
 char *
-fuse_mount_volume (const char *name, int socket, const char *directory, pid_t *pid)
+fuse_mount_volume (const char *name, int socket, const char *directory, const char *lock,
+                   pid_t *pid)
 {
   char *file = g_strconcat (directory, "/", name, ".dmio-device", NULL);
   const char *const nbdfuse[] = { "nbdfuse", file, "--fd", "3", NULL };
@@ -85,8 +101,9 @@ fuse_mount_volume (const char *name, int socket, const char *directory, pid_t *p
   fuse_unmount_volume (directory); /* a killed nbdfuse leaves its mount */
   if (mkdir (directory, 0700) == -1)
     die ("%s: %m", directory);
-  if (!g_spawn_async_with_pipes_and_fds (NULL, nbdfuse, NULL, flags, NULL, NULL, -1, -1, -1,
-                                         &socket, &target, 1, pid, NULL, NULL, NULL, &error))
+  if (!g_spawn_async_with_pipes_and_fds (NULL, nbdfuse, NULL, flags, take_lock, (void *)lock, -1,
+                                         -1, -1, &socket, &target, 1, pid, NULL, NULL, NULL,
+                                         &error))
     die ("%s", error->message);
   while (access (file, F_OK) == -1) {
     if (waitpid (*pid, NULL, WNOHANG) != 0)

@@ -178,7 +178,9 @@ static void
 make_device_by_fuse (struct supervisor *s, const struct export_shape *shape)
 {
   g_autofree char *directory = attach_own_file (s->mirror, "fuse");
-  g_autofree char *file = fuse_mount_volume (s->mirror->name, s->socket, directory, &s->nbdfuse);
+  g_autofree char *lock = attach_own_file (s->mirror, ATTACH_NBDFUSE_LOCK);
+  g_autofree char *file =
+    fuse_mount_volume (s->mirror->name, s->socket, directory, lock, &s->nbdfuse);
 
   close (g_steal_fd (&s->socket));
   if (s->way == BY_FILE) {
@@ -242,11 +244,11 @@ end_device (const struct supervisor *s, const struct attachment *a, bool is_aske
 
   attach_remove_files (s->mirror);
   (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
-  const bool has_nbdfuse = s->nbdfuse != 0 && waitpid (s->nbdfuse, NULL, WNOHANG) == 0;
-
+  if (s->nbdfuse != 0)
+    waitpid (s->nbdfuse, NULL, WNOHANG);
   waitpid (s->relay, &status, 0);
-  if (has_nbdfuse && status != 0) /* it may be stopped, with requests */
-    kill (s->nbdfuse, SIGKILL);
+  if (status != 0)
+    attach_kill_nbdfuse (s->mirror);
   block_disconnect (s->mirror->name, a);
   notify_udev (s, "change");
   if (s->guard != 0) {
