@@ -81,3 +81,21 @@ exits 1 'its file system does not answer' status m --check
 go_on
 wait $!
 dmioctl stop m
+
+# The kernel may close the sockets of a killed server before its legs.  This process is in that state.
+for command in start restart; do
+  mkdir -p "$DMIO_ROOT/run/dmio/m"
+  python3 -c 'import ctypes, fcntl, os, threading
+leg = open("legs/c", "r+")
+fcntl.lockf(leg, fcntl.LOCK_EX)
+with open("/proc/self/comm", "w") as name:
+    name.write("nbdkit")
+threading.Timer(1, os._exit, [0]).start()
+open("dying", "w")
+ctypes.CDLL(None).pthread_exit(0)' &
+  echo $! > "$DMIO_ROOT/run/dmio/m/pid"
+  wait_for rm dying
+  wait_for eval '! grep -qs . /proc/$!/cmdline'
+  dmioctl $command m
+  dmioctl stop m
+done

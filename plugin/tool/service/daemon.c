@@ -36,6 +36,7 @@
 #define TERM_TIMEOUT (INT64_C (10) * G_USEC_PER_SEC)
 #define KILL_TIMEOUT (INT64_C (60) * G_USEC_PER_SEC)
 #define EXIT_TIMEOUT G_USEC_PER_SEC
+#define CLOSE_TIMEOUT (INT64_C (3) * G_USEC_PER_SEC)
 #define POLL_INTERVAL 10000
 
 /*----------------------------------------------------------------------
@@ -424,6 +425,17 @@ await_pid_file (const struct mirror *mirror, pid_t pid)
   return false;
 }
 
+/* The kernel closes the sockets and the legs of a killed server in any order.  If a leg hangs, the
+ * others are free long before the time is up. */
+static void
+await_predecessor (const struct mirror *mirror)
+{
+  const pid_t killed = daemon_find_killed (mirror);
+
+  if (killed != 0)
+    await (has_ended, killed, CLOSE_TIMEOUT);
+}
+
 bool
 daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
 {
@@ -432,6 +444,7 @@ daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
   bool started;
 
   daemon_check (mirror);
+  await_predecessor (mirror);
   remove_runtime_files (mirror);
   mirror_make_directory_of (mirror->messages);
   mirror_make_directory_of (mirror->control);
