@@ -239,7 +239,7 @@ undo (const struct undo *u, char **error)
     write_gate_open (part, &permit, &(struct dm_bdev_options){ 0 }, error);
   const bool ok =
     bdev != NULL && ((transfer (end_of (bdev, 1), WRITE, u->ends[1]) &&
-                      transfer (end_of (bdev, 0), WRITE, u->ends[0]) && flush (bdev)) ||
+                      transfer (end_of (bdev, 0), WRITE, u->ends[0]) && flush (bdev) == 0) ||
                      refuse (error, "it cannot be written"));
 
   dm_bdev_close (bdev);

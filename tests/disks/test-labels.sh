@@ -42,6 +42,15 @@ for damage in '0 first copy' '2048 second copy' "$last at its end"; do
 done
 is_whole
 
+# A disk that is refused loses its new label, and nothing else is said of it.
+new_disks named refused
+blank=$(label_of refused)
+dmioctl add "${dev[named]},name=taken"
+exits 1 taken add "${dev[refused]},name=taken"
+[ "$(label_of refused)" = "$blank" ]
+! grep 'keeps the label' "$DMIO_ROOT/var/lib/dmio/m.messages" || die "a good disk is called broken"
+dmioctl remove taken
+
 # The last scrub, and one that is paused, outlive the server.
 dmioctl scrub start --rate 64K
 dmioctl scrub pause
