@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The rule by which a slow leg or voter proves that it is quick again (P3): it passes if three
+/* The rule by which a slow leg or voter proves that it is quick again (P3): it passes if enough
  * writes are in time before three are late.
  */
 
@@ -14,8 +14,8 @@
 
 #define PROBATION_WRITES 3
 
-/* All zero at first. */
 struct probation_score {
+  unsigned int needed;
   unsigned int in_time, late;
 };
 
@@ -29,7 +29,7 @@ probation_count (struct probation_score *score, bool is_in_time)
 static inline bool
 probation_is_passed (const struct probation_score *score)
 {
-  return score->in_time == PROBATION_WRITES;
+  return score->in_time == score->needed;
 }
 
 static inline bool

@@ -165,6 +165,9 @@ struct bdev_ops {
   void (*welcome) (struct block_device *bdev, bool overwrite);
   /* Needed if leg_server is set.  See bdev_try_connection. */
   void (*try_connection) (struct block_device *bdev);
+  /* Optional.  See bdev_unanswered and bdev_time_out. */
+  uint64_t (*unanswered) (struct block_device *bdev);
+  void (*time_out) (struct block_device *bdev);
 
   /* Optional.  See bdev_open_beside. */
   struct block_device *(*open_beside) (struct block_device *bdev, const char *suffix);
@@ -257,6 +260,7 @@ struct block_device {
   bool has_met_other;           /* atomic: see bdev_has_met_other */
   bool has_met_member;          /* atomic, with that: it has the label of another member of this mirror */
   bool outbid;                  /* atomic: see bdev_is_outbid */
+  bool is_key_refused;          /* atomic: the last try to connect again has failed on the pre-shared key */
   bool cannot_connect;          /* atomic: the last try to make a further connection to its leg server has failed */
   struct block_device *whole;   /* of a window or an overlay: the device below it */
   bool zeroes_may_fill;         /* its server may refuse to zero fast, or allocate space for zeroes:
@@ -402,6 +406,22 @@ bdev_try_connection (struct block_device *bdev)
   bdev = bdev_whole (bdev);
   if (bdev->ops != NULL && bdev->ops->try_connection != NULL && bdev->leg_server != NULL)
     bdev->ops->try_connection (bdev);
+}
+
+/* For how many nsec its server has left the oldest command unanswered; 0 if that is not known.  Never waits. */
+static inline uint64_t
+bdev_unanswered (struct block_device *bdev)
+{
+  bdev = bdev_whole (bdev);
+  return bdev->ops != NULL && bdev->ops->unanswered != NULL ? bdev->ops->unanswered (bdev) : 0;
+}
+
+/* Let that command time out now, unless its answer has come.  Only after bdev_unanswered was not 0.  Never waits. */
+static inline void
+bdev_time_out (struct block_device *bdev)
+{
+  bdev = bdev_whole (bdev);
+  bdev->ops->time_out (bdev);
 }
 
 static inline bool

@@ -785,6 +785,11 @@ extern void dm_log_note_times (struct dm_log *log, unsigned long set, const char
 /* Take votes out of use that are too slow, or whose legs are away (P3).  For one thread, now and then. */
 extern void dm_log_rest_slow (struct dm_log *log);
 
+/* Time out the witnesses that alone hold up the clients, if the other voters are a majority.  With IS_EXCUSED the time
+ * until now does not count.  True if there is a witness; then call it every 0.1 s.  Never waits.
+ */
+extern bool dm_log_watch_witnesses (struct dm_log *log, bool is_excused);
+
 /* Give up the copies that hang: see block-device/hangs.h.  Never waits.  True if a commit should follow. */
 struct hang_watch;
 extern bool dm_log_watch_hangs (struct dm_log *log, struct hang_watch *watch);

@@ -71,6 +71,8 @@ struct log_pace {
   unsigned long legs;           /* on its machine: dm_log_pair */
   struct lag_meter meter;
   bool lags, rests;
+  bool was_silent;              /* it has been timed out, and owes a probation, too */
+  uint64_t excused_at;          /* clock_now when clients last may have waited for something else */
   uint64_t limit;               /* nsec that a write of its proof may take */
   uint64_t ban, not_before, back_since;
 };

@@ -21,7 +21,7 @@ is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
   struct log_writer writer = { 0 };
   bool ok = log_writer_init (&writer) &&
             log_read_blocks (&log->copies[i].region, LOG_LABEL_AT, 1, writer.buffer) == 0;
-  struct probation_score score = { 0 };
+  struct probation_score score = { .needed = PROBATION_WRITES };
 
   while (ok && !probation_is_over (&score)) {
     const uint64_t begun = clock_now ();
@@ -39,7 +39,7 @@ log_may_end_rest (struct dm_log *log, unsigned int i)
   struct log_pace *pace = &log->copies[i].pace;
 
   pthread_mutex_lock (&log->lock);
-  bool may = !pace->rests || log->dead;
+  bool may = !(pace->rests || pace->was_silent) || log->dead;
   if (!may && clock_now () >= pace->not_before) {
     const uint64_t limit = pace->limit;
 
@@ -50,6 +50,7 @@ log_may_end_rest (struct dm_log *log, unsigned int i)
     pace->not_before = clock_now () + PAUSE_NSEC;
     pace->back_since = may ? clock_now () : pace->back_since;
   }
+  pace->was_silent = pace->was_silent && !may;
   pthread_mutex_unlock (&log->lock);
   return may;
 }

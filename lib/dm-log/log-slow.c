@@ -16,6 +16,9 @@
 #include "base/notice.h"
 #include "dm-log/log-private.h"
 
+/* This leaves time for a round of the watchdog and a commit within half a second. */
+#define SILENT_NSEC (NSEC_PER_SEC * 3 / 10)
+
 #define FOR_EACH_COPY(copy, log)                                                                   \
   for (struct log_copy * (copy) = (log)->copies; (copy) < (log)->copies + (log)->num_copies;       \
        (copy)++)
@@ -87,6 +90,42 @@ log_choose_slow (struct dm_log *log)
     pace->lags = false;
   }
   return chosen;
+}
+
+/* The voters in use that have left a command unanswered for NSEC. */
+static unsigned long
+find_silent (const struct dm_log *log, uint64_t nsec)
+{
+  unsigned long silent = 0;
+
+  for (unsigned long left = log->current; left != 0; left &= left - 1)
+    if (bdev_unanswered (log->copies[__builtin_ctzl (left)].region.bdev) >= nsec)
+      silent |= left & -left;
+  return silent;
+}
+
+bool
+dm_log_watch_witnesses (struct dm_log *log, bool is_excused)
+{
+  pthread_mutex_lock (&log->lock);
+  const unsigned long witnesses = log->seats != 0 ? log->current & ~log_votes_of (log, ~0UL) : 0;
+  const unsigned long waiting = witnesses != 0 ? find_silent (log, SILENT_NSEC / 3) : 0;
+  const unsigned long silent = waiting != 0 ? find_silent (log, SILENT_NSEC) : 0;
+  const uint64_t now = clock_now ();
+
+  for (unsigned long left = witnesses; left != 0; left &= left - 1) {
+    struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
+
+    if (is_excused || (waiting & ~witnesses) != 0 || !log_can_do_without (log, waiting | silent))
+      copy->pace.excused_at = now;
+    else if (silent & left & -left && now >= copy->pace.excused_at + SILENT_NSEC) {
+      copy->pace.was_silent = true;
+      copy->pace.limit = SILENT_NSEC / 2;
+      bdev_time_out (copy->region.bdev);
+    }
+  }
+  pthread_mutex_unlock (&log->lock);
+  return witnesses != 0;
 }
 
 bool

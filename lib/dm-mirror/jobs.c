@@ -9,6 +9,7 @@
 
 /* How long clients count as active after a request. */
 #define ACTIVE_NSEC (NSEC_PER_SEC / 10)
+#define WAIT_NSEC (2 * NSEC_PER_SEC)
 
 enum activity { BUSY, QUIET, IDLE };
 
@@ -194,4 +195,10 @@ jobs_clients_are_active (struct dm_mirror *m)
   if (__atomic_exchange_n (&m->jobs->requested, false, __ATOMIC_RELAXED))
     STORE (m->jobs->active_until, now + ACTIVE_NSEC);
   return now < LOAD (m->jobs->active_until);
+}
+
+bool
+jobs_clients_may_wait (struct dm_mirror *m)
+{
+  return jobs_clients_are_active (m) || clock_now () < LOAD (m->jobs->active_until) + WAIT_NSEC;
 }

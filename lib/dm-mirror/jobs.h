@@ -76,5 +76,7 @@ extern bool jobs_have_left (struct dm_mirror *m, unsigned int era);
 /* A client has sent a request: for a while clients count as active, and get most of the time. */
 extern void jobs_note_request (struct dm_mirror *m);
 extern bool jobs_clients_are_active (struct dm_mirror *m);
+/* True for two seconds longer, since a client that is held up sends no more. */
+extern bool jobs_clients_may_wait (struct dm_mirror *m);
 
 #endif /* DMIO_JOBS_H */

@@ -66,6 +66,20 @@ by_number (const void *a, const void *b)
   return (first->number > second->number) - (first->number < second->number);
 }
 
+static void
+add_refused_key (const struct dm_mirror *m, struct dm_mirror_leg_status *l)
+{
+  const struct block_device *bdev = members_bdev (m, l->slot);
+
+  if (bdev == NULL || l->reason == NULL || !LOAD (bdev_whole (bdev)->is_key_refused))
+    return;
+
+  g_autofree char *reason = l->reason;
+
+  l->reason = g_strconcat (
+    reason, "; its machine does not accept the key of this host, so give both the same key", NULL);
+}
+
 void
 dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
 {
@@ -89,6 +103,7 @@ dm_mirror_get_status (struct dm_mirror *m, struct dm_mirror_status *s)
     get_sums_status (m, s);
   for (struct dm_mirror_leg_status *l = s->legs; l < s->legs + s->num_legs; l++) {
     space_get_status (m, l);
+    add_refused_key (m, l);
     l->slow = slow_legs_kept (m) & 1UL << l->slot;
     if (l->reason == NULL && members_suspect (m) & 1UL << l->slot)
       l->reason = g_strdup (outside_writes_certain (m) & 1UL << l->slot ?

@@ -313,6 +313,9 @@ struct dm_sum_status {
 /* Does not wait. */
 extern void dm_sum_get_status (struct dm_sum *sums, struct dm_sum_status *status);
 
+/* True while a copy is being filled, or only one is up to date. */
+extern bool dm_sum_is_short_of_copies (struct dm_sum *s);
+
 /* Abandon the copies that hang: see block-device/hangs.h.  Never waits. */
 extern void dm_sum_watch_hangs (struct dm_sum *s, struct hang_watch *watch);
 

@@ -178,6 +178,16 @@ sum_follow_log (struct dm_sum *s)
   return orphans & s->current;
 }
 
+bool
+dm_sum_is_short_of_copies (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool is_short =
+    (s->written & ~s->current) != 0 || __builtin_popcountl (sum_usable (s)) == 1;
+  pthread_mutex_unlock (&s->lock);
+  return is_short;
+}
+
 /* A write that is blocked reports no error, so its copy fails here.  The device below a window
  * (dm-io/window.h) may have been abandoned by the log.
  */

@@ -151,5 +151,22 @@ cmp n/etc/dmio/key.psk s/etc/dmio/key.psk
 if grep -e "${old#*:}" -e "${new#*:}" {n,s,w}.log {one,two}/var/lib/dmio/vol.messages; then
   die "a key was logged"
 fi
+
+# A machine comes back with another key.
+blames_key ()
+{
+  dmioctl status vol | grep 'w\.sock.*does not accept the key'
+}
+
+kill_named w
+mv w/etc/dmio/key.psk right.psk
+dmioctl keygen w/etc/dmio/key.psk
+machine w
+ask vol "write 0 4096 2" flush
+wait_for blames_key
+kill_named w
+mv right.psk w/etc/dmio/key.psk
+machine w
+wait_for has vol 3 3
 dmioctl stop vol
 stop_named n s w

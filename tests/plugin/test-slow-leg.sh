@@ -147,12 +147,33 @@ stalls ()
   same {0,1,2}.img
 }
 
+# As on a cable that loses a few packets.
+short_stalls ()
+{
+  depth=1 begin "0 0 0"
+  thaw_commands+=("kill -CONT ${named_pid[2]} 2> /dev/null")
+  until [ -e mended ] || [ $SECONDS -gt 1200 ]; do
+    command kill -STOP "${named_pid[2]}"
+    sleep 0.25
+    command kill -CONT "${named_pid[2]}"
+    sleep 0.1
+  done &
+  local cable=$!
+  wait_for is_out 2
+  touch mended
+  wait $cable
+  wait_in_sync 120
+  end
+  same {0,1,2}.img
+}
+
 comes_back
 nothing_happens "15 15 30"
 stays_with_warning "0 200"
 [ -z "${DMIO_SHORT:-}" ] || exit 0
 
 stalls
+short_stalls
 is_needed
 # Writes to parts of blocks lose most of their time in reading the rest.
 depth=1 bytes=512 reads=5 begin "40 0 0" integrity=on

@@ -285,6 +285,7 @@ parse_range (struct server *s, const struct word *w)
 static void
 make_request (struct client *c, const struct request_kind *kind, struct word *w)
 {
+  const uint64_t begun = sim_now, within = choose_time ("within", 0, 0);
   bool ok = true;
 
   w->is_used = true;
@@ -298,6 +299,8 @@ make_request (struct client *c, const struct request_kind *kind, struct word *w)
     ask_for_extents (parse_range (c->server, w));
   if (choose_flag ("must-succeed", false) && !ok)
     sim_fail ("a request fails that has to succeed: %s=%s", w->key, w->value);
+  if (within != 0 && sim_now - begun > within)
+    sim_fail ("a request takes too long: %.2f s", (sim_now - begun) / 1e9);
   sim_events_tell ("answer", NULL);
 }
 

@@ -195,6 +195,27 @@ hurry_neighbour (const struct nbdev *nbd)
   pthread_mutex_unlock (&open_lock);
 }
 
+static uint64_t
+nbdev_unanswered (struct block_device *bdev)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+
+  if (pthread_mutex_trylock (&nbd->lock) != 0)
+    return 0;
+  const uint64_t nsec = nbd->flying.first != NULL ? clock_now () - nbdev_silent_since (nbd) : 0;
+  pthread_mutex_unlock (&nbd->lock);
+  return nsec;
+}
+
+static void
+nbdev_time_out (struct block_device *bdev)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+
+  __atomic_store_n (&nbd->timed_out_at, clock_now (), __ATOMIC_RELAXED);
+  wake (nbd);
+}
+
 /* Do what is due.  True if it is time to poll, which is then prepared.
  *
  * This can end the last probe, when the wake-up for stop has been read already.  So has_to_run is
@@ -708,6 +729,8 @@ static const struct bdev_ops ops = {
   .reopen = nbdev_reopen,
   .welcome = nbdev_welcome,
   .try_connection = nbdev_try_connection,
+  .unanswered = nbdev_unanswered,
+  .time_out = nbdev_time_out,
   .revive = nbdev_revive,
   .flush_again = nbdev_flush_again,
   .extents = nbdev_extents,

@@ -130,6 +130,7 @@ struct nbdev {
   const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
   uint32_t cache;               /* atomic: see bdev_cache_id */
   uint64_t hurried_until;       /* atomic: clock_now; until then its commands get less time (Q8) */
+  uint64_t timed_out_at;        /* atomic: clock_now; a silence that began earlier is too long (bdev_time_out) */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
 
   pthread_mutex_t inbox_lock;   /* owns the next three */

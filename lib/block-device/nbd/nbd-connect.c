@@ -116,7 +116,7 @@ failed_in_libnbd (struct nbdev_attempt *a)
   const char *said = nbd_get_error ();
   const bool is_tls = said != NULL && strstr (said, "gnutls_handshake") != NULL;
   g_autofree char *why = is_tls && a->key_file != NULL ?
-    g_strdup_printf ("the server does not accept the key '%s' of %s, or has gone away during the handshake; see that "
+    g_strdup_printf (NBDEV_KEY_REFUSED " '%s' of %s, or has gone away during the handshake; see that "
                      "both sides have the same key, with nothing else on its line (%s)", a->key_user, a->key_file, said) :
     g_strconcat (said, is_tls ? "; see that both sides have the same key or authority" : NULL, NULL);
 

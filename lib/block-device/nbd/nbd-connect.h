@@ -47,4 +47,7 @@ extern int nbdev_attempt_end (struct nbdev_attempt *attempt,
                               struct nbdev_connections *connections,
                               char **error);
 
+/* The error of an attempt begins so if the handshake with a pre-shared key has failed. */
+#define NBDEV_KEY_REFUSED "the server does not accept the key"
+
 #endif /* DMIO_NBD_CONNECT_H */

@@ -243,6 +243,7 @@ static void
 set_online (struct nbdev *nbd)
 {
   set_offline (nbd, false);
+  __atomic_store_n (&nbd->common.is_key_refused, false, __ATOMIC_RELAXED);
   report (nbd, G_LOG_LEVEL_MESSAGE, "connected again");
 }
 
@@ -308,6 +309,8 @@ nbdev_end_attempt (struct nbdev *nbd)
   int err = nbdev_attempt_end (nbd->attempt, &connections, &error);
 
   nbd->attempt = NULL;
+  __atomic_store_n (&nbd->common.is_key_refused, error != NULL && g_str_has_prefix (error, NBDEV_KEY_REFUSED),
+                    __ATOMIC_RELAXED);
   if (err == 0)
     take_connections (nbd, &connections);
   else if (!nbd->stop)
@@ -373,11 +376,19 @@ is_hurried (const struct nbdev *nbd)
   return nbdev_silent_since (nbd) < __atomic_load_n (&nbd->hurried_until, __ATOMIC_RELAXED);
 }
 
+static bool
+is_timed_out (const struct nbdev *nbd)
+{
+  return nbdev_silent_since (nbd) < __atomic_load_n (&nbd->timed_out_at, __ATOMIC_RELAXED);
+}
+
 static uint64_t
 deadline_of (const struct nbdev *nbd)
 {
   if (nbd->flying.first == NULL)
     return UINT64_MAX;
+  if (is_timed_out (nbd))
+    return nbdev_silent_since (nbd);
   return nbdev_silent_since (nbd) + nbd->timeout * NSEC_PER_SEC / (is_hurried (nbd) ? HURRY : 1);
 }
 
@@ -408,10 +419,10 @@ nbdev_keep_time (struct nbdev *nbd)
 
   ratelimit_tick (nbd->lines, now);
   if (is_overdue (nbd, now)) {
-    nbd->was_late = !is_hurried (nbd);
+    nbd->was_late = !is_hurried (nbd) && !is_timed_out (nbd);
     why = g_strdup_printf ("the server does not answer a command within %u seconds%s", nbd->timeout,
                            is_hurried (nbd) ? ", here or in the other export of the replica" : "");
-    give_up (nbd, true, why);
+    give_up (nbd, true, is_timed_out (nbd) ? "the server holds up clients, and is not needed" : why);
   }
   nbdev_disconnect_look (&nbd->disconnect);
   nbdev_spread_keep_time (nbd, now);

@@ -93,7 +93,7 @@ time_writes (struct dm_mirror *m, unsigned int leg, const struct probation_terms
   const struct dm_io_request flush = { .op = DM_IO_FLUSH };
   const struct dm_io_request write = leg_io_request (DM_IO_WRITE, 0, data, probation->count);
   const int error = leg_io_read (m, leg, data, 0, probation->count, NULL);
-  struct probation_score score = { 0 };
+  struct probation_score score = { .needed = probation->writes };
   uint64_t write_nsec, flush_nsec;
 
   if (error != 0)

@@ -10,7 +10,8 @@
  * But a deep queue gathers at the slowest leg, however small the difference is.  So writes mark a
  * leg as slow only if it also lags in a few lone writes, which run while no other write does.
  * Flushes share their work, and form no such queue.  Nor does a queue explain a stall, in which no
- * request ends on a leg: stalls mark a leg as slow even if most requests are quick.
+ * request ends on a leg: stalls mark a leg as slow by the share of the time that they cost, even if
+ * most requests are quick.
  */
 
 #include <config.h>
@@ -18,9 +19,13 @@
 #include <errno.h>
 
 #include "base/lag.h"
+#include "base/probation.h"
 #include "dm-mirror/monitor/slow-legs.h"
 
-#define STALL_NSEC (NSEC_PER_SEC / 2)
+/* Less than TCP takes to send a lost packet again, and more than a busy processor explains. */
+#define STALL_NSEC (NSEC_PER_SEC / 20)
+/* A few quick writes do not show that stalls have ended. */
+#define WRITES_AFTER_STALLS 100
 
 /* A round lasts at least so long, and has so many requests of its kind. */
 #define ROUND_NSEC (NSEC_PER_SEC * 9 / 10)
@@ -54,6 +59,7 @@ struct timed_leg {
   uint64_t slow_until; /* atomic to read */
   enum slow_legs_request slow_in;
   struct lag evidence; /* the lags that showed it to be slow */
+  bool is_by_stalls;
 
   bool owes_probation, is_taken_out;
   struct probation_terms probation;
@@ -106,6 +112,7 @@ mark_slow (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind,
   p->legs[leg].slow_in = kind;
   p->legs[leg].evidence = *evidence;
   p->legs[leg].good_rounds = 0;
+  p->legs[leg].is_by_stalls = false;
   STORE (p->legs[leg].slow_until, clock_now () + SLOW_NSEC);
 }
 
@@ -133,6 +140,7 @@ note_long (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, s
   if (stall >= STALL_NSEC && lag_is_far (stall, one.others_nsec) &&
       lag_meter_note (&l->stalls, stall - one.others_nsec)) {
     mark_slow (p, leg, kind, &one);
+    l->is_by_stalls = true;
     p->stalling |= 1UL << leg;
   }
   pthread_mutex_unlock (&p->lock);
@@ -236,8 +244,8 @@ begin_backoff (struct timed_leg *l, uint64_t first)
   l->backoff = lag_next_backoff (l->backoff, l->back_since, first);
   l->owes_probation = true;
   l->out_since = l->judged_at = now;
-  l->probation =
-    (struct probation_terms){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->backoff };
+  l->probation = (struct probation_terms){ DM_SUM_SECTORS, UINT64_MAX, UINT64_MAX, now + l->backoff,
+                                           PROBATION_WRITES };
 }
 
 static void
@@ -245,10 +253,12 @@ back_off_slow (struct timed_leg *l)
 {
   const struct lag *e = &l->evidence;
   const uint64_t n = MAX (e->requests, 1);
-  const uint64_t limit = lag_limit (e->others_nsec / n);
+  const uint64_t limit = MAX (lag_limit (e->others_nsec / n), l->is_by_stalls ? STALL_NSEC : 0);
 
   begin_backoff (l, LAG_BACKOFF_NSEC);
   l->is_taken_out = true;
+  if (l->is_by_stalls)
+    l->probation.writes = WRITES_AFTER_STALLS;
   l->probation.count = CLAMP (e->sectors / n, DM_SUM_SECTORS, MOST_PROBATION_SECTORS);
   *(l->slow_in == TIMED_FLUSH ? &l->probation.flush_nsec : &l->probation.write_nsec) = limit;
 }

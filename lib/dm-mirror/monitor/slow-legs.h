@@ -38,6 +38,7 @@ struct probation_terms {
   sector_t count;
   uint64_t write_nsec, flush_nsec; /* the time that most of them may take */
   uint64_t not_before;             /* clock_now */
+  unsigned int writes;             /* so many have to be in time */
 };
 /* A request to the leg has timed out. */
 extern void slow_legs_demand_probation (struct dm_mirror *m, unsigned int leg);

@@ -15,7 +15,7 @@
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 
-/* The time between two rounds: normally, and while a device stalls. */
+/* The time between two rounds: normally, and while a device stalls or there is a witness. */
 #define ROUND_NSEC (NSEC_PER_SEC / 2)
 #define ALERT_NSEC (NSEC_PER_SEC / 10)
 /* If a round is so late, the process or its machine was stopped, or the mirror was idle. */
@@ -82,6 +82,17 @@ probe_legs (const struct dm_mirror *m)
     timeout_probe (bdev_whole (members_bdev (m, i)));
 }
 
+/* A witness that is getting the checksums is busy, and would have to begin again.  True if the next
+ * round should be soon. */
+static bool
+watch_witnesses (struct dm_mirror *m, bool has_slept)
+{
+  return m->has_majority && m->options.slow != DM_MIRROR_SLOW_KEEP &&
+         dm_log_watch_witnesses (m->log,
+                                 has_slept || !jobs_clients_may_wait (m) ||
+                                   (m->sums != NULL && dm_sum_is_short_of_copies (m->sums)));
+}
+
 uint64_t
 watchdog_job (struct dm_mirror *m)
 {
@@ -97,7 +108,9 @@ watchdog_job (struct dm_mirror *m)
     probe_legs (m);
   if (watch.is_alert)
     dm_mirror_rouse (m);
-  m->watchdog->due = clock_now () + (watch.is_alert ? ALERT_NSEC : ROUND_NSEC);
+  const bool has_witness = watch_witnesses (m, watch.has_slept);
+
+  m->watchdog->due = clock_now () + (watch.is_alert || has_witness ? ALERT_NSEC : ROUND_NSEC);
   return m->watchdog->due;
 }
 
