@@ -51,7 +51,7 @@
 
 #define TOO_OLD "its leg server is of a release that cannot tell whether a server is dead"
 
-enum { SILENCE, OWNER, YIELDED, FIELDS };
+enum { SILENCE, OWNER, YIELDED, FIELDS, STORAGE = FIELDS /* may be NULL */ };
 
 /* See HEARD_CLAIM. */
 struct condition {
@@ -67,9 +67,11 @@ struct vote {
   const struct term *last; /* the highest that a voter obeys */
   const struct dm_log_copy *silent[DM_IO_MAX_REGIONS];
   unsigned int num_silent;
-  const char *old;      /* one of the next */
-  unsigned int num_old; /* voters whose leg servers do not know the question */
-  const char *claimed;  /* a voter that has got another owner since this start chose its term */
+  const char *old;        /* one of the next */
+  unsigned int num_old;   /* voters whose leg servers do not know the question */
+  const char *claimed;    /* a voter that has got another owner since this start chose its term */
+  const char *unwritable; /* a voter that cannot store a term */
+  unsigned long taken;    /* those in silent that have taken the term */
 };
 
 uint64_t
@@ -133,7 +135,9 @@ poll_voter (struct vote *v, const struct dm_log_copy *copy)
   }
   if (heard != NULL && strcmp (heard[OWNER], obeyed->owner) != 0 && !gives_way (v, heard))
     v->claimed = copy->name;
-  if (heard != NULL && (is_met (&v->how, heard) || gives_way (v, heard)))
+  if (heard != NULL && g_strcmp0 (heard[STORAGE], HEARD_UNWRITABLE) == 0)
+    v->unwritable = copy->name;
+  else if (heard != NULL && (is_met (&v->how, heard) || gives_way (v, heard)))
     v->silent[v->num_silent++] = copy;
 }
 
@@ -211,12 +215,26 @@ claim_majority (struct vote *v, struct term *term, char **error)
     if (answer != NULL && !g_str_has_prefix (answer, REPLICA_DONE))
       return refuse_as_heard (v->silent[i]->name, error);
     taken += answer != NULL;
+    v->taken |= answer != NULL ? 1UL << i : 0;
     if (failure == NULL)
       failure = g_steal_pointer (&why.text);
   }
   return taken > v->voters / 2 ||
          refuse (error, "takeover=if-dead: no majority takes the term: %s; try again later",
                  failure);
+}
+
+/* A voter that misses this, or is of an earlier release, listens for dead-after= again. */
+static void
+withdraw (const struct vote *v, const struct term *term)
+{
+  g_autofree char *question = g_strconcat (HEARD_WITHDRAW, term->owner, NULL);
+
+  for (unsigned long left = v->taken; left != 0; left &= left - 1) {
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+    g_free (ask (v->silent[__builtin_ctzl (left)]->place, question, v->how.timeout, &why));
+  }
 }
 
 bool
@@ -236,17 +254,28 @@ predecessor_fence_if_dead (const struct predecessor_rule *rule, struct term *ter
       poll_voter (&v, &copies[i]);
   if (v.claimed != NULL)
     return refuse_as_heard (v.claimed, error);
-  if (v.num_silent > v.voters / 2)
-    return claim_majority (&v, term, error);
+  if (v.num_silent > v.voters / 2) {
+    const bool has_majority = claim_majority (&v, term, error);
+
+    if (!has_majority)
+      withdraw (&v, term);
+    return has_majority;
+  }
   if (v.num_silent + v.num_old > v.voters / 2)
     return refuse (error, "takeover=if-dead: %s: " TOO_OLD "; upgrade that, or say takeover=yes",
                    v.old);
+
+  g_autofree char *remark =
+    v.unwritable != NULL ?
+      g_strdup_printf (" (%s does not count until its file system can be written)", v.unwritable) :
+      NULL;
+
   return refuse (error,
                  "takeover=if-dead: the server on host %s " PREDECESSOR_LIVES ": only %u of the %u "
-                 "voters have listened for %g s (dead-after=) without hearing it; try again "
+                 "voters have listened for %g s (dead-after=) without hearing it%s; try again "
                  "later, or say takeover=yes",
                  v.last != NULL ? term_host (v.last) : "?", v.num_silent, v.voters,
-                 (double)v.how.msec / 1000);
+                 (double)v.how.msec / 1000, remark ?: "");
 }
 
 /*----------------------------------------------------------------------

@@ -228,14 +228,16 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
 }
 
 static char *
-answer_heard (struct export *e)
+answer_heard (struct export *e, bool may_change)
 {
+  const bool can_record = may_change && fence_can_record (e->fence);
   struct term_report report;
 
   fence_report (e->fence, &report);
   return g_strdup_printf (REPLICA_ANSWER REPLICA_DONE "%" PRIu64 HEARD_SEPARATOR
-                                                      "%s" HEARD_SEPARATOR "%s\n",
-                          fence_silence (e->fence) / NSEC_PER_MSEC, report.term.owner, e->yielded);
+                                                      "%s" HEARD_SEPARATOR "%s%s\n",
+                          fence_silence (e->fence) / NSEC_PER_MSEC, report.term.owner, e->yielded,
+                          can_record ? "" : HEARD_SEPARATOR HEARD_UNWRITABLE);
 }
 
 static char *
@@ -269,20 +271,29 @@ answer_yield (struct export *e, const char *owner)
   return g_strdup (REPLICA_ANSWER REPLICA_DONE "\n");
 }
 
+static char *
+answer_withdraw (struct export *e, const char *owner)
+{
+  fence_withdraw (e->fence, owner);
+  return g_strdup (REPLICA_ANSWER REPLICA_DONE "\n");
+}
+
 char *
 export_answer (struct export *e, const char *question, bool may_change)
 {
   const bool claims = g_str_has_prefix (question, HEARD_CLAIM),
-             yields = g_str_has_prefix (question, HEARD_YIELD);
+             yields = g_str_has_prefix (question, HEARD_YIELD),
+             withdraws = g_str_has_prefix (question, HEARD_WITHDRAW);
 
-  if (!claims && !yields && strcmp (question, HEARD_QUESTION) != 0)
+  if (!claims && !yields && !withdraws && strcmp (question, HEARD_QUESTION) != 0)
     return NULL;
-  if ((claims || yields) && !may_change)
+  if ((claims || yields || withdraws) && !may_change)
     return REFUSAL ("its leg server is read-only; start that without -r");
   pthread_mutex_lock (&e->lock);
-  char *answer = claims ? answer_claim (e, question + strlen (HEARD_CLAIM)) :
-                 yields ? answer_yield (e, question + strlen (HEARD_YIELD)) :
-                          answer_heard (e);
+  char *answer = claims    ? answer_claim (e, question + strlen (HEARD_CLAIM)) :
+                 yields    ? answer_yield (e, question + strlen (HEARD_YIELD)) :
+                 withdraws ? answer_withdraw (e, question + strlen (HEARD_WITHDRAW)) :
+                             answer_heard (e, may_change);
   pthread_mutex_unlock (&e->lock);
   return answer;
 }

@@ -31,21 +31,34 @@ struct fence {
   fence_pass pass;              /* of that term */
   unsigned int connections;     /* atomic: that have this pass; counted with the lock held either way */
   uint64_t heard_at;            /* atomic, likewise: clock_now when one of them began, or ended a request */
+  bool is_only_claimed;         /* atomic, likewise: nobody has been heard since fence_take_if_dead took the term, */
+  uint64_t heard_before;        /* and this was heard_at until then */
+  bool is_unwritable;           /* atomic: the last term could not be recorded */
 };
 
 static void
 note_heard (struct fence *fence)
 {
   fence_listen_since (fence, clock_now ());
+  __atomic_store_n (&fence->is_only_claimed, false, __ATOMIC_RELAXED);
+}
+
+static bool
+write_term (struct fence *fence, const struct term *term, GError **error)
+{
+  g_autofree char *text = term_format (term), *line = g_strconcat (text, "\n", NULL);
+  const bool ok = small_file_write (fence->path, line, 0644, error);
+
+  __atomic_store_n (&fence->is_unwritable, !ok, __ATOMIC_RELAXED);
+  return ok;
 }
 
 static bool
 record (struct fence *fence, const struct term *term)
 {
-  g_autofree char *text = term_format (term), *line = g_strconcat (text, "\n", NULL);
   g_autoptr (GError) error = NULL;
 
-  if (small_file_write (fence->path, line, 0644, &error))
+  if (write_term (fence, term, &error))
     return true;
   report_error ("the term cannot be kept in %s: %s; make its directory writable, or name another file with terms=",
                 fence->path, error->message);
@@ -208,9 +221,34 @@ fence_take_if_dead (struct fence *fence, const struct term *term, uint64_t nsec,
     pthread_rwlock_wrlock (&fence->lock);
     may = may_take (fence, term, nsec, stopped);
   }
+  const uint64_t heard_at = __atomic_load_n (&fence->heard_at, __ATOMIC_RELAXED);
   *is_taken = may && obey (fence, term);
+  if (*is_taken) {
+    fence->heard_before = heard_at;
+    __atomic_store_n (&fence->is_only_claimed, true, __ATOMIC_RELAXED);
+  }
   pthread_rwlock_unlock (&fence->lock);
   return *is_taken || !may;
+}
+
+void
+fence_withdraw (struct fence *fence, const char *owner)
+{
+  pthread_rwlock_wrlock (&fence->lock);
+  if (__atomic_load_n (&fence->is_only_claimed, __ATOMIC_RELAXED) && strcmp (owner, fence->highest.owner) == 0)
+    fence_listen_since (fence, fence->heard_before);
+  pthread_rwlock_unlock (&fence->lock);
+}
+
+bool
+fence_can_record (struct fence *fence)
+{
+  g_autoptr (GError) error = NULL;
+
+  pthread_rwlock_rdlock (&fence->lock);
+  const bool can = !__atomic_load_n (&fence->is_unwritable, __ATOMIC_RELAXED) || write_term (fence, &fence->highest, &error);
+  pthread_rwlock_unlock (&fence->lock);
+  return can;
 }
 
 void

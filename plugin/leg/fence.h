@@ -56,6 +56,12 @@ extern void fence_listen_since (struct fence *fence, uint64_t time);
 extern bool fence_take_if_dead (struct fence *fence, const struct term *term, uint64_t nsec, const char *stopped,
                                 bool *is_taken);
 
+/* If OWNER has got the term in that way, and has not connected since, the silence before it goes on. */
+extern void fence_withdraw (struct fence *fence, const char *owner);
+
+/* False if a term could not be recorded, and another try fails, too.  For one thread at a time. */
+extern bool fence_can_record (struct fence *fence);
+
 extern void fence_report (struct fence *fence, struct term_report *report);
 
 #endif /* DMIO_FENCE_H */
