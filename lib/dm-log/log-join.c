@@ -26,7 +26,7 @@ encode_label (struct dm_log *log, struct log_writer *writer, unsigned int at, un
   int leg;
 
   pthread_mutex_lock (&log->lock);
-  if (log->voters != 0 && log_seated (log, 1UL << copy) != 0)
+  if (log->voters != 0 && (log_seated (log, 1UL << copy) != 0 || log_is_candidate (log, &log->copies[copy])))
     known = log->starting && log->copies[copy].known.era == log->known.era ? log->copies[copy].known : log->known;
   leg = log_leg_of (log, &log->copies[copy]);
   pthread_mutex_unlock (&log->lock);

@@ -3,8 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The user adds, removes or moves a voter while the mirror runs (Q4).  A voter that is added or
- * moved is vacant until the copy at its new location takes its number: see log-voters.c.
+/* The user adds, removes or moves a voter while the mirror runs (Q4).  A vote is offered to a new
+ * place, and exists only once the copy there has the log.  The vote of a voter that is gone moves
+ * at once, and is vacant until the copy at its new location takes it: see log-voters.c.
  */
 
 #include <config.h>
@@ -60,6 +61,26 @@ check (const struct dm_log *log, uint64_t seats)
   return __builtin_popcountll (seats) > LOG_MAX_COPIES / 2 ? -ENOSPC : 0;
 }
 
+/* Locked, but for the I/O; restoring is set.  A voter that only leaves does not get the new
+ * superblock.  If it alone had that, a start would leave it out, and the others would still need
+ * it.
+ */
+static int
+commit_seats (struct dm_log *log, uint64_t seats)
+{
+  const bool only_leaves = (seats & ~log->seats) == 0;
+
+  log_wait_to_lead (log);
+  if (!log->dead) {
+    log_set_seats (log, seats);
+    log->super.appointed = true;
+  }
+  log_end_to_lead (log);
+  if (!log->dead)
+    log_expel (log, only_leaves ? log->current & ~log_seated (log, log->current) : 0);
+  return log->dead ? -EIO : 0;
+}
+
 /* Locked, but for the I/O; restoring is set. */
 static int
 change (struct dm_log *log, const char *from, const char *to, bool only_check)
@@ -80,17 +101,7 @@ change (struct dm_log *log, const char *from, const char *to, bool only_check)
 
   if (r == 0 && !only_check && to != NULL)
     r = set_location (log, seats, fresh, to);
-  if (r < 0 || only_check)
-    return r;
-
-  log_wait_to_lead (log);
-  if (!log->dead) {
-    log_set_seats (log, seats);
-    log->super.appointed = true;
-    log_run_commit (log);
-  }
-  log_end_to_lead (log);
-  return log->dead ? -EIO : 0;
+  return r < 0 || only_check ? r : commit_seats (log, seats);
 }
 
 int
@@ -103,6 +114,49 @@ dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
   return r;
+}
+
+/* Locked, but for the I/O; restoring is set.  The number is durably used up before a label block
+ * has it, or a copy that never joined could pass for a later voter.  Another try at the same place
+ * takes the same number, so that the numbers do not go round quickly.
+ */
+static int
+offer (struct dm_log *log, const char *to)
+{
+  log_wait_to_lead (log);
+  if (!log->dead && g_strcmp0 (log->offer.place, to) != 0) {
+    log->old_strings = g_slist_prepend (log->old_strings, g_strdup (to));
+    log->offer = (struct log_offer){ log->old_strings->data, .number = log_fresh_number (log) };
+    log->super.next_seat = (log->offer.number + 1) % LOG_MAX_COPIES;
+    log->super.appointed = true;
+  }
+  log_end_to_lead (log);
+  log_try_copies (log);
+  if (log->dead)
+    return -EBUSY;
+  return set_location (log, log->seats | BIT (log->offer.number), log->offer.number, to);
+}
+
+int
+dm_log_offer_vote (struct dm_log *log, const char *to)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  const int r = offer (log, to);
+  log->offer.is_open = r == 0;
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+  return r;
+}
+
+void
+dm_log_end_offer (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  log->offer.is_open = false;
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
 }
 
 char **

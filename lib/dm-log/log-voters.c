@@ -12,6 +12,10 @@
  * The newcomer has no vote at a start before it has a superblock, and gets that only after the old
  * majority has (write_super).  So any majority includes a voter that knows of the change.
  *
+ * A candidate is a copy that is to be one more voter.  It gets its superblock last, too, but its
+ * label block is that of a voter beforehand (log_has_vote).  So it counts as soon as any superblock
+ * lists it.  That is safe, since every majority with one more voter meets every majority without.
+ *
  * A log whose voters are not known counts copies, until all of them are in use at once.
  */
 
@@ -132,10 +136,28 @@ find_vacant (const struct dm_log *log, const struct log_copy *copy)
 }
 
 static bool
+has_offer (const struct dm_log *log, const struct log_copy *copy)
+{
+  return log->offer.is_open && g_strcmp0 (copy->place, log->offer.place) == 0;
+}
+
+bool
+log_is_candidate (const struct dm_log *log, const struct log_copy *copy)
+{
+  return has_offer (log, copy) && copy->number == log->offer.number;
+}
+
+static bool
 may_admit (const struct dm_log *log, const struct log_copy *copy, unsigned long voting)
 {
-  return log->former_seats == 0 && find_vacant (log, copy) >= 0 &&
-         log_are_enough (log, log->current | voting);
+  const unsigned long others = all_copies (log) & ~(1UL << (copy - log->copies));
+
+  if (log->former_seats != 0 || !log_are_enough (log, log->current | voting))
+    return false;
+  if (!log->offer.is_open)
+    return find_vacant (log, copy) >= 0;
+  return has_offer (log, copy) && !log->dead &&
+         !(log_numbers (log, others) & BIT (log->offer.number));
 }
 
 unsigned long
@@ -147,7 +169,7 @@ log_nominate (struct dm_log *log, unsigned long copies)
     struct log_copy *copy = &log->copies[__builtin_ctzl (others)];
 
     if (may_admit (log, copy, voting)) {
-      renumber (log, copy, log_fresh_number (log));
+      renumber (log, copy, has_offer (log, copy) ? log->offer.number : log_fresh_number (log));
       return voting | (others & -others);
     }
   }
@@ -181,7 +203,9 @@ log_set_seats (struct dm_log *log, uint64_t seats)
 
   if (new != 0)
     log->super.next_seat = (__builtin_ctzll (new) + 1) % LOG_MAX_COPIES;
-  log->former_seats = log->seats;
+  /* Every majority of those who stay meets every majority with the one who leaves. */
+  log->former_seats = new != 0 ? log->seats : seats;
+  log->offer = (struct log_offer){ .place = NULL };
   __atomic_store_n (&log->seats, seats, __ATOMIC_RELAXED);
   log->super_wanted++;
 }
@@ -191,11 +215,13 @@ log_seat (struct dm_log *log, unsigned long copies)
 {
   const unsigned long voting = log_seated (log, copies), newcomer = copies & ~voting;
   const struct log_copy *copy = newcomer != 0 ? &log->copies[__builtin_ctzl (newcomer)] : NULL;
-  const int vacant = copy != NULL && may_admit (log, copy, voting) ? find_vacant (log, copy) : -1;
 
-  if (vacant < 0)
+  if (copy == NULL || !may_admit (log, copy, voting))
     return voting;
-  log_set_seats (log, (log->seats & ~BIT (vacant)) | BIT (copy->number));
+
+  const int vacant = has_offer (log, copy) ? -1 : find_vacant (log, copy);
+
+  log_set_seats (log, (log->seats & ~(vacant >= 0 ? BIT (vacant) : 0)) | BIT (copy->number));
   return copies;
 }
 

@@ -314,6 +314,8 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
       remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s is a witness now", machine.log);
     return true;
   }
+  if (has_leg && cluster_has_vote (v->cluster, machine.log))
+    return refuse (error, "the leg is added, but the vote has not finished moving: %s", *error);
   if (has_leg)
     return refuse (error, "the leg is added, but its machine has no vote: %s", *error);
   cluster_abandon (v->cluster, &machine);
@@ -332,12 +334,26 @@ find_witness (struct volume *v, const char *text)
   return cluster_has_vote (v->cluster, machine.log) ? g_strdup (machine.log) : NULL;
 }
 
-/* The machine of a leg that is removed gives its vote to that of the leg's successor. */
+/* The leg that the one in SLOT was to replace, if that answers; or -1. */
+static int
+find_predecessor (struct volume *v, unsigned int slot)
+{
+  const unsigned long answering = dm_mirror_get_slots (v->mirror).answering;
+  struct dm_log_leg leg;
+
+  dm_log_get_leg (v->log, slot, &leg);
+  return leg.replaces >= 0 && answering & 1UL << leg.replaces ? leg.replaces : -1;
+}
+
+/* The machine of a leg that is removed gives its vote to that of the leg's successor.  If a replace
+ * is cancelled after that, the vote goes back.
+ */
 static bool
 pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
 {
-  const int next = dm_mirror_find_replacement (v->mirror, slot);
   g_autofree char *from = cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, slot));
+  const int successor = dm_mirror_find_replacement (v->mirror, slot);
+  const int next = successor < 0 && from != NULL ? find_predecessor (v, slot) : successor;
   g_autofree char *to = next >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, next)) : NULL;
   struct command_context nobody = { .remarks = NULL };
 

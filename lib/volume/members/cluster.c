@@ -453,7 +453,7 @@ cluster_abandon (struct cluster *c, const struct cluster_member *member)
 
   if (member->made_leg != 0)
     machine_discard (member->leg, member->made_leg, c->v->params.timeout, &why);
-  if (member->made_log != 0)
+  if (member->made_log != 0 && !cluster_has_vote (c, member->log))
     machine_discard (member->log, member->made_log, c->v->params.timeout, &why);
   if (why != NULL)
     owner_message (&c->v->owner, "%s", why);

@@ -116,19 +116,13 @@ prepare (struct log_files *f, struct copy *c, char **error)
   return lost == NULL || zero_start (&c->dev, error);
 }
 
-/* If this fails, the log does not know the copy. */
+/* C could not be brought into use.  True if the log keeps it all the same. */
 static bool
-begin_to_use (struct log_files *f, struct copy *c, char **error)
+keep_or_refuse (struct log_files *f, const struct copy *c, char **error)
 {
   const struct spec *spec = c->dev.spec;
-
-  if (!prepare (f, c, error))
-    return false;
-
   struct block_device *bdev = c->dev.region.bdev;
-  copy_give_to_log (f, c);
-  if (dm_log_restore_copy (f->log, bdev))
-    return true;
+
   /* The caller closes the device, and the kernel may still be writing there: no bound is safe. */
   int r;
   while ((r = dm_log_remove_copy (f->log, bdev, NULL, NULL)) == -EAGAIN)
@@ -141,6 +135,16 @@ begin_to_use (struct log_files *f, struct copy *c, char **error)
                         "server may still reach it; try again %" PRIu64 " s after the start",
                         bdev->late / NSEC_PER_SEC);
   return spec_refuse (error, spec, "cannot be brought into use; the log of the server says why");
+}
+
+/* If this fails, the log does not know the copy. */
+static bool
+begin_to_use (struct log_files *f, struct copy *c, char **error)
+{
+  if (!prepare (f, c, error))
+    return false;
+  copy_give_to_log (f, c);
+  return dm_log_restore_copy (f->log, c->dev.region.bdev) || keep_or_refuse (f, c, error);
 }
 
 /* Returns the new copy; or NULL, and then no new file is left. */
@@ -480,11 +484,10 @@ find (struct log_files *f, const char *text)
   return spec != NULL ? copies_find (f, spec) : NULL;
 }
 
+/* R is the result of a change of the voters. */
 static bool
-change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
+explain (int r, const char *from, char **error)
 {
-  const int r = dm_log_change_voters (f->log, from, to, only_check);
-
   switch (-r) {
   case 0:
     return true;
@@ -513,6 +516,12 @@ change_voters (struct log_files *f, const char *from, const char *to, bool only_
   }
 }
 
+static bool
+change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
+{
+  return explain (dm_log_change_voters (f->log, from, to, only_check), from, error);
+}
+
 bool
 log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
 {
@@ -527,40 +536,89 @@ has_vote (const struct log_files *f, const struct copy *c)
   return g_strv_contains ((const char *const *)locations, c->dev.id);
 }
 
-/* The voters are changed first, and the new copy is brought into use after that.  OLD or SPEC may
- * be NULL.  A failure after the change of voters does not undo it.
+static bool
+is_answering (const struct log_files *f, const struct copy *c)
+{
+  const struct dm_log_copy_status status = status_of (f, c);
+
+  return status.in_use || (status.is_slow && status.reachable);
+}
+
+/* C becomes one more voter, once it has the log.  If this fails, the log does not know it. */
+static bool
+add_voter (struct log_files *f, struct copy *c, char **error)
+{
+  if (!explain (dm_log_offer_vote (f->log, c->dev.id), NULL, error))
+    return false;
+  copy_give_to_log (f, c);
+  dm_log_restore_copy (f->log, c->dev.region.bdev);
+  dm_log_end_offer (f->log);
+  return has_vote (f, c) || keep_or_refuse (f, c, error);
+}
+
+/* C takes the vote of the voter at FROM, which is gone, or a vacant one that waits for it.  A
+ * change that could not be committed takes effect when the log is back: then this is true, with
+ * *ERROR.
+ */
+static bool
+swap_voter (struct log_files *f, const char *from, struct copy *c, char **error)
+{
+  if (!change_voters (f, from, c->dev.id, false, error) && !has_vote (f, c))
+    return false;
+  copy_give_to_log (f, c);
+  dm_log_restore_copy (f->log, c->dev.region.bdev);
+  return true;
+}
+
+/* Give a vote to a new copy at SPEC.  OLD, which may be NULL, keeps its own if it answers (Q4). */
+static bool
+give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char **error)
+{
+  const char *from = old != NULL ? old->dev.id : NULL;
+  struct copy *c = may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
+
+  if (c == NULL)
+    return false;
+  c->mode = S_IRUSR | S_IWUSR;
+
+  const bool is_ready = change_voters (f, from, c->dev.id, true, error) && prepare (f, c, error);
+  const bool swaps = has_vote (f, c) || (old != NULL && !is_answering (f, old));
+  const bool is_kept =
+    is_ready && (swaps ? swap_voter (f, from, c, error) : add_voter (f, c, error));
+
+  copy_settle (c, is_kept);
+  if (!is_kept)
+    copies_drop (f, c);
+  else if (!status_of (f, c).in_use)
+    shortfall (f, "log copy '%s': cannot be written now, and is used when it can", c->dev.id);
+  return is_kept && *error == NULL;
+}
+
+/* OLD or SPEC may be NULL.  A failure does not undo a step that was made, and the same command goes
+ * on from there.
  */
 static bool
 change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
 {
-  const char *from = old != NULL ? old->dev.id : NULL;
-  struct copy *c = spec != NULL && may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
-  const char *to = c != NULL ? c->dev.id : NULL;
+  struct copy *same = spec != NULL && old != NULL ? copies_find (f, spec) : NULL;
+  const bool is_known = same != NULL && same != old;
+  const bool has_begun =
+    is_known && has_vote (f, same) && dm_log_voters (f->log) > DM_LOG_LEAST_VOTERS;
   g_autofree char *why = NULL;
 
-  if (spec != NULL && c == NULL)
+  /* The vote may return to a replica whose retired copy could not be removed yet. */
+  if (is_known && spec->is_uri && IS_OPEN (same) && !has_vote (f, same) &&
+      !remove_copy (f, same, NULL, false, error))
     return false;
-  if (c != NULL)
-    c->mode = S_IRUSR | S_IWUSR;
-
-  const bool changed = change_voters (f, from, to, true, error) &&
-                       (c == NULL || prepare (f, c, error)) &&
-                       change_voters (f, from, to, false, error);
-  /* A change that could not be committed takes effect when the log is back. */
-  const bool is_kept = changed || (c != NULL && IS_OPEN (c) && has_vote (f, c));
-
-  if (c != NULL)
-    copy_settle (c, is_kept);
-  if (c != NULL && !is_kept)
-    copies_drop (f, c);
-  else if (c != NULL) {
-    copy_give_to_log (f, c);
-    if (!dm_log_restore_copy (f->log, c->dev.region.bdev))
-      shortfall (f, "log copy '%s': cannot be written now, and gets its vote when it can", to);
-  }
-  if (changed && old != NULL && !remove_copy (f, old, NULL, false, &why))
+  if (spec != NULL && !has_begun && !give_vote (f, old, spec, error))
+    return false;
+  if (old == NULL)
+    return true;
+  if ((spec == NULL || has_vote (f, old)) && !change_voters (f, old->dev.id, NULL, false, error))
+    return false;
+  if (!remove_copy (f, old, NULL, false, &why))
     shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
-  return changed;
+  return true;
 }
 
 /* If the copies in use hold all votes, an unused copy has none. */

@@ -199,8 +199,9 @@ history_format (const struct history *h)
     g_string_append_printf (text, "cause: %s\n", h->cause);
   for (char **line = findings; *line != NULL && **line != '\0'; line++)
     g_string_append_printf (text, "finding: %s\n", *line);
-  g_string_append_printf (text, "schedules: %" PRIu64 " from %" PRIu64 "\n%s\n", h->schedules,
-                          h->first_schedule, h->is_cut_everywhere ? "cut: everywhere\n" : "");
+  g_string_append_printf (text, "schedules: %" PRIu64 " from %" PRIu64 "\n%s%s\n", h->schedules,
+                          h->first_schedule, h->is_cut_everywhere ? "cut: everywhere\n" : "",
+                          h->dies_everywhere ? "die: everywhere\n" : "");
   FOR_EACH_ACT (a, h) {
     g_autofree char *line = act_format (a);
 
@@ -248,8 +249,11 @@ parse_line (struct history *h, char *line)
     g_strlcpy (h->cause, value, MAX_TEXT);
   else if (strcmp (key, "cut") == 0 && strcmp (value, "everywhere") == 0)
     h->is_cut_everywhere = true;
+  else if (strcmp (key, "die") == 0 && strcmp (value, "everywhere") == 0)
+    h->dies_everywhere = true;
   else
-    return "the fields are 'cause:', 'finding:', 'schedules:' and 'cut: everywhere'";
+    return "the fields are 'cause:', 'finding:', 'schedules:', 'cut: everywhere' and 'die: "
+           "everywhere'";
   return NULL;
 }
 

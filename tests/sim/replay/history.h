@@ -42,7 +42,7 @@ struct history {
   char comments[MAX_TEXT];
   char cause[MAX_TEXT]; /* of one that is open */
   uint64_t first_schedule, schedules;
-  bool is_cut_everywhere;
+  bool is_cut_everywhere, dies_everywhere;
   unsigned int num_acts;
   struct act acts[MAX_ACTS];
 };

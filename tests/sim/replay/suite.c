@@ -17,6 +17,9 @@
 
 #define CASE_SCHEDULES 60
 
+/* A sample has one in so many deaths.  It is a prime, so that each member has its turn. */
+#define DEATH_STRIDE 23
+
 static const struct suite *suite;
 
 static bool
@@ -69,6 +72,48 @@ survives_each_cut (const struct history *h, struct play how, const char *path)
   return has_passed (runs_play (h, how, MIN (events, suite->most_cuts)), path);
 }
 
+static unsigned int
+find_death (const struct history *h, const char *path)
+{
+  for (unsigned int i = 1; i < h->num_acts; i++)
+    if (strcmp (h->acts[i].name, "die") == 0 && act_find (&h->acts[i], "member") != NULL &&
+        strcmp (h->acts[i - 1].name, "wait") == 0 && act_find (&h->acts[i - 1], "count") != NULL)
+      return i;
+  usage_error ("%s: 'die: everywhere' needs a 'wait count=N' with a 'die member=N' after it", path);
+}
+
+/* Changes H.  The wait counts up until its event no longer comes. */
+static bool
+survives_each_death (struct history *h, struct play how, const char *path)
+{
+  const unsigned int death = find_death (h, path);
+  char *count = act_find (&h->acts[death - 1], "count")->value;
+  char *member = act_find (&h->acts[death], "member")->value;
+  const uint64_t members = MIN (g_ascii_strtoull (member, NULL, 10), MAX_MEMBERS) + 1;
+  const uint64_t stride = suite->most_cuts == UINT64_MAX ? 1 : DEATH_STRIDE;
+
+  for (uint64_t n = 0; n < suite->most_cuts; n++) {
+    g_snprintf (count, MAX_NAME, "%" PRIu64, n * stride / members + 1);
+    g_snprintf (member, MAX_NAME, "%" PRIu64, n * stride % members);
+
+    const struct outcome *o = runs_play (h, how, 1);
+    const bool passes = has_passed (o, path);
+
+    if (passes && n > 0 && o->strikes[death - 1] == 0) {
+      printf ("# %s: %" PRIu64 " deaths\n", path, n);
+      break;
+    }
+
+    const bool has_left = n >= members && o->history.acts[death].is_unfit;
+
+    if (!passes || (!has_left && !have_all_struck (o, path))) {
+      printf ("# That is with 'wait count=%s' and 'die member=%s'.\n", count, member);
+      return false;
+    }
+  }
+  return true;
+}
+
 static bool
 test_stored (const char *path)
 {
@@ -94,7 +139,8 @@ test_stored (const char *path)
             "move it one folder up.  Otherwise make it fail again.\n",
             path);
   return tell (passes && (!is_whole || (!is_open && have_all_struck (o, path))) &&
-                 (!h.is_cut_everywhere || survives_each_cut (&h, how, path)),
+                 (!h.is_cut_everywhere || survives_each_cut (&h, how, path)) &&
+                 (!h.dies_everywhere || survives_each_death (&h, how, path)),
                name);
 }
 

@@ -17,7 +17,7 @@ struct suite {
   int64_t schedule;   /* the first; -1: the history's own */
   uint64_t schedules; /* 0: the history's own */
   uint64_t cut_at;    /* 0, or the only event at which all power is cut */
-  uint64_t most_cuts; /* of a history that is cut everywhere */
+  uint64_t most_cuts; /* of a history that is cut everywhere; with a limit, deaths are sampled */
   unsigned int jobs;
 };
 
