@@ -326,6 +326,18 @@ succeed (struct dm_log *log)
   log->last_sign = MIN (log->last_sign, clock_date ());
 }
 
+/* After an orderly end, log_catch_up writes a superblock before the first commit, for the sake of S5.  That has the new
+ * term and the old record, which would end the run if the start died then (D1).  Copies that are fenced need none.
+ */
+static bool
+may_be_written_late (const struct dm_log *log)
+{
+  for (unsigned int i = 0; i < log->num_copies; i++)
+    if (log_is_there (&log->copies[i]) && log->copies[i].region.bdev->late > 0)
+      return true;
+  return false;
+}
+
 bool
 dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_log_rules *said, char **error)
 {
@@ -358,6 +370,8 @@ dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_lo
   log->current = log_seated (log, log->current);
   log->behind &= log->current;
   succeed (log);
+  if (log->vouched && !may_be_written_late (log))
+    super->orderly = false;
   super->voters = log->voters;
   log->term = *term;
   log->super_wanted++;

@@ -2343,6 +2343,10 @@ dead_claimant_leaves_the_run (void)
   server_call (server, run_begin_run, (void *)&before);
 
   const uint64_t term = volume_term (server->volume);
+
+  if (chance (50))
+    stop ();
+
   struct server *claimant = server_start ((struct start){ MEMBER (0)->machine, .takeover = true });
 
   while (!logs_have_term_above (term) && claimant->process->is_alive)
