@@ -68,6 +68,12 @@ dm_log_last_sign (const struct dm_log *log)
 }
 
 uint64_t
+dm_log_previous_term (const struct dm_log *log)
+{
+  return log->predecessor.number;
+}
+
+uint64_t
 dm_log_loss (struct dm_log *log)
 {
   pthread_mutex_lock (&log->lock);

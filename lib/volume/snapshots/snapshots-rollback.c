@@ -69,15 +69,25 @@ expect_return (struct snapshots *s)
   pthread_mutex_unlock (&s->lock);
 }
 
+/* Starts skip term numbers, and claims use some up.  A majority shows which server was the last. */
+static bool
+was_quiet (const struct snapshots *s, const char *record)
+{
+  g_autofree char *text = record_get (record, RECORD_NO_CLIENTS);
+  const uint64_t own = claim_number (s->v->claim);
+  const uint64_t last = dm_log_is_vouched (s->v->log) ? dm_log_previous_term (s->v->log) : own - 1;
+  const uint64_t quiet = text != NULL ? g_ascii_strtoull (text, NULL, 10) : own;
+
+  return last <= quiet && quiet < own;
+}
+
 void
 rollback_start (struct snapshots *s)
 {
   const struct params *p = &s->v->params;
-  g_autofree char *record = dm_log_record (s->v->log),
-                  *last = g_strdup_printf ("%" PRIu64, claim_number (s->v->claim) - 1);
-  const bool was_quiet = record_has (record, RECORD_NO_CLIENTS, last);
+  g_autofree char *record = dm_log_record (s->v->log);
 
-  if (!was_quiet && !record_has (record, RECORD_ROLLBACK, NULL))
+  if (!was_quiet (s, record) && !record_has (record, RECORD_ROLLBACK, NULL))
     expect_return (s);
 
   if (!record_has (record, RECORD_ROLLBACK, NULL) &&
