@@ -30,6 +30,7 @@ struct run {
   uint64_t first_term;
   char *text;      /* for the record */
   bool is_pending; /* atomic: the record still has the run of another location */
+  bool restarts;   /* atomic: see run_expect_restart */
 };
 
 /* Other hosts cannot see the configuration of this one, but have to judge the volume by it. */
@@ -166,11 +167,19 @@ run_renew (struct run *run, char **error)
 }
 
 void
+run_expect_restart (struct run *run)
+{
+  if (run != NULL)
+    __atomic_store_n (&run->restarts, true, __ATOMIC_RELAXED);
+}
+
+void
 run_note_stop (struct run *run)
 {
   g_autofree char *why = NULL;
 
-  if (run == NULL || dm_log_voters (run->v->log) == 0 || !dm_log_may_read (run->v->log, 0, 0))
+  if (run == NULL || __atomic_load_n (&run->restarts, __ATOMIC_RELAXED) ||
+      dm_log_voters (run->v->log) == 0 || !dm_log_may_read (run->v->log, 0, 0))
     return;
   /* Maintenance cannot see the device on the volume's own host, but may have found it dead. */
   if (run->v->params.maintenance && !run->v->params.only_if_dead)

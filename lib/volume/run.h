@@ -39,6 +39,9 @@ extern bool run_use (struct run *run);
 /* The volume is about to be rolled back, so a new run begins.  For one thread at a time. */
 extern bool run_renew (struct run *run, char **error);
 
+/* Another server on this host is going to follow, so run_note_stop records nothing. */
+extern void run_expect_restart (struct run *run);
+
 /* The server is about to end, and has no device.  With a majority, record that (Q12). */
 extern void run_note_stop (struct run *run);
 

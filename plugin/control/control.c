@@ -126,6 +126,7 @@ static const struct change_method {
   { "spare_remove", "spec", CHANGE_NO_TO, volume_spare_remove },
   { "set", "setting", CHANGE_NO_TO, volume_set },
   { "confirm", NULL, CHANGE_NO_TO, volume_confirm },
+  { "expect_restart", NULL, CHANGE_NO_TO, device_expect_restart },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },
   { "enlarge", "size", CHANGE_NO_TO, volume_enlarge },
   { "upgrade", NULL, CHANGE_NO_TO, volume_upgrade },

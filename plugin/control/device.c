@@ -105,6 +105,13 @@ device_note_stop (struct volume *volume)
     run_note_stop (volume_run (volume));
 }
 
+bool
+device_expect_restart (struct volume *v, struct volume_change *change, char **error)
+{
+  run_expect_restart (volume_run (v));
+  return true;
+}
+
 GVariant *
 device_as_variant (const struct volume *volume, pid_t *relay)
 {

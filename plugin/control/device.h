@@ -24,6 +24,9 @@ extern void device_review (struct volume *volume);
 /* The server ends in order.  Unless a device waits for the next one, it counts as dead (Q12). */
 extern void device_note_stop (struct volume *volume);
 
+/* Nor does it count as dead after this command. */
+extern volume_command device_expect_restart;
+
 /* For the status: an object or null, floating.  *RELAY is set to the process that is its client. */
 extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
 

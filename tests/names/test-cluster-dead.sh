@@ -53,6 +53,27 @@ all 2 'a left, b started, own running' --takeover-if-dead
 [ "$(cat ./?/a/*.dmterm)" = "$terms" ]
 [ "$(jq -r '.[1].uri' all.json)" = "$(dmioctl uri b)" ]
 
+# Nobody was cut off by a stop, so the next host may roll back at once.
+dmioctl -m b snapshot create early
+dmioctl stop b
+on one
+dmioctl start b --takeover-if-dead
+dmioctl -m b snapshot rollback early --yes
+dmioctl stop b
+on two
+dmioctl start b --takeover-if-dead
+
+# A restart is no stop.  This one gets no further than the end of the old server.
+on one
+cp "$DMIO_ROOT/etc/dmio/a.conf" a.conf
+echo quorum=9 >> "$DMIO_ROOT/etc/dmio/a.conf"
+exits 1 'has not started' restart a
+cp a.conf "$DMIO_ROOT/etc/dmio/a.conf"
+on two
+exits 2 dead-after start a --takeover-if-dead
+on one
+dmioctl start a
+
 # One machine is lost with the host.
 on one
 dmioctl -m a set dead-after=3

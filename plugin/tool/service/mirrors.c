@@ -36,6 +36,9 @@
 #include "tool/status/clients.h"
 #include "tool/tool-private.h"
 
+/* How long a restart waits for a server that may hang. */
+#define ANNOUNCE_SECONDS 2
+
 /* Another dmioctl may have destroyed the mirror while this one waited. */
 static struct mirror *
 choose_and_lock (const char *argument)
@@ -146,12 +149,31 @@ command_start (char **arguments)
   (options.dry_run ? plan_start : start) (mirror);
 }
 
+/* Otherwise other hosts would take the server for dead as soon as it has ended (Q12). */
+static void
+announce_restart (const struct mirror *mirror)
+{
+  g_autoptr (GPtrArray) one = g_ptr_array_new (), answers = NULL;
+
+  g_ptr_array_add (one, (void *)mirror);
+  answers = rpc_client_ask_all (one, "expect_restart", ANNOUNCE_SECONDS);
+
+  const struct answer *answer = answers->pdata[0];
+
+  if (answer->result == NULL && !answer->is_stopped)
+    note ("the server of mirror '%s' hangs or is of an earlier release, so a host that waits with "
+          "--takeover-if-dead may take the volume during this restart",
+          mirror->name);
+}
+
 void
 command_restart (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
   g_autofree char *owner = mirrors_use_systemd () ? NULL : owner_of_socket (mirror);
 
+  if (mirror_is_shared (mirror))
+    announce_restart (mirror);
   service_stop (mirror);
   start (mirror);
   owner_keep (mirror, owner); /* a server of an earlier release could not */
