@@ -383,6 +383,11 @@ extern void log_trade_places (char **places, uint64_t seats, unsigned int number
  * -EDQUOT: too few voters could record the place TO.
  */
 extern int dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool only_check);
+/* Until dm_log_end_offer, a copy at the place TO becomes one more voter if it comes into use.  The caller has checked
+ * the change as above, and the errors are the same, but the voters stay as they are.  One offer at a time.
+ */
+extern int dm_log_offer_vote (struct dm_log *log, const char *to);
+extern void dm_log_end_offer (struct dm_log *log);
 /* True if a majority of the copies vouches that no other has recorded more.  Then no copy counts as missing, and any
  * leg in sync has all that was acknowledged.
  */
@@ -440,6 +445,8 @@ extern void dm_log_end_old_lease (struct dm_log *log);
 
 /* Until when the last server may have written, in nsec since 1970. */
 extern uint64_t dm_log_last_sign (const struct dm_log *log);
+/* The number of the term of the superblock that the start has loaded. */
+extern uint64_t dm_log_previous_term (const struct dm_log *log);
 
 /* A client that was connected at this DATE may not have heard of a loss; 0: none.  It only grows.  For dm_log_commit. */
 extern uint64_t dm_log_loss (struct dm_log *log);

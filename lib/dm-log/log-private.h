@@ -205,6 +205,11 @@ struct dm_log {
    * thread that has set restoring and leading, or by the commit that it leads.  seats is atomic for others.
    */
   uint64_t seats, former_seats;
+  struct log_offer {            /* see dm_log_offer_vote; changed as the seats are */
+    const char *place;          /* in old_strings; NULL once the seats have changed */
+    unsigned int number;
+    bool is_open;
+  } offer;
   uint32_t reserved;            /* atomic: super.reserved, once that is committed */
   uint64_t loss;                /* for the next superblock */
   /* Over all legs that are not absent, as the copies have it: the earliest end of a lease, and the
@@ -529,6 +534,9 @@ extern unsigned long log_kept (const struct dm_log *log);
 
 /* Those of COPIES that count for a majority.  Need not be leading. */
 extern unsigned long log_seated (const struct dm_log *log, unsigned long copies);
+
+/* True if COPY has the place and the number of an open offer.  Need not be leading. */
+extern bool log_is_candidate (const struct dm_log *log, const struct log_copy *copy);
 
 /* A number that no voter has, or has had lately. */
 extern unsigned int log_fresh_number (const struct dm_log *log);
