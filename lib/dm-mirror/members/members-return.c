@@ -26,6 +26,11 @@ members_begin_retry (struct dm_mirror *m, unsigned int leg)
 
   if (is_needed && l->retry_at != JOB_NEVER)
     l->retry_at = MIN (l->retry_at, clock_now () + RETRY_NEEDED_DELAY);
+  if (l->awaits_log && l->retry_at != JOB_NEVER &&
+      dm_log_copies (m->log, &(unsigned int){ 0 }) > 0) {
+    l->awaits_log = false;
+    l->retry_at = JOB_NOW;
+  }
 
   const bool is_due = clock_now () >= l->retry_at && members_may_return (l);
 
@@ -81,8 +86,10 @@ members_recover (struct dm_mirror *m, unsigned int leg, uint64_t version,
     l->tenths = 0;
     members_set_state (m, leg, DM_MIRROR_RECOVERING, NULL);
     dm_log_recover (m->log, leg, stamp);
-    if (members_commit (m) < 0 && l->state == DM_MIRROR_RECOVERING)
+    if (members_commit (m) < 0 && l->state == DM_MIRROR_RECOVERING) {
       members_set_failed (m, 1UL << leg, "the log cannot be written");
+      l->awaits_log = true;
+    }
   }
   const bool recovers = l->state == DM_MIRROR_RECOVERING;
   if (recovers)

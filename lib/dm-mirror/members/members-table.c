@@ -410,6 +410,8 @@ record_return (struct dm_mirror *m, unsigned int leg, const struct readmission *
   if (r == 0 && how->add == DM_MIRROR_ADD_OVERWRITE)
     r = end_split_brain (m, leg, bdev);
   members_lock (m);
+  if (how->only_missing) /* the log reports its own failure, which is no fault of the leg */
+    return r == 0;
   if (r == -EAGAIN)
     return REFUSE (error,
                    "region '%s': a copy of the log that may have been used with it cannot be read "
