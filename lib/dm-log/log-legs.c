@@ -59,6 +59,8 @@ log_drop_legs (struct dm_log *log, unsigned long legs)
   log->drops_wanted += legs != 0;
   for (; legs != 0; legs &= legs - 1)
     drop_leg (log, __builtin_ctzl (legs));
+  if (log->dead)
+    log_defer_drops (log);
   log_recompute_lease (log);
 }
 
@@ -93,6 +95,36 @@ int
 dm_log_commit (struct dm_log *log)
 {
   return commit_if_needed (log, false);
+}
+
+uint64_t
+dm_log_unconfirmed (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const uint64_t number = log->unconfirmed;
+  pthread_mutex_unlock (&log->lock);
+  return number;
+}
+
+/* The log stays short until the commit has ended, so nothing is acknowledged before that (W3).  A
+ * leg that is dropped meanwhile is kept, and needs another confirmation.
+ */
+void
+dm_log_confirm_drops (struct dm_log *log, uint64_t number)
+{
+  pthread_mutex_lock (&log->lock);
+  log_wait_to_lead (log);
+  if (!log->dead && log->unconfirmed == number) {
+    log->is_confirming = true;
+    log->super_wanted++;
+    log->legs_changed = true;
+    log_run_commit (log);
+    log->is_confirming = false;
+    if (!log->dead && log->drops_durable == log->drops_wanted)
+      log->unconfirmed = 0;
+  }
+  log_end_to_lead (log);
+  pthread_mutex_unlock (&log->lock);
 }
 
 void

@@ -10,8 +10,10 @@
  * has recorded the leg as out of sync (W3), and no chunk becomes clean meanwhile.  So the leg has
  * all that was acknowledged, and differs from the others only in dirty chunks, as after a crash.
  *
- * A server that has got its volume back from a claimant (Q11) keeps every such leg at first.  The
- * claimant may have fenced the healthy legs, and left only one whose machine is dead.
+ * Such legs are also kept while the drops are unconfirmed (Q15), since the legs that are left may
+ * be dead.  That begins when a drop finds no majority, or none of those legs' own voters; and when
+ * the server gets its volume back from a claimant, which may have fenced the healthy legs (Q11).
+ * It ends when the legs in sync have been flushed.
  */
 
 #include <config.h>
@@ -79,18 +81,57 @@ find_keepable (const struct dm_log *log)
   return with_state (log, DM_LOG_OUT_OF_SYNC) & log->recorded & ~log->lacking;
 }
 
+/* A leg that can no longer be kept counts until a commit has recorded that (W3). */
 bool
 log_is_short (const struct dm_log *log)
 {
-  return lacks_quorum (log) || (log->unconfirmed != 0 && find_keepable (log) != 0);
+  return lacks_quorum (log) ||
+         (log->unconfirmed != 0 && (log->recorded & ~with_state (log, DM_LOG_IN_SYNC)) != 0);
 }
 
 unsigned long
 log_kept (const struct dm_log *log)
 {
-  const bool keeps = lacks_quorum (log) || (log->unconfirmed != 0 && !log->is_confirming);
+  return lacks_quorum (log) || log->unconfirmed != 0 ? find_keepable (log) : 0;
+}
 
-  return keeps ? find_keepable (log) : 0;
+unsigned long
+log_still_kept (const struct dm_log *log)
+{
+  return log->is_confirming && !lacks_quorum (log) ? 0 : log_kept (log);
+}
+
+void
+log_unconfirm (struct dm_log *log)
+{
+  log->unconfirmed++;
+}
+
+/* A start has just examined the legs that it goes on with. */
+void
+log_defer_drops (struct dm_log *log)
+{
+  if (log->voters != 0 && !log->starting && find_keepable (log) != 0)
+    log_unconfirm (log);
+}
+
+bool
+log_review_drops (struct dm_log *log, unsigned long before)
+{
+  const unsigned long dropped =
+    before & ~log->recorded & with_state (log, DM_LOG_OUT_OF_SYNC) & ~log->lacking;
+
+  if (dropped == 0 || log->voters == 0 || log->starting || log->is_confirming)
+    return false;
+
+  const unsigned long votes = log_votes_of (log, log->recorded);
+
+  if (votes == 0 || votes & log->current)
+    return false;
+  log->recorded |= dropped;
+  log->super_wanted++;
+  log_unconfirm (log);
+  return true;
 }
 
 void

@@ -261,7 +261,7 @@ bool
 dm_log_reinstate (struct dm_log *log, unsigned int leg)
 {
   pthread_mutex_lock (&log->lock);
-  const bool is_kept = log_kept (log) & 1UL << leg;
+  const bool is_kept = log_still_kept (log) & 1UL << leg;
   if (is_kept) {
     log->absent &= ~(1UL << leg);
     for (unsigned int i = 0; i < log->g.map_words; i++)

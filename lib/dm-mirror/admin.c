@@ -17,17 +17,37 @@
 #include "dm-mirror/repair/remote-compare.h"
 #include "dm-mirror/repair/scrub.h"
 
+static bool
+is_stalled (struct dm_mirror *m, unsigned int leg)
+{
+  return request_age_sample (&members_bdev (m, leg)->age, clock_now ()) > NSEC_PER_SEC;
+}
+
+/* Before LEG leaves on the user's word: the others may have died or changed unnoticed (Q15).  One
+ * that fails the flush is dropped, which can make LEG the last.  A leg that hangs leaves at once.
+ */
+static void
+check_others (struct dm_mirror *m, unsigned int leg)
+{
+  JOBS_VISIT (m);
+  const unsigned long legs = members_reachable (m) & ~members_unflushed (m);
+
+  if (legs & 1UL << leg && !is_stalled (m, leg))
+    leg_io_flush (m, legs & ~(1UL << leg));
+  outside_writes_stat (m);
+}
+
 int
 dm_mirror_fail (struct dm_mirror *m, unsigned int leg)
 {
-  outside_writes_stat (m);
+  check_others (m, leg);
   return members_fail (m, leg, true);
 }
 
 int
 dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
 {
-  outside_writes_stat (m);
+  check_others (m, leg);
   return members_fail (m, leg, false);
 }
 
@@ -42,7 +62,7 @@ dm_mirror_write_off (struct dm_mirror *m, unsigned int leg, const char *reason)
 int
 dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {
-  outside_writes_stat (m);
+  check_others (m, leg);
   return members_remove (m, leg, error) ? 0 : -1;
 }
 
@@ -207,7 +227,7 @@ stays_busy (struct dm_mirror *m, unsigned int leg)
 {
   if (!(members_written (m) & 1UL << leg))
     return leg_io_is_busy (m, leg);
-  return request_age_sample (&members_bdev (m, leg)->age, clock_now ()) > NSEC_PER_SEC;
+  return is_stalled (m, leg);
 }
 
 bool

@@ -113,6 +113,23 @@ test_fail_last (struct volume *v, unsigned int unused)
   g_assert_cmpint (volume_read (v, 0), ==, 1);
 }
 
+/* Nor can it be failed or removed if no request has shown yet that the others are dead (Q15). */
+static void
+test_others_are_dead (struct volume *v, unsigned int removes)
+{
+  g_autofree char *error = NULL;
+
+  volume_start (v);
+  volume_kill (v, 0, MOCK_FLUSH | MOCK_WRITE, EIO);
+  volume_kill (v, 2, MOCK_FLUSH | MOCK_WRITE, EIO);
+  if (removes)
+    g_assert_cmpint (dm_mirror_remove (v->mirror, 1, &error), ==, -1);
+  else
+    g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, -EBUSY);
+  g_assert_true (volume_write (v, 1, 0, 1));
+  g_assert_cmpint (volume_read (v, 0), ==, 1);
+}
+
 /* A leg is failed while it is being recovered, which ends that. */
 static void
 test_fail_recovering (struct volume *v, unsigned int unused)
@@ -715,6 +732,8 @@ static const struct volume_test tests[] = {
   { "s4-other-disk/failed/not", test_other_failed, THE_SAME, &volume_plain },
   { "s4-other-disk/unread", test_other_unread, 0, &volume_plain },
   { "s4-other-disk/written", test_other_written, 0, &volume_plain },
+  { "q15-others-are-dead/fail", test_others_are_dead, false, &volume_plain },
+  { "q15-others-are-dead/remove", test_others_are_dead, true, &volume_plain },
   { "add/full", test_add_full, 0, &volume_plain },
   { "64-legs", test_64_legs, 0, &volume_plain },
 };

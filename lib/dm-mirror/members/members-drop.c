@@ -93,11 +93,32 @@ note_difference (struct dm_mirror *m, const struct leg_failure *f, bool lost)
   STORE (m->members->differences, m->members->differences + 1);
 }
 
+/* If a flush has failed on all legs in sync that can be reached, returns the others that have lost
+ * nothing.  Either side may be dead, so neither is dropped in favour of the other (Q15).  That
+ * still holds when the unflushed legs are tried again alone.
+ */
+static unsigned long
+find_spared (const struct dm_mirror *m, const struct leg_failure *f)
+{
+  const unsigned long reachable = members_reachable (m);
+  const bool is_repeated = (reachable & ~members_unflushed (m)) == 0;
+  unsigned long spared = 0;
+
+  if (f->op != DM_IO_FLUSH || reachable == 0 || reachable & ~f->legs)
+    return 0;
+  FOR_EACH_LEG (i, members_in_sync (m) & ~reachable & ~members_unflushed (m))
+    if (!members_device_has_failed (m, i) &&
+        (f->legs & 1UL << i ? f->errors[i] == ENOTCONN : is_repeated))
+      spared |= 1UL << i;
+  return spared;
+}
+
 /* Returns the legs that have to leave the sets:
  * - if a leg in sync has done the request: the legs that failed;
  * - if all legs in sync are lost in an outage, or all have refused a write: no leg in sync (W4).
  *   After an outage the first that is back goes on; after a refused write no leg is better;
- * - if all have failed a flush, or the only leg in sync has failed anything: all but one leg;
+ * - if all have failed a flush, or the only leg in sync has failed anything: all but one leg, and
+ *   those of find_spared;
  * - if all have refused data that was read from one of them: all but that source.
  * If no leg in sync has done a request with new data, recovering legs leave too: they may have done
  * it, or may have data that the legs in sync have lost.
@@ -105,7 +126,8 @@ note_difference (struct dm_mirror *m, const struct leg_failure *f, bool lost)
 static unsigned long
 choose_dropped (struct dm_mirror *m, const struct leg_failure *f)
 {
-  const unsigned long in_sync = members_in_sync (m), failed = f->legs & members_written (m);
+  const unsigned long spared = find_spared (m, f), in_sync = members_in_sync (m) & ~spared;
+  const unsigned long written = members_written (m) & ~spared, failed = f->legs & written;
 
   if (all_are_lost (m, f))
     return members_recovering (m);
@@ -127,7 +149,7 @@ choose_dropped (struct dm_mirror *m, const struct leg_failure *f)
   if (f->source != 0 || (members_unflushed (m) & last && f->op == DM_IO_FLUSH))
     return failed & ~last;
   note_losses (m, last, f);
-  return members_written (m) & ~last;
+  return written & ~last;
 }
 
 /* When the connection to a leg ends, its server may still carry out writes that were in flight.  So
@@ -439,8 +461,8 @@ members_accept_cache (struct dm_mirror *m, unsigned int leg)
   members_unlock (m);
 }
 
-/* Data that only the other legs have was neither acknowledged nor read.  The log has this leg as in
- * sync already, so the change need not wait for a commit.
+/* Data that only the other legs have was neither acknowledged nor read.  The change need not wait
+ * for a commit: the log has this leg as in sync already, or is short until the next confirmation.
  */
 bool
 members_resume_kept (struct dm_mirror *m, unsigned int leg)

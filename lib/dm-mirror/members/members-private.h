@@ -64,6 +64,7 @@ struct leg {
   bool by_user, is_new;        /* see struct member_state */
   unsigned int fails, failing; /* calls of members_fail: all, and those that wait for a commit */
   bool stuck;                  /* it is not retried: the user has to do something */
+  bool awaits_log;             /* it is retried as soon as the log can be written */
   uint64_t retry_at, delay;    /* the next try, JOB_NEVER during one; and the delay after that */
   uint64_t doubt_until;        /* until when writes of the last server may land (S5) */
   uint64_t left;               /* atomic: see struct member_state */
@@ -176,7 +177,7 @@ extern void members_copy_again (struct dm_mirror *m);
 /* Until when old writes may land on the leg. */
 extern uint64_t members_late_until (const struct leg *l);
 /* True if the leg is in sync, and no other leg in sync can be reached.  Suspect legs do not count,
- * unless this leg is suspect, too.
+ * unless this leg is suspect, too.  The only kept leg counts as in sync (Q15).
  */
 extern bool members_is_last (const struct dm_mirror *m, unsigned int leg);
 /* The leg that takes the place of this one when it is in sync, or -1. */

@@ -119,7 +119,7 @@ members_set_state (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state s
   if (state != l->state)
     l->since = clock_date ();
   l->state = state;
-  l->stuck = false;
+  l->stuck = l->awaits_log = false;
   g_free (l->reason);
   l->reason = g_strdup (reason);
   members_mark_changed (ms, leg);
@@ -259,6 +259,8 @@ members_is_last (const struct dm_mirror *m, unsigned int leg)
   const unsigned long others = with (members_reachable (m), leg, false);
   const unsigned long suspect = members_suspect (m);
 
+  if (m->has_majority && others == 0 && dm_log_kept (m->log) == 1UL << leg)
+    return true;
   return m->members->legs[leg].state == DM_MIRROR_IN_SYNC &&
          (m->members->resuming || (suspect & 1UL << leg ? others : others & ~suspect) == 0);
 }

@@ -247,7 +247,7 @@ extern bool members_begin_resume (struct dm_mirror *m, unsigned int leg);
 extern void members_end_resume (struct dm_mirror *m, unsigned int leg);
 extern void members_resume_unverified (struct dm_mirror *m, unsigned int leg);
 
-/* Or go on with a leg that was dropped, but that the log keeps in sync for the quorum (Q2).  False
+/* Or go on with a leg that was dropped, but that the log keeps in sync (Q2, Q15).  False
  * if the leg is not kept, or cannot be reached.
  */
 extern bool members_resume_kept (struct dm_mirror *m, unsigned int leg);
@@ -378,7 +378,7 @@ struct readmission {
   struct io_region region; /* used if the leg has none open */
   uint64_t date;           /* clock_date before the region was checked */
   enum dm_mirror_add add;
-  bool only_missing; /* if the leg is not MISSING, fail without a message */
+  bool only_missing; /* fail without a message if it is not MISSING, or the commit fails */
   bool replaces;     /* the user takes it for a new leg, so it is refused */
 };
 extern bool members_readmit (struct dm_mirror *m, unsigned int leg, const struct readmission *how,

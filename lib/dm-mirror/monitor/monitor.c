@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dm-log/log-rivals.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
@@ -65,7 +64,7 @@ may_resume (const struct dm_mirror *m)
   return true;
 }
 
-/* The same for a leg that was dropped, but that the log keeps in sync for the quorum (Q2). */
+/* The same for a leg that was dropped, but that the log keeps in sync (Q2, Q15). */
 static bool
 may_reinstate (const struct dm_mirror *m, unsigned int leg)
 {
@@ -103,13 +102,11 @@ watch_legs (struct dm_mirror *m)
       members_resume_kept (m, i);
 }
 
-/* The server has got the volume back from a claimant (Q11).  The legs that this has fenced are
- * recorded as out of sync only when the others have shown that they work.
- */
+/* Kept legs are recorded as out of sync only when the others have shown that they work (Q15). */
 static void
 confirm_legs (struct dm_mirror *m)
 {
-  const uint64_t number = log_rivals_unconfirmed (m->log);
+  const uint64_t number = dm_log_unconfirmed (m->log);
 
   if (number == 0 || members_is_outage (m) || !dm_log_may_read (m->log, 0, 0))
     return;
@@ -117,7 +114,7 @@ confirm_legs (struct dm_mirror *m)
   const unsigned long legs = members_in_sync (m) & ~members_unflushed (m);
 
   if (legs != 0 && leg_io_flush (m, legs) == 0)
-    log_rivals_confirm (m->log, number);
+    dm_log_confirm_drops (m->log, number);
 }
 
 #define ROLLED_BACK "was set back to an older state while it was in use, as its log copy was"
