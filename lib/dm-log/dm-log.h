@@ -422,6 +422,12 @@ extern bool dm_log_is_short (struct dm_log *log);
 extern bool dm_log_can_spare (struct dm_log *log, unsigned int leg);
 extern unsigned long dm_log_kept (struct dm_log *log);
 
+/* While this is not 0, dropped legs are kept even if the others are a quorum (Q15).  The second function
+ * ends that, and records the drops.  Its only caller has got the NUMBER, and has then flushed the legs in sync.
+ */
+extern uint64_t dm_log_unconfirmed (struct dm_log *log);
+extern void dm_log_confirm_drops (struct dm_log *log, uint64_t number);
+
 /* A kept leg is in sync again, as it is.  For dm_log_commit.  False if it is not kept. */
 extern bool dm_log_reinstate (struct dm_log *log, unsigned int leg);
 

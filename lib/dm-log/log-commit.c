@@ -260,7 +260,7 @@ static void
 snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
 {
   size_t bytes = log->block_words * sizeof *log->sets;
-  const unsigned long kept = log_kept (log);
+  const unsigned long kept = log_still_kept (log);
   unsigned int i;
 
   memset (log->set_blocks, 0, bytes);
@@ -519,6 +519,7 @@ log_died (struct dm_log *log)
   log->current = 0;
   log->joining = 0;
   log->legs_changed |= log->legs_change; /* not every copy has recorded it */
+  log_defer_drops (log);
   forget_disk (log);
   if (log_is_fenced (log))      /* the takeover is reported instead */
     return;
@@ -527,11 +528,12 @@ log_died (struct dm_log *log)
           "no majority of the copies of the log can be written: requests to the volume wait until it can be");
 }
 
-/* Locked, but for the I/O. */
-void
-log_run_commit (struct dm_log *log)
+/* Locked, but for the I/O.  Sets *AGAIN as log_review_drops says. */
+static void
+run_commit (struct dm_log *log, bool *again)
 {
   const unsigned long failed = check_supers (log);
+  const unsigned long recorded = log->recorded;
   unsigned long copies = log->current;
   bool clears = log->clear_waiters > 0;
   uint64_t number = ++log->begun, drops = log->drops_wanted, version;
@@ -549,6 +551,7 @@ log_run_commit (struct dm_log *log)
   log->last = copies;
   log->done = number;
   log->drops_durable = drops;
+  *again = log_review_drops (log, recorded);
   if (!clears)
     return;
   pthread_cond_broadcast (&log->progress);
@@ -556,6 +559,16 @@ log_run_commit (struct dm_log *log)
     log->done_clears = number;
   else
     log_died (log);
+}
+
+void
+log_run_commit (struct dm_log *log)
+{
+  bool again = false;
+
+  run_commit (log, &again);
+  if (again && !log->dead)
+    run_commit (log, &again);
 }
 
 static void

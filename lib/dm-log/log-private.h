@@ -197,7 +197,7 @@ struct dm_log {
 
   /* Legs that the last commit has recorded as in sync; and legs that may lack more than dirty chunks. */
   unsigned long recorded, lacking;
-  /* See log_rivals_unconfirmed; and whether the commit of log_rivals_confirm is under way. */
+  /* See dm_log_unconfirmed; and whether the commit of dm_log_confirm_drops is under way. */
   uint64_t unconfirmed;
   bool is_confirming;
 
@@ -522,6 +522,15 @@ extern void log_await_hanging (struct dm_log *log, unsigned long copies);
 /* See dm_log_is_short and dm_log_kept. */
 extern bool log_is_short (const struct dm_log *log);
 extern unsigned long log_kept (const struct dm_log *log);
+/* Those of them whose drop is not just being confirmed. */
+extern unsigned long log_still_kept (const struct dm_log *log);
+/* See dm_log_unconfirmed.  The second is for a dead log, and acts only if a drop is not committed. */
+extern void log_unconfirm (struct dm_log *log);
+extern void log_defer_drops (struct dm_log *log);
+/* A superblock is durable, and nobody has been told; log->recorded was BEFORE.  True if it drops legs, but has
+ * reached no machine of a leg in sync.  Then these legs are kept, and another superblock has to say so.
+ */
+extern bool log_review_drops (struct dm_log *log, unsigned long before);
 
 /*----------------------------------------------------------------------
  * log-voters.c.  Locked and leading; but for the first and the last, restoring is set, too.

@@ -196,38 +196,13 @@ log_rivals_resume (struct log_rivals *r, struct dm_log *log, uint64_t number)
   __atomic_store_n (&log->reserved, 0, __ATOMIC_RELEASE);
   log->super.term = log->term;
   log->super.reserved = 0;
-  __atomic_store_n (&log->unconfirmed, number, __ATOMIC_RELEASE);
+  log_unconfirm (log);
   for (unsigned int i = 0; i < log->num_copies; i++)
     if (is_on_leg_server (&log->copies[i]))
       __atomic_store_n (&log->copies[i].region.bdev->outbid, false, __ATOMIC_RELAXED);
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);
   r->since = 0;
-}
-
-uint64_t
-log_rivals_unconfirmed (const struct dm_log *log)
-{
-  return __atomic_load_n (&log->unconfirmed, __ATOMIC_ACQUIRE);
-}
-
-/* The log stays short until the commit has ended, so nothing is acknowledged before that (W3). */
-void
-log_rivals_confirm (struct dm_log *log, uint64_t number)
-{
-  pthread_mutex_lock (&log->lock);
-  log_wait_to_lead (log);
-  if (!log->dead && log->unconfirmed == number) {
-    log->is_confirming = true;
-    log->super_wanted++;
-    log->legs_changed = true;
-    log_run_commit (log);
-    log->is_confirming = false;
-    if (!log->dead)
-      __atomic_store_n (&log->unconfirmed, 0, __ATOMIC_RELEASE);
-  }
-  log_end_to_lead (log);
-  pthread_mutex_unlock (&log->lock);
 }
 
 bool

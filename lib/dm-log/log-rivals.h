@@ -93,13 +93,6 @@ extern uint64_t log_rivals_highest (const struct log_rivals *r, const struct dm_
  */
 extern void log_rivals_resume (struct log_rivals *r, struct dm_log *log, uint64_t number);
 
-/* From then on, legs that are dropped are kept (dm_log_kept), and the first function returns that
- * NUMBER instead of 0.  The second ends that, and records the drops.  Its caller has got the
- * number, and has then flushed the legs that are in sync.
- */
-extern uint64_t log_rivals_unconfirmed (const struct dm_log *log);
-extern void log_rivals_confirm (struct dm_log *log, uint64_t number);
-
 /* Give up the read lease for good (Q6).  False if the lease of an earlier server has not run out.
  */
 extern bool log_rivals_yield (struct dm_log *log);

@@ -430,7 +430,8 @@ extern int dm_mirror_add (struct dm_mirror *mirror,
                           const struct dm_mirror_leg *leg, char **error);
 
 /* The REGION of a leg that is MISSING has been opened, and is not foreign: the mirror examines and recovers it.  False if
- * it does not take it, with a message unless the leg has changed its state meanwhile.  Waits for I/O.
+ * it does not take it, with a message unless the leg has changed its state meanwhile, or the log cannot be
+ * written: then it may be offered again at once.  Waits for I/O.
  */
 extern bool dm_mirror_attach (struct dm_mirror *mirror, unsigned int leg, const struct io_region *region, char **error);
 
