@@ -23,7 +23,7 @@
 
 /* Why the regular file FD must not be overwritten by a copy of so many SECTORS, or NULL.  If
  * SECTORS covers only the header, the size of the volume is not known yet, and nothing is
- * overwritten.
+ * overwritten.  A header with a bad sector counts as garbled (S8).
  */
 static const char *
 why_not_sums (int fd, sector_t sectors)
@@ -31,7 +31,7 @@ why_not_sums (int fd, sector_t sectors)
   unsigned char header[SUM_RECORD] = { 0 };
   struct stat st;
 
-  if (fstat (fd, &st) == -1 || pread (fd, header, sizeof header, 0) == -1)
+  if (fstat (fd, &st) == -1 || (pread (fd, header, sizeof header, 0) == -1 && errno != EIO))
     return g_strerror (errno);
   if (!sum_has_magic (header) && sectors > SUM_PAGE_SECTORS &&
       (uint64_t)st.st_size > sectors * DM_IO_SECTOR_SIZE)

@@ -122,6 +122,15 @@ find_missed (const struct dm_sum *s, uint64_t group, unsigned long copies,
   }
 }
 
+static bool
+is_bad_on_all (struct dm_sum *s, unsigned long copies, uint64_t group)
+{
+  FOR_EACH_COPY (i, copies)
+    if (!sum_is_bad_sector (s, i, sum_directory_at (group)))
+      return false;
+  return copies != 0;
+}
+
 /* Where no copy has a record, any page may be stored: reading it shows that. */
 static bool
 load_group (struct dm_sum *s, uint64_t group, GArray *missed)
@@ -136,11 +145,10 @@ load_group (struct dm_sum *s, uint64_t group, GArray *missed)
   FOR_EACH_COPY (i, copies) {
     if (sum_io (s, i, DM_IO_READ, sum_directory_at (group), 1, data) == 0)
       any = true;
-    else
-      memset (data, 0, SUM_PAGE);
     merge_copy (s, i, group, data, best);
     data += SUM_PAGE;
   }
+  any = any || is_bad_on_all (s, copies, group);
   for (uint64_t i = 0, page = group * SUM_GROUP; any && i < SUM_GROUP; i++, page++)
     if (page >= sum_pages (s->blocks))
       sum_list (s, page, SUM_PAGE_UNKNOWN);

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/notice.h"
 #include "block-device/hangs.h"
+#include "dm-io/salvage.h"
 #include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
@@ -255,13 +256,34 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
 
   c->users++;
   pthread_mutex_unlock (&s->lock);
-  const int r = dm_io (&request, 1, &where, NULL);
-  g_assert (r == 0 || r == -EIO);
+  if (op == DM_IO_READ)
+    result.error = salvage_read (&where, data);
+  else {
+    const int r = dm_io (&request, 1, &where, NULL);
+    g_assert (r == 0 || r == -EIO);
+  }
   pthread_mutex_lock (&s->lock);
   end_request (c, op, 0);
   if (fails_copy (where.bdev, op, result.error))
     sum_fail_copy (s, copy, g_strerror (result.error));
   return result.error;
+}
+
+/* The other page is one that is stored: a hole could be read without the medium. */
+bool
+sum_is_bad_sector (struct dm_sum *s, unsigned int copy, uint64_t at)
+{
+  struct sum_copy *c = &s->copies[copy];
+  const struct io_region bad = sum_locate (c, at, 1);
+  const sector_t good =
+    c->region.sector + (at == SUM_HEADER ? (1 + sum_directory_at (0)) * SUM_PAGE_SECTORS : 0);
+
+  if (bad.bdev == NULL || good + SUM_PAGE_SECTORS > c->region.sector + c->region.count)
+    return false;
+  sum_begin_use (s, c);
+  const bool is_bad = salvage_is_bad_sector (bad.bdev, bad.sector, good);
+  sum_end_use (s, c);
+  return is_bad;
 }
 
 void

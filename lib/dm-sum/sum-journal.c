@@ -272,8 +272,6 @@ merge_copy (struct dm_sum *s, struct replay *r, unsigned int copy)
   unsigned char *data = g_malloc0 (r->size * SUM_RECORD);
   const bool ok = sum_io (s, copy, DM_IO_READ, 0, r->header->journal_pages, data) == 0;
 
-  for (uint64_t page = 0; !ok && page < r->header->journal_pages; page++)
-    sum_io (s, copy, DM_IO_READ, page, 1, data + page * SUM_PAGE);
   merge_ring (r, data);
   g_free (data);
   return ok;

@@ -302,6 +302,9 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
   unsigned long copies = having_token (f, token);
   const bool is_outdated = copies == 0;
 
+  FOR_EACH_COPY (i, is_outdated ? f->unread : 0)
+    if (sum_is_bad_sector (s, i, SUM_HEADER)) /* no later start could read it either (S8) */
+      f->unread &= ~(1UL << i);
   if (is_outdated && f->unread != 0 && !past.degraded)
     return refuse_unread (s, f->unread, error);
   if (is_outdated && f->valid != 0) {

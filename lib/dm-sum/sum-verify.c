@@ -19,17 +19,15 @@
 #define STEP 496
 G_STATIC_ASSERT (SUM_GROUP % STEP == 0);
 
-/* Pages that cannot be read are returned as zeroes. */
+/* Pages that cannot be read are not valid. */
 static void
 read_medium (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n, unsigned char *data)
 {
   sum_drop_cache (s, copy, at, n);
-  if (s->current & 1UL << copy && sum_io (s, copy, DM_IO_READ, at, n, data) == 0)
-    return;
-  for (uint64_t i = 0; i < n; i++)
-    if (n == 1 || !(s->current & 1UL << copy) ||
-        sum_io (s, copy, DM_IO_READ, at + i, 1, data + i * SUM_PAGE) != 0)
-      memset (data + i * SUM_PAGE, 0, SUM_PAGE);
+  if (s->current & 1UL << copy)
+    sum_io (s, copy, DM_IO_READ, at, n, data);
+  else
+    memset (data, 0, n * SUM_PAGE);
 }
 
 /* The lowest sequence in the page that belongs AT that position; 0 if it is damaged. */
@@ -96,13 +94,12 @@ static void
 verify_journal (struct dm_sum *s, unsigned int copy)
 {
   const uint64_t n = s->journal.pages;
-  unsigned char *data = g_malloc (n * SUM_PAGE);
+  unsigned char *data = g_malloc0 (n * SUM_PAGE);
 
-  sum_drop_cache (s, copy, 0, n);
-  const bool is_read =
-    sum_usable (s) & 1UL << copy && sum_io (s, copy, DM_IO_READ, 0, n, data) == 0;
+  if (sum_usable (s) & 1UL << copy)
+    read_medium (s, copy, 0, n, data);
   for (uint64_t i = 0; i < n; i++)
-    if (!is_read || !is_journal_page (i, data + i * SUM_PAGE))
+    if (!is_journal_page (i, data + i * SUM_PAGE))
       repair_journal_page (s, copy, i);
   g_free (data);
 }
