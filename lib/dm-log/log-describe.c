@@ -125,7 +125,7 @@ describe_super (struct describer *r)
   for (i = 0; i < 2; i++)       /* one may be blank: it is written later */
     if (r->find.supers[i] != LOG_VALID && r->find.supers[i] != LOG_BLANK)
       complain (r, "superblock %u: %s", i, verdict_name (r->find.supers[i]));
-  if (!r->find.labelled)
+  if (r->find.label != LOG_VALID)
     complain (r, "label: %s", verdict_name (r->find.label));
 }
 
@@ -183,29 +183,21 @@ read_block (struct describer *r, unsigned int block)
 static void
 describe_names (struct describer *r, unsigned int slot)
 {
-  const struct log_super_leg *leg = &r->find.super.legs[slot];
+  struct log_names *names = &r->d->legs[slot].names;
 
-  read_block (r, log_leg_at (&r->g, leg->described));
-  if (!log_decode_leg (r->writer.buffer, r->find.super.uuid, slot,
-                       leg->revision, &r->d->legs[slot].names,
-                       r->writer.checksum)) {
-    complain (r, "name of region %u: torn or corrupt", leg->number);
-    r->d->lacks_names = true;
-  }
+  if (!log_read_names (r->region, &r->g, &r->find.super, slot, r->writer.buffer, r->writer.checksum, names))
+    complain (r, "name of region %u: torn or corrupt", r->find.super.legs[slot].number);
+  r->d->lacks_names |= names->id == NULL;
 }
 
 static void
 describe_record (struct describer *r)
 {
-  const struct log_super_leg *record = &r->find.super.legs[LOG_RECORD];
   struct log_names names;
 
-  read_block (r, log_leg_at (&r->g, record->described));
-  if (!log_decode_leg (r->writer.buffer, r->find.super.uuid, LOG_RECORD, record->revision, &names,
-                       r->writer.checksum)) {
+  if (!log_read_names (r->region, &r->g, &r->find.super, LOG_RECORD, r->writer.buffer, r->writer.checksum, &names))
     complain (r, "record of the volume: torn or corrupt");
-    r->d->lacks_names = true;
-  }
+  r->d->lacks_names |= names.id == NULL;
   r->d->record = g_steal_pointer (&names.id);
   log_names_clear (&names);
 }

@@ -7,6 +7,9 @@
 
 #include <config.h>
 
+#include <errno.h>
+
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 
 /* In the order of their bits. */
@@ -20,9 +23,10 @@ static const struct {
   { "disk-labels",
     "labelled disks get a second copy of their label, and a partition table that shows other "
     "programs that they are in use" },
+  [5] = { "log-duplicates", "a bad sector in the last copy of the log does not stop a start" },
 };
 
-G_STATIC_ASSERT (DM_LOG_FEATURES == (1U << G_N_ELEMENTS (features)) - 1);
+G_STATIC_ASSERT (DM_LOG_FEATURES >> (G_N_ELEMENTS (features) - 1) == 1);
 
 const char *
 dm_log_feature_name (enum dm_log_feature feature)
@@ -57,10 +61,55 @@ change (struct dm_log *log, uint32_t cleared, uint32_t set)
   return r;
 }
 
+/* Locked, but for the I/O; the caller is leading. */
+static bool
+has_room_for_duplicates (struct dm_log *log)
+{
+  for (unsigned int i = LOG_FIRST_DUPLICATE; i < LOG_MAX_LEGS; i++)
+    if ((i >= LOG_LABEL_DUPLICATE || log_described_at (log, i - LOG_FIRST_DUPLICATE) >= 0) &&
+        log_room_for (log, i, 0) != log->current)
+      return false;
+  return true;
+}
+
+/* Locked, but for the I/O; the caller is leading and has set restoring.  Writing the originals
+ * makes the duplicates.  The next commit brings the feature to the other superblock.
+ */
+static int
+add_duplicates (struct dm_log *log)
+{
+  const unsigned long copies = log->current;
+
+  if (log->features & DM_LOG_DUPLICATES || log->num_legs > LOG_DUPLICATES_MOST_SLOTS)
+    return 0;
+  if (!has_room_for_duplicates (log))
+    return -ENOSPC;
+  log->features |= DM_LOG_FEATURES;
+  for (unsigned int i = 0; i < LOG_FIRST_DUPLICATE; i++)
+    if (log_described_at (log, i) >= 0)
+      log_flag_block (log->sets, log_leg_at (&log->g, i));
+  log->super_wanted++;
+  if (log->dead)
+    return 0;
+  pthread_mutex_unlock (&log->lock);
+  log_put_labels (log, copies);
+  pthread_mutex_lock (&log->lock);
+  log_run_commit (log);
+  log->super_wanted++;
+  return 0;
+}
+
 int
 dm_log_upgrade (struct dm_log *log)
 {
-  return change (log, 0, DM_LOG_FEATURES);
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  log_wait_to_lead (log);
+  const int r = add_duplicates (log);
+  log_end_to_lead (log);
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+  return r < 0 ? r : change (log, 0, DM_LOG_FEATURES);
 }
 
 int

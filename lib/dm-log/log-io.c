@@ -24,6 +24,7 @@
 
 #include "base/clock.h"
 #include "base/notice.h"
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 
 /* How soon it is noticed that a copy which does not answer goes out of use. */
@@ -117,12 +118,12 @@ has_ended (const struct part *part)
   return __atomic_load_n (&part->ended, __ATOMIC_ACQUIRE);
 }
 
-/* Begin to write N blocks of the buffer to block AT of a copy, or to flush it.  A part that reads
- * has the next N blocks of the buffer to itself.
+/* Begin to write N blocks of the buffer, from block FROM on, to block AT of a copy; or to read them,
+ * or to flush it.
  */
 static void
 start_part (struct log_transfer *t, struct log_copy *copy, unsigned int i, enum dm_io_op op,
-            unsigned int flags, unsigned int at, unsigned int n)
+            unsigned int flags, unsigned int from, unsigned int at, unsigned int n)
 {
   /* A single block at LOG_SUPER_AT is a superblock: it goes into the older slot. */
   unsigned int block = at == LOG_SUPER_AT && n == 1 ? !copy->newest : at;
@@ -131,7 +132,7 @@ start_part (struct log_transfer *t, struct log_copy *copy, unsigned int i, enum 
     .sector = copy->region.sector + (sector_t) block * LOG_BLOCK_SECTORS,
     .count = (sector_t) n * LOG_BLOCK_SECTORS,
   };
-  unsigned char *data = t->buffer + (op == DM_IO_READ ? (size_t) t->num_parts * n * LOG_BLOCK : 0);
+  unsigned char *data = t->buffer + (size_t) from * LOG_BLOCK;
   struct part *part = &t->parts[t->num_parts++];
   const struct dm_io_request request = {
     .op = op, .flags = flags,
@@ -231,10 +232,10 @@ copy_failed (struct dm_log *log, unsigned int copy, enum dm_io_op op,
             g_strerror (error));
 }
 
-unsigned long
-log_copies_io (struct dm_log *log, struct log_writer *writer,
-               unsigned long copies, enum dm_io_op op, unsigned int flags,
-               unsigned int at, unsigned int n)
+static unsigned long
+run_transfer (struct dm_log *log, struct log_writer *writer,
+              unsigned long copies, enum dm_io_op op, unsigned int flags,
+              unsigned int from, unsigned int at, unsigned int n)
 {
   struct log_transfer *t = writer->transfer;
   const uint64_t begun = clock_now ();
@@ -247,7 +248,7 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
   t->num_parts = 0;
   for (; copies != 0; copies &= copies - 1) {
     i = __builtin_ctzl (copies);
-    start_part (t, &log->copies[i], i, op, flags, at, n);
+    start_part (t, &log->copies[i], i, op, flags, from, at, n);
   }
   while (t->unfinished > 0)
     if (!await_part (t) && give_up (log, writer, begun))
@@ -271,6 +272,43 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
     keep_given_up (log, t);
   }
   return failed;
+}
+
+/* COPIES have just got N blocks of the buffer at block AT, so they have one layout.  Erasing both
+ * superblocks erases their duplicate, but filling a damaged one leaves it alone.
+ */
+static unsigned long
+write_duplicates (struct dm_log *log, struct log_writer *writer, unsigned long copies,
+                  unsigned int flags, unsigned int at, unsigned int n)
+{
+  const struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
+  unsigned long failed = 0;
+
+  pthread_mutex_lock (&log->lock);
+  const bool has_duplicates = log_has_duplicates (log->features, log->num_legs);
+  pthread_mutex_unlock (&log->lock);
+  if (!has_duplicates || copy->too_small ||
+      (at == LOG_SUPER_AT && n == 1 && !log_has_magic (writer->buffer)))
+    return 0;
+  for (unsigned int i = 0; i < n && failed != copies; i++) {
+    const unsigned int duplicate = log_duplicate_at (&copy->layout, at + i);
+
+    if (duplicate != 0 && at + i != LOG_SUPER_AT + 1)
+      failed |= run_transfer (log, writer, copies & ~failed, DM_IO_WRITE, flags, i, duplicate, 1);
+  }
+  return failed;
+}
+
+unsigned long
+log_copies_io (struct dm_log *log, struct log_writer *writer,
+               unsigned long copies, enum dm_io_op op, unsigned int flags,
+               unsigned int at, unsigned int n)
+{
+  const unsigned long failed = run_transfer (log, writer, copies, op, flags, 0, at, n);
+
+  if (op != DM_IO_WRITE || failed == copies)
+    return failed;
+  return failed | write_duplicates (log, writer, copies & ~failed, flags, at, n);
 }
 
 /* SLOTS are the two superblocks of a copy.  One that is damaged may have been the newer.  Blank ones
@@ -301,7 +339,7 @@ start_reading_supers (struct log_transfer *t, struct log_copy *copy, unsigned in
 
   if (!bdev_shows_changes (region->bdev))
     bdev_uncache (region->bdev, region->sector * DM_IO_SECTOR_SIZE, UINT64_C (2) * LOG_BLOCK);
-  start_part (t, copy, i, DM_IO_READ, 0, LOG_SUPER_AT, 2);
+  start_part (t, copy, i, DM_IO_READ, 0, 2 * t->num_parts, LOG_SUPER_AT, 2);
 }
 
 unsigned long

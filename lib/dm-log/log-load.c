@@ -145,6 +145,13 @@ is_free (const struct dm_log *log, unsigned int number)
   return true;
 }
 
+/* A voter that has lost its number gets a vote only by coming into use (Q4). */
+static bool
+must_join_again (const struct dm_log *log, const struct log_find *find)
+{
+  return log->seats != 0 && !find->labelled && log->current != 0;
+}
+
 static void
 add_copies (struct log_finds *f, struct dm_log *log)
 {
@@ -177,11 +184,11 @@ add_copies (struct log_finds *f, struct dm_log *log)
       }
       if (c->too_small)
         warn_too_small (f, c, &f->find[i]);
-      else if (f->find[i].current && keep_layout (f, c, &f->find[i])) {
+      else if (f->find[i].current && !must_join_again (log, &f->find[i]) && keep_layout (f, c, &f->find[i])) {
         c->newest = f->find[i].newest;
         c->superseded = false;
         log->current |= 1UL << (log->num_copies - 1);
-        if (pass > 0)
+        if (pass > 0 || f->find[i].label != LOG_VALID)
           log->unlabelled |= 1UL << (log->num_copies - 1);
         /* A copy that has missed the last superblock must get no blocks with that sequence: its
          * own superblock would then seem to have been lost (log-merge.c).

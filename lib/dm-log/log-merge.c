@@ -27,7 +27,6 @@ struct merge {
   bool first;                   /* reading the first copy */
 };
 
-/* DATA is NULL if it could not be read. */
 static void
 merge_block (struct merge *m, struct log_place place, const void *data)
 {
@@ -39,8 +38,7 @@ merge_block (struct merge *m, struct log_place place, const void *data)
   map = log_map_at (m->log, block, &word);
   if (map == NULL)
     return;
-  if (data == NULL ||
-      log_decode_map (data, m->log->uuid, place, words, &sequence,
+  if (log_decode_map (data, m->log->uuid, place, words, &sequence,
                       m->checksum) != LOG_VALID) {
     log_flag_block (m->differs, block);
     return;
@@ -61,15 +59,9 @@ merge_part (struct merge *m, const struct log_geometry *layout, const struct io_
 
   for (block = first; block < n; block += run) {
     run = MIN (n - block, LOG_BUFFER_BLOCKS);
-    if (log_read_blocks (region, block, run, buffer) == 0) {
-      for (i = 0; i < run; i++)
-        merge_block (m, log_place (layout, block + i), buffer + i * LOG_BLOCK);
-      continue;
-    }
+    log_read_blocks (region, block, run, buffer);
     for (i = 0; i < run; i++)
-      merge_block (m, log_place (layout, block + i),
-                   log_read_blocks (region, block + i, 1, buffer) == 0 ?
-                   buffer : NULL);
+      merge_block (m, log_place (layout, block + i), buffer + i * LOG_BLOCK);
   }
 }
 
@@ -115,11 +107,9 @@ read_names (struct merge *m, unsigned int leg, const struct log_geometry layout,
   unsigned int block = log_leg_at (&m->log->g, l->info.described);
   struct log_names names;
 
-  if (log_read_blocks (region, log_leg_at (&layout, l->info.described), 1, buffer) != 0 ||
-      !log_decode_leg (buffer, m->log->uuid, leg, l->info.revision, &names,
-                       m->checksum))
+  if (!log_read_names (region, &layout, &m->log->super, leg, buffer, m->checksum, &names))
     log_flag_block (m->differs, block);
-  else if (l->names.id == NULL)
+  if (l->names.id == NULL)
     l->names = names;
   else
     log_names_clear (&names);

@@ -11,34 +11,57 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "dm-io/salvage.h"
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
 /* To see whether a region without a log is blank, only this many blocks are read. */
 #define BLANK_BLOCKS 256
 
+G_STATIC_ASSERT (LOG_BLOCK == SALVAGE_BLOCK);
+
+static sector_t
+sector_of (const struct io_region *region, unsigned int block)
+{
+  return region->sector + (sector_t) block * LOG_BLOCK_SECTORS;
+}
+
 int
 log_read_blocks (const struct io_region *region, unsigned int block,
                  unsigned int n, void *buffer)
 {
-  const struct io_region where = {
-    .bdev = region->bdev,
-    .sector = region->sector + (sector_t) block * LOG_BLOCK_SECTORS,
-    .count = (sector_t) n * LOG_BLOCK_SECTORS,
-  };
-  struct dm_io_result result = { 0 };
-  const struct dm_io_request request = {
-    .op = DM_IO_READ,
-    .mem = { .type = DM_IO_VM, .length = (uint64_t) n * LOG_BLOCK,
-             .ptr.vm = buffer },
-    .results = &result,
-  };
+  const uint64_t end = region->count / LOG_BLOCK_SECTORS;
+  const size_t there = block < end ? MIN (n, end - block) : 0;
+  const struct io_region where = { region->bdev, sector_of (region, block), there * LOG_BLOCK_SECTORS };
+  const int error = there > 0 ? salvage_read (&where, buffer) : 0;
 
-  if ((sector_t) (block + n) * LOG_BLOCK_SECTORS > region->count)
-    return EFBIG;
-  if (dm_io (&request, 1, &where, NULL) == -EINVAL)
-    return EINVAL;
-  return result.error;
+  memset ((char *) buffer + there * LOG_BLOCK, 0, (n - there) * LOG_BLOCK);
+  return there < n ? EFBIG : error;
+}
+
+static bool
+read_duplicate (const struct io_region *region, const struct log_geometry *layout, unsigned int block, void *buffer)
+{
+  const unsigned int at = log_duplicate_at (layout, block);
+
+  return at != 0 && log_read_blocks (region, at, 1, buffer) == 0;
+}
+
+bool
+log_read_names (const struct io_region *region, const struct log_geometry *layout,
+                const struct log_super *super, unsigned int slot, void *buffer,
+                GChecksum *checksum, struct log_names *names)
+{
+  const struct log_super_leg *leg = &super->legs[slot];
+  const unsigned int at = log_leg_at (layout, leg->described);
+
+  log_read_blocks (region, at, 1, buffer);
+  if (log_decode_leg (buffer, super->uuid, slot, leg->revision, names, checksum))
+    return true;
+  if (log_has_duplicates (super->features, super->num_legs) && read_duplicate (region, layout, at, buffer))
+    log_decode_leg (buffer, super->uuid, slot, leg->revision, names, checksum);
+  return false;
 }
 
 /* True if the region reads as zero. */
@@ -57,19 +80,19 @@ is_blank (const struct io_region *region, unsigned char *buffer)
   return true;
 }
 
-static void
+static enum log_verdict
 find_label (const void *block, GChecksum *checksum, struct log_find *find,
             enum log_label_state *state)
 {
   const unsigned char *uuid = find->what == LOG_FIND_VALID ?
     find->super.uuid : NULL;
+  const enum log_verdict verdict = log_decode_label (block, uuid, &find->number, state, checksum);
 
-  find->label = log_decode_label (block, uuid, &find->number, state,
-                                  checksum);
-  find->labelled = find->label == LOG_VALID;
+  find->labelled = verdict == LOG_VALID;
   find->leg = find->labelled ? log_label_leg (block) : -1;
   log_block_uuid (block, find->label_uuid);
   find->known = log_label_position (block);
+  return verdict;
 }
 
 /* A server writes a superblock when all copies in use have its last one, or else begins an epoch. */
@@ -128,23 +151,138 @@ find_unknown (const unsigned char *buffer, GChecksum *checksum,
     }
 }
 
+/* The first blocks of a copy, of which some are not valid. */
+struct head {
+  const struct io_region *region;
+  const unsigned char *blocks;
+  unsigned char *spare;         /* one block */
+  GChecksum *checksum;
+  int unread;                   /* the only block that cannot be read, or -1 */
+  bool is_replaced;             /* a duplicate stands in for that block */
+};
+
+/* Without a superblock, only the duplicate of the label block shows the layout.  False if there is none, or an earlier
+ * layout has left another.
+ */
+static bool
+search_layout (const struct head *h, struct log_geometry *layout)
+{
+  struct log_geometry g;
+  unsigned int found = 0;
+
+  for (unsigned int blocks = 1; log_layout_init (&g, 1, DM_LOG_MIN_CHUNK, blocks) &&
+         log_copy_sectors (&g) <= h->region->count; blocks++) {
+    if (!read_duplicate (h->region, &g, LOG_LABEL_AT, h->spare))
+      return false;
+    if (memcmp (h->spare, h->blocks + LOG_LABEL_AT * LOG_BLOCK, LOG_BLOCK) == 0) {
+      *layout = g;
+      found++;
+    }
+  }
+  return found == 1;
+}
+
+/* False if the copy has no duplicates, or it is not known where. */
+static bool
+find_layout (const struct head *h, const struct log_find *find, struct log_geometry *layout)
+{
+  const struct log_super *super = &find->super;
+
+  if (find->what == LOG_FIND_VALID)
+    return log_has_duplicates (super->features, super->num_legs) &&
+      log_layout_init (layout, super->volume, super->chunk, super->map_blocks);
+  return find->what == LOG_FIND_CORRUPT && find->labelled && h->unread >= 0 && search_layout (h, layout);
+}
+
+/* The superblock in SLOT is not valid.  If the duplicate is no newer than the other, then no commit has ended with the
+ * lost one.  False if the duplicate does not tell.
+ */
+static bool
+replace_super (const struct head *h, const struct log_geometry *layout, unsigned int slot, struct log_find *find)
+{
+  const bool has_other = find->what == LOG_FIND_VALID;
+  struct log_super super;
+
+  if (!read_duplicate (h->region, layout, LOG_SUPER_AT, h->spare))
+    return false;
+
+  const enum log_verdict verdict = log_decode_super (h->spare, &super, h->checksum);
+
+  if (verdict == LOG_UNKNOWN && log_checksum_right (h->spare, h->checksum)) {
+    find->version = log_block_version (h->spare);
+    find->what = LOG_FIND_UNKNOWN;
+    return true;
+  }
+  if (verdict != LOG_VALID)     /* a blank one is of a copy that was coming into use */
+    return verdict == LOG_BLANK;
+  if (memcmp (super.uuid, has_other ? find->super.uuid : find->label_uuid, LOG_UUID) != 0 ||
+      super.map_blocks != layout->map_blocks)
+    return false;
+  if (has_other && super.sequence <= find->super.sequence)
+    return true;
+  super.agreed = has_other ? find_agreed (&find->super, &super) : 0;
+  find->what = LOG_FIND_VALID;
+  find->super = super;
+  find->newest = !slot;
+  return true;
+}
+
+static void
+use_duplicates (struct head *h, struct log_find *find, enum log_label_state *label)
+{
+  const int slot = find->what == LOG_FIND_VALID ? !find->newest : h->unread;
+  struct log_geometry layout;
+
+  if (!find_layout (h, find, &layout))
+    return;
+  if ((slot == 0 || slot == 1) && find->supers[slot] != LOG_VALID && find->supers[slot] != LOG_BLANK)
+    h->is_replaced = replace_super (h, &layout, slot, find) && h->unread == slot;
+  if (!find->labelled && read_duplicate (h->region, &layout, LOG_LABEL_AT, h->spare))
+    h->is_replaced |= find_label (h->spare, h->checksum, find, label) == LOG_VALID && h->unread == LOG_LABEL_AT;
+}
+
+/* Nothing stands in for the block that cannot be read.  True if it may count as garbled: it has a bad sector, and the
+ * other blocks show a log or an erased one.
+ */
+static bool
+may_do_without (const struct head *h, const struct log_find *find)
+{
+  return (find->what != LOG_FIND_CORRUPT || find->supers[0] == LOG_BLANK || find->supers[1] == LOG_BLANK) &&
+    salvage_is_bad_sector (h->region->bdev, sector_of (h->region, h->unread),
+                           sector_of (h->region, h->unread == LOG_LABEL_AT ? LOG_SUPER_AT : LOG_LABEL_AT));
+}
+
+static bool
+needs_majority (const struct log_find *find)
+{
+  return find->what == LOG_FIND_VALID ? find->super.voters != 0 : find->known.era != 0;
+}
+
 void
 log_find_copy (const struct io_region *region, unsigned char *buffer,
                GChecksum *checksum, struct log_find *find)
 {
+  const int error = log_read_blocks (region, LOG_SUPER_AT, LOG_DIRTY_AT, buffer);
+  struct head h = { region, buffer, buffer + LOG_DIRTY_AT * LOG_BLOCK, checksum,
+                    .unread = error == EIO ? salvage_only_unread (buffer, LOG_DIRTY_AT) : -1 };
   enum log_label_state label = LOG_LABEL_USED;
 
-  memset (find, 0, sizeof *find);
-  find->error = log_read_blocks (region, LOG_SUPER_AT, LOG_DIRTY_AT, buffer);
-  if (find->error != 0) {
-    find->what = LOG_FIND_UNREADABLE;
+  *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error };
+  if (error != 0 && h.unread < 0)
     return;
-  }
   for (size_t i = 0; i < LOG_DIRTY_AT; i++)
     find->has_magic |= log_has_magic (buffer + i * LOG_BLOCK);
   find_super (buffer, checksum, find);
   find_unknown (buffer, checksum, find);
-  find_label (buffer + LOG_LABEL_AT * LOG_BLOCK, checksum, find, &label);
+  find->label = find_label (buffer + LOG_LABEL_AT * LOG_BLOCK, checksum, find, &label);
+  use_duplicates (&h, find, &label);
+  if (error != 0 && !h.is_replaced && !may_do_without (&h, find)) {
+    *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error };
+    return;
+  }
+  /* It may have forgotten a commit, so it loses its number, and with that its vote (T4). */
+  if (error != 0 && !h.is_replaced && needs_majority (find))
+    find->labelled = false;
   find->removed = find->labelled && label == LOG_LABEL_REMOVED;
   if (find->what == LOG_FIND_CORRUPT &&
       ((find->labelled && label == LOG_LABEL_NEW) || find->removed ||

@@ -23,25 +23,34 @@ struct log_find {
   int error;                    /* UNREADABLE: errno, positive */
   uint32_t version;             /* UNKNOWN */
 
-  /* VALID: the newer valid superblock, and its slot. */
+  /* VALID: the newer valid superblock, and its slot.  If it is the duplicate of a damaged one, the other slot. */
   struct log_super super;
   unsigned int newest;
   bool has_magic;               /* in a superblock or the label, valid or not */
   bool removed;                 /* its label says so */
-  bool labelled;                /* the label is valid */
+  bool labelled;                /* the label or its duplicate is valid */
   unsigned int number;          /* of the copy, if it is labelled */
   int leg;                      /* see log_encode_label; -1 if it is not labelled */
   unsigned char label_uuid[LOG_UUID];
   struct log_position known;    /* if it is labelled: see log_encode_label */
 
-  enum log_verdict supers[2], label;
+  enum log_verdict supers[2], label; /* of the originals */
   bool current, set_back, doubtful, forked; /* for log-choose.c */
 };
 
-/* Read N blocks.  Returns 0 or a positive errno: EFBIG if the region is too short. */
+/* Read N blocks, as salvage_read does.  Returns 0 or a positive errno: EFBIG if the region is too short; then the
+ * blocks beyond it are blank.
+ */
 extern int log_read_blocks (const struct io_region *region,
                             unsigned int block, unsigned int n,
                             void *buffer);
+
+/* Read the description of SLOT that SUPER names, or else its duplicate, into *NAMES, which stays empty if neither is
+ * valid.  True if the original is.  BUFFER has one block.
+ */
+extern bool log_read_names (const struct io_region *region, const struct log_geometry *layout,
+                            const struct log_super *super, unsigned int slot, void *buffer,
+                            GChecksum *checksum, struct log_names *names);
 
 /* Find out what the region holds.  BUFFER has LOG_BUFFER_BLOCKS. */
 extern void log_find_copy (const struct io_region *region,

@@ -12,6 +12,7 @@
 #include <config.h>
 
 #include "dm-io/reserve.h"
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 
 /* Room is kept for this many slots and locations beyond those in use.  Two slots hold the
@@ -33,9 +34,12 @@ reserve (const struct log_copy *copy, unsigned int first, unsigned int end)
 }
 
 static bool
-reserve_description (const struct log_copy *copy, unsigned int slot)
+reserve_description (const struct log_copy *copy, unsigned int slot, bool twice)
 {
-  return reserve (copy, log_leg_at (&copy->layout, slot), log_leg_at (&copy->layout, slot) + 1);
+  const unsigned int at = log_leg_at (&copy->layout, slot);
+  const unsigned int duplicate = twice ? log_duplicate_at (&copy->layout, at) : 0;
+
+  return reserve (copy, at, at + 1) && (duplicate == 0 || reserve (copy, duplicate, duplicate + 1));
 }
 
 /* The bitmaps and descriptions of so many slots. */
@@ -65,13 +69,13 @@ reserve_locations (const struct log_copy *copy, unsigned int locations)
 
 /* What is needed most comes first. */
 static void
-reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int locations)
+reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int locations, bool twice)
 {
   const struct log_geometry *g = &copy->layout;
   bool ok = true;
 
-  for (unsigned int i = slots; ok && i < MIN (slots + SPARE, LOG_MAX_LEGS); i++)
-    ok = reserve_description (copy, i);
+  for (unsigned int i = twice ? 0 : slots; ok && i < MIN (slots + SPARE, LOG_MAX_LEGS); i++)
+    ok = reserve_description (copy, i, twice);
   ok = ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
        reserve_locations (copy, locations);
   for (unsigned int i = 0; ok && i < log_least_blocks (g->volume, g->chunk); i++) {
@@ -86,10 +90,11 @@ void
 log_reserve (struct dm_log *log, unsigned long copies)
 {
   const unsigned int slots = log->num_legs, locations = count_locations (log);
+  const bool twice = log_has_duplicates (log->features, slots);
 
   pthread_mutex_unlock (&log->lock);
   for (; copies != 0; copies &= copies - 1)
-    reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, locations);
+    reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, locations, twice);
   pthread_mutex_lock (&log->lock);
 }
 
@@ -108,13 +113,15 @@ log_reserve_locations (struct dm_log *log)
 unsigned long
 log_room_for (struct dm_log *log, unsigned int described, unsigned int slots)
 {
+  const bool twice = log_has_duplicates (log->features, log->num_legs);
   unsigned long copies = log->current;
 
   pthread_mutex_unlock (&log->lock);
   for (unsigned long left = copies; left != 0; left &= left - 1) {
     const struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
 
-    if (!reserve_description (copy, described) || (slots > 0 && !reserve_slots (copy, slots)))
+    if (!reserve_description (copy, described, twice) ||
+        (slots > 0 && !reserve_slots (copy, slots)))
       copies &= ~(left & -left);
   }
   pthread_mutex_lock (&log->lock);

@@ -15,6 +15,7 @@
 
 #include <string.h>
 
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -57,10 +58,7 @@ read_blocks (const struct pass *p, unsigned int at, unsigned int n)
   pthread_mutex_unlock (&p->log->lock);
   bdev_uncache (region->bdev, region->sector * DM_IO_SECTOR_SIZE + (uint64_t)at * LOG_BLOCK,
                 (uint64_t)n * LOG_BLOCK);
-  if (log_read_blocks (region, at, n, buffer) != 0)
-    for (size_t i = 0; i < n; i++)
-      if (log_read_blocks (region, at + i, 1, buffer + i * LOG_BLOCK) != 0)
-        memset (buffer + i * LOG_BLOCK, 1, LOG_BLOCK);
+  log_read_blocks (region, at, n, buffer);
   pthread_mutex_lock (&p->log->lock);
 }
 
@@ -77,15 +75,14 @@ is_unused_slot (const unsigned char *block)
 
 /* Leading. */
 static bool
-is_super_right (const struct pass *p, unsigned int slot)
+is_super_right (const struct pass *p, const unsigned char *block, bool is_newest)
 {
-  const unsigned char *block = p->reader->buffer + (size_t)(LOG_SUPER_AT + slot) * LOG_BLOCK;
   const struct log_super *wanted = &p->log->super;
   struct log_super found;
   const bool valid = log_decode_super (block, &found, p->reader->checksum) == LOG_VALID &&
                      memcmp (found.uuid, wanted->uuid, LOG_UUID) == 0;
 
-  if (slot != copy_of (p)->newest)
+  if (!is_newest)
     return valid || is_unused_slot (block);
   return valid && found.sequence == wanted->sequence && found.epoch == wanted->epoch;
 }
@@ -107,13 +104,12 @@ rewrite_super (struct pass *p, unsigned int slot)
 }
 
 static bool
-is_label_right (const struct pass *p)
+is_label_right (const struct pass *p, const unsigned char *block)
 {
   enum log_label_state state;
   unsigned int number;
 
-  return log_decode_label (p->reader->buffer + (size_t)LOG_LABEL_AT * LOG_BLOCK, p->log->uuid,
-                           &number, &state, p->reader->checksum) == LOG_VALID;
+  return log_decode_label (block, p->log->uuid, &number, &state, p->reader->checksum) == LOG_VALID;
 }
 
 /* Leading. */
@@ -121,12 +117,13 @@ static void
 judge_head (struct pass *p, bool with_supers)
 {
   for (unsigned int slot = 0; with_supers && slot < 2; slot++)
-    if (!is_super_right (p, slot)) {
+    if (!is_super_right (p, p->reader->buffer + (size_t)(LOG_SUPER_AT + slot) * LOG_BLOCK,
+                         slot == copy_of (p)->newest)) {
       p->damaged++;
       if (p->repair && !p->failed)
         rewrite_super (p, slot);
     }
-  if (!is_label_right (p)) {
+  if (!is_label_right (p, p->reader->buffer + (size_t)LOG_LABEL_AT * LOG_BLOCK)) {
     p->damaged++;
     if (p->repair && !p->failed)
       log_put_labels (p->log, 1UL << p->copy);
@@ -273,6 +270,58 @@ verify_extension (struct pass *p)
 }
 
 /*----------------------------------------------------------------------
+ * Duplicates.  Writing an original writes its duplicate, too.
+ */
+
+/* Leading.  The buffer has the duplicate of block AT, which is a superblock or the label. */
+static void
+judge_head_duplicate (struct pass *p, unsigned int at)
+{
+  if (at == LOG_LABEL_AT ? is_label_right (p, p->reader->buffer) :
+                           is_super_right (p, p->reader->buffer, true))
+    return;
+  p->damaged++;
+  if (p->repair && at == LOG_LABEL_AT)
+    log_put_labels (p->log, 1UL << p->copy);
+  else if (p->repair)
+    rewrite_super (p, !copy_of (p)->newest);
+}
+
+/* Locked, but for the I/O. */
+static void
+verify_duplicate (struct pass *p, unsigned int at)
+{
+  struct dm_log *log = p->log;
+  const uint64_t sequence = log->durable_sequence;
+  const unsigned int duplicate = log_duplicate_at (&copy_of (p)->layout, at);
+
+  if (duplicate == 0 || !log_has_duplicates (log->features, log->num_legs) || !may_go_on (p))
+    return;
+  memset (log->missed, 0, log->block_words * sizeof *log->missed);
+  read_blocks (p, duplicate, 1);
+  log_wait_to_lead (log);
+  if (may_go_on (p) && at >= LOG_DIRTY_AT)
+    judge_run (p, at, 1);
+  else if (may_go_on (p) && (at == LOG_LABEL_AT || sequence == log->super.sequence)) {
+    pthread_mutex_unlock (&log->lock);
+    judge_head_duplicate (p, at);
+    pthread_mutex_lock (&log->lock);
+  }
+  log_end_to_lead (log);
+}
+
+/* Locked, but for the I/O. */
+static void
+verify_duplicates (struct pass *p)
+{
+  verify_duplicate (p, LOG_SUPER_AT);
+  verify_duplicate (p, LOG_LABEL_AT);
+  for (unsigned int i = 0; i < LOG_FIRST_DUPLICATE; i++)
+    if (log_described_at (p->log, i) >= 0)
+      verify_duplicate (p, log_leg_at (&copy_of (p)->layout, i));
+}
+
+/*----------------------------------------------------------------------
  * Copies
  */
 
@@ -289,6 +338,7 @@ run_pass (struct pass *p)
        at = next_used (p, at + LOG_BUFFER_BLOCKS, end))
     verify_run (p, at, MIN (end - at, LOG_BUFFER_BLOCKS));
   verify_extension (p);
+  verify_duplicates (p);
 }
 
 /* Locked, but for the I/O.  Returns true if the copy was damaged.  A copy that cannot be written

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "dm-io/salvage.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 
@@ -27,14 +28,12 @@ has_room (const struct log_geometry *g, const struct io_region *region)
     (sector_t) log_where_at (g, LOG_MAX_COPIES) * LOG_BLOCK_SECTORS;
 }
 
-/* Read a buffer full of places, from copy number FIRST on and before END; zeroes if they cannot be read. */
+/* Read a buffer full of places, from copy number FIRST on and before END. */
 static void
 read_run (const struct log_geometry *g, const struct io_region *region,
           const struct log_writer *writer, unsigned int first, unsigned int end)
 {
-  if (log_read_blocks (region, log_where_at (g, first), MIN (LOG_BUFFER_BLOCKS, end - first),
-                       writer->buffer) != 0)
-    memset (writer->buffer, 0, LOG_BUFFER_BLOCKS * LOG_BLOCK);
+  log_read_blocks (region, log_where_at (g, first), MIN (LOG_BUFFER_BLOCKS, end - first), writer->buffer);
 }
 
 G_STATIC_ASSERT (LOG_MAX_COPIES % LOG_BUFFER_BLOCKS == 0);
@@ -72,10 +71,10 @@ log_place_of (const struct dm_log *log, unsigned int number)
   return log->places[number];
 }
 
-/* Write the place of copy NUMBER if it has changed.  BLOCK is the old block; it is overwritten. */
+/* Write the place of copy NUMBER if it has changed, or the block IS_BAD.  BLOCK is the old block; it is overwritten. */
 static bool
 write_one (struct dm_log *log, const struct log_copy *copy,
-           const struct log_writer *writer, unsigned int number, void *block)
+           const struct log_writer *writer, unsigned int number, void *block, bool is_bad)
 {
   const struct io_region *region = &copy->region;
   const struct io_region where = {
@@ -92,7 +91,7 @@ write_one (struct dm_log *log, const struct log_copy *copy,
   g_autofree char *known = log_decode_where (block, log->uuid, number,
                                              writer->checksum);
 
-  if (g_strcmp0 (known, place) == 0)
+  if (g_strcmp0 (known, place) == 0 && !is_bad)
     return true;
   log_encode_where (block, log->uuid, number, place != NULL ? place : "",
                     writer->checksum);
@@ -105,12 +104,15 @@ write_all (struct dm_log *log, const struct log_copy *copy,
 {
   unsigned int i, at;
   bool ok = true;
+  int bad = -1;
 
   for (i = 0; i < LOG_MAX_COPIES; i++) {
     at = i % LOG_BUFFER_BLOCKS;
-    if (at == 0)
+    if (at == 0) {
       read_run (&copy->layout, &copy->region, writer, i, LOG_MAX_COPIES);
-    ok = write_one (log, copy, writer, i, writer->buffer + at * LOG_BLOCK) && ok;
+      bad = salvage_only_unread (writer->buffer, LOG_BUFFER_BLOCKS);
+    }
+    ok = write_one (log, copy, writer, i, writer->buffer + at * LOG_BLOCK, (int) at == bad) && ok;
   }
   return ok;
 }

@@ -141,7 +141,12 @@ volume_upgrade (struct volume *v, struct volume_change *c, char **error)
 {
   if (!volume_may_change (v, true, error))
     return false;
-  if (dm_log_upgrade (v->log) != 0)
+
+  const int r = dm_log_upgrade (v->log);
+
+  if (r == -ENOSPC)
+    return refuse (error, "the file system of a log copy is full; free some space, and try again");
+  if (r != 0)
     return refuse (error, "the log cannot be written now; the upgrade is recorded when it can");
   labels_verify (v->labels, true);
   return true;

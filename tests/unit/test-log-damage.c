@@ -11,6 +11,7 @@
 #include <config.h>
 
 #include "log-changes.h"
+#include "dm-log/log-duplicates.h"
 #include "log-fixture.h"
 
 /*----------------------------------------------------------------------
@@ -200,8 +201,8 @@ test_s3_block_cannot_be_read (void)
   logs_close (&f);
 }
 
-/* S3: the same with each block in turn, corrupt.  Without the block that names a leg, a copy is
- * refused.
+/* S3: the same with each block in turn, corrupt.  Without the block that names a leg and its
+ * duplicate, a copy is refused.
  */
 static void
 test_s3_corrupt_blocks (void)
@@ -220,6 +221,9 @@ test_s3_corrupt_blocks (void)
     g_assert_false (chunk_is_dirty (f.log, 2));
     if (block == LEG_BLOCK (0) || block == LEG_BLOCK (1) ||
         block == LEG_BLOCK (2)) {
+      logs_load (&f, 1);
+      copy_block (&f, 0, log_duplicate_at (&f.log->g, block))[100] ^= 4;
+      logs_load (&f, 3);
       logs_refused (&f, 1, "log copy copy-a: the block with the name of region "
                     "? is damaged; *");
       g_assert_cmpint (dm_log_start (f.log, 1 << 1, 0), ==, 0);
@@ -285,8 +289,8 @@ test_s3_misplaced_block (void)
   logs_close (&f);
 }
 
-/* The newest superblock is lost, and with it the states of the legs: the copy is refused if it is
- * the only one.
+/* The newest superblock and its duplicate are lost, and with them the states of the legs: the copy is
+ * refused if it is the only one.
  */
 static void
 test_s3_lost_superblock (void)
@@ -297,6 +301,9 @@ test_s3_lost_superblock (void)
   g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
   chunk_write (f.log, 1);
   copy_block (&f, 0, 1)[70] ^= 1;
+  logs_load (&f, 1);
+  g_assert_cmpint (recorded_state (f.log, 1), ==, DM_LOG_OUT_OF_SYNC);
+  copy_block (&f, 0, LEG_BLOCK (LOG_SUPER_DUPLICATE))[70] ^= 1;
   logs_refused (&f, 1, "log copy copy-a: its newest superblock is damaged: "
                 "number 2 has been there, but 1 is the newest that is valid; "
                 "*");
@@ -336,6 +343,111 @@ test_s2_two_halves (void)
   logs_close (&f);
 }
 
+static void
+make_bad_sector (struct logs *f, uint64_t block)
+{
+  const struct mock_fault fault = {
+    .ops = MOCK_READ, .offset = block * LOG_BLOCK, .length = 512, .until_written = true, .error = EIO,
+  };
+
+  mock_fault (f->where[0].bdev, &fault);
+}
+
+static struct log_find
+find_first (struct logs *f)
+{
+  struct log_find find;
+
+  log_find_copy (&f->where[0], f->log->writer.buffer, f->log->writer.checksum, &find);
+  return find;
+}
+
+static void
+make_without_duplicates (struct logs *f)
+{
+  logs_make (f, 1);
+  f->log->features &= ~DM_LOG_DUPLICATES;
+  for (unsigned int i = LOG_FIRST_DUPLICATE; i < LOG_MAX_LEGS; i++)
+    memset (copy_block (f, 0, LEG_BLOCK (i)), 0, LOG_BLOCK);
+  g_assert_cmpint (commit_drop (f->log, 1 << 1), ==, 0);
+  g_assert_cmpint (commit_drop (f->log, 1 << 2), ==, 0);
+}
+
+/* After an upgrade, the only copy can lose any block. */
+static void
+test_s8_upgrade (void)
+{
+  struct logs f;
+
+  for (unsigned int block = 0; block < USED_BLOCKS (LEGS); block++) {
+    make_without_duplicates (&f);
+    g_assert_cmpint (dm_log_upgrade (f.log), ==, 0);
+    g_assert_cmpuint (dm_log_verify (f.log), ==, 0);
+
+    const uint64_t sequence = f.log->super.sequence;
+
+    make_bad_sector (&f, block);
+    g_assert_true (find_first (&f).labelled);
+    logs_load (&f, 1);
+    g_assert_cmpuint (f.log->super.sequence, ==, sequence);
+    logs_close (&f);
+  }
+}
+
+/* The other superblock is still blank, so it does not say where the duplicates are. */
+static void
+test_s8_only_superblock (void)
+{
+  struct logs f;
+
+  logs_make (&f, 1);
+  memset (copy_block (&f, 0, !f.log->copies[0].newest), 0, LOG_BLOCK);
+  make_bad_sector (&f, f.log->copies[0].newest);
+  g_assert_cmpuint (copy_super (&f, 0).sequence, ==, f.log->super.sequence);
+  logs_close (&f);
+}
+
+/* Without duplicates a bad sector counts as garbled, but a passing error does not. */
+static void
+test_s8_no_duplicates (void)
+{
+  const struct mock_fault passing = { .ops = MOCK_READ, .length = 512, .times = 4, .error = EIO };
+  struct logs f;
+
+  make_without_duplicates (&f);
+  mock_fault (f.where[0].bdev, &passing);
+  g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_UNREADABLE);
+  chunk_write (f.log, 1);
+  make_bad_sector (&f, f.log->copies[0].newest);
+  logs_refused (&f, 1, "log copy copy-a: its newest superblock is damaged: *");
+  copy_mend (&f, 0);
+  make_bad_sector (&f, !f.log->copies[0].newest);
+  logs_load (&f, 1);
+  logs_close (&f);
+}
+
+/* Without duplicates, a voter may have forgotten a commit with its superblock. */
+static void
+test_s8_forgetful_voter (void)
+{
+  struct log_super super;
+  struct log_find find;
+  struct logs f;
+
+  make_without_duplicates (&f);
+  super = copy_super (&f, 0);
+  super.voters = 3;
+  super.seats = 7;
+  log_encode_super (copy_block (&f, 0, 0), &super, f.log->writer.checksum);
+  find = find_first (&f);
+  g_assert_cmpuint (log_count_votes (&find, 1, &super), ==, 1);
+  make_bad_sector (&f, 1);
+  find = find_first (&f);
+  g_assert_cmpint (find.what, ==, LOG_FIND_VALID);
+  g_assert_cmpuint (log_count_votes (&find, 1, &super), ==, 0);
+  logs_close (&f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -354,5 +466,9 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-damage/s2-two-halves", test_s2_two_halves);
   g_test_add_func ("/log-damage/s3-misplaced-block", test_s3_misplaced_block);
   g_test_add_func ("/log-damage/s3-lost-superblock", test_s3_lost_superblock);
+  g_test_add_func ("/log-damage/s8-upgrade", test_s8_upgrade);
+  g_test_add_func ("/log-damage/s8-only-superblock", test_s8_only_superblock);
+  g_test_add_func ("/log-damage/s8-no-duplicates", test_s8_no_duplicates);
+  g_test_add_func ("/log-damage/s8-forgetful-voter", test_s8_forgetful_voter);
   return g_test_run ();
 }

@@ -35,7 +35,7 @@ test_lease_is_renewed (void)
   logs_clear_traces (&f);
   expire_lease (f.log, 1);
   chunk_begin (f.log, 1);
-  logs_assert_trace (&f, "W3 W1 ");
+  logs_assert_trace (&f, "W3 W1 W130 ");
   g_assert_cmpuint (copy_super (&f, 0).legs[1].until, >, soon);
   chunk_begin (f.log, 2);
   logs_assert_trace (&f, "W3 ");
@@ -48,7 +48,7 @@ test_lease_is_renewed (void)
   logs_clear_traces (&f);
   expire_lease (f.log, 0);
   g_assert_cmpint (dm_log_keep_lease (f.log), ==, 0);
-  logs_assert_trace (&f, "W1 ");
+  logs_assert_trace (&f, "W1 W130 ");
   g_assert_cmpuint (copy_super (&f, 0).legs[0].until, >, soon);
   g_assert_cmpuint (copy_super (&f, 0).legs[2].until, ==, info.until);
   g_assert_cmpint (dm_log_keep_lease (f.log), ==, 0);
@@ -62,7 +62,7 @@ test_lease_is_renewed (void)
   logs_assert_trace (&f, "");
   commit_recover (f.log, 2, NULL);
   chunk_begin (f.log, 2);
-  logs_assert_trace (&f, "W0 ");
+  logs_assert_trace (&f, "W0 W130 ");
   g_assert_cmpuint (f.log->legs[2].until, >, soon);
   dm_log_end (f.log, 2 * CHUNK, 1);
   dm_log_end (f.log, 2 * CHUNK, 1);
@@ -111,7 +111,7 @@ test_lease_ends (void)
   g_assert_cmpuint (copy_super (&f, 0).legs[1].until, ==, 0);
   logs_clear_traces (&f);
   chunk_begin (f.log, 1);
-  logs_assert_trace (&f, "W3 W1 ");
+  logs_assert_trace (&f, "W3 W1 W130 ");
   g_assert_cmpuint (copy_super (&f, 0).legs[0].until, >, clock_date ());
   g_assert_cmpuint (copy_super (&f, 0).legs[0].until, <,
                     clock_date () + 16 * NSEC_PER_SEC);
@@ -156,7 +156,7 @@ test_stamps (void)
   logs_make (&f, 2);
   logs_clear_traces (&f);
   g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
-  logs_assert_trace (&f, "W1 ");
+  logs_assert_trace (&f, "W1 W130 ");
   g_assert_cmpint (commit_stamp (f.log, stamps), ==, 0);
   logs_assert_trace (&f, "");
   g_assert_cmpint (commit_drop (f.log, 1 << 2), ==, 0);

@@ -480,7 +480,7 @@ test_restored_first (void)
 static void
 test_unrecorded (void)
 {
-  const struct mock_fault later = { .ops = MOCK_WRITE, .after = 1, .error = EIO };
+  const struct mock_fault later = { .ops = MOCK_WRITE, .after = 2, .error = EIO };
   struct logs f;
 
   make_two (&f);

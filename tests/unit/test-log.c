@@ -74,7 +74,7 @@ test_w3_drop_is_durable (void)
   chunk_begin (f.log, 1);
   logs_clear_traces (&f);
   g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
-  logs_assert_trace (&f, "W7 W1 ");  /* the third superblock, in the second slot */
+  logs_assert_trace (&f, "W7 W1 W130 ");  /* the third superblock, in the second slot */
   for (i = 0; i < 2; i++) {
     mock_power_cut (f.where[i].bdev, i);
     g_assert_cmphex (copy_word (&f, i, OUT_OF_SYNC_BLOCK (1)), ==, 1 << 1);
@@ -275,7 +275,7 @@ test_sets_come_before_clears (void)
   g_assert_cmpint (commit_drop (f.log, 1 << 0), ==, 0);
   commit_recover (f.log, 0, NULL);
   g_assert_cmpint (dm_log_clean_end (f.log), ==, 0);
-  logs_assert_trace (&f, "W5 W1 W3 ");
+  logs_assert_trace (&f, "W5 W1 W130 W3 ");
 
   /* The same in one commit. */
   chunk_write (f.log, 6);
@@ -289,7 +289,7 @@ test_sets_come_before_clears (void)
   f.log->super_wanted++;
   pthread_mutex_unlock (&f.log->lock);
   g_assert_cmpint (dm_log_clean_end (f.log), ==, 0);
-  logs_assert_trace (&f, "W7 W1 w3 w5 f ");
+  logs_assert_trace (&f, "W7 W1 W130 w3 w5 f ");
   logs_close (&f);
 }
 
@@ -663,7 +663,7 @@ test_add_legs (void)
   logs_make (&f, 1);
   logs_clear_traces (&f);
   g_assert_cmpint (leg_add (f.log, "/d.img", 4711), ==, 3);
-  logs_assert_trace (&f, "W10 W1 ");
+  logs_assert_trace (&f, "W10 W74 W1 W130 ");
   for (i = 4; i < 64; i++) {
     g_snprintf (id, sizeof id, "nbd://host%u", i);
     g_assert_cmpint (leg_add (f.log, id, i), ==, i);
