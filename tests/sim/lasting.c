@@ -10,6 +10,8 @@
 
 #include <config.h>
 
+#include "inspect/disk-label.h"
+#include "logs.h"
 #include "oracle.h"
 
 /* A fault of another kind may go on for so long. */
@@ -53,10 +55,15 @@ spoil_leg (struct member *m)
     begin_errors (m);
 }
 
-/* In a log or its checksums, only one sector goes bad: nothing is promised of more. */
+/* In a log or its checksums, only one sector goes bad: nothing is promised of more.  With the word
+ * 'again' another does, but only if the last one has been written.
+ */
 static bool
 spoil_metadata (struct member *m, struct sim_medium *medium, uint64_t sector)
 {
+  if (choose_flag ("again", false) && world.bad_metadata != NULL &&
+      !medium_is_bad (world.bad_metadata, world.bad_metadata_block))
+    world.bad_metadata = NULL;
   if (world.bad_metadata != NULL || !spoil (medium, sector))
     return false;
   world.bad_metadata = medium;
@@ -72,13 +79,20 @@ lasting_hides (const struct member *m)
          medium_is_bad (world.bad_metadata, world.bad_metadata_block);
 }
 
-/* The log begins with two superblocks, its label and the dirty bits. */
+/* The log begins with two superblocks, its label and the dirty bits.  With 'kind=', 'block='
+ * counts the blocks of that kind.
+ */
 static void
 spoil_log (struct member *m)
 {
+  static const char *const kinds[] = { "any",      "description", "record", "out-of-sync",
+                                       "location", "newest",      "older" };
   uint64_t offset;
   struct sim_medium *log = member_log (m, &offset);
-  const uint32_t block = choose_number ("block", 0, 0, 64, pick (0, 5));
+  const uint32_t index = choose_number ("block", 0, 0, 64, pick (0, 5));
+  const enum logs_kind kind =
+    choose_name ("kind", kinds, chance (50) ? LOGS_ANY : pick (LOGS_DESCRIPTION, LOGS_OLDER));
+  const uint32_t block = logs_locate (m, kind, index, choose_flag ("duplicate", chance (15)));
 
   if (log != NULL && spoil_metadata (m, log, offset / SECTOR + block * BLOCK_SECTORS))
     act_strikes ("a sector of a log stays unreadable");
@@ -103,13 +117,25 @@ spoil_sums (struct member *m)
 }
 
 static void
+spoil_label (struct member *m)
+{
+  static const uint32_t sectors[] = { 0, DISK_LABEL_SCRUB_SECTOR, DISK_LABEL_SECOND_SECTOR };
+  const uint32_t sector =
+    choose_number ("sector", 0, 0, DISK_LABEL_LOG_SECTOR - 1, PICK_FROM (sectors));
+
+  if (m->kind == MEMBER_DISK && m->has_log && spoil_metadata (m, m->drive->disk, sector))
+    act_strikes ("a sector of a disk label stays unreadable");
+}
+
+static void
 make_unreadable (void)
 {
-  static const char *const parts[] = { "leg", "log", "sums" };
-  static void (*const spoil_part[]) (struct member *m) = { spoil_leg, spoil_log, spoil_sums };
+  static const char *const parts[] = { "leg", "log", "sums", "label" };
+  static void (*const spoil_part[]) (struct member *m) = { spoil_leg, spoil_log, spoil_sums,
+                                                           spoil_label };
   struct member *m = choose_member ("member");
 
-  spoil_part[choose_name ("part", parts, pick (0, 2))](m);
+  spoil_part[choose_name ("part", parts, pick (0, m->kind == MEMBER_DISK ? 3 : 2))](m);
 }
 
 /*----------------------------------------------------------------------

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 #include "logs.h"
 
@@ -85,6 +86,36 @@ logs_read (const struct member *m, bool stable)
   if (log != last->log || log->version != last->version)
     *last = (struct remembered){ log, log->version, decode (log, offset, stable) };
   return last->view;
+}
+
+unsigned int
+logs_locate (const struct member *m, enum logs_kind kind, unsigned int index, bool duplicate)
+{
+  static struct log_super super, first;
+  g_autoptr (GChecksum) checksum = g_checksum_new (G_CHECKSUM_SHA256);
+  struct log_geometry g;
+  uint64_t offset;
+  const struct sim_medium *log = member_log (m, &offset);
+
+  if (log == NULL || !find_super (log, offset, false, &super) ||
+      !log_layout_init (&g, super.volume, super.chunk, super.map_blocks))
+    return index;
+
+  const bool is_first_newest =
+    log_decode_super (block_of (log, offset, LOG_SUPER_AT, false), &first, checksum) == LOG_VALID &&
+    first.sequence == super.sequence;
+  const unsigned int at[] = {
+    [LOGS_ANY] = index,
+    [LOGS_DESCRIPTION] = log_leg_at (&g, super.legs[index % super.num_legs].described),
+    [LOGS_RECORD] = log_leg_at (&g, super.legs[LOG_RECORD].described),
+    [LOGS_OUT_OF_SYNC] = log_leg_at (&g, index % super.num_legs) + 1,
+    [LOGS_LOCATION] = log_where_at (&g, index),
+    [LOGS_NEWEST] = !is_first_newest,
+    [LOGS_OLDER] = is_first_newest,
+  };
+
+  return duplicate && log_duplicate_at (&g, at[kind]) != 0 ? log_duplicate_at (&g, at[kind]) :
+                                                             at[kind];
 }
 
 bool

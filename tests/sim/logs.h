@@ -43,4 +43,18 @@ logs_is_newer (const struct log_view *a, const struct log_view *b)
   return a->generation != b->generation ? a->generation > b->generation : a->sequence > b->sequence;
 }
 
+enum logs_kind {
+  LOGS_ANY,
+  LOGS_DESCRIPTION,
+  LOGS_RECORD,
+  LOGS_OUT_OF_SYNC,
+  LOGS_LOCATION,
+  LOGS_NEWEST,
+  LOGS_OLDER
+};
+
+/* Where the log of M has block INDEX of that KIND, or its DUPLICATE if there is one. */
+extern unsigned int logs_locate (const struct member *m, enum logs_kind kind, unsigned int index,
+                                 bool duplicate);
+
 #endif /* DMIO_SIM_LOGS_H */
