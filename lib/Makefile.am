@@ -144,6 +144,8 @@ libdmio_core_la_SOURCES = \
 	dm-io/overlay.h \
 	dm-io/reserve.c \
 	dm-io/reserve.h \
+	dm-io/salvage.c \
+	dm-io/salvage.h \
 	dm-io/samples.c \
 	dm-io/samples.h \
 	dm-io/window.c \
@@ -158,6 +160,7 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-describe.c \
 	dm-log/log-describe.h \
 	dm-log/log-dirty.c \
+	dm-log/log-duplicates.h \
 	dm-log/log-epochs.c \
 	dm-log/log-exact.c \
 	dm-log/log-exact.h \

@@ -356,6 +356,7 @@ plugin_tests = \
 
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
+	compat/test-duplicates.sh \
 	compat/test-labels.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \

@@ -103,7 +103,7 @@ is_retired (const struct inventory *all, const struct inventory_volume *v,
       v->log->super.seats == 0 ||
       MAX (r->leg.report.term.number, r->log.report.term.number) > v->log->term.number)
     return false;
-  if (own != NULL && ((own->copy >= 0 && v->log->super.seats >> own->copy & 1) || is_split (v, r)))
+  if (own != NULL && (own->copy < 0 || v->log->super.seats >> own->copy & 1 || is_split (v, r)))
     return false;
   return !may_be_leg (v, r) && !is_spare (all, v, at) && is_committed (v);
 }

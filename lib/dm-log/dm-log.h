@@ -301,13 +301,16 @@ enum dm_log_feature {
   DM_LOG_NEW_CLIENTS = 2,       /* a client that is younger than the term has lost nothing (Q3) */
   DM_LOG_DISK_LABELS = 4,       /* disks have their label twice, and a partition table (L10) */
   DM_LOG_ROLLBACK = 8,          /* only while the volume is being rolled back (B10) */
+  DM_LOG_DUPLICATES = 32,       /* each copy has twice what a start needs (S8) */
 };
-#define DM_LOG_FEATURES UINT32_C (7)
+#define DM_LOG_FEATURES UINT32_C (39)
 
 /* The set of those that the log has.  Does not wait. */
 extern uint32_t dm_log_features (struct dm_log *log);
 
-/* Give it all.  Durable when it returns 0.  -EIO: no copy can be written; then they are recorded when one can. */
+/* Give it all.  Durable when it returns 0.  -EIO: no copy can be written; then they are recorded when one can.
+ * -ENOSPC: a copy has no room for them, and nothing has changed.
+ */
 extern int dm_log_upgrade (struct dm_log *log);
 /* Likewise for DM_LOG_ROLLBACK, which is not among those. */
 extern int dm_log_set_rollback (struct dm_log *log, bool is_set);

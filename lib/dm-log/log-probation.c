@@ -14,19 +14,29 @@
 
 #define PAUSE_NSEC (5 * NSEC_PER_SEC)
 
-/* The probation writes the copy's label block back as it is. */
+/* The probation writes a block of the dirty bitmap back as it is; or, if that has a bad sector, the
+ * label block.  Returns which has been read, or 0.
+ */
+static unsigned int
+read_probe (const struct log_copy *copy, const struct log_writer *writer)
+{
+  if (log_read_blocks (&copy->region, LOG_DIRTY_AT, 1, writer->buffer) == 0)
+    return LOG_DIRTY_AT;
+  return log_read_blocks (&copy->region, LOG_LABEL_AT, 1, writer->buffer) == 0 ? LOG_LABEL_AT : 0;
+}
+
 static bool
 is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
 {
   struct log_writer writer = { 0 };
-  bool ok = log_writer_init (&writer) &&
-            log_read_blocks (&log->copies[i].region, LOG_LABEL_AT, 1, writer.buffer) == 0;
+  const unsigned int at = log_writer_init (&writer) ? read_probe (&log->copies[i], &writer) : 0;
+  bool ok = at != 0;
   struct probation_score score = { 0 };
 
   while (ok && !probation_is_over (&score)) {
     const uint64_t begun = clock_now ();
 
-    ok = log_copies_io (log, &writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA, LOG_LABEL_AT, 1) == 0;
+    ok = log_copies_io (log, &writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA, at, 1) == 0;
     probation_count (&score, clock_now () - begun <= limit);
   }
   log_writer_fini (&writer);

@@ -291,9 +291,14 @@ extern unsigned long sum_follow_log (struct dm_sum *s);
 
 /* N pages of a copy, on its device. */
 extern struct io_region sum_locate (const struct sum_copy *c, uint64_t at, uint64_t n);
-/* I/O, in this thread.  Returns 0 or an errno, positive; a copy that misses a change has failed. */
+/* I/O, in this thread.  Returns 0 or an errno, positive; a copy that misses a change has failed.
+ * A read is as salvage_read.
+ */
 extern int sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n,
                    void *data);
+
+/* I/O.  True if this page, which could not be read, has a bad sector in a copy that answers. */
+extern bool sum_is_bad_sector (struct dm_sum *s, unsigned int copy, uint64_t at);
 
 /* I/O.  The next read of these pages comes from the medium. */
 extern void sum_drop_cache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n);
