@@ -3,7 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Blocks that differ are often scattered.  A burst writes several in one round trip to a server. */
+/* Blocks that differ are often scattered.  A burst reads or writes several in one round trip to a
+ * server. */
 
 #include <config.h>
 
@@ -15,19 +16,23 @@
 
 /* Each copy takes a worker thread.  All resync jobs together must leave some for the log. */
 #define MOST_COPIES 16
-#define MOST_SECTORS 64
+#define MOST_SECTORS 512
 
 struct copy {
-  unsigned long targets, source;
+  unsigned long targets, source; /* the target of a read is the leg that it goes to */
   sector_t sector, count;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
-  unsigned char data[MOST_SECTORS * DM_IO_SECTOR_SIZE];
+  enum dm_io_op op;
+  unsigned char *data; /* in the burst; NULL for zeroes */
 };
 
 struct burst {
   sem_t ended; /* posted for each copy */
   unsigned int n;
+  unsigned int losses; /* members_losses before it was read */
+  sector_t used;       /* of the data */
   struct copy copies[MOST_COPIES];
+  unsigned char data[BYTES (COMPARE_SECTORS)];
 };
 
 static void
@@ -41,7 +46,7 @@ copy_has_ended (unsigned long error, void *context)
 static void
 begin_copy (struct dm_mirror *m, struct burst *b, struct copy *c)
 {
-  struct dm_io_request request = leg_io_request (DM_IO_WRITE, 0, c->data, c->count);
+  struct dm_io_request request = leg_io_request (c->op, 0, c->data, c->data != NULL ? c->count : 0);
   struct io_region where[DM_IO_MAX_REGIONS];
 
   request.fn = copy_has_ended;
@@ -52,7 +57,7 @@ begin_copy (struct dm_mirror *m, struct burst *b, struct copy *c)
     copy_has_ended (0, b);
     return;
   }
-  const unsigned int n = leg_io_begin (m, DM_IO_WRITE, c->targets, c->sector, c->count, where);
+  const unsigned int n = leg_io_begin (m, c->op, c->targets, c->sector, c->count, where);
   const int r = dm_io (&request, n, where, NULL);
   g_assert (r == 0);
 }
@@ -60,13 +65,15 @@ begin_copy (struct dm_mirror *m, struct burst *b, struct copy *c)
 static int
 end_copy (struct dm_mirror *m, const struct copy *c)
 {
-  struct leg_failure failure = { DM_IO_WRITE, c->sector, c->count, .source = c->source };
+  struct leg_failure failure = { c->op, c->sector, c->count, .source = c->source };
   struct dm_io_result results[DM_IO_MAX_REGIONS];
 
   if (c->targets == 0)
     return 0;
-  return leg_io_end_copy (m, &failure, leg_io_end (m, DM_IO_WRITE, c->targets, c->results, results),
-                          results);
+  const unsigned long failed = leg_io_end (m, c->op, c->targets, c->results, results);
+
+  /* The comparison repeats a read that has failed, and reports it. */
+  return c->op == DM_IO_READ ? 0 : leg_io_end_copy (m, &failure, failed, results);
 }
 
 static int
@@ -95,24 +102,73 @@ leg_io_end_burst (struct dm_mirror *m, struct burst **burst)
   return dm_log_keep_lease (m->log) < 0 ? -EIO : send_burst (m, b);
 }
 
+/* NULL if it does not fit. */
+static struct copy *
+add_copy (struct burst **burst, enum dm_io_op op, unsigned long targets, sector_t sector,
+          sector_t count)
+{
+  const sector_t room = op == DM_IO_WRITE_ZEROES ? 0 : count;
+
+  if (room <= MOST_SECTORS && *burst == NULL && (*burst = g_try_new (struct burst, 1)) != NULL)
+    (*burst)->used = (*burst)->n = 0;
+  struct burst *b = *burst;
+
+  if (b == NULL || b->n == MOST_COPIES || room > MIN (MOST_SECTORS, COMPARE_SECTORS - b->used))
+    return NULL;
+  b->copies[b->n] =
+    (struct copy){ targets, 0,        sector,
+                   count,   .op = op, .data = room > 0 ? b->data + BYTES (b->used) : NULL };
+  b->used += room;
+  return &b->copies[b->n++];
+}
+
 int
 leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigned long targets,
                    unsigned long source, const void *data, sector_t sector, sector_t count)
 {
-  bool fits = targets != 0 && count <= MOST_SECTORS;
+  const enum dm_io_op op = data != NULL ? DM_IO_WRITE : DM_IO_WRITE_ZEROES;
+  bool are_remote = targets != 0;
 
   FOR_EACH_LEG (i, targets)
-    fits = fits && bdev_is_on_server (members_bdev (m, i));
-  if (fits && *burst == NULL && (*burst = g_try_new (struct burst, 1)) != NULL)
-    (*burst)->n = 0;
-  if (!fits || *burst == NULL)
-    return leg_io_write_copy (m, targets, source, 0, data, sector, count);
-  struct copy *c = &(*burst)->copies[(*burst)->n++];
+    are_remote = are_remote && bdev_is_on_server (members_bdev (m, i));
+  struct copy *c = are_remote ? add_copy (burst, op, targets, sector, count) : NULL;
 
-  c->targets = targets;
+  if (c == NULL)
+    return leg_io_write_copy (m, targets, source, 0, data, sector, count);
   c->source = source;
-  c->sector = sector;
-  c->count = count;
-  memcpy (c->data, data, BYTES (count));
+  if (data != NULL && c->data != NULL)
+    memcpy (c->data, data, BYTES (count));
   return (*burst)->n == MOST_COPIES ? leg_io_end_burst (m, burst) : 0;
+}
+
+bool
+leg_io_burst_want (struct burst **burst, unsigned int leg, sector_t sector, sector_t count)
+{
+  return add_copy (burst, DM_IO_READ, 1UL << leg, sector, count) != NULL || *burst == NULL ||
+         (*burst)->n < MOST_COPIES;
+}
+
+void
+leg_io_burst_read (struct dm_mirror *m, struct burst *b)
+{
+  if (b == NULL)
+    return;
+  b->losses = members_losses (m);
+  send_burst (m, b);
+}
+
+bool
+leg_io_burst_get (struct dm_mirror *m, const struct burst *b, unsigned int leg, void *data,
+                  sector_t sector, sector_t count)
+{
+  for (unsigned int i = 0; b != NULL && i < b->n && b->losses == members_losses (m); i++) {
+    const struct copy *c = &b->copies[i];
+
+    if (c->targets == 1UL << leg && c->sector == sector && c->count == count &&
+        c->results[0].error == 0) {
+      memcpy (data, c->data, BYTES (count));
+      return true;
+    }
+  }
+  return false;
 }

@@ -93,7 +93,7 @@ extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsign
                               unsigned int flags, const void *data, sector_t sector,
                               sector_t count);
 
-/* The same for DATA that is not NULL, except that small writes to servers are gathered in *BURST,
+/* The same without flags, except that zeroes and small writes to servers are gathered in *BURST,
  * at first NULL, and sent together.  leg_io_end_burst sends the rest, before the range is unlocked.
  */
 struct burst;
@@ -101,6 +101,17 @@ extern int leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigne
                               unsigned long source, const void *data, sector_t sector,
                               sector_t count);
 extern int leg_io_end_burst (struct dm_mirror *m, struct burst **burst);
+
+/* A burst can also read ahead, with the range locked.  leg_io_burst_want adds sectors of LEG,
+ * unless they are too many, and returns false if *BURST is full.  leg_io_burst_read reads them all
+ * at once. leg_io_burst_get is false unless it has just these sectors, and no write has been lost
+ * since. BURST may be NULL, and is freed with g_free.
+ */
+extern bool leg_io_burst_want (struct burst **burst, unsigned int leg, sector_t sector,
+                               sector_t count);
+extern void leg_io_burst_read (struct dm_mirror *m, struct burst *burst);
+extern bool leg_io_burst_get (struct dm_mirror *m, const struct burst *burst, unsigned int leg,
+                              void *data, sector_t sector, sector_t count);
 
 /* The slot is to get another leg. */
 extern void leg_io_forget (struct dm_mirror *m, unsigned int leg);

@@ -103,47 +103,126 @@ has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sec
                                 leg_io_count_zero (m, 1UL << source, first, count) == count);
 }
 
-/* SOURCE has a hole in these whole blocks. */
-static int
-make_hole (struct dm_mirror *m, unsigned int source, unsigned long targets, sector_t sector,
-           sector_t count)
+unsigned long
+repair_io_thin_servers (struct dm_mirror *m, unsigned long legs)
 {
-  if (verify_count_zero (m, sector, count) < count)
+  FOR_EACH_LEG (i, legs)
+    if (members_bdev (m, i)->leg_server == NULL || is_thick (m, i) || !leg_io_can_punch (m, i))
+      legs &= ~(1UL << i);
+  return legs;
+}
+
+/* The TARGETS that are to have holes where SOURCE has. */
+static unsigned long
+find_punchable (struct dm_mirror *m, unsigned int source, unsigned long targets)
+{
+  unsigned long able = 0;
+
+  FOR_EACH_LEG (i, targets == 0 || is_thick (m, source) ? 0 : targets & members_written (m)) {
+    struct block_device *bdev = members_bdev (m, i);
+
+    if ((bdev_shows_changes (bdev) || bdev->leg_server != NULL) && leg_io_can_punch (m, i))
+      able |= 1UL << i;
+  }
+  return able;
+}
+
+/* Those of LEGS that have never been in sync, and so have missed no trim. */
+static unsigned long
+find_new (struct dm_mirror *m, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    if (!members_get (m, i).is_new)
+      legs &= ~(1UL << i);
+  return legs;
+}
+
+/* SOURCE has a hole in these whole blocks.  The extents of the targets are not asked, since file
+ * systems show allocated zeroes as a hole.
+ */
+static int
+make_hole (struct dm_mirror *m, struct burst **burst, unsigned int source, unsigned long targets,
+           sector_t sector, sector_t count)
+{
+  if (targets == 0 || verify_count_zero (m, sector, count) < count)
     return 0;
   FOR_EACH_LEG (i, targets)
-    if (leg_io_count_zero (m, 1UL << i, sector, count) == count ||
-        !has_missed_trim (m, source, i, sector))
+    if (!has_missed_trim (m, source, i, sector))
       targets &= ~(1UL << i);
-  return leg_io_write_copy (m, targets, 1UL << source, BDEV_SPARSE, NULL, sector, count);
+  const unsigned long servers = repair_io_thin_servers (m, targets);
+  const int result = leg_io_burst_copy (m, burst, servers, 1UL << source, NULL, sector, count);
+
+  return worse_result (result, leg_io_write_copy (m, targets & ~servers, 1UL << source, BDEV_SPARSE,
+                                                  NULL, sector, count));
+}
+
+int
+repair_io_free_zeroes (struct dm_mirror *m, unsigned int source, unsigned long targets,
+                       sector_t sector, sector_t count)
+{
+  const unsigned long legs = find_punchable (m, source, targets & ~find_new (m, targets));
+  struct burst *burst = NULL;
+  const int result = make_hole (m, &burst, source, legs, sector, count);
+
+  return worse_result (result, leg_io_end_burst (m, &burst));
+}
+
+/* Add the leg to HOLES for each whole block that it shows as zero. */
+static void
+find_holes (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+            unsigned long *holes)
+{
+  struct bdev_extent extents[COMPARE_BLOCKS];
+  uint64_t at = 0;
+
+  for (int n = 1; n > 0 && at < BYTES (count) && at % m->block_size == 0;) {
+    const sector_t done = at / DM_IO_SECTOR_SIZE;
+
+    n = leg_io_extents (m, leg, sector + done, count - done, extents, COMPARE_BLOCKS);
+    for (int i = 0; i < n; at += extents[i++].length) {
+      const uint64_t end = MIN (at + extents[i].length, BYTES (count)) / DM_SUM_BYTES;
+
+      for (uint64_t k = (at + DM_SUM_BYTES - 1) / DM_SUM_BYTES; extents[i].zero && k < end; k++)
+        holes[k] |= 1UL << leg;
+    }
+  }
+}
+
+sector_t
+repair_io_sum_holes (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  unsigned long holes[COMPARE_BLOCKS] = { 0 };
+  sector_t sum = 0;
+
+  find_holes (m, compare_choose_source (m, members_in_sync (m)), sector, count, holes);
+  for (unsigned int k = 0; k < COMPARE_BLOCKS; k++)
+    sum += holes[k] != 0 ? DM_SUM_SECTORS : 0;
+  return sum;
 }
 
 int
 repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
 {
   const unsigned int source = compare_choose_source (m, members_in_sync (m));
-  struct bdev_extent extents[COMPARE_BLOCKS];
-  unsigned long able = 0;
+  const unsigned long able = find_punchable (m, source, targets);
+  unsigned long holes[COMPARE_BLOCKS] = { 0 };
+  struct burst *burst = NULL;
   int result = 0;
 
-  FOR_EACH_LEG (i, is_thick (m, source) ? 0 : targets) {
-    struct block_device *bdev = members_bdev (m, i);
-
-    if ((bdev_shows_changes (bdev) || bdev->leg_server != NULL) && leg_io_can_punch (m, i))
-      able |= 1UL << i;
+  if (able != 0)
+    find_holes (m, source, sector, count, holes);
+  if (memory_is_zero (holes, sizeof holes))
+    return 0;
+  FOR_EACH_LEG (i, find_new (m, able))
+    find_holes (m, i, sector, count, holes);
+  for (sector_t k = 0, end = 0; k < COMPARE_BLOCKS && result == 0; k = end) {
+    while (end < COMPARE_BLOCKS && holes[end] == holes[k])
+      end++;
+    if (holes[k] & 1UL << source)
+      result = make_hole (m, &burst, source, able & ~holes[k] & members_written (m),
+                          sector + k * DM_SUM_SECTORS, (end - k) * DM_SUM_SECTORS);
   }
-
-  const int n = able != 0 ? leg_io_extents (m, source, sector, count, extents, COMPARE_BLOCKS) : 0;
-  uint64_t at = BYTES (sector);
-
-  for (int i = 0; i < n && result == 0; at += extents[i++].length) {
-    const sector_t first = (at + DM_SUM_BYTES - 1) / DM_SUM_BYTES * DM_SUM_SECTORS;
-    const sector_t end =
-      MIN ((at + extents[i].length) / DM_SUM_BYTES * DM_SUM_SECTORS, sector + count);
-
-    if (extents[i].zero && first < end)
-      result = make_hole (m, source, able & members_written (m), first, end - first);
-  }
-  return result;
+  return worse_result (result, leg_io_end_burst (m, &burst));
 }
 
 /* A touch lasts until stamps are recorded, or for TOUCH_NSEC.  Like a write, it has to be within

@@ -44,4 +44,12 @@ worse_result (int a, int b)
 extern int repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector,
                                  sector_t count);
 
+/* The same where SOURCE and TARGETS all show holes, which may hide allocated zeroes. */
+extern int repair_io_free_zeroes (struct dm_mirror *m, unsigned int source, unsigned long targets,
+                                  sector_t sector, sector_t count);
+/* How many of at most COMPARE_SECTORS the source of a resync shows as holes. */
+extern sector_t repair_io_sum_holes (struct dm_mirror *m, sector_t sector, sector_t count);
+/* Those of LEGS that are on leg servers, and on which a plain write of zeroes is to make a hole. */
+extern unsigned long repair_io_thin_servers (struct dm_mirror *m, unsigned long legs);
+
 #endif /* DMIO_MIRROR_REPAIR_IO_H */

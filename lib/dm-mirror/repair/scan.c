@@ -8,6 +8,7 @@
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/repair/recent-set.h"
+#include "dm-mirror/repair/remote-compare.h"
 #include "dm-mirror/repair/scan.h"
 
 /* Data and holes are taken in multiples of so many sectors. */
@@ -154,6 +155,15 @@ count_data (struct dm_mirror *m, sector_t sector, sector_t count)
   return MIN (count, extent.zero && whole > 0 ? whole : whole + LEAST_SECTORS);
 }
 
+/* Digests leave out the holes within a piece, which would else cost round trips each.  They do not
+ * count for the rate limit.
+ */
+static bool
+goes_by_digests (const struct repair *r)
+{
+  return r->kind == REPAIR_RESYNC && remote_compare_legs (r->mirror, r->targets) == r->targets;
+}
+
 int
 scan_step (struct repair *r, sector_t sector, sector_t *count)
 {
@@ -166,13 +176,16 @@ scan_step (struct repair *r, sector_t sector, sector_t *count)
     *count = holes;
     return 1;
   }
-  *count = r->kind == REPAIR_RECONCILE && recent_is_known (m) ?
+  *count = goes_by_digests (r) || (r->kind == REPAIR_RECONCILE && recent_is_known (m)) ?
              MIN (*count, COMPARE_SECTORS - sector % COMPARE_SECTORS) :
              count_data (m, sector, *count);
   if (r->kind == REPAIR_SCRUB)
     leg_io_uncache (m, members_in_sync (m), sector, *count);
   const int result = repair_range (r, sector, *count);
-  wait_after_step (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count) : 0, interrupts,
+  const sector_t exempt =
+    goes_by_digests (r) && scan_rate_limit (m) != 0 ? repair_io_sum_holes (m, sector, *count) : 0;
+
+  wait_after_step (m, begun, r->kind >= REPAIR_RESYNC ? BYTES (*count - exempt) : 0, interrupts,
                    r->kind == REPAIR_RESYNC || r->kind == REPAIR_RECONCILE);
   return result;
 }
