@@ -14,7 +14,9 @@
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/reconcile.h"
 #include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/repair/repair.h"
 #include "dm-mirror/repair/scrub.h"
 
 int
@@ -37,6 +39,46 @@ dm_mirror_write_off (struct dm_mirror *m, unsigned int leg, const char *reason)
   if (members_offline (m) & 1UL << leg && members_reject (m, leg, REJECT_DATA, reason))
     members_report (m, leg, NOTICE_LEG_FAILED, "has failed, as %s", reason);
   return members_write_off (m, leg);
+}
+
+/* A coarse list of damage may span the volume.  A command compares at most so many sectors of that.
+ */
+#define MOST_COARSE_SECTORS (UINT64_C (1) << 21)
+
+/* Repair the listed blocks.  True if the leg may still be the only one with some of them. */
+static bool
+is_needed_for_damage (struct dm_mirror *m, unsigned int leg)
+{
+  JOBS_VISIT (m);
+  struct repair r = { m, REPAIR_READ, .leaving = 1UL << leg };
+  struct damage_range d;
+  sector_t coarse = 0;
+
+  for (sector_t at = 0; !r.needs_leaving && members_reachable (m) & r.leaving &&
+                        mirror_damage_find (m, at, mirror_sectors (m) - at, DAMAGE_ANY, &d);
+       at = d.sector + d.count) {
+    coarse += d.exact ? 0 : d.count;
+    r.needs_leaving = coarse > MOST_COARSE_SECTORS;
+    members_await_doubt (m, d.sector, d.count);
+    if (!r.needs_leaving && reconcile_for_read (m, d.sector, d.count) == 0)
+      repair_range (&r, d.sector, d.count);
+  }
+  repair_clear (&r);
+  mirror_damage_record (m);
+  return r.needs_leaving;
+}
+
+/* A leg that cannot be repaired fails, so this one may be the last afterwards. */
+bool
+dm_mirror_hand_over (struct dm_mirror *m, unsigned int leg, char **error)
+{
+  if (is_needed_for_damage (m, leg))
+    return REFUSE (
+      error,
+      "region %u (%s) may have the only right copy of blocks that are listed as damaged; "
+      "run 'dmioctl scrub start --repair' first, or give them up with 'dmioctl fail'",
+      dm_mirror_leg_number (m, leg), members_leg (m, leg)->name);
+  return dm_mirror_may_remove (m, leg, error);
 }
 
 int
@@ -239,6 +281,7 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
 
   how.verified = is_verified (m, leg, to);
   how.busy = leg_io_is_busy (m, leg);
+  mirror_damage_add_lacking (m, ~members_all (m)); /* it gets one of those slots */
   return members_move (m, leg, &how, error);
 }
 

@@ -58,6 +58,15 @@ dmioctl -m vol add legs/b
 dmioctl -m vol wait
 [ "$(stat -c %b legs/b)" -le $(($(stat -c %b legs/a) + 128)) ]
 
+# Allocated zeroes look like a hole.
+bounded /usr/bin/python3 -m nbd -u "$(dmioctl uri vol)" \
+  -c 'h.zero(1048576, 7340032, nbd.CMD_FLAG_NO_HOLE); h.flush()'
+dmioctl -m vol fail legs/b
+use "trim 7340032 1048576" flush
+dmioctl -m vol add legs/b
+dmioctl -m vol wait
+[ "$(stat -c %b legs/b)" -le $(($(stat -c %b legs/a) + 128)) ]
+
 # Both copies of the checksums lose a flushed write, which the stale leg has missed.
 dmioctl -m vol fail legs/b
 lose_checksums 65536 0x22 legs/a legs/c

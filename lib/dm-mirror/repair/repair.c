@@ -14,7 +14,7 @@
  * A leg where that is not possible, or whose flush has failed, is forced: it is written anyway.
  *
  * Where a leg cannot read a piece, its blocks are taken one by one; and where no leg can read a
- * block, its sectors are (R2).
+ * block, its sectors are (R2).  If that fails, too, a resync skips the block (S7).
  */
 
 #include <config.h>
@@ -211,7 +211,8 @@ write_stale (struct repair *r, const struct finding *f)
 {
   if (f->verdict == VERDICT_LOST && f->stale != 0)
     mirror_damage_record (r->mirror);
-  if (r->kind != REPAIR_RESYNC || f->data == NULL)
+  if (r->kind != REPAIR_RESYNC ||
+      (f->data == NULL && repair_io_thin_servers (r->mirror, f->stale) != f->stale))
     return repair_io_write (&r->comparison, f, f->stale);
   return leg_io_burst_copy (r->mirror, &r->burst, f->stale, 1UL << f->source, f->data, f->sector,
                             f->count);
@@ -237,6 +238,58 @@ settle_unread (struct repair *r, struct finding f)
   return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
 }
 
+/* A chunk is copied only after it has been reconciled. */
+static bool
+holds_up_a_leg (const struct repair *r, const struct finding *f)
+{
+  const unsigned long legs = members_recovering (r->mirror);
+
+  return r->kind == REPAIR_RESYNC ||
+         (r->kind == REPAIR_RECONCILE &&
+          dm_log_in_sync_for (r->mirror->log, legs, f->sector, f->count) != legs);
+}
+
+/* A partial write must not take the checksum from a lost block, so that is not merely unreadable.
+ */
+static int
+settle_unread_block (struct repair *r, struct finding f)
+{
+  const unsigned long bad = r->comparison.bad & r->comparison.legs;
+  const int result = settle_unread (r, f);
+  sector_t sector = f.sector, count = f.count;
+  struct damage_range lost;
+
+  verify_whole_blocks (r->mirror, &sector, &count);
+  if (result != -ENODATA || count != f.count)
+    return result;
+  if (r->kind == REPAIR_READ &&
+      mirror_damage_find (r->mirror, sector, count, 1U << DAMAGE_LOST, &lost))
+    return -EBADMSG;
+  return holds_up_a_leg (r, &f) && skip_block (r->mirror, &f, bad, r->comparison.targets) ? 0 :
+                                                                                            result;
+}
+
+static int
+settle_skipped (struct repair *r, struct finding *f)
+{
+  const struct comparison *s = &r->comparison;
+
+  if (s->read & s->named && !(f->verdict == VERDICT_PROVED && f->trust == DM_SUM_SURE))
+    compare_overrule (s, f, FIRST (s->named));
+  const bool is_restored = skip_restore (s, f, r->kind == REPAIR_READ);
+
+  if (is_restored && r->kind == REPAIR_SCRUB)
+    note_difference (r, f, s->legs & ~f->right, f->matches, true);
+  r->needs_leaving |= !is_restored && findings_is_conclusive (f) && r->leaving & 1UL << f->source;
+  if (is_restored || (r->kind == REPAIR_READ && f->verdict == VERDICT_PROVED)) {
+    deliver (r, f);
+    return 0;
+  }
+  if (r->kind == REPAIR_RESYNC || r->kind == REPAIR_RECONCILE)
+    return skip_block (r->mirror, f, 0, s->targets) ? 0 : -ENODATA;
+  return r->kind == REPAIR_READ ? -EBADMSG : -ENODATA;
+}
+
 /* A write that has failed, or is to be tried again, explains that only a stale leg has the old
  * checksum.  The next checkpoint settles such a block.
  */
@@ -259,12 +312,13 @@ settle (struct repair *r, struct finding *f)
   const unsigned long wrong = f->wrong;
   int result = 0;
 
+  if (f->listed == DAMAGE_SKIPPED)
+    return settle_skipped (r, f);
   if (r->kind == REPAIR_SCRUB && is_unsettled (s, f))
     return -EAGAIN;
-  if (r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 && f->wrong != 0 &&
-      f->verdict != VERDICT_PROVED && f->verdict != VERDICT_UNPROVED &&
-      s->read & 1UL << r->scrub->from)
-    compare_overrule (s, f, r->scrub->from);
+  if (s->read & s->named && f->wrong != 0 && f->verdict != VERDICT_PROVED &&
+      (f->verdict != VERDICT_UNPROVED || f->listed == DAMAGE_LOST))
+    compare_overrule (s, f, FIRST (s->named));
   if (!scans (r) && f->wrong != 0 && (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED))
     findings_report_lost (s, f);
   if (f->verdict == VERDICT_UNPROVED && r->kind == REPAIR_SCRUB && f->wrong != 0) {
@@ -273,7 +327,7 @@ settle (struct repair *r, struct finding *f)
     return 0;
   }
   if (f->verdict == VERDICT_UNREAD || f->verdict == VERDICT_UNPROVED)
-    return settle_unread (r, *f);
+    return settle_unread_block (r, *f);
   if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
     return scans (r) ? -EAGAIN : -EIO;
   findings_report_unverified (s, f, r->data != NULL || f->stale != 0);
@@ -286,6 +340,7 @@ settle (struct repair *r, struct finding *f)
                      by_sum                          ? wrong :
                                                        f->wrong,
                      by_sum, repaired || f->wrong == 0);
+  r->needs_leaving |= !repaired && findings_is_conclusive (f) && (f->right & s->legs) == r->leaving;
   r->undecided += f->verdict == VERDICT_UNDECIDED ? f->count : 0;
   findings_list (s, f, repaired);
   /* A leg that is behind may have a write that has failed, and may leave with it. */
@@ -364,6 +419,19 @@ drop_away (const struct comparison *s)
   return members_drop (s->mirror, &failure) == 0 ? -EAGAIN : -EIO;
 }
 
+/* A block is skipped only if all legs in sync have answered.  One that is away does not fail by
+ * itself while the quorum needs it, but writes must not wait for it because of one block.
+ */
+static bool
+blocks_the_quorum (const struct repair *r)
+{
+  const struct comparison *s = &r->comparison;
+
+  return r->kind == REPAIR_RESYNC && s->bad_sector && s->n == 1 &&
+         !findings_is_conclusive (s->findings) &&
+         mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror);
+}
+
 static int
 repair_part (struct repair *r, sector_t sector, sector_t count)
 {
@@ -372,14 +440,15 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
 
   r->failed_at = sector;
   for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++) {
-    if ((result = compare_run (s, sector, count)) == 0 && equalizes (r))
+    if ((result = compare_run (s, sector, count)) == 0 && (equalizes (r) || blocks_the_quorum (r)))
       result = drop_away (s);
     if (result == 0 && equalizes (r) && i < TRIES / 2 && undo_unfinished (s))
       result = -EAGAIN;
   }
   if (result < 0 || (scans (r) && must_wait (r)))
     return scans (r) ? -EAGAIN : -EIO;
-  r->unreadable &= ~s->bad; /* the comparison shows which blocks are bad */
+  /* The comparison shows which blocks are bad, and a skipped block explains an error, too. */
+  r->unreadable &= mirror_damage_is_skipped (r->mirror, sector, count) ? 0 : ~s->bad;
   if (s->n == 0)
     return repair_blocks (r, sector, sector + count);
   r->sources |= s->read & s->legs;
@@ -458,7 +527,38 @@ prepare_comparison (struct repair *r, sector_t sector, sector_t count)
   s->mirror = m;
   s->sparing = r->kind == REPAIR_RESYNC;
   s->in_part = r->kind == REPAIR_READ;
+  s->named =
+    r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 ? 1UL << r->scrub->from : 0;
   s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
+}
+
+/* The end of the run of blocks from I on that the same legs lack. */
+static uint64_t
+end_of_run (const unsigned long *lacking, uint64_t i, uint64_t n)
+{
+  while (i + 1 < n && lacking[i + 1] == lacking[i])
+    i++;
+  return i + 1;
+}
+
+/* Read the runs from block *NEXT on in one round trip, as many as fit, and advance *NEXT. */
+static struct burst *
+read_ahead (struct dm_mirror *m, sector_t sector, const unsigned long *lacking, uint64_t *next,
+            uint64_t n)
+{
+  const unsigned int source = compare_choose_source (m, members_in_sync (m));
+  struct burst *burst = NULL;
+
+  for (uint64_t end; *next < n; *next = end) {
+    end = end_of_run (lacking, *next, n);
+    if (lacking[*next] != 0 && lacking[*next] != REMOTE_COMPARE_UNKNOWN &&
+        bdev_is_on_server (members_bdev (m, source)) &&
+        !leg_io_burst_want (&burst, source, sector + *next * DM_SUM_SECTORS,
+                            (end - *next) * DM_SUM_SECTORS))
+      break;
+  }
+  leg_io_burst_read (m, burst);
+  return burst;
 }
 
 /* Blocks that are known to differ need not be read from the targets. */
@@ -468,11 +568,15 @@ repair_known (struct repair *r, sector_t sector, sector_t count, const unsigned 
   struct comparison *s = &r->comparison;
   const unsigned long targets = s->targets, forced = s->forced;
   const uint64_t n = count / DM_SUM_SECTORS;
+  g_autofree struct burst *ahead = NULL;
   int result = 0;
 
-  for (uint64_t i = 0, end = 0; i < n; i = end) {
-    while (end < n && lacking[end] == lacking[i])
-      end++;
+  for (uint64_t i = 0, end, next = 0; i < n; i = end) {
+    if (i == next) {
+      g_free (ahead);
+      s->ahead = ahead = read_ahead (r->mirror, sector, lacking, &next, n);
+    }
+    end = end_of_run (lacking, i, n);
     const sector_t at = sector + i * DM_SUM_SECTORS, length = (end - i) * DM_SUM_SECTORS;
 
     s->targets = targets & lacking[i];
@@ -482,6 +586,7 @@ repair_known (struct repair *r, sector_t sector, sector_t count, const unsigned 
     if (lacking[i] != 0)
       result = worse_result (result, repair_part (r, at, length));
   }
+  s->ahead = NULL;
   return result;
 }
 
@@ -693,6 +798,9 @@ repair_skip_holes (struct repair *r, sector_t sector, sector_t count)
     count = 0; /* one that was dropped may have lost writes */
   if (count > 0 && r->kind != REPAIR_RESYNC)
     count = findings_learn_holes (m, ticket, sources, sector, count, scans (r));
+  else if (count > 0 &&
+           repair_io_free_zeroes (m, FIRST (sources), r->comparison.targets, sector, count) < 0)
+    count = 0;
   range_unlock (m->ranges, &range);
   r->sources |= sources;
   return count;
