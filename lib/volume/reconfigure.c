@@ -377,6 +377,8 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
   if (!snapshots_can_spare (v->snapshots, slot, error)) /* a replace just waits for copies */
     return cmd != NULL && *error == NULL &&
            refuse (error, "a snapshot is being made or copied; try again when that has ended");
+  if (!dm_mirror_hand_over (v->mirror, slot, error))
+    return false;
   if (!pass_vote (v, slot, cmd, error) || !log_files_remove_sidecar (v->files, id, cmd, error))
     return false;
 

@@ -557,6 +557,38 @@ dead_machine_costs_little (void)
   crash_and_count ((struct plan){ SETUP_MACHINES, .legs = 3 }, MEMBER (0));
 }
 
+static unsigned int round_trips;
+
+/* A request that is sent while another is under way on its connection adds no wait. */
+static void
+count_round_trip (const struct command *command)
+{
+  round_trips += command->next == NULL && strstr (command->connection->export, "/leg") != NULL;
+}
+
+static void
+fragmented_leg_takes_few_round_trips (void)
+{
+  const uint32_t extents = 128, stride = 8;
+
+  begin_with (
+    (struct plan){ SETUP_MACHINES, .legs = 3, .blocks = extents * stride, .chunk_blocks = 256 });
+  order ((struct client_order){ 0, extents * stride, .trims = true, .flushes = true });
+  member_pull (MEMBER (2));
+  for (uint32_t i = 0; i < extents; i++)
+    write_and_flush (i * stride);
+  round_trips = 0;
+  network_before_send = count_round_trip;
+  faults_end ();
+  wait_until_whole ();
+  network_before_send = NULL;
+  sim_trace ("%u round trips in series", round_trips);
+  if (round_trips == 0 || round_trips > extents)
+    sim_fail ("bytes: the resync of %u extents takes %u round trips in series (E9)", extents,
+              round_trips);
+  history_finish ();
+}
+
 static void
 missed_trim_gives_room_back (enum setup setup)
 {
@@ -2524,7 +2556,7 @@ needed_machine_stays_on (void)
   history_finish ();
 }
 
-/* The log keeps all three legs in sync (Q2), but two wait for a resync that cannot end. */
+/* The log keeps all three legs in sync (Q2), but the resync of two meets a bad sector. */
 static void
 stuck_resync_is_promised_nothing (void)
 {
@@ -3194,6 +3226,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (takeover_costs_little),
   CASE (takeover_without_checksums_costs_little),
   CASE (dead_machine_costs_little),
+  CASE (fragmented_leg_takes_few_round_trips),
   CASE (file_gives_room_back),
   CASE (machine_gives_room_back),
   CASE (kill_costs_no_marks),
