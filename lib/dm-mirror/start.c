@@ -3,71 +3,39 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The start of a mirror with a log.  Nothing is written before all checks have passed.
- *
- * A leg can be read if the log has it in sync, it is present, and it is verified: its own log copy
- * and its identity match (L3), and it has not been changed since (S4).  At least one such leg is
- * needed.  If another leg in sync is missing, it may be the only one that got the last writes, so
- * the user has to agree to a start without it (degraded=yes).
- *
- * The same holds if a copy of the log that was in use is missing: a leg that the other copies list
- * as out of sync may have been written alone meanwhile, and only the missing copy shows that.  The
- * exception is when all legs, in whatever state, are files whose stamps show that nobody has
- * written them since.
- *
- * Neither case needs the user's consent if a majority of the copies confirms the log (T4).
- *
- * If no leg is verified, the legs in sync may still be read, each chunk after it has been compared
- * (L4).  Where samples differ, checksums decide if they can.
+/* The start of a mirror with a log: gathers the evidence on the legs, answers the questions of the
+ * choice (choice.h), and records its result.  Nothing is written before all checks have passed.
  */
 
 #include <config.h>
 
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 
 #include "dm-io/samples.h"
+#include "dm-log/log-unread.h"
+#include "dm-mirror/choice.h"
+#include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/io/verify.h"
 #include "dm-mirror/members/examine.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/scrub.h"
 
-/* After a crash the mtimes of legs differ as much as writes in flight did, and after a power cut
- * also by what file systems had not yet written.  A leg that is older than the newest by more than
- * this has missed writes.
- */
-#define BEHIND_NSEC (60 * NSEC_PER_SEC)
-/* The mtimes of legs that were stamped together differ by less than this, unless one was slow. */
-#define ALIKE_NSEC NSEC_PER_SEC
+/* How long a start compares a leg of unknown age with a source. */
+#define COMPARE_NSEC (10 * NSEC_PER_SEC)
 
-/* What the start has found out about the legs.  Most fields are sets of legs. */
 struct findings {
-  unsigned long given;      /* named by the caller */
-  unsigned long new;        /* never in sync, says the caller */
-  unsigned long there;      /* open */
-  unsigned long recorded;   /* in sync according to the log */
-  unsigned long in_sync;    /* of these, those that can be believed */
-  unsigned long lost;       /* changed while they were not served (S4), or perhaps */
-  unsigned long changed;    /* of these: its stamp shows that */
-  unsigned long suspect;    /* of these: only because the last server's check is unfinished (S6) */
-  unsigned long set_back;   /* of these: the leg's copy of the log is older than it can be */
-  unsigned long foreign;    /* of these: written after the copies of the log that are there */
-  unsigned long unchanged;  /* stamps show that nobody has written them */
-  unsigned long stamped;    /* with a stamp in the log */
-  unsigned long distrusted; /* perhaps written without the copies of the log that are there */
-  bool sums_lapsed;         /* the source, too, and so without its checksums (E6) */
+  struct evidence evidence;
+  struct choice choice;
   bool sums_loaded;
-  unsigned long unverified;             /* in sync although they are unverified */
-  unsigned long outvoted;               /* of the lost ones: a sample did not match its checksum */
-  unsigned long unreadable;             /* no sample could be read */
-  unsigned long kept_cache, lost_cache; /* since the last server used them (Q3) */
-  unsigned long know_recent;            /* their servers supply the recent set (E7) */
-  unsigned long in_doubt;               /* writes of the last server may still land there (S5) */
-  uint64_t late;                        /* how long after the start they may */
-  unsigned long behind;                 /* last written earlier than other legs */
-  struct dm_mirror_verdict verdicts[DM_IO_MAX_REGIONS];
-  struct bdev_stamp then[DM_IO_MAX_REGIONS], now[DM_IO_MAX_REGIONS];
+  uint64_t late; /* how long after the start writes of the last server may land (S5) */
+  struct {
+    unsigned int source, leg;
+    sector_t at;
+    int result;
+  } sampled; /* the last call of examine_samples, for a refusal */
 };
 
 static char *
@@ -81,7 +49,7 @@ names_of (const struct dm_mirror *m, unsigned long legs)
 }
 
 /*----------------------------------------------------------------------
- * Examining the legs, and choosing those in sync
+ * The evidence
  */
 
 char *
@@ -109,87 +77,140 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
     *error = dm_mirror_no_leg (leg, all);
     return false;
   }
-  if (f->given & 1UL << i)
+
+  struct leg_evidence *l = &f->evidence.legs[i];
+
+  if (l->facts & FACT_GIVEN)
     return REFUSE (error, "region '%s' is given twice", leg->name);
   members_give (m, i, leg);
-  f->verdicts[i] = leg->verdict;
-  f->given |= 1UL << i;
-  f->there |= is_open ? 1UL << i : 0;
-  f->new |= leg->is_new ? 1UL << i : 0;
+  l->verdict = leg->verdict;
+  l->rank = COUNT (evidence_legs (&f->evidence, FACT_GIVEN));
+  l->facts = FACT_GIVEN | (is_open ? FACT_OPEN : 0) | (leg->is_new ? FACT_NEW : 0);
   return true;
 }
 
-/* While no copy of the log is missing, a leg that hangs has no data that the others lack (P2). */
-static bool
-may_leave_hung (const struct dm_mirror *m, unsigned int leg)
+static void
+note_volume (struct dm_mirror *m, struct evidence *e)
 {
   g_autofree char *copies = dm_log_missing_copies (m->log);
 
-  return copies == NULL && bdev_is_given_up (members_bdev (m, leg));
+  e->all = members_all (m);
+  e->quorum = mirror_quorum (m);
+  e->degraded = m->options.degraded;
+  e->log_is_last = m->options.log_is_last;
+  e->is_dirty = dm_log_is_dirty (m->log);
+  e->ended_in_order = dm_log_ended_in_order (m->log);
+  e->lacks_copy = copies != NULL;
+  e->has_majority = m->has_majority;
+  e->is_vouched = dm_log_is_vouched (m->log);
 }
 
-/* If legs may be missing, a leg that fails during the start does not stop it either (Q5). */
 static bool
-may_lack_legs (const struct dm_mirror *m)
+has_own_sums (struct dm_mirror *m, unsigned int leg)
 {
-  return m->options.degraded || dm_log_is_vouched (m->log);
+  return (dm_log_features (m->log) & DM_LOG_OWN_CHECKSUMS || m->options.log_is_last) &&
+         dm_log_has_own_copy (m->log, leg);
 }
 
-/* An unfit leg fails the start, so that the user sees it before anything is recorded. */
+static uint32_t
+facts_of_log (struct dm_mirror *m, unsigned int leg, const struct dm_log_leg *known)
+{
+  uint32_t facts = known->state == DM_LOG_IN_SYNC ? FACT_IN_SYNC : 0;
+
+  facts |= known->state == DM_LOG_FAILED ? FACT_FAILED : 0;
+  facts |= known->foreign ? FACT_FOREIGN : 0;
+  facts |= m->options.labelled & 1UL << leg ? FACT_LABELLED : 0;
+  facts |= dm_log_has_own_copy (m->log, leg) ? FACT_OWN_LOG : 0;
+  facts |= has_own_sums (m, leg) ? FACT_OWN_SUMS : 0;
+  facts |= log_is_own_copy_unread (m->log, leg) ? FACT_LOG_UNREAD : 0;
+  facts |= log_is_written_off (m->log, leg) ? FACT_WRITTEN_OFF : 0;
+  return facts;
+}
+
+/* An unfit leg fails the start, so that the user sees it before anything is recorded.  But one that
+ * cannot be flushed, for the reason WHY, does not if legs may be missing (Q5), or if it would not
+ * be used (S8).  While no copy of the log is missing, a leg that hangs has no data that the others
+ * lack (P2).
+ */
+static bool
+do_without (struct dm_mirror *m, struct evidence *e, unsigned int leg, const char *why,
+            char **error)
+{
+  if (!e->lacks_copy && bdev_is_given_up (members_bdev (m, leg))) {
+    e->legs[leg].facts |= FACT_HUNG;
+    return true;
+  }
+  if (!e->degraded && !e->is_vouched && !(e->legs[leg].facts & FACT_FAILED))
+    return REFUSE (error, "%s", why);
+  g_warning ("%s", why);
+  members_give (m, leg, &(struct dm_mirror_leg){ .name = members_leg (m, leg)->name });
+  e->legs[leg].facts &= ~(uint32_t)FACT_OPEN;
+  return true;
+}
+
+static bool
+check_leg (struct dm_mirror *m, struct evidence *e, unsigned int leg,
+           const struct dm_log_leg *known, char **error)
+{
+  const struct member *member = members_leg (m, leg);
+  struct leg_evidence *l = &e->legs[leg];
+  g_autofree char *why = NULL;
+  enum leg_change change;
+
+  if (e->is_dirty)
+    STORE (member->region.bdev->has_old_changes, true);
+
+  const uint64_t cache = bdev_cache_id (member->region.bdev);
+  if (cache != 0 && known->cache != 0)
+    l->facts |= cache == known->cache ? FACT_KEPT_CACHE : FACT_LOST_CACHE;
+  l->facts |= known->stamp.valid ? FACT_STAMPED : 0;
+
+  const bool resumes = l->facts & FACT_IN_SYNC && l->facts & FACT_KEPT_CACHE && e->is_dirty;
+  if (!examine_leg (m, leg, member->name, &member->region, resumes, &change, &l->now, &why))
+    return examine_geometry (m, member->name, &member->region, known->sectors, error) &&
+           do_without (m, e, leg, why, error);
+  l->facts |= dm_log_is_set_back (m->log, leg, member->region.bdev) ? FACT_SET_BACK : 0;
+  if (dm_log_has_forked (m->log, leg)) {
+    l->facts |= FACT_FORKED;
+    return true;
+  }
+  l->facts |= change == LEG_CHANGED ? FACT_CHANGED : change == LEG_UNCHANGED ? FACT_UNCHANGED : 0;
+  l->facts |= examine_was_only_suspect (m, known, &l->now) ? FACT_SUSPECT : 0;
+  return true;
+}
+
 static bool
 check_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
-  FOR_EACH_LEG (i, members_all (m)) {
-    const struct member *l = members_leg (m, i);
+  struct evidence *e = &f->evidence;
+
+  FOR_EACH_LEG (i, e->all) {
     struct dm_log_leg known;
-    enum leg_change change;
 
     dm_log_get_leg (m->log, i, &known);
-    f->recorded |= known.state == DM_LOG_IN_SYNC ? 1UL << i : 0;
-    if (!(f->there & 1UL << i))
-      continue;
-    if (dm_log_is_dirty (m->log))
-      STORE (l->region.bdev->has_old_changes, true);
+    e->legs[i].then = known.stamp;
+    e->legs[i].facts |= facts_of_log (m, i, &known);
+    if (e->legs[i].facts & FACT_OPEN && !check_leg (m, e, i, &known, error))
+      return false;
+  }
+  FOR_EACH_LEG (i, evidence_legs (e, FACT_OPEN)) {
+    struct block_device *bdev = members_bdev (m, i);
+    struct leg_evidence *l = &e->legs[i];
 
-    const uint64_t cache = bdev_cache_id (l->region.bdev);
-    if (cache != 0 && known.cache != 0)
-      *(cache == known.cache ? &f->kept_cache : &f->lost_cache) |= 1UL << i;
-    f->then[i] = known.stamp;
-    f->stamped |= known.stamp.valid ? 1UL << i : 0;
-    const bool resumes = f->recorded & f->kept_cache & 1UL << i && dm_log_is_dirty (m->log);
-    if (!examine_leg (m, i, l->name, &l->region, resumes, &change, &f->now[i], error)) {
-      g_autofree char *why = g_steal_pointer (error);
-
-      if (!examine_geometry (m, l->name, &l->region, known.sectors, error))
-        return false;
-      if (!may_leave_hung (m, i) && !may_lack_legs (m))
-        return REFUSE (error, "%s", why);
-      if (!may_leave_hung (m, i)) {
-        g_warning ("%s", why);
-        members_give (m, i, &(struct dm_mirror_leg){ .name = l->name });
-        f->there &= ~(1UL << i);
-        continue;
-      }
-      f->lost |= 1UL << i; /* it has shown no stamp */
-      f->verdicts[i].why = "it does not answer";
-      continue;
+    l->facts |= bdev_replica (bdev) != 0 ? FACT_REPLICA : 0;
+    if (e->lacks_copy && l->facts & FACT_IN_SYNC && bdev_place (bdev) == BDEV_PULLED)
+      l->facts |= FACT_PULLED;
+    if (members_leg (m, i)->was_written && bdev->late > 0) {
+      f->late = MAX (f->late, bdev->late);
+      l->facts |= FACT_LATE;
     }
-    if (dm_log_is_set_back (m->log, i, l->region.bdev))
-      f->set_back |= 1UL << i;
-    if (dm_log_has_forked (m->log, i)) {
-      f->lost |= 1UL << i;
-      f->verdicts[i].why = "its machine has commits that this mirror has not";
-      continue;
-    }
-    f->changed |= change == LEG_CHANGED ? 1UL << i : 0;
-    f->suspect |= examine_was_only_suspect (m, &known, &f->now[i]) ? 1UL << i : 0;
-    if ((f->changed | f->set_back) & 1UL << i || f->verdicts[i].kind != DM_MIRROR_VOUCHED)
-      f->lost |= 1UL << i;
-    if (change == LEG_UNCHANGED && !(f->set_back & 1UL << i))
-      f->unchanged |= 1UL << i;
   }
   return true;
 }
+
+/*----------------------------------------------------------------------
+ * Answers
+ */
 
 static bool
 is_blank (struct dm_mirror *m, unsigned int leg)
@@ -200,56 +221,15 @@ is_blank (struct dm_mirror *m, unsigned int leg)
   return samples_count (region, region, mirror_sectors (m), NULL, &n) == 0 && n.with_data == 0;
 }
 
-/* True if the leg cannot have been written without its own log copy and checksums (E6). */
 static bool
-has_own_sums (struct dm_mirror *m, const struct findings *f, unsigned int leg)
-{
-  return (dm_log_features (m->log) & DM_LOG_OWN_CHECKSUMS || m->options.log_is_last) &&
-         !(f->unverified & 1UL << leg) && dm_log_has_own_copy (m->log, leg);
-}
-
-/* The user has agreed to a start without some copy of the log, which may have recorded later
- * writes.  That consent only chooses the source.  All other legs may have been written without the
- * source, and are distrusted unless their own log copies or their stamps rule that out.
- */
-static void
-trust_one (struct dm_mirror *m, struct findings *f)
-{
-  unsigned long with_copies = 0, sources = f->in_sync;
-
-  FOR_EACH_LEG (i, f->in_sync) {
-    with_copies |= has_own_sums (m, f, i) ? 1UL << i : 0;
-    if (bdev_place (members_bdev (m, i)) == BDEV_PULLED) /* just now, and so is its copy */
-      sources = preferably_not (sources, 1UL << i);
-  }
-  if (m->options.log_is_last) /* then the others have no writes of their own */
-    sources = preferably_not (sources, ~with_copies);
-
-  const unsigned long source = 1UL << members_given_first (m, sources);
-
-  f->distrusted = members_all (m) & ~source & ~(source & with_copies ? with_copies : 0);
-  if (m->options.log_is_last && dm_log_ended_in_order (m->log))
-    f->distrusted &= f->there | ~m->options.labelled;
-  f->sums_lapsed = !((f->unchanged | with_copies) & source);
-  if (f->stamped & source)
-    f->distrusted &= ~f->unchanged;
-  else /* nothing shows whether the source has changed */
-    f->lost |= f->distrusted;
-  f->in_sync &= ~f->distrusted;
-  FOR_EACH_LEG (i, f->distrusted & f->changed)
-    f->foreign |= f->now[i].mtime > f->then[i].mtime && !is_blank (m, i) ? 1UL << i : 0;
-}
-
-static bool
-load_sums (struct dm_mirror *m, struct findings *f, char **error)
+load_sums (struct dm_mirror *m, struct findings *f, struct choice_past chosen, char **error)
 {
   if (m->sums == NULL || f->sums_loaded)
     return true;
   f->sums_loaded = true;
 
-  const struct dm_sum_past past = { .lapsed = f->sums_lapsed,
-                                    .none_stale = f->recorded == members_all (m) &&
-                                                  (f->unverified | f->lost) == 0,
+  const struct dm_sum_past past = { .lapsed = chosen.lapsed,
+                                    .none_stale = chosen.none_stale,
                                     .degraded = m->options.degraded,
                                     .recent = recent_blocks (m) };
 
@@ -260,173 +240,6 @@ static bool
 has_sums (const struct dm_mirror *m)
 {
   return m->sums != NULL && m->options.integrity && dm_log_sums (m->log) != 0;
-}
-
-/* True if the checksums can judge every block.  Sets *ERROR if they cannot be loaded. */
-static bool
-sums_decide (struct dm_mirror *m, struct findings *f, char **error)
-{
-  return has_sums (m) && load_sums (m, f, error) && verify_decides_all (m) &&
-         dm_sum_is_exact (m->sums);
-}
-
-/* True if LEGS are all the legs, and none of them is blank, resized or older than its stamp. */
-static bool
-are_peers (struct dm_mirror *m, const struct findings *f, unsigned long legs)
-{
-  FOR_EACH_LEG (i, legs & f->stamped)
-    if (f->now[i].mtime < f->then[i].mtime || f->now[i].size != f->then[i].size)
-      return false;
-  FOR_EACH_LEG (i, legs)
-    if ((f->stamped & 1UL << i || bdev_replica (members_bdev (m, i)) != 0) && is_blank (m, i))
-      return false;
-  return legs == members_all (m);
-}
-
-/* True if the stamp of LEG is unchanged, and cannot be mistaken for that of a stale leg. */
-static bool
-has_own_stamp (struct dm_mirror *m, const struct findings *f, unsigned int leg)
-{
-  struct dm_log_leg stale;
-
-  FOR_EACH_LEG (i, members_all (m) & ~f->recorded) {
-    dm_log_get_leg (m->log, i, &stale);
-    if (stale.stamp.valid && stale.stamp.mtime == f->now[leg].mtime)
-      return false;
-  }
-  return f->unchanged & 1UL << leg;
-}
-
-/* No leg in sync is verified (L4).  Take the legs that their stamps identify, as in a copy that has
- * kept its mtimes; else the legs that the last server would have gone on with; else all legs, if
- * they are peers or if checksums decide.  IS_COMPLETE: no copy of the log is missing.  False if the
- * checksums cannot be loaded.
- */
-static bool
-take_unverified (struct dm_mirror *m, struct findings *f, bool is_complete, char **error)
-{
-  unsigned long legs = f->recorded & f->there & ~f->set_back, taken = 0;
-
-  FOR_EACH_LEG (i, legs)
-    if (f->verdicts[i].is_no_source)
-      legs &= ~(1UL << i);
-    else if (f->verdicts[i].is_suspect)
-      continue;
-    else if (f->verdicts[i].is_twin      ? has_own_stamp (m, f, i) :
-             f->verdicts[i].is_ambiguous ? f->unchanged & 1UL << i :
-                                           !(f->changed & 1UL << i))
-      taken |= 1UL << i;
-  FOR_EACH_LEG (i, taken == 0 ? legs & f->suspect : 0)
-    taken |= f->verdicts[i].kind == DM_MIRROR_VOUCHED ? 1UL << i : 0;
-  if (taken == 0 && legs != 0 && is_complete && (f->recorded & ~f->there) == 0 &&
-      (are_peers (m, f, legs) || sums_decide (m, f, error)))
-    taken = legs;
-  f->in_sync = f->unverified = taken;
-  f->lost &= ~taken;
-  return *error == NULL;
-}
-
-static const char *
-name_in_log (struct dm_mirror *m, unsigned int leg)
-{
-  struct dm_log_leg known;
-
-  dm_log_get_leg (m->log, leg, &known);
-  return known.name != NULL ? known.name : known.id;
-}
-
-/* Refuse the start, since no leg can be read.  COPIES names the missing log copies, or is NULL. */
-static bool
-refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, char **error)
-{
-  const unsigned long changed = f->recorded & f->lost;
-  g_autofree char *names = names_of (m, changed != 0 ? changed : f->recorded);
-  g_autofree char *there = names_of (m, f->there);
-  g_autofree char *hint =
-    copies == NULL ? g_strdup (";") :
-                     g_strdup_printf (", says the log; but a copy of the log that was in use is "
-                                      "missing: bring back %s, or,",
-                                      copies);
-
-  if (changed == 0)
-    return REFUSE (error,
-                   "no region that is in sync is there: in sync is %s, but these are there: %s; "
-                   "name one that is in sync; if all are lost, 'dmioctl create --from LEG' rescues "
-                   "what another has",
-                   names, *there != '\0' ? there : "none");
-  FOR_EACH_LEG (i, changed)
-    if (f->verdicts[i].is_twin)
-      return REFUSE (
-        error,
-        "%s: cannot be told from a leg that is stale, which has the same serial number "
-        "or inode, and they may have been swapped; find out which has the last writes, "
-        "and start with that one alone, with degraded=yes and ,name=%s after it",
-        members_leg (m, i)->name, name_in_log (m, i));
-  return REFUSE (error,
-                 "%s: changed while the mirror was not served, and no other region is in sync%s if "
-                 "the contents are what you want, " DM_LOG_SET_ASIDE " and start with init=sync "
-                 "and the right region first; for a named mirror, 'dmioctl destroy' it and use "
-                 "'dmioctl create --from LEG'",
-                 names, hint);
-}
-
-/* After a crash, find the legs in sync that were last written earlier than others.  Such a file may
- * have been restored, with its times, to its state when the mirror was quiet last; or the last
- * writes have reached only other legs.  Either way the leg is no source, and the dirty chunks are
- * copied to it.
- */
-static void
-choose_behind (struct dm_mirror *m, struct findings *f)
-{
-  unsigned long stamped = 0, written = 0;
-  uint64_t newest = 0;
-
-  if (!dm_log_is_dirty (m->log) || f->unverified & f->changed)
-    return;
-  FOR_EACH_LEG (i, f->in_sync & f->stamped) {
-    stamped |= f->now[i].valid ? 1UL << i : 0;
-    if (f->now[i].valid && f->now[i].mtime != f->then[i].mtime) {
-      written |= 1UL << i;
-      newest = MAX (newest, f->now[i].mtime);
-    }
-    else if (f->now[i].valid && f->now[i].mtime > ALIKE_NSEC) /* it may have been stamped alone */
-      newest = MAX (newest, f->now[i].mtime - ALIKE_NSEC);
-  }
-  FOR_EACH_LEG (i, stamped)
-    if (f->now[i].mtime + (written & 1UL << i ? BEHIND_NSEC : 0) < newest)
-      f->behind |= 1UL << i;
-  if ((f->in_sync & ~stamped) != 0) /* those without times may have the last writes */
-    f->behind |= stamped & ~written;
-  f->in_sync &= ~f->behind;
-}
-
-static bool
-choose_legs (struct dm_mirror *m, struct findings *f, char **error)
-{
-  g_autofree char *copies = dm_log_missing_copies (m->log);
-  g_autofree char *absent = names_of (m, f->recorded & ~f->there);
-
-  f->in_sync = f->recorded & f->there & ~f->lost;
-  if (f->in_sync == 0 && !take_unverified (m, f, copies == NULL, error))
-    return false;
-  if (f->in_sync == 0)
-    return refuse_all (m, f, copies, error);
-  if (*absent != '\0' && !may_lack_legs (m))
-    return REFUSE (error,
-                   "%s: in sync, according to the log, but missing; bring it back, or say "
-                   "degraded=yes to start without it (it is recovered when it is back)",
-                   absent);
-  if (copies == NULL || (members_all (m) & ~f->unchanged) == 0)
-    return true;
-  if (!m->options.degraded)
-    return REFUSE (error,
-                   "a copy of the log that was in use is missing or not valid: %s; it may have "
-                   "recorded writes that the other copies have not; bring it back, or say "
-                   "degraded=yes to rely on the others (it is written again)",
-                   copies);
-  choose_behind (m, f);
-  trust_one (m, f);
-  return true;
 }
 
 /* SOURCE and LEG differ at *AT.  If both or neither match the checksum there, that is local damage
@@ -458,178 +271,235 @@ is_unreadable (struct dm_mirror *m, unsigned int leg)
   return examine_samples (m, leg, leg, &members_leg (m, leg)->region, 0, &at) < 0;
 }
 
+/* A bad sector is no difference: it is repaired when it is read. */
 static bool
-leave_unreadable (struct dm_mirror *m, struct findings *f, unsigned int source, unsigned int leg)
+take_samples (struct dm_mirror *m, struct findings *f, const struct question *q, char **error)
 {
-  if (!(may_lack_legs (m) || may_leave_hung (m, source) || may_leave_hung (m, leg)) ||
-      f->unverified != 0)
-    return false;
-  const unsigned long bad = 1UL << (is_unreadable (m, source) ? source : leg);
-  f->unreadable |= bad;
-  f->in_sync &= ~bad;
+  struct leg_evidence *l = &f->evidence.legs[q->leg];
+  int r =
+    examine_samples (m, q->source, q->leg, &members_leg (m, q->leg)->region, 0, &f->sampled.at);
+  unsigned long right = 0;
+
+  if (r > 0 && has_sums (m)) {
+    if (!load_sums (m, f, q->past, error))
+      return false;
+    r = find_decisive_sample (m, q->source, q->leg, &f->sampled.at, &right);
+  }
+  if (bdev_is_given_up (members_bdev (m, q->source)) || bdev_is_given_up (members_bdev (m, q->leg)))
+    l->samples_hung |= 1UL << q->source;
+  if (r < 0 && r != -EIO)
+    l->samples[q->source] =
+      is_unreadable (m, q->source) ? SAMPLES_SOURCE_UNREADABLE : SAMPLES_LEG_UNREADABLE;
+  else if (right != 0)
+    l->samples[q->source] = right & 1UL << q->leg ? SAMPLES_SOURCE_WRONG : SAMPLES_LEG_WRONG;
+  else
+    l->samples[q->source] = r > 0 ? SAMPLES_DIFFER : SAMPLES_ALIKE;
+  f->sampled.source = q->source;
+  f->sampled.leg = q->leg;
+  f->sampled.result = r;
   return true;
 }
 
-/* Compare samples of the legs in sync: one may have been restored from a backup, or be another
- * disk.  Legs whose stamps show that nobody has written them are not compared with each other.  A
- * bad sector is repaired when it is read.
- */
-static bool
-legs_are_alike (struct dm_mirror *m, struct findings *f, char **error)
+/* Samples come first, since they reach all over a leg that is too large for the time. */
+static enum answer
+compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
 {
-  const unsigned int source = members_given_first (m, f->in_sync);
-  const unsigned long same = f->unchanged & 1UL << source ? f->unchanged : 1UL << source;
-  const char *first = members_leg (m, source)->name;
+  const uint64_t until = clock_now () + COMPARE_NSEC;
+  const sector_t size = mirror_sectors (m);
+  g_autofree char *ours = g_malloc (BYTES (COMPARE_SECTORS)),
+                  *theirs = g_malloc (BYTES (COMPARE_SECTORS));
+  enum answer is_equal = ANSWER_YES;
   sector_t at;
 
-  FOR_EACH_LEG (i, f->in_sync & ~same) {
-    const struct member *l = members_leg (m, i);
-    int r = examine_samples (m, source, i, &l->region, 0, &at);
-    unsigned long right = 0;
+  if (samples_compare (&members_leg (m, source)->region, &members_leg (m, leg)->region, size, NULL,
+                       &at) > 0)
+    return ANSWER_NO;
+  for (at = 0; at < size && clock_now () < until; at += COMPARE_SECTORS) {
+    const sector_t count = MIN (COMPARE_SECTORS, size - at);
 
-    if (r > 0 && has_sums (m) && !load_sums (m, f, error))
-      return false;
-    if (r > 0 && has_sums (m))
-      r = find_decisive_sample (m, source, i, &at, &right);
-    if (r < 0 && r != -EIO && leave_unreadable (m, f, source, i))
-      return legs_are_alike (m, f, error);
-    if (r < 0 && r != -EIO)
-      return REFUSE (error,
-                     "regions '%s' and '%s' cannot be compared: %s; make both reachable, or start "
-                     "without one and with degraded=yes",
-                     first, l->name, g_strerror (-r));
-    if (right != 0) {
-      f->outvoted |= (1UL << source | 1UL << i) & ~right;
-      f->lost |= f->outvoted;
-      f->in_sync &= ~f->outvoted;
-      return legs_are_alike (m, f, error);
-    }
-    if (r > 0 && f->unverified & f->changed) {
-      f->lost |= f->unverified;
-      return refuse_all (m, f, NULL, error);
-    }
-    if (r > 0)
-      return REFUSE (error,
-                     "regions '%s' and '%s' are in sync, says the log, but differ in the block at "
-                     "offset %" PRIu64
-                     ", for one: one of them is an old copy, or something else in "
-                     "its place; start without that one and with degraded=yes, and then use "
-                     "'dmioctl add --full', which copies the volume to it",
-                     first, l->name, BYTES (at));
+    if (leg_io_read (m, leg, theirs, at, count, NULL) != 0 ||
+        leg_io_read (m, source, ours, at, count, NULL) != 0)
+      is_equal = ANSWER_UNKNOWN;
+    else if (memcmp (ours, theirs, BYTES (count)) != 0)
+      return ANSWER_NO;
   }
-  return true;
+  return at < size ? ANSWER_UNKNOWN : is_equal;
 }
 
 /* After a crash, ask the leg servers which blocks were written last (E7).  That is of no use while
  * the legs are unverified, since they may differ anywhere.
  */
 static void
-find_recent (struct dm_mirror *m, struct findings *f)
+find_recent (struct dm_mirror *m, struct evidence *e, unsigned long legs)
 {
-  if (dm_log_is_dirty (m->log) && !dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
-    f->know_recent = recent_load (m, f->recorded & f->kept_cache & ~f->lost);
-}
-
-/* Take legs that have lost their caches out of sync, if others have kept theirs.  Else they would
- * be trusted after the next crash (Q3), and all their dirty chunks would be compared (E9).
- */
-static void
-prefer_kept_caches (const struct dm_mirror *m, struct findings *f)
-{
-  if (m->has_majority ? dm_log_is_dirty (m->log) && (f->in_sync & f->kept_cache) != 0 :
-                        COUNT (f->in_sync & f->know_recent) >= mirror_quorum (m))
-    f->in_sync &= ~f->lost_cache;
-}
-
-/* A leg in sync that did not contribute to the recent set may have a write that no other has. */
-static void
-check_recent (struct dm_mirror *m, const struct findings *f)
-{
-  if ((f->in_sync & ~f->know_recent) == 0)
+  e->is_recent_asked = true;
+  if (dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
     return;
-  recent_forget (m);
-  if (f->sums_loaded)
-    dm_sum_forget_recent (m->sums);
+  FOR_EACH_LEG (i, recent_load (m, legs))
+    e->legs[i].facts |= FACT_KNOWS_RECENT;
 }
 
-/* After a crash, writes of the last server may still land on some legs (S5).  If enough other legs
- * are in sync, the dirty chunks are out of sync on the doubtful legs, and are copied to them when
- * the doubt has ended.  Else all legs in sync are in doubt, and reads and writes of dirty chunks
- * wait until then.  A leg out of sync is in doubt even if nothing is dirty: a chunk that was just
- * being copied to it is not marked as dirty.
- */
-static void
-choose_doubtful (struct dm_mirror *m, struct findings *f)
+/* False if the checksums cannot be loaded. */
+static bool
+answer (struct dm_mirror *m, struct findings *f, const struct question *q, char **error)
 {
-  FOR_EACH_LEG (i, f->there)
-    if (members_leg (m, i)->was_written && members_bdev (m, i)->late > 0) {
-      f->late = MAX (f->late, members_bdev (m, i)->late);
-      f->in_doubt |= 1UL << i;
-    }
-  if (!dm_log_is_dirty (m->log))
-    f->in_doubt &= ~f->in_sync;
-  else if (COUNT (f->in_sync & ~f->in_doubt) >= mirror_quorum (m))
-    f->in_sync &= ~f->in_doubt;
-  else if ((f->in_sync & f->in_doubt) != 0)
-    f->in_doubt |= f->in_sync;
+  struct evidence *e = &f->evidence;
+
+  switch (q->kind) {
+  case ASK_NOTHING:
+    break;
+  case ASK_RECENT:
+    find_recent (m, e, q->legs);
+    break;
+  case ASK_BLANK:
+    e->legs[q->leg].is_blank = is_blank (m, q->leg) ? ANSWER_YES : ANSWER_NO;
+    break;
+  case ASK_SUMS:
+    if (has_sums (m) && !load_sums (m, f, q->past, error))
+      return false;
+    e->sums_decide =
+      has_sums (m) && verify_decides_all (m) && dm_sum_is_exact (m->sums) ? ANSWER_YES : ANSWER_NO;
+    break;
+  case ASK_SAMPLES:
+    return take_samples (m, f, q, error);
+  case ASK_EQUAL:
+    e->legs[q->leg].is_equal = compare_in_full (m, q->source, q->leg);
+    break;
+  }
+  return true;
+}
+
+/*----------------------------------------------------------------------
+ * Refusals
+ */
+
+static const char *
+name_in_log (struct dm_mirror *m, unsigned int leg)
+{
+  struct dm_log_leg known;
+
+  dm_log_get_leg (m->log, leg, &known);
+  return known.name != NULL ? known.name : known.id;
+}
+
+/* Refuse the start, since no leg can be read.  COPIES names the missing log copies, or is NULL. */
+static bool
+refuse_all (struct dm_mirror *m, const struct findings *f, const char *copies, char **error)
+{
+  const unsigned long recorded = evidence_legs (&f->evidence, FACT_IN_SYNC);
+  const unsigned long changed = recorded & f->choice.lost;
+  g_autofree char *names = names_of (m, changed != 0 ? changed : recorded);
+  g_autofree char *there = names_of (m, evidence_legs (&f->evidence, FACT_OPEN));
+  g_autofree char *hint =
+    copies == NULL ? g_strdup (";") :
+                     g_strdup_printf (", says the log; but a copy of the log that was in use is "
+                                      "missing: bring back %s, or,",
+                                      copies);
+
+  if (changed == 0)
+    return REFUSE (error,
+                   "no region that is in sync is there: in sync is %s, but these are there: %s; "
+                   "name one that is in sync; if all are lost, 'dmioctl create --from LEG' rescues "
+                   "what another has",
+                   names, *there != '\0' ? there : "none");
+  FOR_EACH_LEG (i, changed)
+    if (f->evidence.legs[i].verdict.is_twin)
+      return REFUSE (
+        error,
+        "%s: cannot be told from a leg that is stale, which has the same serial number "
+        "or inode, and they may have been swapped; find out which has the last writes, "
+        "and start with that one alone, with degraded=yes and ,name=%s after it",
+        members_leg (m, i)->name, name_in_log (m, i));
+  return REFUSE (error,
+                 "%s: changed while the mirror was not served, and no other region is in sync%s if "
+                 "the contents are what you want, " DM_LOG_SET_ASIDE " and start with init=sync "
+                 "and the right region first; for a named mirror, 'dmioctl destroy' it and use "
+                 "'dmioctl create --from LEG'",
+                 names, hint);
+}
+
+static bool
+may_start (struct dm_mirror *m, const struct findings *f, char **error)
+{
+  const struct evidence *e = &f->evidence;
+  g_autofree char *copies = dm_log_missing_copies (m->log);
+  g_autofree char *absent =
+    names_of (m, evidence_legs (e, FACT_IN_SYNC) & ~evidence_legs (e, FACT_OPEN));
+  const struct member *source = members_leg (m, f->sampled.source),
+                      *leg = members_leg (m, f->sampled.leg);
+
+  switch (f->choice.refusal) {
+  case REFUSAL_NONE:
+    break;
+  case REFUSAL_NO_SOURCE:
+    return refuse_all (m, f, copies, error);
+  case REFUSAL_ALL_CHANGED:
+    return refuse_all (m, f, NULL, error);
+  case REFUSAL_LEG_MISSING:
+    return REFUSE (error,
+                   "%s: in sync, according to the log, but missing; bring it back, or say "
+                   "degraded=yes to start without it (it is recovered when it is back)",
+                   absent);
+  case REFUSAL_COPY_MISSING:
+    return REFUSE (error,
+                   "a copy of the log that was in use is missing or not valid: %s; it may have "
+                   "recorded writes that the other copies have not; bring it back, or say "
+                   "degraded=yes to rely on the others (it is written again)",
+                   copies);
+  case REFUSAL_NOT_COMPARED:
+    return REFUSE (error,
+                   "regions '%s' and '%s' cannot be compared: %s; make both reachable, or start "
+                   "without one and with degraded=yes",
+                   source->name, leg->name, g_strerror (-f->sampled.result));
+  case REFUSAL_DIFFERENT:
+    return REFUSE (error,
+                   "regions '%s' and '%s' are in sync, says the log, but differ in the block at "
+                   "offset %" PRIu64 ", for one: one of them is an old copy, or something else in "
+                   "its place; start without that one and with degraded=yes, and then use "
+                   "'dmioctl add --full', which copies the volume to it",
+                   source->name, leg->name, BYTES (f->sampled.at));
+  }
+  return true;
+}
+
+static bool
+choose_legs (struct dm_mirror *m, struct findings *f, char **error)
+{
+  do {
+    choice_make (&f->evidence, &f->choice);
+    if (!answer (m, f, &f->choice.question, error))
+      return false;
+  } while (f->choice.question.kind != ASK_NOTHING);
+  return may_start (m, f, error);
 }
 
 /*----------------------------------------------------------------------
  * The result
  */
 
-static const char *
-why_out_of_sync (const struct findings *f, unsigned int i)
-{
-  const unsigned long leg = 1UL << i;
-
-  if (f->distrusted & leg)
-    return "it may have been written without the copies of the log that are there";
-  if (f->set_back & leg)
-    return "it was set back to an older state, as its copy of the log was";
-  if (f->outvoted & leg)
-    return "a sample of it does not have its checksum";
-  if (f->lost & leg)
-    return f->changed & leg || f->verdicts[i].why == NULL ? "it changed while it was not served" :
-                                                            f->verdicts[i].why;
-  if (f->unreadable & leg)
-    return "it cannot be read";
-  if (f->behind & leg)
-    return "it was written last before others were, so it may be an old copy";
-  if (f->recorded & f->lost_cache & ~f->in_doubt & leg)
-    return "it has lost its cache, and another has not";
-  if (f->recorded & leg)
-    return "writes from before the crash may still reach it";
-  /* Else it has missed writes, or its first resync was interrupted. */
-  return f->new &leg ? "it is new" : "it lacks data, says the log";
-}
-
 /* A file that has no stamp in the log has never been in sync; other devices never have one. */
 static void
 start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
 {
-  const unsigned long leg = 1UL << i;
-  const bool is_new =
-    f->there & ~f->stamped & ~f->recorded & leg && bdev_shows_changes (members_bdev (m, i));
-  struct dm_log_leg known;
+  const uint32_t facts = f->evidence.legs[i].facts;
+  const enum dm_mirror_state state = f->choice.legs[i].state;
+  const bool is_new = facts & FACT_OPEN &&
+                      !(facts & (FACT_STAMPED | FACT_IN_SYNC | FACT_FOREIGN)) &&
+                      !(f->choice.foreign & 1UL << i) && bdev_shows_changes (members_bdev (m, i));
 
-  dm_log_get_leg (m->log, i, &known);
-  if (f->in_sync & leg)
-    members_start_leg (m, i, DM_MIRROR_IN_SYNC, NULL, false);
-  else if (!(f->there & leg))
-    members_start_leg (m, i, DM_MIRROR_MISSING,
-                       f->given & leg ? "it cannot be opened" : "it was not given", false);
-  else if (known.foreign)
-    members_start_leg (m, i, DM_MIRROR_FAILED,
-                       "it was written while a copy of the log was missing; 'dmioctl add "
-                       "--overwrite' gives that up",
-                       false);
-  else if (members_get (m, i).by_user)
-    members_start_leg (
-      m, i, DM_MIRROR_FAILED,
-      f->lost & leg ? "failed by the user, and it changed since" : "failed by the user", is_new);
-  else
-    members_start_leg (m, i, DM_MIRROR_OUT_OF_SYNC, why_out_of_sync (f, i), is_new);
+  members_start_leg (m, i, state, state != DM_MIRROR_IN_SYNC ? f->choice.legs[i].reason : NULL,
+                     is_new);
+}
+
+/* A leg in sync that did not contribute to the recent set may have a write that no other has. */
+static void
+check_recent (struct dm_mirror *m, const struct findings *f)
+{
+  if ((f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_KNOWS_RECENT)) == 0)
+    return;
+  recent_forget (m);
+  if (f->sums_loaded)
+    dm_sum_forget_recent (m->sums);
 }
 
 /* Record the cache ids of the legs.  The log keeps the old id of a lost cache until the legs are
@@ -639,13 +509,16 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
 static void
 note_caches (struct dm_mirror *m, const struct findings *f)
 {
-  const unsigned long crashed = dm_log_is_dirty (m->log) ? f->in_sync : 0;
-  const unsigned long sound = f->new | (dm_log_is_dirty (m->log) ? 0 : f->recorded);
+  const unsigned long crashed = dm_log_is_dirty (m->log) ? f->choice.in_sync : 0;
+  const unsigned long sound =
+    evidence_legs (&f->evidence, FACT_NEW) |
+    (dm_log_is_dirty (m->log) ? 0 : evidence_legs (&f->evidence, FACT_IN_SYNC));
 
-  FOR_EACH_LEG (i, f->in_sync & ~(f->lost_cache & crashed))
+  FOR_EACH_LEG (i, f->choice.in_sync & ~(evidence_legs (&f->evidence, FACT_LOST_CACHE) & crashed))
     dm_log_set_cache (m->log, i, bdev_cache_id (members_bdev (m, i)));
-  members_set_caches (m, members_all (m) & ~sound, f->kept_cache & crashed,
-                      f->lost_cache & crashed);
+  members_set_caches (m, members_all (m) & ~sound,
+                      evidence_legs (&f->evidence, FACT_KEPT_CACHE) & crashed,
+                      evidence_legs (&f->evidence, FACT_LOST_CACHE) & crashed);
 }
 
 /* Take over from the last server.  Its clients may have lost writes (Q3), and it may still be
@@ -656,8 +529,10 @@ take_over (struct dm_mirror *m, const struct findings *f)
 {
   unsigned long unfenced = members_all (m);
 
-  members_inherit_loss (m, dm_log_is_dirty (m->log) && (f->in_sync & ~f->lost_cache) == 0);
-  FOR_EACH_LEG (i, f->there & ~f->lost)
+  members_inherit_loss (m, dm_log_is_dirty (m->log) &&
+                             (f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_LOST_CACHE)) ==
+                               0);
+  FOR_EACH_LEG (i, evidence_legs (&f->evidence, FACT_OPEN) & ~f->choice.lost)
     if (members_bdev (m, i)->leg_server != NULL)
       unfenced &= ~(1UL << i);
   if (unfenced == 0)
@@ -668,21 +543,26 @@ take_over (struct dm_mirror *m, const struct findings *f)
 static bool
 start_log (struct dm_mirror *m, struct findings *f, char **error)
 {
-  if (!load_sums (m, f, error))
+  if (!load_sums (m, f, f->choice.past, error))
     return false;
   if (m->sums != NULL)
     dm_sum_start (m->sums);
   note_caches (m, f);
   take_over (m, f);
-  if (f->unverified != 0)
+  if (f->choice.unverified != 0)
     dm_log_set_unproven (m->log);
-  FOR_EACH_LEG (i, f->foreign)
+  FOR_EACH_LEG (i, f->choice.foreign)
     dm_log_disown (m->log, i);
-  dm_log_distrust (m->log, f->distrusted & ~f->there);
-  const int r = dm_log_start (m->log, ~f->in_sync, f->lost | (f->distrusted & f->there));
+  FOR_EACH_LEG (i, f->choice.foreign | evidence_legs (&f->evidence, FACT_FOREIGN))
+    if (f->evidence.legs[i].facts & FACT_LOG_UNREAD) /* a rescue needs its log and checksums */
+      dm_log_set_away (m->log, i, true);
+  dm_log_distrust (m->log, f->choice.distrusted & ~evidence_legs (&f->evidence, FACT_OPEN));
+  const int r = dm_log_start (m->log, ~f->choice.in_sync,
+                              f->choice.lost |
+                                (f->choice.distrusted & evidence_legs (&f->evidence, FACT_OPEN)));
   if (r < 0)
     return REFUSE (error, "the log cannot be written: %s", g_strerror (-r));
-  if (m->has_majority && !members_adopt_cached_writes (m, f->in_sync))
+  if (m->has_majority && !members_adopt_cached_writes (m, f->choice.in_sync))
     members_inherit_loss (m, true);
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);
@@ -695,37 +575,33 @@ bool
 assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_leg *legs,
                  char **error)
 {
-  struct findings *f = &(struct findings){ 0 };
+  g_autofree struct findings *f = g_new0 (struct findings, 1);
 
+  note_volume (m, &f->evidence);
   for (unsigned int i = 0; i < num_legs; i++)
     if (!take_given (m, &legs[i], f, error))
       return false;
-  if (!check_legs (m, f, error))
+  if (!check_legs (m, f, error) || !choose_legs (m, f, error))
     return false;
-  find_recent (m, f);
-  if (!choose_legs (m, f, error) || !legs_are_alike (m, f, error))
-    return false;
-  choose_behind (m, f);
-  m->current_at_start = f->in_sync | f->outvoted | f->unreadable;
-  prefer_kept_caches (m, f);
-  choose_doubtful (m, f);
+  m->current_at_start = f->choice.current;
   check_recent (m, f);
   if (!start_log (m, f, error))
     return false;
   FOR_EACH_LEG (i, members_all (m))
     start_leg (m, f, i);
-  members_start (m, f->in_doubt, f->late);
-  FOR_EACH_LEG (i, f->unverified & f->in_sync)
+  members_start (m, f->choice.in_doubt, f->late);
+  FOR_EACH_LEG (i, f->choice.unverified & f->choice.in_sync)
     members_notify (
       m, i, NOTICE_LEG_CHANGED,
       " is unverified (%s), as all regions in sync are: each chunk is compared before "
       "it is read%s",
-      f->changed & 1UL << i ? "it changed while it was not served" : f->verdicts[i].why,
+      f->choice.legs[i].reason,
       dm_sum_is_on (m->sums) ?
         "; the checksums decide: blocks that were edited on all of them cannot be read "
         "until 'dmioctl scrub start --repair-from LEG' takes them" :
         "");
-  if (!dm_log_is_dirty (m->log) || f->unverified & f->changed)
+  if (!dm_log_is_dirty (m->log) ||
+      f->choice.unverified & evidence_legs (&f->evidence, FACT_CHANGED))
     checkpoint_stamp (m);
   return true;
 }

@@ -1,0 +1,62 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "dm-log/log-private.h"
+#include "dm-log/log-read.h"
+#include "dm-log/log-unread.h"
+
+bool
+log_is_own_copy_unread (struct dm_log *log, unsigned int leg)
+{
+  for (unsigned long left = log->unread; left != 0; left &= left - 1)
+    if (log_leg_of (log, &log->copies[__builtin_ctzl (left)]) == (int)leg)
+      return true;
+  return (log_votes_of (log, 1UL << leg) & log->unread) != 0;
+}
+
+bool
+log_is_written_off (const struct dm_log *log, unsigned int leg)
+{
+  return log->legs[leg].info.state != DM_LOG_IN_SYNC && !log->legs[leg].info.is_new &&
+         log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) == log->g.chunks;
+}
+
+static void
+erase_if_unreadable (struct dm_log *log, unsigned int copy)
+{
+  struct log_writer writer = { 0 };
+  struct log_find find;
+
+  if (log_writer_init (&writer)) {
+    log_find_copy (&log->copies[copy].region, writer.buffer, writer.checksum, &find);
+    if (find.what == LOG_FIND_UNREADABLE && find.error == EIO)
+      log_erase (log, &writer, 1UL << copy, LOG_LABEL_NEW);
+  }
+  log_writer_fini (&writer);
+}
+
+/* As in log-join.c, the copies in use must have recorded that it is out of use. */
+void
+log_erase_unreadable (struct dm_log *log, const char *id)
+{
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  for (unsigned int i = 0; i < log->num_copies && !log->dead; i++) {
+    const struct log_copy *copy = &log->copies[i];
+
+    if (!(log->current & 1UL << i) && log_is_there (copy) && copy->superseded && !copy->released &&
+        g_strcmp0 (copy->leg, id) == 0) {
+      pthread_mutex_unlock (&log->lock);
+      erase_if_unreadable (log, i);
+      pthread_mutex_lock (&log->lock);
+    }
+  }
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+}
