@@ -262,12 +262,36 @@ claim_of_replica (const struct facts *f)
   return g_strconcat ("is ", what, NULL);
 }
 
+/* Its own log copy is there, or a link says where it is, but it cannot be read. */
+static bool
+is_own_log_unread (const struct facts *f)
+{
+  if (f->own_seen == NULL)
+    return f->needs_own_log && f->seen->link != NULL;
+  return f->own_seen->is_unreadable &&
+         (f->needs_own_log || f->seen->identity.kind == IDENTITY_LABEL);
+}
+
+/* Only its own log copy could show whose leg another file is, or what has happened to a disk while
+ * it was away (L8).  The leg's own file shows that by its mtime.
+ */
+static bool
+has_unknown_age (const struct facts *f)
+{
+  if (!is_own_log_unread (f))
+    return false;
+  if (f->own_seen == NULL)
+    return !f->c->is_at_start && has_other_identity (f);
+  return is_file (f) ? f->c->slot < 0 || has_other_identity (f) : !f->c->is_at_start;
+}
+
 /* A leg that has lost its own log copy may have lost all evidence of a split brain with it. */
 static bool
 was_written_without_own_log (const struct facts *f)
 {
   return f->known.stamp.valid && f->known.state != DM_LOG_IN_SYNC && !has_other_identity (f) &&
-         f->own_seen == NULL && lacks_own_log (f) && f->seen->medium->st.st_blocks > 0 &&
+         (is_own_log_unread (f) || (f->own_seen == NULL && lacks_own_log (f))) &&
+         f->seen->medium->st.st_blocks > 0 &&
          inspection_mtime (f->seen) > MAX (f->known.stamp.mtime, f->known.until);
 }
 
@@ -312,8 +336,7 @@ is_foreign_device (const struct facts *f, bool *needs_samples)
     return !f->c->is_moving && is_disk && !f->seen->medium->is_unreadable;
   if (!has_other_identity (f) || is_copied_with_own_log (f))
     return false;
-  if (is_disk ? !f->c->is_accepted :
-                f->needs_own_log && f->own_seen != NULL && f->own_seen->is_unreadable)
+  if (is_disk && !f->c->is_accepted)
     return true;
   *needs_samples = f->c->region == NULL || f->c->source == NULL ||
                    samples_count (f->c->source, f->c->region, f->log->log.volume, &all, &n) < 0;
@@ -343,6 +366,8 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
       (claim == NULL && f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign))
     claim = g_strdup ("was written while a copy of the log was missing, so it may have writes that "
                       "this mirror has not");
+  if (claim == NULL && has_unknown_age (f))
+    claim = g_strdup (JUDGE_LOG_UNREAD ", so it may have writes that this mirror has not");
   j->is_claimed = claim != NULL;
   if (claim != NULL) {
     spec_refuse (&j->foreign, f->c->spec,
@@ -441,7 +466,9 @@ why_unverified (const struct facts *f)
     return "another leg has the same serial number or inode, or may have had";
   if (f->seen->medium->overlay != NULL || f->seen->medium->is_suspect)
     return "something else was put over its label";
-  return lacks_own_log (f) ? "its label is missing" : NULL;
+  if (!lacks_own_log (f))
+    return NULL;
+  return is_own_log_unread (f) ? JUDGE_LOG_UNREAD : "its label is missing";
 }
 
 static struct facts

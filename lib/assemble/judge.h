@@ -19,6 +19,7 @@ struct candidate {
   const struct spec *spec;
   int slot;                /* of the leg that it is meant to be; -1: a new one */
   bool is_open;            /* the mirror has had it open since it was last judged */
+  bool is_at_start;        /* the mirror compares it if its age is unknown (choice.h) */
   bool is_accepted;        /* the user or the plan has taken it, on whatever hardware it is */
   bool is_moving;          /* the user says that the leg is there now */
   bool in_sidecars;        /* files have their own copies of the log */
@@ -28,6 +29,9 @@ struct candidate {
   /* If both are given, samples are compared: the region, open; and a leg in sync. */
   const struct io_region *region, *source;
 };
+
+/* As the reason of a verdict. */
+#define JUDGE_LOG_UNREAD "its copy of the log cannot be read"
 
 struct judgement {
   struct dm_mirror_verdict verdict;

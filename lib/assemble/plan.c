@@ -269,6 +269,18 @@ is_other_disk (const struct planner *p, const struct planned_leg *leg)
          p->given->state.uuid != NULL;
 }
 
+/* Another server of this volume would have written its term and a new epoch to the leg's OWN log
+ * copy, and would hold the lock of a log copy in a file.
+ */
+static bool
+may_be_busy (const struct membership *log, const struct planned_leg *leg,
+             const struct membership *own)
+{
+  return !leg->spec->is_uri && log->log.legs[leg->slot].state != DM_LOG_IN_SYNC &&
+         !judge_was_served_since (log, own) &&
+         (own == NULL || log_description_follows (&log->log, own->log.generation, own->log.epoch));
+}
+
 static void
 settle_legs (struct planner *p)
 {
@@ -279,6 +291,7 @@ settle_legs (struct planner *p)
       const struct membership *own = history_own_log (p, leg->spec);
       const bool is_foreign = history_is_foreign (p, own, leg->is_named);
 
+      leg->may_be_busy = may_be_busy (p->plan->log, leg, own);
       leg->has_returned = is_at_old_location (p, leg->spec);
       leg->is_left = is_foreign || is_other_disk (p, leg) || locate_is_unusable (p, leg->spec);
       if (is_foreign && strcmp (own->log.uuid, p->uuid) == 0 &&

@@ -27,6 +27,7 @@ struct planned_leg {
   int slot;          /* -1: it is no leg, which the mirror refuses; or there is no log yet */
   bool is_named;     /* else a search has found it, or it is where the log expects the leg */
   bool is_left;      /* it is not opened, as it belongs to something else (L8) */
+  bool may_be_busy;  /* the start does without it if another program has it open (S8) */
   bool has_returned; /* to a location that a leg had left */
   bool is_ignored;   /* after plan_match: it is missing, and its leg is elsewhere */
   char *moved;       /* after plan_match: the report that its leg has moved, or NULL */

@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "assemble/judge.h"
 #include "backup/tracker.h"
 #include "base/clock.h"
 #include "cluster/predecessor.h"
@@ -24,6 +25,7 @@
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "dm-log/log-rivals.h"
+#include "dm-log/log-unread.h"
 #include "inspect/mounted.h"
 #include "volume/members/cluster.h"
 #include "volume/members/returns.h"
@@ -516,10 +518,18 @@ admit (void *context, const char *id, const struct io_region *region,
   admission->copies = volume_open_copies (v, id, &admission->no_copy);
   if (admission->no_copy != NULL)
     return;
-  if (!legs_catch_up (v->legs, id, &admission->reason, &admission->foreign))
+  if (admission->copies == -ESTALE) /* unlike a copy that is away, it is waited for without end */
+    *admission = (struct dm_mirror_admission){
+      .verdict.kind = DM_MIRROR_FOREIGN,
+      .reason = "a log that has not been read is in the place of a log= file, and may show it to "
+                "be newer; if this lasts, restart the server",
+    };
+  else if (!legs_catch_up (v->legs, id, &admission->reason, &admission->foreign))
     admission->verdict.kind = DM_MIRROR_FOREIGN;
   else
     legs_admit (v->legs, id, region, source, admission);
+  if (g_strcmp0 (admission->verdict.why, JUDGE_LOG_UNREAD) == 0)
+    admission->reason = JUDGE_LOG_UNREAD ": see the log of the server";
 }
 
 /* The leg has passed its checks, so a sidecar that is missing or cut short can be made. */
@@ -529,6 +539,8 @@ before_recovery (void *context, const char *id, const struct io_region *region,
 {
   struct volume *v = context;
 
+  if (legs_is_announced (v->legs, id))
+    log_erase_unreadable (v->log, id);
   legs_before_recovery (v->legs, id, region, source);
   log_files_heal_sidecar (v->files, id);
   registry_update (v->registry);

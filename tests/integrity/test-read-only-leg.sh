@@ -80,12 +80,12 @@ mount -o remount,rw disk
 mv legs/i* disk/log* gone
 dmioctl start vol
 use "write 0 4096 0x55" flush
-rot gone/i 8192
+printf x | dd of=gone/i bs=1 seek=8192 conv=notrunc status=none
 mv gone/i.* gone/i legs
-wait_for has_event leg-stuck 'or remove the link'
+wait_for has_event leg-stuck 'may have writes that this mirror has not'
 holds legs/i 0 4096 0
 rm legs/i.dmlog
-dmioctl -m vol add 0
+dmioctl -m vol add --overwrite 0
 dmioctl -m vol wait
 dmioctl destroy vol
 

@@ -31,7 +31,9 @@ struct row {
 /* A THING is a member, 0, 1 or 2 for the log; or x for a blank one.  These letters can follow:
  *   c  a clone: other hardware, or another inode       o  an older image
  *   u  used on another host since, without the others  m  of another mirror
- *   p  something has been put over its label
+ *   p  something has been put over its label           f  its log has leg 1 as failed
+ *   s  another server has started with it
+ * A leg with a question mark may be busy.
  * In a plan, a member in parentheses is left as it is.  "copy" says that the original is not used.
  * With the word "export", the state file has a log copy on an NBD server, whose place is n.
  */
@@ -46,6 +48,8 @@ static const struct row disks[] = {
   { "blank-has-the-name", "a:0 b:x g:2", "a b state", "0=a (1=b) | a g" },
   { "blank-has-the-name-of-a-moved-one", "a:0 b:x d:1 g:2", "a b state", "0=a 1=d | a d g" },
   { "other-mirror-has-the-name", "a:0 b:1m g:2", "a b state", "0=a (1=b) | a g" },
+  { "failed-may-be-busy", "a:0f b:1f", "a b", "0=a ?1=b | a b g" },
+  { "failed-has-another-server", "a:0f b:1fs", "a b", "0=a 1=b | a b g" },
   { "overlaid", "a:0 b:1p g:2", "a b state", "0=a (1=b) | a g" },
   { "old-image-has-the-name", "a:0 b:1o g:2", "a b state", "0=a (1=b) | a g" },
   { "old-image-is-not-searched", "a:0 d:1o g:2", "a b state", "0=a 1=b | a g" },
@@ -62,7 +66,7 @@ static const struct row disks[] = {
   { "clone-is-named", "a:0 b:1 d:0c e:1c g:2", "d", "0=d 1=e | d e copy" },
   { "used-clone-has-the-name", "a:0 b:1cu g:2", "a b state", "0=a (1=b) | a g" },
   { "only-a-used-clone", "a:0cu", "a b state", "may be a clone" },
-  { "leg-was-used-elsewhere", "a:0u b:1", "a b state", "0=a 1=b | a b" },
+  { "leg-was-used-elsewhere", "a:0u b:1", "a b state", "0=a ?1=b | a b" },
   { "blank-has-the-name-of-the-log", "a:0 b:1 g:x", "a b log=g state", "0=a 1=b | (g) a b" },
   { "clone-has-the-name-of-the-log", "a:0 b:1 g:2c", "a b log=g state", "0=a 1=b | (g) a b" },
   { "clone-of-the-log-is-not-searched", "a:0 b:1 g:2c", "a b state", "0=a 1=b | a b" },
@@ -208,6 +212,10 @@ assume (struct inspections *all, const char *word)
     .st = { .st_mode = on_disks ? S_IFBLK : S_IFREG, .st_rdev = place, .st_ino = place }
   };
 
+  if (log != NULL && strchr (how, 'f') != NULL)
+    log->log.legs[1].state = DM_LOG_FAILED;
+  if (log != NULL && strchr (how, 's') != NULL)
+    log->log.term.owner[0] = 'f';
   if (on_disks) {
     m.hardware = thing;
     m.overlay = strchr (how, 'p') != NULL ? (char *)"a file system" : NULL;
@@ -279,6 +287,7 @@ describe (const struct plan *plan)
   for (guint i = 0; i < plan->legs->len; i++) {
     const struct planned_leg *leg = PLANNED_LEG (plan, i);
 
+    g_string_append (text, leg->may_be_busy ? "?" : "");
     g_string_append_printf (text, leg->is_left ? "(%d=%c) " : "%d=%c ", leg->slot,
                             leg->spec->absolute[at]);
   }

@@ -169,6 +169,16 @@ legs_is_discarding (struct legs *legs, const char *id)
   return is;
 }
 
+bool
+legs_is_announced (struct legs *legs, const char *id)
+{
+  pthread_mutex_lock (&legs->lock);
+  const struct leg_row *row = legs_find_id (legs, id);
+  const bool is = row != NULL && row->announced;
+  pthread_mutex_unlock (&legs->lock);
+  return is;
+}
+
 struct device *
 legs_hold_source (struct legs *legs)
 {

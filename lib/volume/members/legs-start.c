@@ -117,7 +117,7 @@ static bool
 may_do_without (const struct plan *plan, const struct planned_leg *leg, const struct device *d,
                 int err)
 {
-  return device_may_return (d, err) || !leg->is_named ||
+  return device_may_return (d, err) || !leg->is_named || (err == EBUSY && leg->may_be_busy) ||
          (leg->slot >= 0 && plan->degraded && err != EBUSY && d->permit.kind != LOCATION_ABSENT);
 }
 
@@ -140,6 +140,10 @@ legs_open (struct legs *legs, const struct plan *plan, char **error)
     row->is_tried = true;
     if (err != 0 && (p->log_none || p->init != INIT_NOT_SAID))
       return refuse (error, "%s%s", why, remedy (&row->dev, err));
+    if (err == EBUSY && plan->is_provisional && !row->dev.spec->is_uri) {
+      row->is_tried = false; /* the next plan knows whether the leg is needed */
+      continue;
+    }
     if (err != 0 && !may_do_without (plan, PLANNED_LEG (plan, i), &row->dev, err))
       return refuse (error, "%s", why);
     if (err != 0)
@@ -223,6 +227,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   const struct candidate c = { row->dev.spec,
                                leg->slot,
                                .is_open = is_open,
+                               .is_at_start = true,
                                .is_accepted = is_open,
                                .in_sidecars = a->plan->in_sidecars,
                                .is_upgrade =

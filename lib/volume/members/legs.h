@@ -120,6 +120,9 @@ extern bool legs_has_own_history (struct legs *legs, unsigned int slot);
 extern bool legs_is_unclaimed (struct legs *legs, const char *id, char **error);
 /* True while the sidecar of this leg, which is being added, is discarded as the user wishes. */
 extern bool legs_is_discarding (struct legs *legs, const char *id);
+
+/* True from a command that adds the leg with this ID until legs_before_recovery. */
+extern bool legs_is_announced (struct legs *legs, const char *id);
 /* True while a change is under way. */
 extern bool legs_are_changing (struct legs *legs);
 

@@ -531,16 +531,6 @@ find_sidecar (struct log_files *f, const char *id)
   return copies_append (f, location, link != NULL ? NULL : id);
 }
 
-/* True if the leg was away at the start, and has come back with a link in the place of its sidecar
- * C. */
-static bool
-has_returned_with_link (struct log_files *f, const struct copy *c, const char *id)
-{
-  AUTO_OWN_LOCATION o = own_location_of (f, id);
-
-  return c->is_tried && o.seen->link != NULL;
-}
-
 /* A link may now lead to a leg of another mirror, which must not be overwritten.  The leg waits for
  * its sidecar, which may be newer than the log, unless that is absent, a directory or too small.
  */
@@ -555,13 +545,6 @@ open_sidecar (struct log_files *f, const char *id, char **error)
   if (!legs_is_unclaimed (f->legs, id, error))
     return -EEXIST;
   err = open_late (f, c, error);
-  if (err == ENOENT && has_returned_with_link (f, c, id)) {
-    refuse (error,
-            "%s; the sidecar of region '%s' links to a log that may show it to be newer: bring "
-            "that back, or remove the link",
-            *error, id);
-    return -EAGAIN;
-  }
   if (err != ENOENT && err != EISDIR && err != EINVAL)
     return -err;
   g_clear_pointer (error, g_free);
@@ -606,6 +589,24 @@ has_unread_file (struct log_files *f)
   return false;
 }
 
+/* A copy that is only read-only still shows that it has recorded nothing new. */
+static bool
+may_unopened_know_more (struct log_files *f)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autoptr (Membership) log = membership_of_log (f->log);
+
+  FOR_EACH_COPY (c, f)
+    if (is_missed (f, c)) {
+      const struct inspection *seen = inspect (all, c->dev.spec);
+
+      if (seen->log == NULL || !identity_is_same (&c->dev.known, &seen->identity) ||
+          !log_description_knows_no_more (&seen->log->log, &log->log))
+        return true;
+    }
+  return false;
+}
+
 /* Each copy that log= names may have been used with any leg. */
 int
 log_files_open_for_leg (struct log_files *f, const char *id, char **error)
@@ -618,9 +619,12 @@ log_files_open_for_leg (struct log_files *f, const char *id, char **error)
     return r;
   if (!legs_is_unclaimed (f->legs, id, error))
     return -EEXIST;
-  return !may_have_seen_more (f)                             ? open_votes (f, id) :
-         count_unopened (f, true) > 0 || has_unread_file (f) ? -EAGAIN :
-                                                               0;
+  if (!may_have_seen_more (f))
+    return open_votes (f, id);
+
+  const unsigned int unopened = count_unopened (f, true);
+
+  return has_unread_file (f) ? -ESTALE : unopened > 0 && may_unopened_know_more (f) ? -EAGAIN : 0;
 }
 
 void

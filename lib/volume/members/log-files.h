@@ -76,7 +76,8 @@ extern void log_files_free (struct log_files *f);
  */
 
 /* Open those copies that may have been used with this leg, which is about to return, and give them
- * to the log.  Returns what struct dm_mirror_admission has as copies.
+ * to the log.  Returns what struct dm_mirror_admission has as copies; or -ESTALE if another file,
+ * which has not been read yet, is in the place of one.
  */
 extern int log_files_open_for_leg (struct log_files *f, const char *id, char **error);
 /* The number of copies that log= names and that are not open; with RETRY, after another
