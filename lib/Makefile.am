@@ -199,6 +199,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-succession.c \
 	dm-log/log-sums.c \
 	dm-log/log-term.c \
+	dm-log/log-unread.c \
+	dm-log/log-unread.h \
 	dm-log/log-verify.c \
 	dm-log/log-voter-set.c \
 	dm-log/log-voters.c \
@@ -208,6 +210,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-words.c \
 	dm-log/log-write.c \
 	dm-mirror/admin.c \
+	dm-mirror/choice.c \
+	dm-mirror/choice.h \
 	dm-mirror/digest.c \
 	dm-mirror/digest.h \
 	dm-mirror/dm-mirror.h \

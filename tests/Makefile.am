@@ -101,6 +101,7 @@ unit_tests = \
 	unit/test-recent-writes \
 	unit/test-written-sums \
 	unit/test-plan \
+	unit/test-choice \
 	unit/test-recognise \
 	unit/test-recovery \
 	unit/test-recovery-return \

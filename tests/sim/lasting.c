@@ -80,8 +80,12 @@ spoil_log (struct member *m)
   struct sim_medium *log = member_log (m, &offset);
   const uint32_t block = choose_number ("block", 0, 0, 64, pick (0, 5));
 
-  if (log != NULL && spoil_metadata (m, log, offset / SECTOR + block * BLOCK_SECTORS))
-    act_strikes ("a sector of a log stays unreadable");
+  if (log == NULL || !spoil_metadata (m, log, offset / SECTOR + block * BLOCK_SECTORS))
+    return;
+  act_strikes ("a sector of a log stays unreadable");
+  if (choose_flag ("head", false)) /* without these blocks, nothing of the log can be used */
+    for (uint64_t i = 0; i < 3; i++)
+      medium_set_bad (log, offset / SECTOR + i * BLOCK_SECTORS);
 }
 
 static void
