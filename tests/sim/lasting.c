@@ -94,8 +94,12 @@ spoil_log (struct member *m)
     choose_name ("kind", kinds, chance (50) ? LOGS_ANY : pick (LOGS_DESCRIPTION, LOGS_OLDER));
   const uint32_t block = logs_locate (m, kind, index, choose_flag ("duplicate", chance (15)));
 
-  if (log != NULL && spoil_metadata (m, log, offset / SECTOR + block * BLOCK_SECTORS))
-    act_strikes ("a sector of a log stays unreadable");
+  if (log == NULL || !spoil_metadata (m, log, offset / SECTOR + block * BLOCK_SECTORS))
+    return;
+  act_strikes ("a sector of a log stays unreadable");
+  if (choose_flag ("head", false)) /* without these blocks, nothing of the log can be used */
+    for (uint64_t i = 0; i < 3; i++)
+      medium_set_bad (log, offset / SECTOR + i * BLOCK_SECTORS);
 }
 
 static void
