@@ -327,6 +327,8 @@ super_done (struct dm_log *log, uint64_t version)
   unsigned int i;
 
   log->super_durable = version;
+  log->kept_descriptions = 0;
+  log_keep_descriptions (log);
   log->quiet = log->super.quiet;
   log->maybe_in_sync = 0;
   for (i = 0; i < log->super.num_legs; i++) {
@@ -484,6 +486,7 @@ forget_disk (struct dm_log *log)
   unsigned int n = log_used_blocks (&log->g, log->num_legs), block, word, i;
   struct log_map *map;
 
+  log_keep_descriptions (log);
   log_flag_all (log, log->missed);      /* a copy being brought in needs them, too */
   for (block = LOG_DIRTY_AT; block < n; block++) {
     map = log_map_at (log, block, &word);

@@ -214,6 +214,7 @@ struct dm_log {
   } offer;
   uint32_t reserved;            /* atomic: super.reserved, once that is committed */
   uint64_t loss;                /* for the next superblock */
+  uint64_t kept_descriptions;   /* the blocks that the last durable superblock names, or one that was tried since */
   /* Over all legs that are not absent, as the copies have it: the earliest end of a lease, and the
    * latest time of a stamp.
    */
@@ -548,6 +549,9 @@ extern unsigned long log_seated (const struct dm_log *log, unsigned long copies)
 
 /* True if COPY has the place and the number of an open offer.  Need not be leading. */
 extern bool log_is_candidate (const struct dm_log *log, const struct log_copy *copy);
+
+/* Locked.  The copies may have log->super, so the descriptions that it names must not be overwritten. */
+extern void log_keep_descriptions (struct dm_log *log);
 
 /* A number that no voter has, or has had lately. */
 extern unsigned int log_fresh_number (const struct dm_log *log);

@@ -18,6 +18,7 @@
 
 #include <glib.h>
 
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 
 /* Locked.  The numbers that legs have. */
@@ -32,11 +33,21 @@ used_numbers (const struct dm_log *log)
   return used;
 }
 
+void
+log_keep_descriptions (struct dm_log *log)
+{
+  for (unsigned int i = 0; i < log->super.num_legs; i++)
+    if (log->super.legs[i].state != DM_LOG_VACANT)
+      log->kept_descriptions |= UINT64_C (1) << log->super.legs[i].described;
+  if (log->super.legs[LOG_RECORD].revision != 0)
+    log->kept_descriptions |= UINT64_C (1) << log->super.legs[LOG_RECORD].described;
+}
+
 /* Locked, and no commit is under way.  Choose a block for a new description: neither a leg nor a
  * superblock of the copies in use names it.  -ENOSPC if there is none.
  */
 static int
-free_block (const struct dm_log *log)
+free_block (struct dm_log *log)
 {
   uint64_t used = 0;
   unsigned int i;
@@ -44,13 +55,12 @@ free_block (const struct dm_log *log)
   for (i = 0; i < log->num_legs; i++)
     if (log->legs[i].info.state != DM_LOG_VACANT)
       used |= UINT64_C (1) << log->legs[i].info.described;
-  for (i = 0; i < log->super.num_legs; i++)
-    if (log->super.legs[i].state != DM_LOG_VACANT)
-      used |= UINT64_C (1) << log->super.legs[i].described;
   if (log_has_record (log))
     used |= UINT64_C (1) << log->legs[LOG_RECORD].info.described;
-  if (log->super.legs[LOG_RECORD].revision != 0)
-    used |= UINT64_C (1) << log->super.legs[LOG_RECORD].described;
+  log_keep_descriptions (log);
+  used |= log->kept_descriptions;
+  if (log_has_duplicates (log->features, log->num_legs))
+    used |= UINT64_MAX << (LOG_LABEL_DUPLICATE - LOG_FIRST_DUPLICATE);
   return ~used != 0 ? __builtin_ctzll (~used) : -ENOSPC;
 }
 
