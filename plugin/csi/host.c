@@ -84,17 +84,33 @@ host_connect (const char *path, GError **error)
            NULL;
 }
 
+/* A child of a killed driver keeps the socket open until it has started its program. */
+static bool
+stays_in_use (const char *path)
+{
+  const unsigned int tries = 30;
+
+  for (unsigned int i = 0; i < tries; i++) {
+    g_autoptr (GSocket) other = host_connect (path, NULL);
+
+    if (other == NULL)
+      return false;
+    g_usleep (G_USEC_PER_SEC / 10);
+  }
+  return true;
+}
+
 /* A socket that an earlier process has left is replaced. */
 GSocket *
 host_listen (const char *path, GError **error)
 {
   g_autoptr (GSocketAddress) address = g_unix_socket_address_new (path);
-  g_autoptr (GSocket) other = host_connect (path, NULL), socket = new_socket (path, error);
+  g_autoptr (GSocket) socket = new_socket (path, error);
   struct stat st;
 
   if (socket == NULL)
     return NULL;
-  if (other == NULL && lstat (path, &st) == 0 && S_ISSOCK (st.st_mode))
+  if (!stays_in_use (path) && lstat (path, &st) == 0 && S_ISSOCK (st.st_mode))
     unlink (path);
   fchmod (g_socket_get_fd (socket), S_IRUSR | S_IWUSR);
   g_socket_set_listen_backlog (socket, SOMAXCONN);

@@ -7,7 +7,9 @@
 import hashlib
 import os
 import signal
+import socket
 import subprocess
+import threading
 from pathlib import Path
 
 from driver import BLOCK, HERE, MIB, PATIENCE, SHORT, Driver, dmioctl, mount, run, wait_for
@@ -176,5 +178,19 @@ def takeover():
             dmioctl("b", "wait", "moved")
 
 
-for case in [identity, ext4, block] + ([] if SHORT else [stopped, unreadable, xfs, takeover]):
+def lingering_socket():
+    """As if a child of the killed driver had not yet closed it."""
+    a.process.kill()
+    a.process.wait(PATIENCE)
+    a.socket.unlink()
+    old = socket.socket(socket.AF_UNIX)
+    old.bind(str(a.socket))
+    old.listen()
+    threading.Timer(0.5, old.close).start()
+    a.start()
+    assert a.process.poll() is None
+
+
+LONG = [] if SHORT else [stopped, unreadable, xfs, takeover]
+for case in [lingering_socket, identity, ext4, block] + LONG:
     case()
