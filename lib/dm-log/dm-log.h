@@ -278,6 +278,8 @@ struct dm_log_copy_status {
   int leg_number;               /* of that leg, or of one on its machine; or -1 */
   bool in_use;                  /* and not on a file that was deleted or replaced */
   bool is_slow;                 /* that is why it is not in use */
+  bool is_key_refused;          /* by its server */
+  uint64_t timed_out_at;        /* clock_now, if it is out of use by dm_log_watch_witnesses; else 0 */
   bool on_server;               /* which can go away at any time */
   bool reachable;               /* its device is not away; one that is stays in use until a commit fails */
   bool is_outbid;               /* see bdev_is_outbid */

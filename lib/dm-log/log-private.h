@@ -71,7 +71,7 @@ struct log_pace {
   unsigned long legs;           /* on its machine: dm_log_pair */
   struct lag_meter meter;
   bool lags, rests;
-  bool was_silent;              /* it has been timed out, and owes a probation, too */
+  uint64_t timed_out_at;        /* clock_now, or 0: see dm_log_watch_witnesses.  It owes a probation then, too */
   uint64_t excused_at;          /* clock_now when clients last may have waited for something else */
   uint64_t limit;               /* nsec that a write of its proof may take */
   uint64_t ban, not_before, back_since;
@@ -214,6 +214,7 @@ struct dm_log {
   } offer;
   uint32_t reserved;            /* atomic: super.reserved, once that is committed */
   uint64_t loss;                /* for the next superblock */
+  uint64_t usual_nsec;          /* atomic: how long the last request to several voters has taken on most */
   uint64_t kept_descriptions;   /* the blocks that the last durable superblock names, or one that was tried since */
   /* Over all legs that are not absent, as the copies have it: the earliest end of a lease, and the
    * latest time of a stamp.

@@ -49,7 +49,7 @@ log_may_end_rest (struct dm_log *log, unsigned int i)
   struct log_pace *pace = &log->copies[i].pace;
 
   pthread_mutex_lock (&log->lock);
-  bool may = !(pace->rests || pace->was_silent) || log->dead;
+  bool may = !(pace->rests || pace->timed_out_at != 0) || log->dead;
   if (!may && clock_now () >= pace->not_before) {
     const uint64_t limit = pace->limit;
 
@@ -60,7 +60,8 @@ log_may_end_rest (struct dm_log *log, unsigned int i)
     pace->not_before = clock_now () + PAUSE_NSEC;
     pace->back_since = may ? clock_now () : pace->back_since;
   }
-  pace->was_silent = pace->was_silent && !may;
+  if (may)
+    pace->timed_out_at = 0;
   pthread_mutex_unlock (&log->lock);
   return may;
 }

@@ -49,6 +49,8 @@ void
 dm_log_note_times (struct dm_log *log, unsigned long set, const char *const *places,
                    const uint64_t *nsec)
 {
+  if (log->voters != 0 && __builtin_popcountl (set) > 1)
+    __atomic_store_n (&log->usual_nsec, lag_median (set, nsec), __ATOMIC_RELAXED);
   for (unsigned long left = log->voters != 0 ? set : 0; left != 0; left &= left - 1) {
     const unsigned int i = __builtin_ctzl (left);
     const uint64_t others = lag_median (set & ~(1UL << i), nsec);
@@ -119,8 +121,8 @@ dm_log_watch_witnesses (struct dm_log *log, bool is_excused)
     if (is_excused || (waiting & ~witnesses) != 0 || !log_can_do_without (log, waiting | silent))
       copy->pace.excused_at = now;
     else if (silent & left & -left && now >= copy->pace.excused_at + SILENT_NSEC) {
-      copy->pace.was_silent = true;
-      copy->pace.limit = SILENT_NSEC / 2;
+      copy->pace.timed_out_at = now;
+      copy->pace.limit = SILENT_NSEC + __atomic_load_n (&log->usual_nsec, __ATOMIC_RELAXED);
       bdev_time_out (copy->region.bdev);
     }
   }

@@ -180,6 +180,8 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
       .leg_number = leg >= 0 ? (int) log->legs[leg].info.number : -1,
       .number = copy->number, .place = copy->place, .first_place = copy->first_place,
       .bdev = copy->region.bdev, .leg = copy->leg, .held_open = copy->held_open, .is_slow = copy->pace.rests,
+      .is_key_refused = __atomic_load_n (&bdev_whole (copy->region.bdev)->is_key_refused, __ATOMIC_RELAXED),
+      .timed_out_at = copy->pace.timed_out_at,
       .in_use = !log->dead && working & 1UL << slot && !copy->displaced &&
         !bdev_shares_failure (copy->region.bdev),
       .on_server = bdev_is_on_server (copy->region.bdev),

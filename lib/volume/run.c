@@ -19,6 +19,7 @@
 #include "volume/volume-private.h"
 
 #define RECORD_STOPPED "stopped"
+#define RECORD_RESTARTING "restarting"
 
 enum { ID, LOCATION, FIRST, HOST, WORDS };
 
@@ -173,22 +174,36 @@ run_expect_restart (struct run *run)
     __atomic_store_n (&run->restarts, true, __ATOMIC_RELAXED);
 }
 
+/* A server and its successor after a restart have the same host and control socket. */
+static char *
+restart_prefix (const struct volume *v)
+{
+  g_autofree char *place =
+    g_strjoin (" ", term_host (claim_term (v->claim)), v->params.control, NULL);
+  g_autofree char *digest = g_compute_checksum_for_string (G_CHECKSUM_MD5, place, -1);
+
+  return g_strconcat (digest, " ", NULL);
+}
+
 void
 run_note_stop (struct run *run)
 {
   g_autofree char *why = NULL;
 
-  if (run == NULL || __atomic_load_n (&run->restarts, __ATOMIC_RELAXED) ||
-      dm_log_voters (run->v->log) == 0 || !dm_log_may_read (run->v->log, 0, 0))
+  if (run == NULL || dm_log_voters (run->v->log) == 0 || !dm_log_may_read (run->v->log, 0, 0))
     return;
   /* Maintenance cannot see the device on the volume's own host, but may have found it dead. */
   if (run->v->params.maintenance && !run->v->params.only_if_dead)
     return;
 
+  const bool restarts = __atomic_load_n (&run->restarts, __ATOMIC_RELAXED);
+  g_autofree char *prefix = restarts ? restart_prefix (run->v) : NULL;
+  g_autofree char *value = g_strconcat (prefix ?: "", claim_term (run->v->claim)->owner, NULL);
   char *record = registry_begin (run->v->registry);
 
   record_remove (&record, RECORD_STOPPED, NULL);
-  record_add (&record, RECORD_STOPPED, claim_term (run->v->claim)->owner);
+  record_remove (&record, RECORD_RESTARTING, NULL);
+  record_add (&record, restarts ? RECORD_RESTARTING : RECORD_STOPPED, value);
   if (!registry_end (run->v->registry, record, &why))
     owner_message (&run->v->owner, "this server counts as dead only after dead-after=, as %s", why);
 }
@@ -197,6 +212,15 @@ char *
 run_stopped_owner (const char *record)
 {
   return record_get (record, RECORD_STOPPED);
+}
+
+char *
+run_ended_owner (const struct volume *v, const char *record)
+{
+  g_autofree char *prefix = restart_prefix (v), *value = record_get (record, RECORD_RESTARTING);
+  const bool follows = value != NULL && g_str_has_prefix (value, prefix);
+
+  return run_stopped_owner (record) ?: g_strdup (follows ? value + strlen (prefix) : NULL);
 }
 
 void

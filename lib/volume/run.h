@@ -39,7 +39,7 @@ extern bool run_use (struct run *run);
 /* The volume is about to be rolled back, so a new run begins.  For one thread at a time. */
 extern bool run_renew (struct run *run, char **error);
 
-/* Another server on this host is going to follow, so run_note_stop records nothing. */
+/* Another server on this host is going to follow, so the stop counts only for that one. */
 extern void run_expect_restart (struct run *run);
 
 /* The server is about to end, and has no device.  With a majority, record that (Q12). */
@@ -49,5 +49,7 @@ extern void run_note_stop (struct run *run);
  * g_free; or NULL.
  */
 extern char *run_stopped_owner (const char *record);
+/* The same, or of the one that has ended for the restart that V completes. */
+extern char *run_ended_owner (const struct volume *v, const char *record);
 
 #endif /* DMIO_VOLUME_RUN_H */

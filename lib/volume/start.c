@@ -117,7 +117,7 @@ fence_if_dead (const struct volume *v, const struct findings *found, const struc
                char **error)
 {
   const struct membership *last = found->members.plan->log;
-  g_autofree char *stopped = last != NULL ? run_stopped_owner (last->log.record) : NULL;
+  g_autofree char *stopped = last != NULL ? run_ended_owner (v, last->log.record) : NULL;
   const struct predecessor_rule rule = { v->params.dead_after, stopped, v->params.timeout };
 
   return claim_if_dead (v->claim, &rule, d, error);

@@ -72,7 +72,7 @@ cp a.conf "$DMIO_ROOT/etc/dmio/a.conf"
 on two
 exits 2 dead-after start a --takeover-if-dead
 on one
-dmioctl start a
+dmioctl start a --takeover-if-dead
 
 # One machine is lost with the host.
 on one

@@ -155,7 +155,8 @@ fi
 # A machine comes back with another key.
 blames_key ()
 {
-  dmioctl status vol | grep 'w\.sock.*does not accept the key'
+  dmioctl status vol > said
+  grep 'region.*w\.sock.*does not accept the key' said && grep 'log copy.*w\.sock.*does not accept the key' said
 }
 
 kill_named w

@@ -167,6 +167,21 @@ short_stalls ()
   same {0,1,2}.img
 }
 
+# As when that is the cable of this host.
+all_stall_in_turn ()
+{
+  depth=1 begin "0 0" slow=drop
+  thaw_commands+=("kill -CONT ${named_pid[*]} 2> /dev/null")
+  for n in {1..50}; do
+    kill -STOP "${named_pid[$(( n % 2 ))]}"
+    sleep 0.25
+    kill -CONT "${named_pid[$(( n % 2 ))]}"
+    sleep 0.05
+  done
+  [ "$(count leg-failed)" -eq 0 ]
+  end
+}
+
 comes_back
 nothing_happens "15 15 30"
 stays_with_warning "0 200"
@@ -174,6 +189,7 @@ stays_with_warning "0 200"
 
 stalls
 short_stalls
+all_stall_in_turn
 is_needed
 # Writes to parts of blocks lose most of their time in reading the rest.
 depth=1 bytes=512 reads=5 begin "40 0 0" integrity=on

@@ -74,6 +74,6 @@ extern unsigned long leg_io_end (struct dm_mirror *m, enum dm_io_op op, unsigned
                                  const struct dm_io_result *some, struct dm_io_result *results);
 /* The copy that FAILURE describes has FAILED on these legs.  Returns as leg_io_write_copy does. */
 extern int leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
-                            const struct dm_io_result *results);
+                            const struct dm_io_result *results, bool is_counted);
 
 #endif /* DMIO_IO_PRIVATE_H */

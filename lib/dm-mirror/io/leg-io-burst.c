@@ -23,6 +23,7 @@ struct copy {
   sector_t sector, count;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   enum dm_io_op op;
+  bool is_punch;
   unsigned char *data; /* in the burst; NULL for zeroes */
 };
 
@@ -73,7 +74,7 @@ end_copy (struct dm_mirror *m, const struct copy *c)
   const unsigned long failed = leg_io_end (m, c->op, c->targets, c->results, results);
 
   /* The comparison repeats a read that has failed, and reports it. */
-  return c->op == DM_IO_READ ? 0 : leg_io_end_copy (m, &failure, failed, results);
+  return c->op == DM_IO_READ ? 0 : leg_io_end_copy (m, &failure, failed, results, !c->is_punch);
 }
 
 static int
@@ -138,6 +139,20 @@ leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigned long targ
   c->source = source;
   if (data != NULL && c->data != NULL)
     memcpy (c->data, data, BYTES (count));
+  return (*burst)->n == MOST_COPIES ? leg_io_end_burst (m, burst) : 0;
+}
+
+int
+leg_io_burst_punch (struct dm_mirror *m, struct burst **burst, unsigned long targets,
+                    unsigned long source, sector_t sector, sector_t count)
+{
+  struct copy *c =
+    targets != 0 ? add_copy (burst, DM_IO_WRITE_ZEROES, targets, sector, count) : NULL;
+
+  if (c == NULL)
+    return leg_io_punch (m, targets, source, sector, count);
+  c->source = source;
+  c->is_punch = true;
   return (*burst)->n == MOST_COPIES ? leg_io_end_burst (m, burst) : 0;
 }
 

@@ -352,19 +352,20 @@ leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice)
 
 int
 leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
-                 const struct dm_io_result *results)
+                 const struct dm_io_result *results, bool is_counted)
 {
   FOR_EACH_LEG (i, failed)
     if (bdev_lacks_room (results[i].error))
       space_note_unfit (m, 1UL << i);
   failed = drop (m, failure, failed, results);
-  __atomic_add_fetch (&m->leg_io->copied, BYTES (failure->count), __ATOMIC_RELAXED);
+  if (is_counted)
+    __atomic_add_fetch (&m->leg_io->copied, BYTES (failure->count), __ATOMIC_RELAXED);
   return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;
 }
 
-int
-leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
-                   unsigned int flags, const void *data, sector_t sector, sector_t count)
+static int
+write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source, unsigned int flags,
+            const void *data, sector_t sector, sector_t count, bool is_counted)
 {
   const struct dm_io_request req = data != NULL ?
                                      leg_io_request (DM_IO_WRITE, flags, data, count) :
@@ -379,5 +380,19 @@ leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long sou
   if (dm_log_keep_lease (m->log) < 0)
     return -EIO;
   return leg_io_end_copy (m, &failure, leg_io_run (m, &req, targets, sector, count, results),
-                          results);
+                          results, is_counted);
+}
+
+int
+leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
+                   unsigned int flags, const void *data, sector_t sector, sector_t count)
+{
+  return write_copy (m, targets, source, flags, data, sector, count, true);
+}
+
+int
+leg_io_punch (struct dm_mirror *m, unsigned long targets, unsigned long source, sector_t sector,
+              sector_t count)
+{
+  return write_copy (m, targets, source, BDEV_SPARSE, NULL, sector, count, false);
 }

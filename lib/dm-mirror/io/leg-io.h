@@ -102,6 +102,13 @@ extern int leg_io_burst_copy (struct dm_mirror *m, struct burst **burst, unsigne
                               sector_t count);
 extern int leg_io_end_burst (struct dm_mirror *m, struct burst **burst);
 
+/* Give back the room of sectors that are zero already.  That does not count as copied. */
+extern int leg_io_punch (struct dm_mirror *m, unsigned long targets, unsigned long source,
+                         sector_t sector, sector_t count);
+/* The same in a burst, for thin legs on leg servers. */
+extern int leg_io_burst_punch (struct dm_mirror *m, struct burst **burst, unsigned long targets,
+                               unsigned long source, sector_t sector, sector_t count);
+
 /* A burst can also read ahead, with the range locked.  leg_io_burst_want adds sectors of LEG,
  * unless they are too many, and returns false if *BURST is full.  leg_io_burst_read reads them all
  * at once. leg_io_burst_get is false unless it has just these sectors, and no write has been lost

@@ -296,7 +296,8 @@ zero_again (struct dm_mirror *m, unsigned long legs, sector_t sector, sector_t c
     if (has_window || members_bdev (m, i)->leg_server != NULL)
       targets |= 1UL << i;
   if (targets != 0)
-    leg_io_end_copy (m, &failure, leg_io_run (m, &zero, targets, sector, count, results), results);
+    leg_io_end_copy (m, &failure, leg_io_run (m, &zero, targets, sector, count, results), results,
+                     true);
 }
 
 bool

@@ -24,6 +24,7 @@
 
 /* Less than TCP takes to send a lost packet again, and more than a busy processor explains. */
 #define STALL_NSEC (NSEC_PER_SEC / 20)
+#define HALF_LIFE_NSEC (10 * NSEC_PER_SEC)
 /* A few quick writes do not show that stalls have ended. */
 #define WRITES_AFTER_STALLS 100
 
@@ -74,6 +75,7 @@ struct slow_legs {
   pthread_mutex_t lock;   /* owns the rest; a leaf */
   unsigned long stalling; /* legs that stalls have marked as slow since the last review */
   uint64_t round_since[TIMED_REQUESTS], cleared_until;
+  uint64_t stalled[DM_IO_MAX_REGIONS], halved_at; /* nsec that each leg has cost lately */
   struct timed_leg legs[DM_IO_MAX_REGIONS];
 };
 
@@ -116,6 +118,21 @@ mark_slow (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind,
   STORE (p->legs[leg].slow_until, clock_now () + SLOW_NSEC);
 }
 
+/* Called with the lock.  True if LEG is to blame.  If the OTHERS stall as much, the fault is on
+ * this side, as in the cable of this host. */
+static bool
+note_stall (struct slow_legs *p, unsigned int leg, unsigned long others, uint64_t lost)
+{
+  const uint64_t halvings = (clock_now () - p->halved_at) / HALF_LIFE_NSEC;
+
+  p->halved_at += halvings * HALF_LIFE_NSEC;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    p->stalled[i] >>= MIN (halvings, 63);
+  p->stalled[leg] += lost;
+  return lag_meter_note (&p->legs[leg].stalls, lost) &&
+         lag_is_far (p->stalled[leg], lag_median (others, p->stalled));
+}
+
 /* A request has taken long on this leg.  OTHERS have done it, too. */
 static void
 note_long (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, sector_t count,
@@ -138,7 +155,7 @@ note_long (struct slow_legs *p, unsigned int leg, enum slow_legs_request kind, s
     *lag = (struct lag){ lag->requests + 1, lag->sectors + count, lag->own_nsec + one.own_nsec,
                          lag->others_nsec + one.others_nsec };
   if (stall >= STALL_NSEC && lag_is_far (stall, one.others_nsec) &&
-      lag_meter_note (&l->stalls, stall - one.others_nsec)) {
+      note_stall (p, leg, others, stall - one.others_nsec)) {
     mark_slow (p, leg, kind, &one);
     l->is_by_stalls = true;
     p->stalling |= 1UL << leg;

@@ -150,10 +150,9 @@ make_hole (struct dm_mirror *m, struct burst **burst, unsigned int source, unsig
     if (!has_missed_trim (m, source, i, sector))
       targets &= ~(1UL << i);
   const unsigned long servers = repair_io_thin_servers (m, targets);
-  const int result = leg_io_burst_copy (m, burst, servers, 1UL << source, NULL, sector, count);
+  const int result = leg_io_burst_punch (m, burst, servers, 1UL << source, sector, count);
 
-  return worse_result (result, leg_io_write_copy (m, targets & ~servers, 1UL << source, BDEV_SPARSE,
-                                                  NULL, sector, count));
+  return worse_result (result, leg_io_punch (m, targets & ~servers, 1UL << source, sector, count));
 }
 
 int

@@ -544,6 +544,18 @@ is_answering (const struct log_files *f, const struct copy *c)
   return status.in_use || (status.is_slow && status.reachable);
 }
 
+/* A witness that was timed out early counts as gone only after the whole of timeout=. */
+static bool
+is_gone (struct log_files *f, const struct copy *c)
+{
+  const uint64_t since = status_of (f, c).timed_out_at;
+
+  while (since != 0 && !dm_log_restore_copy (f->log, c->dev.region.bdev) && !is_answering (f, c) &&
+         clock_now () < since + f->params->timeout * NSEC_PER_SEC)
+    g_usleep (G_USEC_PER_SEC / 10);
+  return !is_answering (f, c);
+}
+
 /* C becomes one more voter, once it has the log.  If this fails, the log does not know it. */
 static bool
 add_voter (struct log_files *f, struct copy *c, char **error)
@@ -582,7 +594,7 @@ give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char 
   c->mode = S_IRUSR | S_IWUSR;
 
   const bool is_ready = change_voters (f, from, c->dev.id, true, error) && prepare (f, c, error);
-  const bool swaps = has_vote (f, c) || (old != NULL && !is_answering (f, old));
+  const bool swaps = has_vote (f, c) || (old != NULL && is_gone (f, old));
   const bool is_kept =
     is_ready && (swaps ? swap_voter (f, from, c, error) : add_voter (f, c, error));
 
