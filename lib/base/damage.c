@@ -18,7 +18,7 @@ damage_kind_name (enum damage_kind kind)
   static const char *const names[DAMAGE_KINDS] = {
     [DAMAGE_NONE] = "none",           [DAMAGE_REPAIRABLE] = "repairable",
     [DAMAGE_UNDECIDED] = "undecided", [DAMAGE_UNREADABLE] = "unreadable",
-    [DAMAGE_LOST] = "lost",           [DAMAGE_SKIPPED] = "skipped",
+    [DAMAGE_LOST] = "lost",
   };
 
   return names[kind];
@@ -60,15 +60,6 @@ delete_at (struct damage_range *ranges, unsigned int *n, unsigned int i)
   memmove (&ranges[i], &ranges[i + 1], (--*n - i) * sizeof *ranges);
 }
 
-/* From RANGE to the next.  Skipped ranges are the last to be merged. */
-static uint64_t
-distance (const struct damage_range *range)
-{
-  const bool is_skipped = range[0].kind == DAMAGE_SKIPPED || range[1].kind == DAMAGE_SKIPPED;
-
-  return (range[1].sector - end_of (range)) | (uint64_t)is_skipped << 63;
-}
-
 /* Make one range of the two that are closest.  There are at least two. */
 static void
 merge_closest (struct damage_range *ranges, unsigned int *n)
@@ -76,7 +67,8 @@ merge_closest (struct damage_range *ranges, unsigned int *n)
   unsigned int best = 0;
 
   for (unsigned int i = 1; i + 1 < *n; i++)
-    if (distance (&ranges[i]) < distance (&ranges[best]))
+    if (ranges[i + 1].sector - end_of (&ranges[i]) <
+        ranges[best + 1].sector - end_of (&ranges[best]))
       best = i;
   ranges[best].count = end_of (&ranges[best + 1]) - ranges[best].sector;
   ranges[best].kind = MAX (ranges[best].kind, ranges[best + 1].kind);
@@ -203,32 +195,18 @@ damage_digest (const struct damage_list *list)
   return digest;
 }
 
-/* Merge the damage of these KINDS into at MOST so many RANGES, which has room for one more. */
-static unsigned int
-shorten (const struct damage_list *list, unsigned int kinds, unsigned int most,
-         struct damage_range *ranges)
-{
-  unsigned int n = 0;
-
-  for (unsigned int i = 0; i < list->n; i++) {
-    if (kinds & 1U << list->ranges[i].kind)
-      ranges[n++] = list->ranges[i];
-    if (n > most)
-      merge_closest (ranges, &n);
-  }
-  return n;
-}
-
 void
 damage_summarize (const struct damage_list *list, struct damage_summary *summary)
 {
-  struct damage_range skipped[DAMAGE_SUMMARY_RANGES], others[DAMAGE_SUMMARY_RANGES + 1];
-  const unsigned int last =
-    shorten (list, 1U << DAMAGE_SKIPPED, DAMAGE_SUMMARY_RANGES - 1, skipped);
-  const unsigned int first =
-    shorten (list, ~(1U << DAMAGE_SKIPPED), DAMAGE_SUMMARY_RANGES - last, others);
+  struct damage_range ranges[DAMAGE_SUMMARY_RANGES + 1];
+  unsigned int n = 0;
 
-  *summary = (struct damage_summary){ .digest = damage_digest (list), .n = first + last };
-  memcpy (summary->ranges, others, first * sizeof *others);
-  memcpy (summary->ranges + first, skipped, last * sizeof *skipped);
+  for (unsigned int i = 0; i < list->n; i++) {
+    ranges[n++] = list->ranges[i];
+    if (n > DAMAGE_SUMMARY_RANGES)
+      merge_closest (ranges, &n);
+  }
+  *summary = (struct damage_summary){ .digest = damage_digest (list), .n = n };
+  for (unsigned int i = 0; i < n; i++)
+    summary->ranges[i] = ranges[i];
 }

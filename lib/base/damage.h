@@ -23,20 +23,12 @@ enum damage_kind {
   DAMAGE_UNDECIDED = 2,  /* the legs differ, and nothing shows which is right */
   DAMAGE_UNREADABLE = 3, /* no leg in sync can read it */
   DAMAGE_LOST = 4,       /* no leg in sync has data that matches its checksum */
-  DAMAGE_SKIPPED = 5,    /* a resync has left it out, so legs in sync may have other data (S7) */
   DAMAGE_KINDS
 };
 
 /* Sets of kinds. */
 #define DAMAGE_ANY (~0U)
-#define DAMAGE_FAILS_READS (1U << DAMAGE_UNREADABLE | 1U << DAMAGE_LOST | 1U << DAMAGE_SKIPPED)
-
-/* To a user, a skipped block is lost. */
-static inline enum damage_kind
-damage_shown (enum damage_kind kind)
-{
-  return kind == DAMAGE_SKIPPED ? DAMAGE_LOST : kind;
-}
+#define DAMAGE_FAILS_READS (1U << DAMAGE_UNREADABLE | 1U << DAMAGE_LOST)
 
 struct damage_range {
   uint64_t sector, count;
@@ -51,9 +43,7 @@ struct damage_list {
   struct damage_range ranges[DAMAGE_MAX_RANGES + 2]; /* a change needs room for two more */
 };
 
-/* A list made so short that it fits into the log's superblock.  Skipped ranges fail reads by
- * themselves, so they are merged with no others: they come last, and may lie within those.
- */
+/* A list made so short that it fits into the log's superblock. */
 #define DAMAGE_SUMMARY_RANGES 12
 
 struct damage_summary {
@@ -62,7 +52,7 @@ struct damage_summary {
   struct damage_range ranges[DAMAGE_SUMMARY_RANGES];
 };
 
-/* "repairable", "undecided", "unreadable", "lost" or "skipped". */
+/* "repairable", "undecided", "unreadable" or "lost". */
 extern const char *damage_kind_name (enum damage_kind kind);
 
 /* List RANGE, in the place of whatever was listed there.  Returns true if the list has changed. */

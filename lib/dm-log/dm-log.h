@@ -301,10 +301,9 @@ enum dm_log_feature {
   DM_LOG_NEW_CLIENTS = 2,       /* a client that is younger than the term has lost nothing (Q3) */
   DM_LOG_DISK_LABELS = 4,       /* disks have their label twice, and a partition table (L10) */
   DM_LOG_ROLLBACK = 8,          /* only while the volume is being rolled back (B10) */
-  DM_LOG_LOST_BLOCKS = 16,      /* the list of damage may have DAMAGE_SKIPPED (S7) */
   DM_LOG_DUPLICATES = 32,       /* each copy has twice what a start needs (S8) */
 };
-#define DM_LOG_FEATURES UINT32_C (55)
+#define DM_LOG_FEATURES UINT32_C (39)
 
 /* The set of those that the log has.  Does not wait. */
 extern uint32_t dm_log_features (struct dm_log *log);

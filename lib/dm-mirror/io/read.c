@@ -263,18 +263,12 @@ read_checked (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
 {
   JOBS_VISIT (m);
   jobs_note_request (m);
-  unsigned int cures;
-  bool ok;
+  const bool is_plain = !needs_verifying (m, sector, count);
+  bool ok = is_plain && read_settled (m, data, sector, count, false, results);
 
-  do {
-    cures = mirror_damage_cures (m);
-    const bool is_plain = !needs_verifying (m, sector, count);
-
-    ok = is_plain && read_settled (m, data, sector, count, false, results);
-    /* The reconcile that a read begins with may have listed a difference. */
-    if (!is_plain || (ok && needs_verifying (m, sector, count)))
-      ok = read_verified (m, data, sector, count, results);
-  } while (ok && cures != mirror_damage_cures (m));
+  /* The reconcile that a read begins with may have listed a difference. */
+  if (!is_plain || (ok && needs_verifying (m, sector, count)))
+    ok = read_verified (m, data, sector, count, results);
   if (ok)
     recheck_damage (m, sector, sector + count);
   else
@@ -338,7 +332,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
                    struct bdev_extent *extents, int max)
 {
   JOBS_VISIT (m);
-  const unsigned int differences = members_differences (m), cures = mirror_damage_cures (m);
+  const unsigned int differences = members_differences (m);
   unsigned long tried = 0;
   int r;
 
@@ -368,8 +362,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
     return all_data (extents, count);
   if (r < 0)
     return r;
-  r = verify_extents (m, sector, extents, bdev_round_extents (extents, r, m->block_size));
-  return cures == mirror_damage_cures (m) ? r : all_data (extents, count);
+  return verify_extents (m, sector, extents, bdev_round_extents (extents, r, m->block_size));
 }
 
 int

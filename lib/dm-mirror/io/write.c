@@ -347,7 +347,7 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   if (w->sums != NULL && w->losses != members_losses (m)) /* the loss may have missed this write */
     dm_sum_doubt (m->sums);
   if (ok && !refused) {
-    ok = mirror_damage_cure (m, w->sector, w->count, w->losses);
+    mirror_damage_remove (m, DAMAGE_ANY, w->sector, w->count);
     unverified_forget (m, w->sector, w->count);
   }
   if (m->log != NULL)

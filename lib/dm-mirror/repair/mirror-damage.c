@@ -14,14 +14,12 @@
 #include "dm-mirror/repair/mirror-damage.h"
 
 struct mirror_damage {
-  pthread_mutex_t lock;  /* owns the rest */
-  bool any;              /* atomic to read: the list is not empty */
-  uint64_t version;      /* atomic to read: how often the list has changed since the start */
-  uint64_t recorded;     /* atomic to read: the version that the log has */
-  uint64_t shrunk;       /* the last version in which something has left the list */
-  uint64_t hits;         /* atomic: see mirror_damage_count_hit */
-  unsigned int cures;    /* atomic: see mirror_damage_cures */
-  unsigned long lacking; /* atomic to read: see mirror_damage_lacking */
+  pthread_mutex_t lock; /* owns the rest */
+  bool any;             /* atomic to read: the list is not empty */
+  uint64_t version;     /* atomic to read: how often the list has changed since the start */
+  uint64_t recorded;    /* atomic to read: the version that the log has */
+  uint64_t shrunk;      /* the last version in which something has left the list */
+  uint64_t hits;        /* atomic: see mirror_damage_count_hit */
   struct damage_list list;
 };
 
@@ -38,7 +36,6 @@ mirror_damage_init (struct dm_mirror *m)
   for (unsigned int i = 0; i < summary.n; i++)
     damage_add (&m->damage->list, summary.ranges[i]);
   m->damage->any = summary.n > 0;
-  m->damage->lacking = ~0UL;
 }
 
 void
@@ -63,27 +60,22 @@ note_change (struct mirror_damage *damage)
   return __atomic_add_fetch (&damage->version, 1, __ATOMIC_RELEASE);
 }
 
-/* A lost block does not become merely unreadable: a resync may have left it out. */
 void
 mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, sector_t sector, sector_t count)
 {
   const struct damage_range range = { sector, count, kind, true };
-  const unsigned int kept =
-    1U << DAMAGE_SKIPPED | (kind == DAMAGE_UNREADABLE ? 1U << DAMAGE_LOST : 0);
-  struct damage_range found;
 
   if (m->damage == NULL)
     return;
   pthread_mutex_lock (&m->damage->lock);
-  if (!damage_find (&m->damage->list, sector, count, kept, &found) &&
-      damage_add (&m->damage->list, range))
+  if (damage_add (&m->damage->list, range))
     note_change (m->damage);
   pthread_mutex_unlock (&m->damage->lock);
   dm_mirror_rouse (m);
 }
 
-static void
-take_out (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t count)
+void
+mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t count)
 {
   if (is_empty (m))
     return;
@@ -92,63 +84,6 @@ take_out (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t cou
     m->damage->shrunk = note_change (m->damage);
   pthread_mutex_unlock (&m->damage->lock);
   dm_mirror_rouse (m);
-}
-
-void
-mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector, sector_t count)
-{
-  take_out (m, kinds & ~(1U << DAMAGE_SKIPPED), sector, count);
-}
-
-bool
-mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int most)
-{
-  struct mirror_damage *const damage = m->damage;
-  const unsigned long legs = members_all (m);
-  unsigned int ranges = 0;
-  bool adjoins = false;
-
-  pthread_mutex_lock (&damage->lock);
-  for (const struct damage_range *d = damage->list.ranges; d < damage->list.ranges + damage->list.n;
-       d++)
-    if (d->kind == DAMAGE_SKIPPED) {
-      ranges++;
-      adjoins = adjoins || (d->sector <= sector + count && sector <= d->sector + d->count);
-    }
-  const bool fits = adjoins || ranges < most;
-
-  if (ranges == 0)
-    STORE (damage->lacking, ~legs);
-  if (fits &&
-      damage_add (&damage->list, (struct damage_range){ sector, count, DAMAGE_SKIPPED, true }))
-    note_change (damage);
-  pthread_mutex_unlock (&damage->lock);
-  dm_mirror_rouse (m);
-  return fits;
-}
-
-bool
-mirror_damage_is_skipped (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  struct damage_range found;
-
-  return mirror_damage_find (m, sector, count, 1U << DAMAGE_SKIPPED, &found);
-}
-
-unsigned long
-mirror_damage_lacking (struct dm_mirror *m)
-{
-  return LOAD (m->damage->lacking);
-}
-
-void
-mirror_damage_add_lacking (struct dm_mirror *m, unsigned long legs)
-{
-  if (is_empty (m))
-    return;
-  pthread_mutex_lock (&m->damage->lock);
-  STORE (m->damage->lacking, m->damage->lacking | legs);
-  pthread_mutex_unlock (&m->damage->lock);
 }
 
 void
@@ -169,7 +104,7 @@ mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count, unsign
   return any;
 }
 
-/* Like mirror_damage_find, but only for ranges that are exact or skipped. */
+/* Like mirror_damage_find, but only for ranges that are exact. */
 static bool
 find_exact (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int kinds,
             struct damage_range *found)
@@ -178,7 +113,7 @@ find_exact (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int k
 
   for (; mirror_damage_find (m, sector, end - sector, kinds, found);
        sector = found->sector + found->count)
-    if (found->exact || found->kind == DAMAGE_SKIPPED)
+    if (found->exact)
       return true;
   return false;
 }
@@ -234,26 +169,6 @@ flush_cures (struct dm_mirror *m)
   return false;
 }
 
-/* A leg that the log still has in sync must not lack the write, nor be able to lose it. */
-bool
-mirror_damage_cure (struct dm_mirror *m, sector_t sector, sector_t count, unsigned int losses)
-{
-  if (mirror_damage_is_skipped (m, sector, count)) {
-    if (!flush_cures (m) || members_await_drops (m) < 0 || dm_log_is_short (m->log) ||
-        members_unflushed (m) != 0 || members_losses (m) != losses)
-      return false;
-    __atomic_add_fetch (&m->damage->cures, 1, __ATOMIC_SEQ_CST);
-  }
-  take_out (m, DAMAGE_ANY, sector, count);
-  return true;
-}
-
-unsigned int
-mirror_damage_cures (const struct dm_mirror *m)
-{
-  return m->damage != NULL ? LOAD (m->damage->cures) : 0;
-}
-
 /* The write that has cured a block is made durable first: a power cut must not bring back damage
  * that is no longer listed.  If that or the log fails, which is logged there, the next call tries
  * again.
@@ -280,14 +195,6 @@ mirror_damage_record (struct dm_mirror *m)
   return true;
 }
 
-bool
-mirror_damage_commit (struct dm_mirror *m)
-{
-  const uint64_t version = LOAD (m->damage->version);
-
-  return mirror_damage_record (m) && LOAD (m->damage->recorded) >= version;
-}
-
 void
 mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
 {
@@ -302,7 +209,7 @@ mirror_damage_get_status (struct dm_mirror *m, struct dm_mirror_status *status)
   for (unsigned int i = 0; i < damage->list.n; i++) {
     const struct damage_range *const range = &damage->list.ranges[i];
 
-    status->damaged[damage_shown (range->kind)] += range->count * DM_IO_SECTOR_SIZE;
+    status->damaged[range->kind] += range->count * DM_IO_SECTOR_SIZE;
     status->damaged_exactly = status->damaged_exactly && range->exact;
   }
   pthread_mutex_unlock (&damage->lock);
