@@ -269,6 +269,31 @@ test_long_list (struct volume *v, unsigned int unused)
   g_assert_cmpuint (damage_digest (&list), ==, damage_digest (&whole));
 }
 
+/* Only leg 0 has a listed block right, and either the log or the other legs cannot be written. */
+static void
+test_removal_refused (struct volume *v, unsigned int log_fails)
+{
+  g_autofree char *error = NULL;
+
+  start_damaged (v, DAMAGE_LOST);
+  leg_set (v, 0, 4, AT, 1);
+  scrub (v, false, -1);
+  assert_listed (v, DAMAGE_REPAIRABLE);
+  if (log_fails)
+    volume_fail_log (v, MOCK_WRITE);
+  else
+    for (unsigned int leg = 1; leg < LEGS; leg++)
+      volume_kill (v, leg, MOCK_WRITE, EIO);
+
+  g_assert_true (dm_mirror_may_remove (v->mirror, 0, &error));
+  g_assert_false (dm_mirror_hand_over (v->mirror, 0, &error));
+  g_assert_true (
+    g_pattern_match_simple (log_fails ? "*only right copy*" : "*last in sync*", error));
+  g_assert_cmpint (leg_state (v, 0), ==, DM_MIRROR_IN_SYNC);
+  volume_heal (v);
+  g_assert_cmpint (volume_read (v, AT), ==, 4);
+}
+
 static const struct volume_test tests[] = {
   { "written/repairable", test_written, DAMAGE_REPAIRABLE, &volume_plain },
   { "written/undecided", test_written, DAMAGE_UNDECIDED, &volume_plain },
@@ -293,6 +318,8 @@ static const struct volume_test tests[] = {
   { "copied/no-majority", test_copied, true, &volume_plain },
   { "given-up", test_given_up, 0, &volume_plain },
   { "long-list", test_long_list, 0, &volume_plain },
+  { "removal-refused/log-fails", test_removal_refused, true, &volume_plain },
+  { "removal-refused/legs-fail", test_removal_refused, false, &volume_plain },
 };
 
 int
