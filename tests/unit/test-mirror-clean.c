@@ -50,7 +50,7 @@ test_r2_hot (struct volume *v, unsigned int renewals)
   before = volume_count_copies (v, MOCK_WRITE);
   keep_hot (v, 0, 7);
   g_assert_cmpuint (volume_count_copies (v, MOCK_WRITE) - before, <=,
-                    (4 + renewals) * v->num_copies);
+                    (1 + 2 * (3 + renewals)) * v->num_copies); /* a superblock has a duplicate */
   mock_power_off ();
   mock_gate_open (&v->gate);
   g_assert_false (client_finish (&writer));
