@@ -306,24 +306,26 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
 {
   const uint64_t until = clock_now () + COMPARE_NSEC;
   const sector_t size = mirror_sectors (m);
-  g_autofree char *ours = g_malloc (BYTES (COMPARE_SECTORS)),
-                  *theirs = g_malloc (BYTES (COMPARE_SECTORS));
   enum answer is_equal = ANSWER_YES;
   sector_t at;
 
   if (samples_compare (&members_leg (m, source)->region, &members_leg (m, leg)->region, size, NULL,
                        &at) > 0)
     return ANSWER_NO;
-  for (at = 0; at < size && clock_now () < until; at += COMPARE_SECTORS) {
+
+  char *ours = g_malloc (2 * BYTES (COMPARE_SECTORS)), *theirs = ours + BYTES (COMPARE_SECTORS);
+
+  for (at = 0; at < size && is_equal != ANSWER_NO && clock_now () < until; at += COMPARE_SECTORS) {
     const sector_t count = MIN (COMPARE_SECTORS, size - at);
 
     if (leg_io_read (m, leg, theirs, at, count, NULL) != 0 ||
         leg_io_read (m, source, ours, at, count, NULL) != 0)
       is_equal = ANSWER_UNKNOWN;
     else if (memcmp (ours, theirs, BYTES (count)) != 0)
-      return ANSWER_NO;
+      is_equal = ANSWER_NO;
   }
-  return at < size ? ANSWER_UNKNOWN : is_equal;
+  g_free (ours);
+  return at < size && is_equal == ANSWER_YES ? ANSWER_UNKNOWN : is_equal;
 }
 
 /* After a crash, ask the leg servers which blocks were written last (E7).  That is of no use while
