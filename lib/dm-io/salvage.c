@@ -60,15 +60,19 @@ salvage_read (const struct io_region *where, void *buffer)
   return result;
 }
 
+bool
+salvage_is_unread (const unsigned char *block)
+{
+  return block[0] == FILLER && memcmp (block, block + 1, SALVAGE_BLOCK - 1) == 0;
+}
+
 int
 salvage_only_unread (const void *buffer, size_t n)
 {
   int found = -1;
 
   for (size_t i = 0; i < n; i++) {
-    const unsigned char *block = (const unsigned char *)buffer + i * SALVAGE_BLOCK;
-
-    if (block[0] != FILLER || memcmp (block, block + 1, SALVAGE_BLOCK - 1) != 0)
+    if (!salvage_is_unread ((const unsigned char *)buffer + i * SALVAGE_BLOCK))
       continue;
     if (found >= 0)
       return -1;

@@ -18,7 +18,10 @@
  */
 extern int salvage_read (const struct io_region *where, void *buffer);
 
-/* Which of N blocks salvage_read has filled in that way; -1 unless it is exactly one. */
+/* True if salvage_read has filled BLOCK in that way. */
+extern bool salvage_is_unread (const unsigned char *block);
+
+/* Which of N blocks is unread; -1 unless it is exactly one. */
 extern int salvage_only_unread (const void *buffer, size_t n);
 
 /* True if the block at sector BAD gives EIO again and again, while the medium gives the block at

@@ -243,7 +243,8 @@ is_as_it_was (struct dm_log *log, struct log_copy *copy, bool *foreign)
   pthread_mutex_lock (&log->lock);
   log_wait_to_lead (log);       /* the leader owns log->super */
   older = find.what == LOG_FIND_VALID && log_knows_no_more (&find.super, &log->super);
-  same = older && find.super.epoch == log->super.epoch && find.super.sequence == log->super.sequence;
+  /* A blank superblock may be from an image that was restored in part. */
+  same = older && !find.was_zeroed && find.super.epoch == log->super.epoch && find.super.sequence == log->super.sequence;
   *foreign = !older && find.what != LOG_FIND_BLANK;
   log_end_to_lead (log);
   pthread_mutex_unlock (&log->lock);

@@ -6,7 +6,8 @@
 /* Within one copy of the log, the newest superblock, the label block and the descriptions have
  * duplicates (S8).  These lie in the upper half of the description blocks, which a log with few
  * legs does not need.  A duplicate is written after its original, before that write counts as done,
- * and is read only if the original is not valid.  Bitmaps need none (S3).
+ * and is read only if the original is not valid.  That of the superblocks is erased before them.
+ * Bitmaps need none (S3).
  */
 
 #ifndef DMIO_LOG_DUPLICATES_H
@@ -47,5 +48,13 @@ log_duplicate_at (const struct log_geometry *layout, unsigned int block)
     return log_leg_at (layout, LOG_FIRST_DUPLICATE + place.slot);
   return 0;
 }
+
+struct log_writer;
+
+/* COPY is about to be erased.  Zero the duplicates that this would leave: those of an earlier
+ * layout, or all if the log keeps none.  False if the copy fails.  Called without the lock.
+ */
+extern bool log_erase_stale_duplicates (struct dm_log *log, struct log_writer *writer,
+                                        unsigned int copy);
 
 #endif /* DMIO_LOG_DUPLICATES_H */

@@ -274,23 +274,34 @@ run_transfer (struct dm_log *log, struct log_writer *writer,
   return failed;
 }
 
-/* COPIES have just got N blocks of the buffer at block AT, so they have one layout.  Erasing both
- * superblocks erases their duplicate, but filling a damaged one leaves it alone.
+/* Locked.  A reader without superblocks cannot know that the log has got too many slots for duplicates.  So that of the
+ * superblock is kept up to date until a description overwrites it.
+ */
+static bool
+is_duplicated (const struct dm_log *log, bool is_super)
+{
+  return log_has_duplicates (log->features, log->num_legs) ||
+    (is_super && log->features & DM_LOG_DUPLICATES && log_described_at (log, LOG_SUPER_DUPLICATE) < 0 &&
+     !(log->kept_descriptions & UINT64_C (1) << LOG_SUPER_DUPLICATE));
+}
+
+/* Write blocks FROM to N - 1 of the buffer to the places of their duplicates.  The buffer is for block AT of COPIES, so
+ * they have one layout.  Erasing both superblocks erases their duplicate, but filling a damaged one leaves it alone.
  */
 static unsigned long
 write_duplicates (struct dm_log *log, struct log_writer *writer, unsigned long copies,
-                  unsigned int flags, unsigned int at, unsigned int n)
+                  unsigned int flags, unsigned int at, unsigned int from, unsigned int n)
 {
   const struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
   unsigned long failed = 0;
 
   pthread_mutex_lock (&log->lock);
-  const bool has_duplicates = log_has_duplicates (log->features, log->num_legs);
+  const bool has_duplicates = is_duplicated (log, at == LOG_SUPER_AT && n == 1);
   pthread_mutex_unlock (&log->lock);
   if (!has_duplicates || copy->too_small ||
       (at == LOG_SUPER_AT && n == 1 && !log_has_magic (writer->buffer)))
     return 0;
-  for (unsigned int i = 0; i < n && failed != copies; i++) {
+  for (unsigned int i = from; i < n && failed != copies; i++) {
     const unsigned int duplicate = log_duplicate_at (&copy->layout, at + i);
 
     if (duplicate != 0 && at + i != LOG_SUPER_AT + 1)
@@ -304,11 +315,73 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
                unsigned long copies, enum dm_io_op op, unsigned int flags,
                unsigned int at, unsigned int n)
 {
-  const unsigned long failed = run_transfer (log, writer, copies, op, flags, 0, at, n);
+  /* The duplicate must not outlive the erasure of the superblocks. */
+  const unsigned int erased = op == DM_IO_WRITE && at == LOG_SUPER_AT && n > 1 ? LOG_LABEL_AT : 0;
+  unsigned long failed = erased > 0 ? write_duplicates (log, writer, copies, flags, at, 0, erased) : 0;
 
+  failed |= run_transfer (log, writer, copies & ~failed, op, flags, 0, at, n);
   if (op != DM_IO_WRITE || failed == copies)
     return failed;
-  return failed | write_duplicates (log, writer, copies & ~failed, flags, at, n);
+  return failed | write_duplicates (log, writer, copies & ~failed, flags, at, erased, n);
+}
+
+/* True if BLOCK is a superblock or a label block of this log. */
+static bool
+is_head_block (const struct dm_log *log, const unsigned char *block, GChecksum *checksum)
+{
+  enum log_label_state state;
+  struct log_super super;
+  unsigned int number;
+
+  return log_decode_label (block, log->uuid, &number, &state, checksum) == LOG_VALID ||
+    (log_decode_super (block, &super, checksum) == LOG_VALID && memcmp (super.uuid, log->uuid, LOG_UUID) == 0);
+}
+
+/* Zero the duplicates of label block and superblock that a copy may have from LAYOUT.  They are read first, since their
+ * places may be holes, or still hold something else.  False if the copy fails.
+ */
+static bool
+erase_duplicates_of (struct dm_log *log, struct log_writer *writer, unsigned int copy, const struct log_geometry *layout)
+{
+  const unsigned int at[] = { log_duplicate_at (layout, LOG_LABEL_AT), log_duplicate_at (layout, LOG_SUPER_AT) };
+  struct log_transfer *t = writer->transfer;
+  const uint64_t begun = clock_now ();
+  bool is_stale[G_N_ELEMENTS (at)];
+
+  t->num_parts = 0;
+  for (unsigned int i = 0; i < G_N_ELEMENTS (at); i++)
+    start_part (t, &log->copies[copy], copy, DM_IO_READ, 0, i, at[i], 1);
+  while (t->unfinished > 0)
+    if (!await_part (t) && give_up (log, writer, begun)) {
+      keep_given_up (log, t);
+      return false;
+    }
+  for (size_t i = 0; i < G_N_ELEMENTS (at); i++)
+    is_stale[i] = t->parts[i].result.error != 0 || is_head_block (log, t->buffer + i * LOG_BLOCK, writer->checksum);
+  memset (writer->buffer, 0, LOG_BLOCK);
+  for (size_t i = 0; i < G_N_ELEMENTS (at); i++)
+    if (is_stale[i] && run_transfer (log, writer, 1UL << copy, DM_IO_WRITE, DM_IO_FUA, 0, at[i], 1) != 0)
+      return false;
+  return true;
+}
+
+bool
+log_erase_stale_duplicates (struct dm_log *log, struct log_writer *writer, unsigned int copy)
+{
+  const struct log_copy *c = &log->copies[copy];
+  struct log_geometry g;
+
+  pthread_mutex_lock (&log->lock);
+  log_geometry_init (&g, log->g.volume, log->g.chunk, 0);
+  const unsigned int longest = MAX (g.map_blocks, log->g.map_blocks);
+  const unsigned int own = is_duplicated (log, false) && !c->too_small ? c->layout.map_blocks : 0;
+  const sector_t sectors = c->region.count;
+  pthread_mutex_unlock (&log->lock);
+  for (unsigned int blocks = 1; blocks <= longest && log_layout_init (&g, 1, DM_LOG_MIN_CHUNK, blocks) &&
+         log_copy_sectors (&g) <= sectors; blocks++)
+    if (blocks != own && !erase_duplicates_of (log, writer, copy, &g))
+      return false;
+  return true;
 }
 
 /* SLOTS are the two superblocks of a copy.  One that is damaged may have been the newer.  Blank ones

@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "dm-io/window.h"
+#include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
 
 static void
@@ -48,6 +49,8 @@ static bool
 erase_copy (struct dm_log *log, struct log_writer *writer,
             unsigned int copy, enum log_label_state label)
 {
+  if (!log_erase_stale_duplicates (log, writer, copy))
+    return false;
   if (log->voters != 0 && !put_label (log, writer, copy, label))
     return false;
   memset (writer->buffer, 0, LOG_LABEL_AT * LOG_BLOCK);

@@ -19,6 +19,13 @@
 /* To see whether a region without a log is blank, only this many blocks are read. */
 #define BLANK_BLOCKS 256
 
+/* A failing disk may take seconds for each error, so the search for duplicates ends after this many. */
+#define SEARCH_ERRORS 8
+
+/* Sets of the first blocks of a copy. */
+#define SUPER_BITS (3U << LOG_SUPER_AT)
+#define LABEL_BIT (1U << LOG_LABEL_AT)
+
 G_STATIC_ASSERT (LOG_BLOCK == SALVAGE_BLOCK);
 
 static sector_t
@@ -154,51 +161,96 @@ find_unknown (const unsigned char *buffer, GChecksum *checksum,
 /* The first blocks of a copy, of which some are not valid. */
 struct head {
   const struct io_region *region;
-  const unsigned char *blocks;
   unsigned char *spare;         /* one block */
   GChecksum *checksum;
-  int unread;                   /* the only block that cannot be read, or -1 */
-  bool is_replaced;             /* a duplicate stands in for that block */
+  unsigned int unread;          /* the set of those that cannot be read */
+  unsigned int lost;            /* those of them for which no duplicate stands in */
+  unsigned int errors;          /* of read_spare */
+  unsigned char uuid[LOG_UUID]; /* that a duplicate must have */
+  bool is_bare;                 /* no superblock or bitmap is written yet, so the UUID is not known */
 };
 
-/* Without a superblock, only the duplicate of the label block shows the layout.  False if there is none, or an earlier
- * layout has left another.
+static unsigned int
+count_supers (const struct log_find *find, enum log_verdict verdict)
+{
+  return (find->supers[0] == verdict) + (find->supers[1] == verdict);
+}
+
+static bool
+read_spare (struct head *h, unsigned int block)
+{
+  const int error = h->errors < SEARCH_ERRORS ? log_read_blocks (h->region, block, 1, h->spare) : EIO;
+
+  if (error != 0)
+    h->errors += error == EIO && !bdev_is_away (h->region->bdev) ? 1 : SEARCH_ERRORS;
+  return error == 0;
+}
+
+static bool
+is_spare_dirty_block (const struct head *h, unsigned int index)
+{
+  uint64_t words[LOG_BLOCK_WORDS], sequence;
+
+  return log_decode_map (h->spare, h->uuid, (struct log_place) { LOG_DIRTY, 0, index }, words, &sequence,
+                         h->checksum) == LOG_VALID;
+}
+
+/* An earlier mirror may have left duplicates, so an original has to say whose copy this is.  False if none does,
+ * unless the copy is bare: then it can only turn out to be an erased one.
  */
 static bool
-search_layout (const struct head *h, struct log_geometry *layout)
+find_uuid (struct head *h, const struct log_find *find)
 {
-  struct log_geometry g;
-  unsigned int found = 0;
-
-  for (unsigned int blocks = 1; log_layout_init (&g, 1, DM_LOG_MIN_CHUNK, blocks) &&
-         log_copy_sectors (&g) <= h->region->count; blocks++) {
-    if (!read_duplicate (h->region, &g, LOG_LABEL_AT, h->spare))
-      return false;
-    if (memcmp (h->spare, h->blocks + LOG_LABEL_AT * LOG_BLOCK, LOG_BLOCK) == 0) {
-      *layout = g;
-      found++;
-    }
+  if (find->what == LOG_FIND_VALID || find->labelled) {
+    memcpy (h->uuid, find->what == LOG_FIND_VALID ? find->super.uuid : find->label_uuid, LOG_UUID);
+    return true;
   }
-  return found == 1;
+  if (!find->has_magic && !(h->unread & LABEL_BIT)) /* somebody has wiped it */
+    return false;
+  if (!read_spare (h, LOG_DIRTY_AT))
+    return false;
+  log_block_uuid (h->spare, h->uuid);
+  h->is_bare = h->unread == LABEL_BIT && count_supers (find, LOG_BLANK) == 2 && memory_is_zero (h->spare, LOG_BLOCK);
+  return h->is_bare || is_spare_dirty_block (h, 0);
+}
+
+/* Without a superblock, the duplicate of the label block shows the layout.  Those of shorter layouts were erased with
+ * the copy, and the end of the dirty bitmap rules out longer ones.
+ */
+static bool
+search_layout (struct head *h, struct log_geometry *layout)
+{
+  enum log_label_state state;
+  unsigned int number;
+
+  for (unsigned int blocks = 1; log_layout_init (layout, 1, DM_LOG_MIN_CHUNK, blocks) &&
+         log_copy_sectors (layout) <= h->region->count; blocks++) {
+    if (read_spare (h, log_duplicate_at (layout, LOG_LABEL_AT)) &&
+        log_decode_label (h->spare, h->is_bare ? NULL : h->uuid, &number, &state, h->checksum) == LOG_VALID)
+      return true;
+    if (!h->is_bare && read_spare (h, LOG_DIRTY_AT + blocks) && !is_spare_dirty_block (h, blocks))
+      break;
+  }
+  return false;
 }
 
 /* False if the copy has no duplicates, or it is not known where. */
 static bool
-find_layout (const struct head *h, const struct log_find *find, struct log_geometry *layout)
+find_layout (struct head *h, const struct log_find *find, struct log_geometry *layout)
 {
   const struct log_super *super = &find->super;
 
   if (find->what == LOG_FIND_VALID)
     return log_has_duplicates (super->features, super->num_legs) &&
       log_layout_init (layout, super->volume, super->chunk, super->map_blocks);
-  return find->what == LOG_FIND_CORRUPT && find->labelled && h->unread >= 0 && search_layout (h, layout);
+  return find->what == LOG_FIND_CORRUPT && search_layout (h, layout);
 }
 
-/* The superblock in SLOT is not valid.  If the duplicate is no newer than the other, then no commit has ended with the
+/* One superblock is not valid, or both.  If the duplicate is no newer than the other, then no commit has ended with the
  * lost one.  False if the duplicate does not tell.
  */
 static bool
-replace_super (const struct head *h, const struct log_geometry *layout, unsigned int slot, struct log_find *find)
+replace_super (const struct head *h, const struct log_geometry *layout, struct log_find *find)
 {
   const bool has_other = find->what == LOG_FIND_VALID;
   struct log_super super;
@@ -213,43 +265,52 @@ replace_super (const struct head *h, const struct log_geometry *layout, unsigned
     find->what = LOG_FIND_UNKNOWN;
     return true;
   }
-  if (verdict != LOG_VALID)     /* a blank one is of a copy that was coming into use */
-    return verdict == LOG_BLANK;
-  if (memcmp (super.uuid, has_other ? find->super.uuid : find->label_uuid, LOG_UUID) != 0 ||
-      super.map_blocks != layout->map_blocks)
+  if (verdict != LOG_VALID)     /* the duplicate is erased first, so alone it does not show an erased copy */
+    return verdict == LOG_BLANK && count_supers (find, LOG_BLANK) > 0;
+  if (memcmp (super.uuid, h->uuid, LOG_UUID) != 0 || super.map_blocks != layout->map_blocks)
+    return false;
+  if (!find->has_magic && !(h->unread & SUPER_BITS)) /* somebody has wiped it */
     return false;
   if (has_other && super.sequence <= find->super.sequence)
     return true;
   super.agreed = has_other ? find_agreed (&find->super, &super) : 0;
+  if (!has_other)
+    find->newest = find->supers[0] != LOG_BLANK;
+  find->was_zeroed = find->supers[!find->newest] == LOG_BLANK;
   find->what = LOG_FIND_VALID;
   find->super = super;
-  find->newest = !slot;
   return true;
 }
 
+/* Without a superblock, a label block gives a vote.  So its duplicate then counts only if the copy surely is erased. */
 static void
 use_duplicates (struct head *h, struct log_find *find, enum log_label_state *label)
 {
-  const int slot = find->what == LOG_FIND_VALID ? !find->newest : h->unread;
   struct log_geometry layout;
 
-  if (!find_layout (h, find, &layout))
+  if (!find_uuid (h, find) || !find_layout (h, find, &layout))
     return;
-  if ((slot == 0 || slot == 1) && find->supers[slot] != LOG_VALID && find->supers[slot] != LOG_BLANK)
-    h->is_replaced = replace_super (h, &layout, slot, find) && h->unread == slot;
-  if (!find->labelled && read_duplicate (h->region, &layout, LOG_LABEL_AT, h->spare))
-    h->is_replaced |= find_label (h->spare, h->checksum, find, label) == LOG_VALID && h->unread == LOG_LABEL_AT;
+
+  const bool knows_supers = count_supers (find, LOG_VALID) == 2 || replace_super (h, &layout, find);
+  const bool has_label = find->what == LOG_FIND_VALID ?
+    log_has_duplicates (find->super.features, find->super.num_legs) : knows_supers;
+
+  if (knows_supers)
+    h->lost &= ~SUPER_BITS;
+  if (!find->labelled && has_label && read_duplicate (h->region, &layout, LOG_LABEL_AT, h->spare) &&
+      find_label (h->spare, h->checksum, find, label) == LOG_VALID)
+    h->lost &= ~LABEL_BIT;
 }
 
-/* Nothing stands in for the block that cannot be read.  True if it may count as garbled: it has a bad sector, and the
- * other blocks show a log or an erased one.
+/* True if what is lost may count as garbled: it is one block with a bad sector, and the other blocks show a log or an
+ * erased one.
  */
 static bool
 may_do_without (const struct head *h, const struct log_find *find)
 {
-  return (find->what != LOG_FIND_CORRUPT || find->supers[0] == LOG_BLANK || find->supers[1] == LOG_BLANK) &&
-    salvage_is_bad_sector (h->region->bdev, sector_of (h->region, h->unread),
-                           sector_of (h->region, h->unread == LOG_LABEL_AT ? LOG_SUPER_AT : LOG_LABEL_AT));
+  return __builtin_popcount (h->lost) == 1 && (find->what != LOG_FIND_CORRUPT || count_supers (find, LOG_BLANK) > 0) &&
+    salvage_is_bad_sector (h->region->bdev, sector_of (h->region, __builtin_ctz (h->lost)),
+                           sector_of (h->region, h->unread & LABEL_BIT ? __builtin_ctz (~h->unread) : LOG_LABEL_AT));
 }
 
 static bool
@@ -263,25 +324,27 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
                GChecksum *checksum, struct log_find *find)
 {
   const int error = log_read_blocks (region, LOG_SUPER_AT, LOG_DIRTY_AT, buffer);
-  struct head h = { region, buffer, buffer + LOG_DIRTY_AT * LOG_BLOCK, checksum,
-                    .unread = error == EIO ? salvage_only_unread (buffer, LOG_DIRTY_AT) : -1 };
+  struct head h = { .region = region, .spare = buffer + LOG_DIRTY_AT * LOG_BLOCK, .checksum = checksum };
   enum log_label_state label = LOG_LABEL_USED;
 
   *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error };
-  if (error != 0 && h.unread < 0)
+  for (size_t i = 0; error != 0 && i < LOG_DIRTY_AT; i++)
+    h.unread |= salvage_is_unread (buffer + i * LOG_BLOCK) ? 1U << i : 0;
+  if (error != 0 && (error != EIO || h.unread == (SUPER_BITS | LABEL_BIT)))
     return;
+  h.lost = h.unread;
   for (size_t i = 0; i < LOG_DIRTY_AT; i++)
     find->has_magic |= log_has_magic (buffer + i * LOG_BLOCK);
   find_super (buffer, checksum, find);
   find_unknown (buffer, checksum, find);
   find->label = find_label (buffer + LOG_LABEL_AT * LOG_BLOCK, checksum, find, &label);
   use_duplicates (&h, find, &label);
-  if (error != 0 && !h.is_replaced && !may_do_without (&h, find)) {
+  if (h.lost != 0 && !may_do_without (&h, find)) {
     *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error };
     return;
   }
   /* It may have forgotten a commit, so it loses its number, and with that its vote (T4). */
-  if (error != 0 && !h.is_replaced && needs_majority (find))
+  if (h.lost != 0 && needs_majority (find))
     find->labelled = false;
   find->removed = find->labelled && label == LOG_LABEL_REMOVED;
   if (find->what == LOG_FIND_CORRUPT &&

@@ -26,6 +26,7 @@ struct log_find {
   /* VALID: the newer valid superblock, and its slot.  If it is the duplicate of a damaged one, the other slot. */
   struct log_super super;
   unsigned int newest;
+  bool was_zeroed;              /* it is the duplicate, and its original is blank */
   bool has_magic;               /* in a superblock or the label, valid or not */
   bool removed;                 /* its label says so */
   bool labelled;                /* the label or its duplicate is valid */

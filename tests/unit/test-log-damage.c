@@ -55,6 +55,7 @@ test_r12_bad_magic (void)
   logs_make (&f, 1);
   for (i = 0; i < 2; i++)
     copy_block (&f, 0, i)[0] ^= 1;
+  copy_block (&f, 0, LEG_BLOCK (LOG_SUPER_DUPLICATE))[0] ^= 1;
   logs_refused (&f, 1, "log copy copy-a: it has no valid superblock and *");
   logs_close (&f);
 }
@@ -109,6 +110,7 @@ test_r12_other_geometry (void)
                 "things of the volume: *; leave out or move away the wrong one");
 
   /* Values that no log can have. */
+  memset (copy_block (&f, 1, LEG_BLOCK (LOG_SUPER_DUPLICATE)), 0, LOG_BLOCK);
   super.chunk = 100;
   log_encode_super (copy_block (&f, 1, 0), &super, checksum);
   logs_refused (&f, 2, "*no valid superblock*");
@@ -448,6 +450,182 @@ test_s8_forgetful_voter (void)
   logs_close (&f);
 }
 
+enum damage { INTACT, ZEROED, GARBLED, UNREADABLE, DAMAGES };
+
+static void
+damage_block (struct logs *f, unsigned int block, enum damage damage)
+{
+  if (damage == ZEROED)
+    memset (copy_block (f, 0, block), 0, LOG_BLOCK);
+  else if (damage == GARBLED)
+    copy_block (f, 0, block)[100] ^= 1;
+  else if (damage == UNREADABLE)
+    make_bad_sector (f, block);
+}
+
+/* Any one or two of the first three blocks are damaged in any way, before each of two starts. */
+static void
+test_s8_head (void)
+{
+  struct logs f;
+
+  for (unsigned int i = 0; i < LOG_DIRTY_AT * DAMAGES * DAMAGES; i++) {
+    logs_make (&f, 1);
+    g_assert_cmpint (commit_drop (f.log, 1 << 1), ==, 0);
+    for (unsigned int start = 0; start < 2; start++) {
+      const uint64_t sequence = f.log->super.sequence;
+
+      damage_block (&f, i % LOG_DIRTY_AT, i / LOG_DIRTY_AT % DAMAGES);
+      damage_block (&f, (i + 1) % LOG_DIRTY_AT, i / LOG_DIRTY_AT / DAMAGES);
+      g_assert_true (find_first (&f).labelled);
+      logs_load (&f, 1);
+      g_assert_cmpuint (f.log->super.sequence, ==, sequence);
+      g_assert_cmpint (dm_log_start (f.log, 1 << 1, 0), ==, 0);
+    }
+    logs_close (&f);
+  }
+}
+
+/* Somebody has wiped the first three or four blocks. */
+static void
+test_s8_wiped (void)
+{
+  struct logs f;
+
+  for (unsigned int block = 0; block < 2 * LOG_DIRTY_AT; block++) {
+    logs_make (&f, 1);
+    memset (copy_block (&f, 0, 0), 0, (LOG_DIRTY_AT + block % 2) * LOG_BLOCK);
+    g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_CORRUPT);
+    make_bad_sector (&f, block / 2);
+    g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_CORRUPT);
+    g_assert_false (find_first (&f).labelled);
+    logs_close (&f);
+  }
+}
+
+/* An erasure ends after each of its writes.  A bad sector then does not bring the copy back. */
+static void
+test_s8_torn_erasure (void)
+{
+  bool is_done = false;
+  struct logs f;
+
+  for (unsigned int writes = 0; !is_done; writes++) {
+    logs_make (&f, 1);
+    mock_fault (f.where[0].bdev, &(struct mock_fault) { .ops = MOCK_WRITE, .after = writes, .error = EIO });
+    is_done = log_erase (f.log, &f.log->writer, 1, LOG_LABEL_REMOVED);
+
+    const bool is_erased = !log_has_magic (copy_block (&f, 0, 0));
+
+    for (unsigned int block = 0; is_erased && block < LOG_DIRTY_AT; block++) {
+      copy_mend (&f, 0);
+      make_bad_sector (&f, block);
+      g_assert_cmpint (find_first (&f).what, !=, LOG_FIND_VALID);
+      g_assert_true (find_first (&f).removed || !is_done);
+    }
+    g_assert_true (is_erased || !is_done);
+    log_lines_clear ();
+    logs_close (&f);
+  }
+}
+
+/* A blank duplicate does not show that the superblock which is left is the newest. */
+static void
+test_s8_blank_duplicate (void)
+{
+  struct logs f;
+
+  logs_make (&f, 1);
+
+  struct log_super super = copy_super (&f, 0);
+
+  super.voters = 3;
+  super.seats = 7;
+  log_encode_super (copy_block (&f, 0, 0), &super, f.log->writer.checksum);
+  damage_block (&f, LEG_BLOCK (LOG_SUPER_DUPLICATE), ZEROED);
+  make_bad_sector (&f, 1);
+
+  const struct log_find find = find_first (&f);
+
+  g_assert_cmpuint (log_count_votes (&find, 1, &super), ==, 0);
+  logs_close (&f);
+}
+
+/* The log gets too many slots for duplicates.  The last one must not set it back. */
+static void
+test_s8_many_slots (void)
+{
+  struct logs f;
+
+  logs_make (&f, 1);
+  for (unsigned int i = LEGS; i < LOG_DUPLICATES_MOST_SLOTS + 3; i++) {
+    g_autofree char *id = g_strdup_printf ("/%u.img", i);
+
+    g_assert_cmpint (leg_add (f.log, id, VOLUME), ==, i);
+    if (i > LOG_DUPLICATES_MOST_SLOTS)
+      make_bad_sector (&f, !f.log->copies[0].newest);
+    make_bad_sector (&f, f.log->copies[0].newest);
+    g_assert_cmpuint (copy_super (&f, 0).sequence, ==, f.log->super.sequence);
+    copy_mend (&f, 0);
+  }
+  logs_close (&f);
+}
+
+/* Make a log of so many CHUNKS on the first copy, over whatever is there. */
+static void
+make_sized (struct logs *f, unsigned char id, sector_t chunks)
+{
+  const unsigned char uuid[LOG_UUID] = { id };
+  const struct dm_log_leg leg = { .id = (char *) "/a.img", .state = DM_LOG_IN_SYNC, .sectors = chunks * CHUNK };
+  char *error = NULL;
+
+  g_clear_pointer (&f->log, dm_log_free);
+  f->log = dm_log_new (uuid, NULL, 1, f->copies, leg.sectors, CHUNK, 1, &leg, &error);
+  g_assert_cmpstr (error, ==, NULL);
+}
+
+/* A copy is written again with longer or shorter bitmaps, by the same mirror or by another. */
+static void
+test_s8_other_layout (void)
+{
+  const sector_t chunks[] = { CHUNKS, LOG_BLOCK_BITS };
+  struct logs f;
+
+  for (unsigned int i = 0; i < 4; i++) {
+    logs_open (&f, 1, dm_log_new_copy_sectors (chunks[1] * CHUNK, CHUNK));
+    make_sized (&f, 0, chunks[i % 2]);
+
+    const unsigned int old = log_duplicate_at (&f.log->g, LOG_LABEL_AT);
+
+    make_sized (&f, i / 2, chunks[1 - i % 2]);
+    make_bad_sector (&f, 0);
+    make_bad_sector (&f, LOG_LABEL_AT);
+    g_assert_cmpuint (copy_super (&f, 0).epoch, ==, f.log->super.epoch);
+    make_bad_sector (&f, old);
+    g_assert_cmpuint (copy_super (&f, 0).epoch, ==, f.log->super.epoch);
+    copy_mend (&f, 0);
+    make_bad_sector (&f, 0);
+    make_bad_sector (&f, 1);
+    make_bad_sector (&f, log_duplicate_at (&f.log->g, LOG_LABEL_AT));
+    g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_UNREADABLE);
+    logs_close (&f);
+  }
+}
+
+/* Only this copy has seen an upgrade, and the log without the feature erases it. */
+static void
+test_s8_erased_without_feature (void)
+{
+  struct logs f;
+
+  logs_make (&f, 1);
+  f.log->features &= ~DM_LOG_DUPLICATES;
+  g_assert_true (log_erase (f.log, &f.log->writer, 1, LOG_LABEL_USED));
+  make_bad_sector (&f, 0);
+  g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_CORRUPT);
+  logs_close (&f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -470,5 +648,12 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-damage/s8-only-superblock", test_s8_only_superblock);
   g_test_add_func ("/log-damage/s8-no-duplicates", test_s8_no_duplicates);
   g_test_add_func ("/log-damage/s8-forgetful-voter", test_s8_forgetful_voter);
+  g_test_add_func ("/log-damage/s8-head", test_s8_head);
+  g_test_add_func ("/log-damage/s8-wiped", test_s8_wiped);
+  g_test_add_func ("/log-damage/s8-torn-erasure", test_s8_torn_erasure);
+  g_test_add_func ("/log-damage/s8-blank-duplicate", test_s8_blank_duplicate);
+  g_test_add_func ("/log-damage/s8-many-slots", test_s8_many_slots);
+  g_test_add_func ("/log-damage/s8-other-layout", test_s8_other_layout);
+  g_test_add_func ("/log-damage/s8-erased-without-feature", test_s8_erased_without_feature);
   return g_test_run ();
 }

@@ -207,13 +207,13 @@ test_r11_restore (void)
   logs_clear_traces (&f);
   g_assert_true (dm_log_restore (f.log));
   a = trace_of (&f.where[0], 2);
-  b = trace_of (&f.where[1], 10);
-  g_assert_cmpuint (a[1].end, <, b[8].begin);
+  b = trace_of (&f.where[1], 11);
+  g_assert_cmpuint (a[1].end, <, b[9].begin);
   {
     g_autofree char *old = copy_trace (&f, 0), *new = copy_trace (&f, 1);
 
     g_assert_cmpstr (old, ==, "W1 W130 ");
-    g_assert_cmpstr (new, ==, "W0 W130 W128 W3 W68 W70 W72 W1 W130 ");
+    g_assert_cmpstr (new, ==, "W130 W0 W128 W3 W68 W70 W72 W1 W130 ");
   }
   g_assert_false (dm_log_restore (f.log));
   g_assert_cmpuint (copies_in_use (f.log), ==, 2);

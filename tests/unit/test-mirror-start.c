@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "dm-log/log-duplicates.h"
 #include "base/clock.h"
 #include "dm-log/log-format.h"
 #include "dm-mirror/io/leg-io.h"
@@ -337,11 +338,15 @@ test_r12_torn_leg (struct volume *v, unsigned int copies)
   assert_dropped (v, 1);
 }
 
-/* Both superblocks of one copy are torn.  Leg 2 stays in sync if it and leg 0 have their own (E6). */
+/* Both superblocks of one copy and their duplicate are torn.  Leg 2 stays in sync if it and leg 0 have their own (E6). */
 static void
 test_r12_torn_super (struct volume *v, unsigned int copy)
 {
+  struct log_geometry g;
+
+  g_assert_true (log_geometry_init (&g, SECTORS, CHUNK, 0));
   make_stale (v, 1, 0);
+  spoil_block (v, copy, log_duplicate_at (&g, LOG_SUPER_AT));
   spoil_block (v, copy, LOG_SUPER_AT);
   spoil_block (v, copy, LOG_SUPER_AT + 1);
   volume_refused (v, "a copy of the log that was in use is missing or not");
