@@ -83,8 +83,10 @@ add_duplicates (struct dm_log *log)
 {
   const unsigned long copies = log->current;
 
-  if (log->features & DM_LOG_DUPLICATES || log->num_legs > LOG_DUPLICATES_MOST_SLOTS)
+  if (log->features & DM_LOG_DUPLICATES)
     return 0;
+  if (log->num_legs > LOG_DUPLICATES_MOST_SLOTS)
+    return log_room_for (log, LOG_SUPER_DUPLICATE, 0) == copies ? 0 : -ENOSPC;
   if (!has_room_for_duplicates (log))
     return -ENOSPC;
   log->features |= DM_LOG_FEATURES;
