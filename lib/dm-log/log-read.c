@@ -303,11 +303,13 @@ use_duplicates (struct head *h, struct log_find *find, enum log_label_state *lab
 }
 
 /* True if what is lost may count as garbled: it is one block with a bad sector, and the other blocks show a log or an
- * erased one.
+ * erased one.  A lost superblock may be the only one that shows a leg to be stale, unless a majority has it, too.
  */
 static bool
 may_do_without (const struct head *h, const struct log_find *find)
 {
+  if (h->lost != LABEL_BIT && find->what == LOG_FIND_VALID && find->super.voters == 0)
+    return false;
   return __builtin_popcount (h->lost) == 1 && (find->what != LOG_FIND_CORRUPT || count_supers (find, LOG_BLANK) > 0) &&
     salvage_is_bad_sector (h->region->bdev, sector_of (h->region, __builtin_ctz (h->lost)),
                            sector_of (h->region, h->unread & LABEL_BIT ? __builtin_ctz (~h->unread) : LOG_LABEL_AT));

@@ -79,6 +79,20 @@ wait_in_sync 120
 holds b.img $(( 2531 * MiB )) 4096 8
 stop_server
 
+# Reserved room outlives a partial and a full resync, also in files that have had a trim.
+fallocate -l 32M reserved-a
+fallocate -l 32M reserved-b
+start_mirror reserved-a reserved-b init=clean chunk=1M
+client "trim 0 $(( 4 * MiB ))" flush
+for option in '' --full; do
+  dmioctl fail reserved-b
+  client "write "{8388608..15728640..1048576}" 4096 7" flush
+  dmioctl add $option reserved-b
+  wait_in_sync 120
+  [ "$(allocated reserved-b)" -ge $(( 26 * MiB )) ]
+done
+stop_server
+
 # A server is written in full under the marks; its holes stay, even if it has no request for zeroes.
 make_regions $(( 128 * MiB )) c.img
 start_remote c nbdkit --filter=nozero file c.img

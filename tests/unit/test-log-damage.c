@@ -409,11 +409,13 @@ test_s8_only_superblock (void)
   logs_close (&f);
 }
 
-/* Without duplicates a bad sector counts as garbled, but a passing error does not. */
+/* Without duplicates a bad sector counts as garbled, but a passing error does not.  Nor does a superblock,
+ * which may alone have shown a leg to be stale.
+ */
 static void
 test_s8_no_duplicates (void)
 {
-  const struct mock_fault passing = { .ops = MOCK_READ, .length = 512, .times = 4, .error = EIO };
+  const struct mock_fault passing = { .ops = MOCK_READ, .offset = LOG_LABEL_AT * LOG_BLOCK, .length = 512, .times = 4, .error = EIO };
   struct logs f;
 
   make_without_duplicates (&f);
@@ -421,10 +423,10 @@ test_s8_no_duplicates (void)
   g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_UNREADABLE);
   chunk_write (f.log, 1);
   make_bad_sector (&f, f.log->copies[0].newest);
-  logs_refused (&f, 1, "log copy copy-a: its newest superblock is damaged: *");
+  g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_UNREADABLE);
   copy_mend (&f, 0);
-  make_bad_sector (&f, !f.log->copies[0].newest);
-  logs_load (&f, 1);
+  make_bad_sector (&f, LOG_LABEL_AT);
+  g_assert_cmpint (find_first (&f).what, ==, LOG_FIND_VALID);
   logs_close (&f);
 }
 

@@ -243,9 +243,10 @@ assess_log (struct health *health, const struct dm_mirror_status *status)
 
     if (!copy->in_use)
       add (health, HEALTH_LOG_COPY_UNUSED, about, "is not in use%s",
-           copy->is_key_refused ? ": its machine does not accept the key of this host" :
-           copy->is_slow        ? ": it is much slower than the others" :
-                                  "");
+           copy->is_key_refused    ? ": its machine does not accept the key of this host" :
+           copy->is_slow           ? ": it is much slower than the others" :
+           copy->timed_out_at != 0 ? ": it has not answered in time" :
+                                     "");
     else if (!copy->reachable)
       add (health, HEALTH_LOG_COPY_UNREACHABLE, about, "cannot be reached");
     else if (!copy->on_server && copy->oldest_request >= health_hanging_after (status->timeout))

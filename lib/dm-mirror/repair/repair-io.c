@@ -127,13 +127,31 @@ find_punchable (struct dm_mirror *m, unsigned int source, unsigned long targets)
   return able;
 }
 
-/* Those of LEGS that have never been in sync, and so have missed no trim. */
-static unsigned long
-find_new (struct dm_mirror *m, unsigned long legs)
+/* False if that is not known without asking a server. */
+static bool
+takes_no_more_room (struct block_device *bdev, struct block_device *source)
 {
-  FOR_EACH_LEG (i, legs)
-    if (!members_get (m, i).is_new)
+  if (bdev_is_on_server (bdev) || bdev_is_on_server (source))
+    return false;
+
+  const struct bdev_space own = bdev_space (bdev), other = bdev_space (source);
+
+  return (own.used ?: bdev_size (bdev) - own.wanted) <=
+         (other.used ?: bdev_size (source) - other.wanted);
+}
+
+/* Those of LEGS that keep their allocated zeroes.  Those may be reserved room, which SOURCE has,
+ * too; and nothing suggests a missed trim. */
+static unsigned long
+find_reserving (struct dm_mirror *m, unsigned int source, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs) {
+    const struct member_state leg = members_get (m, i);
+
+    if (!leg.is_new && leg.to_copy < mirror_chunks (m) &&
+        !takes_no_more_room (members_bdev (m, i), members_bdev (m, source)))
       legs &= ~(1UL << i);
+  }
   return legs;
 }
 
@@ -159,7 +177,8 @@ int
 repair_io_free_zeroes (struct dm_mirror *m, unsigned int source, unsigned long targets,
                        sector_t sector, sector_t count)
 {
-  const unsigned long legs = find_punchable (m, source, targets & ~find_new (m, targets));
+  const unsigned long able = find_punchable (m, source, targets);
+  const unsigned long legs = able & ~find_reserving (m, source, able);
   struct burst *burst = NULL;
   const int result = make_hole (m, &burst, source, legs, sector, count);
 
@@ -212,7 +231,7 @@ repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t secto
     find_holes (m, source, sector, count, holes);
   if (memory_is_zero (holes, sizeof holes))
     return 0;
-  FOR_EACH_LEG (i, find_new (m, able))
+  FOR_EACH_LEG (i, find_reserving (m, source, able))
     find_holes (m, i, sector, count, holes);
   for (sector_t k = 0, end = 0; k < COMPARE_BLOCKS && result == 0; k = end) {
     while (end < COMPARE_BLOCKS && holes[end] == holes[k])
