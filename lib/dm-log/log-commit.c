@@ -320,6 +320,16 @@ blocks_done (struct dm_log *log, const uint64_t *blocks, bool clears)
   }
 }
 
+void
+log_keep_descriptions (struct dm_log *log)
+{
+  for (unsigned int i = 0; i < log->super.num_legs; i++)
+    if (log->super.legs[i].state != DM_LOG_VACANT)
+      log->kept_descriptions |= UINT64_C (1) << log->super.legs[i].described;
+  if (log->super.legs[LOG_RECORD].revision != 0)
+    log->kept_descriptions |= UINT64_C (1) << log->super.legs[LOG_RECORD].described;
+}
+
 /* Locked. */
 static void
 super_done (struct dm_log *log, uint64_t version)

@@ -349,17 +349,6 @@ log_copy_names (const struct dm_log_leg *leg)
 }
 
 int
-log_described_at (const struct dm_log *log, unsigned int slot)
-{
-  unsigned long legs = log_all_legs (log);
-
-  for (; legs != 0; legs &= legs - 1)
-    if (log->legs[__builtin_ctzl (legs)].info.described == slot)
-      return __builtin_ctzl (legs);
-  return log_has_record (log) && log->legs[LOG_RECORD].info.described == slot ? LOG_RECORD : -1;
-}
-
-int
 log_leg_of (const struct dm_log *log, const struct log_copy *copy)
 {
   for (unsigned long legs = log_all_legs (log); copy->leg != NULL && legs != 0; legs &= legs - 1)

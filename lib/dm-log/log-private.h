@@ -314,8 +314,6 @@ extern unsigned long log_released (const struct dm_log *log);
 extern unsigned long log_same_layout (const struct dm_log *log, unsigned long copies);
 /* Copy the strings of LEG. */
 extern struct log_names log_copy_names (const struct dm_log_leg *leg);
-/* The leg whose description is in the first block of SLOT, LOG_RECORD, or -1.  Locked or leading. */
-extern int log_described_at (const struct dm_log *log, unsigned int slot);
 /* Locked.  log-lapses.c: a commit is about to write the superblock to COPIES; and a start has FOUND the copy so. */
 extern void log_note_leases (struct dm_log *log, unsigned long copies);
 struct log_find;
@@ -439,6 +437,18 @@ static inline unsigned long
 log_all_legs (const struct dm_log *log)
 {
   return (~0UL >> (LOG_MAX_LEGS - log->num_legs)) & ~log->vacant;
+}
+
+/* The leg whose description is in the first block of SLOT, LOG_RECORD, or -1.  Locked or leading. */
+static inline int
+log_described_at (const struct dm_log *log, unsigned int slot)
+{
+  unsigned long legs = log_all_legs (log);
+
+  for (; legs != 0; legs &= legs - 1)
+    if (log->legs[__builtin_ctzl (legs)].info.described == slot)
+      return __builtin_ctzl (legs);
+  return log_has_record (log) && log->legs[LOG_RECORD].info.described == slot ? LOG_RECORD : -1;
 }
 
 /*----------------------------------------------------------------------

@@ -33,16 +33,6 @@ used_numbers (const struct dm_log *log)
   return used;
 }
 
-void
-log_keep_descriptions (struct dm_log *log)
-{
-  for (unsigned int i = 0; i < log->super.num_legs; i++)
-    if (log->super.legs[i].state != DM_LOG_VACANT)
-      log->kept_descriptions |= UINT64_C (1) << log->super.legs[i].described;
-  if (log->super.legs[LOG_RECORD].revision != 0)
-    log->kept_descriptions |= UINT64_C (1) << log->super.legs[LOG_RECORD].described;
-}
-
 /* Locked, and no commit is under way.  Choose a block for a new description: neither a leg nor a
  * superblock of the copies in use names it.  -ENOSPC if there is none.
  */
