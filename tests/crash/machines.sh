@@ -93,6 +93,8 @@ power_off ()
   done
   for m; do
     pid=$(cat "$tmp/host$m/run/dmio/vol/pid" 2> /dev/null) || pid=''
+    # The file outlives its server, whose number may by now be that of another's thread.
+    grep -sqzF "$tmp/host$m/" "/proc/$pid/cmdline" || pid=''
     [ -z "$pid" ] || ! kill -KILL "$pid" 2> /dev/null || wait_for has_ended "$pid"
     kill_named "$m" 2> /dev/null
     lose_cache "$m"
