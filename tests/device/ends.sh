@@ -170,6 +170,12 @@ detach_while_failed ()
   wait_for is_all_gone
 }
 
+# A loop device ends only at its last close.  Other tests probe all devices, and then wait for the server.
+is_unlinked_or_probed ()
+{
+  [ ! -L "$link" ] || { [ -n "$nbdfuse" ] && grep -q '^ *[1-9]' "/sys/block/${dev##*/}/inflight"; }
+}
+
 # The link goes although the relay still waits to flush.
 end_by_others ()
 {
@@ -178,7 +184,7 @@ end_by_others ()
   settle
   kill_together server
   if [ -n "$nbdfuse" ]; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
-  wait_for [ ! -L "$link" ]
+  wait_for is_unlinked_or_probed
   dmioctl start ends
   wait_for is_all_gone
   has bytes legs/ends-a 31
