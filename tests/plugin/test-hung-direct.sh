@@ -22,6 +22,11 @@ can_lock ()
     "$1" 2> /dev/null
 }
 
+can_claim ()
+{
+  "$python" -c 'import os, sys; os.open(sys.argv[1], os.O_RDONLY | os.O_EXCL)' "$1" 2> /dev/null
+}
+
 has_write_in_flight ()
 {
   awk '{ exit $2 == 0 }' "/sys/block/${1#/dev/}/inflight"
@@ -103,6 +108,7 @@ bounded "$python" flood.py "$uri" "${to_hang[@]}"
 has_state 0 failed
 go_on
 stop_server
+wait_for can_claim "$loop"      # it stays claimed until the abandoned writes have ended (P2)
 
 # Other programs read the ends of all disks.  A write to a cached block would not go into the ring,
 # and the thread that made it would keep the process from ending.
