@@ -295,6 +295,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/scan.h \
 	dm-mirror/repair/scrub.c \
 	dm-mirror/repair/scrub.h \
+	dm-mirror/repair/skip.c \
 	dm-mirror/repair/unverified.c \
 	dm-mirror/repair/unverified.h \
 	dm-sum/dm-sum.h \

@@ -12,13 +12,20 @@
 
 #include "base/damage.h"
 
+/* An entry of skipped blocks has their number in so many low bits, and above them the first. */
+#define COUNT_BITS 13
+#define MOST_BLOCKS ((UINT64_C (1) << COUNT_BITS) - 1)
+
+/* So a full list has two neighbours that may be merged. */
+G_STATIC_ASSERT (2 * DAMAGE_SUMMARY_SKIPPED < DAMAGE_MAX_RANGES);
+
 const char *
 damage_kind_name (enum damage_kind kind)
 {
   static const char *const names[DAMAGE_KINDS] = {
     [DAMAGE_NONE] = "none",           [DAMAGE_REPAIRABLE] = "repairable",
     [DAMAGE_UNDECIDED] = "undecided", [DAMAGE_UNREADABLE] = "unreadable",
-    [DAMAGE_LOST] = "lost",
+    [DAMAGE_LOST] = "lost",           [DAMAGE_SKIPPED] = "skipped",
   };
 
   return names[kind];
@@ -60,6 +67,15 @@ delete_at (struct damage_range *ranges, unsigned int *n, unsigned int i)
   memmove (&ranges[i], &ranges[i + 1], (--*n - i) * sizeof *ranges);
 }
 
+/* From RANGE to the next. */
+static uint64_t
+distance (const struct damage_range *range)
+{
+  if (range[0].kind == DAMAGE_SKIPPED || range[1].kind == DAMAGE_SKIPPED)
+    return UINT64_MAX;
+  return range[1].sector - end_of (range);
+}
+
 /* Make one range of the two that are closest.  There are at least two. */
 static void
 merge_closest (struct damage_range *ranges, unsigned int *n)
@@ -67,8 +83,7 @@ merge_closest (struct damage_range *ranges, unsigned int *n)
   unsigned int best = 0;
 
   for (unsigned int i = 1; i + 1 < *n; i++)
-    if (ranges[i + 1].sector - end_of (&ranges[i]) <
-        ranges[best + 1].sector - end_of (&ranges[best]))
+    if (distance (&ranges[i]) < distance (&ranges[best]))
       best = i;
   ranges[best].count = end_of (&ranges[best + 1]) - ranges[best].sector;
   ranges[best].kind = MAX (ranges[best].kind, ranges[best + 1].kind);
@@ -195,6 +210,33 @@ damage_digest (const struct damage_list *list)
   return digest;
 }
 
+/* Returns how many ENTRIES the skipped ranges have got. */
+static unsigned int
+encode_skipped (const struct damage_list *list, uint64_t entries[DAMAGE_SUMMARY_SKIPPED])
+{
+  unsigned int n = 0;
+
+  for (const struct damage_range *range = list->ranges; range < list->ranges + list->n; range++) {
+    const uint64_t end = (end_of (range) + DAMAGE_BLOCK_SECTORS - 1) / DAMAGE_BLOCK_SECTORS;
+
+    if (range->kind != DAMAGE_SKIPPED)
+      continue;
+    for (uint64_t at = range->sector / DAMAGE_BLOCK_SECTORS; at < end; at += MOST_BLOCKS) {
+      g_assert (n < DAMAGE_SUMMARY_SKIPPED);
+      entries[n++] = at << COUNT_BITS | MIN (end - at, MOST_BLOCKS);
+    }
+  }
+  return n;
+}
+
+unsigned int
+damage_count_skipped (const struct damage_list *list)
+{
+  uint64_t entries[DAMAGE_SUMMARY_SKIPPED];
+
+  return encode_skipped (list, entries);
+}
+
 void
 damage_summarize (const struct damage_list *list, struct damage_summary *summary)
 {
@@ -202,11 +244,29 @@ damage_summarize (const struct damage_list *list, struct damage_summary *summary
   unsigned int n = 0;
 
   for (unsigned int i = 0; i < list->n; i++) {
-    ranges[n++] = list->ranges[i];
+    if (list->ranges[i].kind != DAMAGE_SKIPPED)
+      ranges[n++] = list->ranges[i];
     if (n > DAMAGE_SUMMARY_RANGES)
       merge_closest (ranges, &n);
   }
   *summary = (struct damage_summary){ .digest = damage_digest (list), .n = n };
   for (unsigned int i = 0; i < n; i++)
     summary->ranges[i] = ranges[i];
+  summary->num_skipped = encode_skipped (list, summary->skipped);
+}
+
+void
+damage_add_summary (struct damage_list *list, const struct damage_summary *summary,
+                    uint64_t sectors)
+{
+  for (unsigned int i = 0; i < summary->n; i++)
+    damage_add (list, summary->ranges[i]);
+  for (unsigned int i = 0; i < summary->num_skipped; i++) {
+    const uint64_t first =
+      MIN ((summary->skipped[i] >> COUNT_BITS) * DAMAGE_BLOCK_SECTORS, sectors);
+    const uint64_t count = (summary->skipped[i] & MOST_BLOCKS) * DAMAGE_BLOCK_SECTORS;
+
+    damage_add (list,
+                (struct damage_range){ first, MIN (count, sectors - first), DAMAGE_SKIPPED, true });
+  }
 }

@@ -6,8 +6,9 @@
 /* A list of damage (H3): sorted ranges of sectors that do not overlap, each of one kind.
  *
  * The list is bounded.  When it is full, the two ranges that are closest become one, of the worse
- * kind and no longer exact: so it may list too much, but never too little.  No function here takes
- * a lock, allocates or does I/O.
+ * kind and no longer exact: so it may list too much, but never too little.  Skipped ranges fail
+ * reads by themselves, so they stay exact, and whoever lists them bounds their number.  No function
+ * here takes a lock, allocates or does I/O.
  */
 
 #ifndef DMIO_DAMAGE_H
@@ -23,12 +24,20 @@ enum damage_kind {
   DAMAGE_UNDECIDED = 2,  /* the legs differ, and nothing shows which is right */
   DAMAGE_UNREADABLE = 3, /* no leg in sync can read it */
   DAMAGE_LOST = 4,       /* no leg in sync has data that matches its checksum */
+  DAMAGE_SKIPPED = 5,    /* a resync has left it out, so legs in sync may have other data (S7) */
   DAMAGE_KINDS
 };
 
 /* Sets of kinds. */
 #define DAMAGE_ANY (~0U)
-#define DAMAGE_FAILS_READS (1U << DAMAGE_UNREADABLE | 1U << DAMAGE_LOST)
+#define DAMAGE_FAILS_READS (1U << DAMAGE_UNREADABLE | 1U << DAMAGE_LOST | 1U << DAMAGE_SKIPPED)
+
+/* To a user, a skipped block is lost. */
+static inline enum damage_kind
+damage_shown (enum damage_kind kind)
+{
+  return kind == DAMAGE_SKIPPED ? DAMAGE_LOST : kind;
+}
 
 struct damage_range {
   uint64_t sector, count;
@@ -43,16 +52,22 @@ struct damage_list {
   struct damage_range ranges[DAMAGE_MAX_RANGES + 2]; /* a change needs room for two more */
 };
 
+/* Skipped ranges consist of blocks of this size.  The volume may end within the last. */
+#define DAMAGE_BLOCK_SECTORS 8
+
 /* A list made so short that it fits into the log's superblock. */
+#define DAMAGE_SUMMARY_SKIPPED 256
 #define DAMAGE_SUMMARY_RANGES 12
 
 struct damage_summary {
   uint64_t digest; /* of the whole list; 0 if that is empty */
   unsigned int n;
-  struct damage_range ranges[DAMAGE_SUMMARY_RANGES];
+  struct damage_range ranges[DAMAGE_SUMMARY_RANGES]; /* all but the skipped; they may span those */
+  unsigned int num_skipped;
+  uint64_t skipped[DAMAGE_SUMMARY_SKIPPED]; /* entries as in dmio-log(5) */
 };
 
-/* "repairable", "undecided", "unreadable" or "lost". */
+/* "repairable", "undecided", "unreadable", "lost" or "skipped". */
 extern const char *damage_kind_name (enum damage_kind kind);
 
 /* List RANGE, in the place of whatever was listed there.  Returns true if the list has changed. */
@@ -70,6 +85,11 @@ extern bool damage_find (const struct damage_list *list, uint64_t sector, uint64
 extern bool damage_is_valid (const struct damage_range *range, uint64_t sectors);
 
 extern uint64_t damage_digest (const struct damage_list *list);
+/* How many entries of a summary the skipped ranges take. */
+extern unsigned int damage_count_skipped (const struct damage_list *list);
 extern void damage_summarize (const struct damage_list *list, struct damage_summary *summary);
+/* Add what SUMMARY says of a volume of so many sectors. */
+extern void damage_add_summary (struct damage_list *list, const struct damage_summary *summary,
+                                uint64_t sectors);
 
 #endif /* DMIO_DAMAGE_H */

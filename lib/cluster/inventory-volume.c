@@ -121,7 +121,7 @@ unsigned int
 inventory_damage (const struct inventory_volume *v)
 {
   const struct damage_summary *damage = &v->log->super.damage;
-  unsigned int kinds = 0;
+  unsigned int kinds = damage->num_skipped > 0 ? 1U << DAMAGE_SKIPPED : 0;
 
   for (unsigned int i = 0; i < damage->n; i++)
     kinds |= 1U << damage->ranges[i].kind;

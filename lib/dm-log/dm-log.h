@@ -303,9 +303,10 @@ enum dm_log_feature {
   DM_LOG_NEW_CLIENTS = 2,       /* a client that is younger than the term has lost nothing (Q3) */
   DM_LOG_DISK_LABELS = 4,       /* disks have their label twice, and a partition table (L10) */
   DM_LOG_ROLLBACK = 8,          /* only while the volume is being rolled back (B10) */
+  DM_LOG_LOST_BLOCKS = 16,      /* the list of damage may have DAMAGE_SKIPPED (S7) */
   DM_LOG_DUPLICATES = 32,       /* each copy has twice what a start needs (S8) */
 };
-#define DM_LOG_FEATURES UINT32_C (39)
+#define DM_LOG_FEATURES UINT32_C (55)
 
 /* The set of those that the log has.  Does not wait. */
 extern uint32_t dm_log_features (struct dm_log *log);
@@ -556,8 +557,10 @@ extern void dm_log_quiesce (struct dm_log *log);
  */
 
 extern void dm_log_get_damage (struct dm_log *log, struct damage_summary *damage);
+/* How many entries of skipped blocks the summary may have.  A leg in a new slot takes four.  Does not wait. */
+extern unsigned int dm_log_room_for_skipped (struct dm_log *log);
 /* Record DAMAGE, unless one with the same or a higher VERSION has been; the first is 1.  Durable when it returns 0.
- * -EIO: no copy can be written; then it is recorded when one can.
+ * -EIO: no copy can be written; then it is recorded when one can.  -ENOSPC: it has too many skipped blocks.
  */
 extern int dm_log_set_damage (struct dm_log *log, const struct damage_summary *damage, uint64_t version);
 
@@ -727,11 +730,12 @@ extern bool dm_log_join (struct dm_log *log, unsigned int leg,
  * and sectors count.  REPLACES: the leg whose place it takes, or -1: when the new leg joins, the
  * other is removed and its number is that of the new one, in the same commit.  Returns the slot, or
  * a negative errno: -ENOSPC: no slot is free (that of a leg that was removed is free after
- * dm_log_free_slot or the next start); -ENAMETOOLONG; -ENOMEM; -EIO: no copy can be written.
+ * dm_log_free_slot or the next start); -EXFULL: skipped blocks take the room of all free slots;
+ * -ENAMETOOLONG; -ENOMEM; -EIO: no copy can be written.
  */
 extern int dm_log_add_leg (struct dm_log *log, const struct dm_log_leg *leg,
                            int replaces);
-/* Returns 0, or the -ENOSPC or -ENAMETOOLONG that dm_log_add_leg would.  Does not wait. */
+/* Returns 0, or the -ENOSPC, -EXFULL or -ENAMETOOLONG that dm_log_add_leg would.  Does not wait. */
 extern int dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg);
 /* Forget an absent leg: durable when it returns 0.  -EIO: no copy can be written; then nothing has
  * changed.

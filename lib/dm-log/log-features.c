@@ -23,10 +23,12 @@ static const struct {
   { "disk-labels",
     "labelled disks get a second copy of their label, and a partition table that shows other "
     "programs that they are in use" },
-  [5] = { "log-duplicates", "a bad sector in the last copy of the log does not stop a start" },
+  { NULL, NULL }, /* DM_LOG_ROLLBACK */
+  { "lost-blocks", "a resync goes on past a block that no leg can read" },
+  { "log-duplicates", "a bad sector in the last copy of the log does not stop a start" },
 };
 
-G_STATIC_ASSERT (DM_LOG_FEATURES >> (G_N_ELEMENTS (features) - 1) == 1);
+G_STATIC_ASSERT ((DM_LOG_FEATURES | DM_LOG_ROLLBACK) == (1U << G_N_ELEMENTS (features)) - 1);
 
 const char *
 dm_log_feature_name (enum dm_log_feature feature)

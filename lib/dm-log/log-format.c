@@ -328,7 +328,7 @@ get_damage (const void *block, sector_t sectors, struct damage_summary *damage)
       .exact = !(word & DAMAGE_INEXACT),
     };
 
-    if (damage_is_valid (&range, sectors))
+    if (damage_is_valid (&range, sectors) && range.kind != DAMAGE_SKIPPED)
       damage->ranges[damage->n++] = range;
   }
 }
@@ -360,6 +360,30 @@ get_overruled (const void *block, unsigned int num_legs, struct log_overruled *l
     if (range.first < range.end)
       list->ranges[list->n++] = range;
   }
+}
+
+/* Around the overruled ranges. */
+static size_t
+skipped_at (unsigned int i)
+{
+  static const size_t offsets[LOG_SKIPPED_PER_SLOT] = { 0, 8, 16, 40 };
+
+  return overruled_at (i / LOG_SKIPPED_PER_SLOT) + offsets[i % LOG_SKIPPED_PER_SLOT];
+}
+
+static void
+put_skipped (void *block, unsigned int num_legs, const struct damage_summary *damage)
+{
+  g_assert (damage->num_skipped <= log_room_for_skipped (num_legs));
+  for (unsigned int i = 0; i < damage->num_skipped; i++)
+    put64 (block, skipped_at (i), damage->skipped[i]);
+}
+
+static void
+get_skipped (const void *block, unsigned int num_legs, struct damage_summary *damage)
+{
+  for (unsigned int i = 0; i < log_room_for_skipped (num_legs) && get64 (block, skipped_at (i)) != 0; i++)
+    damage->skipped[damage->num_skipped++] = get64 (block, skipped_at (i));
 }
 
 void
@@ -400,6 +424,7 @@ log_encode_super (void *block, const struct log_super *super,
   put64 (block, AT_LOSS, super->loss);
   memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
   put_damage (block, &super->damage);
+  put_skipped (block, super->num_legs, &super->damage);
   put_overruled (block, super->num_legs, &super->overruled);
   for (i = 0; i < super->num_history; i++)
     put64 (block, AT_HISTORY + i * 8, super->history[i]);
@@ -493,6 +518,8 @@ log_decode_super (const void *block, struct log_super *super,
   super->loss = get64 (block, AT_LOSS);
   memcpy (super->term.owner, (const char *) block + AT_OWNER, TERM_OWNER - 1);
   get_damage (block, super->volume, &super->damage);
+  if (super->features & DM_LOG_LOST_BLOCKS)
+    get_skipped (block, super->num_legs, &super->damage);
   get_overruled (block, super->num_legs, &super->overruled);
   super->quiet = get32 (block, AT_QUIET);
   super->orderly = get32 (block, AT_ORDERLY) != 0;
@@ -500,7 +527,7 @@ log_decode_super (const void *block, struct log_super *super,
     log_least_blocks (super->volume, super->chunk);
   for (i = 0; i < LOG_HISTORY; i++)
     super->history[i] = get64 (block, AT_HISTORY + i * 8);
-  for (i = 0; i < LOG_MAX_LEGS; i++)
+  for (i = 0; i < MIN (super->num_legs, LOG_MAX_LEGS); i++)
     get_leg (block, i, &super->legs[i]);
   return is_sane (super) ? LOG_VALID : LOG_INVALID;
 }

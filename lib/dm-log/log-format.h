@@ -153,6 +153,16 @@ struct log_overruled {
   struct log_range { sector_t first, end; } ranges[LOG_MAX_LEGS];
 };
 
+/* Those slots also have room for so many entries of skipped blocks (S7). */
+#define LOG_SKIPPED_PER_SLOT 4
+G_STATIC_ASSERT (LOG_MAX_LEGS * LOG_SKIPPED_PER_SLOT == DAMAGE_SUMMARY_SKIPPED);
+
+static inline unsigned int
+log_room_for_skipped (unsigned int used_slots)
+{
+  return used_slots < LOG_MAX_LEGS ? (LOG_MAX_LEGS - used_slots) * LOG_SKIPPED_PER_SLOT : 0;
+}
+
 /* HISTORY has the epochs before this one that other copies may still have, the latest first.
  * QUIET is how many of the latest epochs, including this one, have recorded no change of the
  * legs.  ORDERLY: the server has ended, and none of its writes can still land on a copy of the

@@ -96,6 +96,13 @@ free_slot (struct dm_log *log)
     (int) log->num_legs : -ENOMEM;
 }
 
+/* Locked. */
+static bool
+holds_skipped (const struct dm_log *log, unsigned int slot)
+{
+  return log->damage.num_skipped > log_room_for_skipped (slot + 1);
+}
+
 /* Locked, and no commit is under way. */
 static int
 take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
@@ -105,10 +112,11 @@ take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
 
   if (slot < 0)
     return slot;
-  if (!log->starting && !log_are_enough (log, log_room_for (log, block, slot + 1))) {
+  const bool has_room = log->starting || log_are_enough (log, log_room_for (log, block, slot + 1));
+  if (!has_room || holds_skipped (log, slot)) {
     if (slot == (int) log->num_legs)
       log_map_fini (&log->out_of_sync[slot]);
-    return -EDQUOT;
+    return has_room ? -EXFULL : -EDQUOT;
   }
   leg = &log->legs[slot];
   leg->is_renamed = false;
@@ -138,8 +146,9 @@ dm_log_may_add_leg (struct dm_log *log, const struct dm_log_leg *leg)
     return -ENAMETOOLONG;
   pthread_mutex_lock (&log->lock);
   has_slot = log->reusable != 0 || log->num_legs < LOG_MAX_LEGS;
+  const bool is_taken = log->reusable == 0 && holds_skipped (log, log->num_legs);
   pthread_mutex_unlock (&log->lock);
-  return has_slot ? 0 : -ENOSPC;
+  return is_taken ? -EXFULL : has_slot ? 0 : -ENOSPC;
 }
 
 int

@@ -301,6 +301,7 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
 
   how.verified = is_verified (m, leg, to);
   how.busy = leg_io_is_busy (m, leg);
+  mirror_damage_add_lacking (m, ~members_all (m)); /* it gets one of those slots */
   return members_move (m, leg, &how, error);
 }
 

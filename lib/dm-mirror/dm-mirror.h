@@ -479,8 +479,8 @@ extern bool dm_mirror_may_add (struct dm_mirror *mirror, const struct dm_mirror_
  */
 extern int dm_mirror_remove (struct dm_mirror *mirror, unsigned int leg,
                              char **error);
-/* Before a leg in sync is removed: repair the listed blocks, which only it may have right.  False,
- * with a message in *ERROR, if the leg is still needed.  Waits for I/O.
+/* Before a leg in sync is removed: repair the listed blocks, which only it may have right (S7).  False, with a
+ * message in *ERROR, if the leg is still needed.  Waits for I/O.
  */
 extern bool dm_mirror_hand_over (struct dm_mirror *mirror, unsigned int leg, char **error);
 /* True if dm_mirror_remove would try it now. */

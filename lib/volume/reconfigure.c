@@ -380,6 +380,19 @@ volume_leg_add (struct volume *v, struct volume_change *c, char **error)
                                  add_member (v, c->what, NULL, NULL, c, error));
 }
 
+static void
+remark_on_damage (struct volume *v, const char *removed, struct command_context *cmd)
+{
+  g_autofree struct damage_list *damage = g_new (struct damage_list, 1);
+
+  dm_mirror_get_damage (v->mirror, damage);
+  if (damage->n > 0)
+    remark (&v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+            "blocks are listed as damaged, and region '%s' may have the only right copy of some: "
+            "keep it until a scrub has emptied the list",
+            removed);
+}
+
 /* The sidecar goes first: if the server dies in between, the next one finds a leg without a copy,
  * and not a copy in use that nobody names.
  */
@@ -404,6 +417,8 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
     log_files_remove_orphans (v->files, cmd);
   else
     log_files_add_sidecar (v->files, id, cmd);
+  if (ok)
+    remark_on_damage (v, id, cmd);
   return ok;
 }
 
@@ -426,7 +441,6 @@ bool
 volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 {
   g_autofree char *witness = find_witness (v, c->what);
-  struct damage_list *damage;
 
   if (witness != NULL)
     return volume_end_change (v, volume_may_change (v, true, error) &&
@@ -437,14 +451,6 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
   if (slot < 0 || !quorum_may_remove (v, slot, error) || !remove_slot (v, slot, &c->cmd, error))
     return volume_end_change (v, false);
   remark_on_quorum (v, quorum, &c->cmd);
-  damage = g_new (struct damage_list, 1);
-  dm_mirror_get_damage (v->mirror, damage);
-  if (damage->n > 0)
-    remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,
-            "blocks are listed as damaged, and region '%s' may have the only right copy of some: "
-            "keep it until a scrub has emptied the list",
-            dm_mirror_leg_id (v->mirror, slot));
-  g_free (damage);
   return volume_end_change (v, true);
 }
 

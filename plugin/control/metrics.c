@@ -108,7 +108,7 @@ put_problems (struct metrics *m, const struct health *health)
   for (unsigned int i = 0; i < health->problems->len; i++)
     put_problem (m, health_problem (health, i));
   begin_family (m, "damaged_bytes", FIELD_GAUGE, "What is in the list of damage.");
-  for (enum damage_kind kind = DAMAGE_NONE + 1; kind < DAMAGE_KINDS; kind++)
+  for (enum damage_kind kind = DAMAGE_NONE + 1; kind <= DAMAGE_LOST; kind++)
     sample (m, m->status.damaged[kind], "{kind=\"%s\"}", damage_kind_name (kind));
 }
 

@@ -199,7 +199,7 @@ damage_as_variant (struct dm_mirror *mirror)
 
     message_put (&object, "offset", g_variant_new_uint64 (range->sector * DM_IO_SECTOR_SIZE));
     message_put (&object, "length", g_variant_new_uint64 (range->count * DM_IO_SECTOR_SIZE));
-    message_put (&object, "kind", g_variant_new_string (damage_kind_name (range->kind)));
+    message_put (&object, "kind", g_variant_new_string (damage_kind_name (damage_shown (range->kind))));
     message_put (&object, "exact", g_variant_new_boolean (range->exact));
     g_variant_builder_add_value (&places, g_variant_builder_end (&object));
   }

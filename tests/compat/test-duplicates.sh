@@ -35,6 +35,7 @@ stop_server
 
 serve_with today
 dmioctl upgrade --dry-run | grep log-duplicates
+dmioctl upgrade --dry-run | grep lost-blocks
 kill_server
 serve_with $earlier
 stop_server

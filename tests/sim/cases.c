@@ -2560,7 +2560,7 @@ needed_machine_stays_on (void)
   history_finish ();
 }
 
-/* The log keeps all three legs in sync (Q2), but two wait for a resync that cannot end. */
+/* The log keeps all three legs in sync (Q2), but the resync of two meets a bad sector. */
 static void
 stuck_resync_is_promised_nothing (void)
 {

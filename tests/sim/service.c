@@ -25,16 +25,6 @@ has_worked_since (const struct server *s, const struct member *m, uint64_t since
          !sim_has_dead_device (s->process, m->drive);
 }
 
-/* The user can pause it, and a block that no leg has holds it up (limit 9). */
-static bool
-can_resync (void)
-{
-  for (uint32_t b = 0; b < world.blocks; b++)
-    if (blocks[b].is_bad && blocks[b].was_lost)
-      return false;
-  return !world.is_paused;
-}
-
 static bool
 is_due_since (const struct server *s, uint64_t since)
 {
@@ -49,7 +39,7 @@ is_due_since (const struct server *s, uint64_t since)
     stale += m->has_leg && m->leg_since == 0 && !m->was_commanded && !m->awaits_choice;
   }
   return !s->is_contested && !s->is_stopping && limits_rollback () == LIMIT_NONE && in_sync > 0 &&
-         in_sync + (can_resync () ? stale : 0) >= world.quorum &&
+         in_sync + (world.is_paused ? 0 : stale) >= world.quorum &&
          working > (world.setup == SETUP_MACHINES ? voters / 2 : 0);
 }
 

@@ -670,26 +670,15 @@ choose_among_peers (struct server *s)
       limit_use (LIMIT_NO_START);
 }
 
-/* The write that would cure it needs the legs that wait for it. */
-static bool
-is_held_by_bad_sector (void)
-{
-  unsigned int in_sync = 0;
-
-  FOR_EACH_MEMBER (m)
-    in_sync += m->leg_since != 0;
-  for (uint32_t b = 0; b < world.blocks; b++)
-    if (in_sync < world.quorum && blocks[b].is_bad && blocks[b].was_lost)
-      return true;
-  return false;
-}
-
-/* A resync or reconciliation does not end before that. */
+/* A reconciliation for which no leg waits does not end before that.  A resync has to (S7). */
 static void
 write_unreadable_blocks (struct server *s, struct damage_list *damage)
 {
   struct damage_range range;
 
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->leg_since == 0)
+      return;
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   for (uint32_t b = 0; b < world.blocks; b++)
     if (blocks[b].is_bad && blocks[b].was_lost &&
@@ -808,10 +797,6 @@ user_mend (struct server *s, void *is_done)
     FOR_EACH_MEMBER (m) /* a plain NBD server cannot replace the last file with a log */
       if (round == 3 && m->is_leaving && m->has_log && world.setup != SETUP_MACHINES)
         COMMAND (s, volume_leg_replace, .what = number_of (m));
-    if (round > 3 && is_held_by_bad_sector ()) {
-      limit_use (LIMIT_NO_GOOD_LEG);
-      return;
-    }
     if (round > 8)
       sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));
     if (round > 0 || status_has_leg_to_add (s))

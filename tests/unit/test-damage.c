@@ -51,7 +51,7 @@ step (struct pair *p, GRand *rand, int32_t longest, unsigned int kinds, bool *ch
   const uint64_t sector = g_rand_int_range (rand, 0, (int32_t)p->sectors);
   const uint64_t wanted = g_rand_int_range (rand, 0, longest + 1);
   const uint64_t count = MIN (wanted, p->sectors - sector);
-  const enum damage_kind kind = g_rand_int_range (rand, DAMAGE_NONE, DAMAGE_KINDS);
+  const enum damage_kind kind = g_rand_int_range (rand, DAMAGE_NONE, DAMAGE_LOST + 1);
 
   *changed = false;
   for (uint64_t at = sector; at < sector + count; at++)
@@ -167,12 +167,37 @@ test_request_age (void)
   g_assert_cmpuint (request_age_sample (&age, 101), ==, 0);
 }
 
+/* Skipped blocks fail reads, so no amount of other damage may widen them (S7). */
+static void
+test_skipped (void)
+{
+  static struct damage_list list, loaded;
+  const uint64_t far = UINT64_C (1) << 53;
+  struct damage_summary summary;
+  struct damage_range found;
+
+  for (uint64_t i = 0; i < 2200; i++)
+    damage_add (
+      &list, (struct damage_range){ 16 * i, 8, i % 9 == 7 ? DAMAGE_SKIPPED : DAMAGE_LOST, true });
+  damage_add (&list, (struct damage_range){ far, 200003, DAMAGE_SKIPPED, true });
+  damage_summarize (&list, &summary);
+  damage_add_summary (&loaded, &summary, far + 200003);
+  g_assert_true (damage_find (&loaded, far - 1, far, DAMAGE_ANY, &found));
+  g_assert_cmpuint (found.sector, ==, far);
+  g_assert_cmpuint (found.count, ==, 200003);
+  for (uint64_t i = 0; i < 2200; i++) {
+    g_assert_true (damage_find (&loaded, 16 * i, 8, DAMAGE_ANY, &found));
+    g_assert_cmpint (found.kind, ==, i % 9 == 7 ? DAMAGE_SKIPPED : DAMAGE_LOST);
+  }
+}
+
 int
 main (int argc, char *argv[])
 {
   g_test_init (&argc, &argv, NULL);
   g_test_add_func ("/damage/exact", test_exact);
   g_test_add_func ("/damage/full", test_full);
+  g_test_add_func ("/damage/skipped", test_skipped);
   g_test_add_func ("/damage/day-count", test_day_count);
   g_test_add_func ("/damage/request-age", test_request_age);
   return g_test_run ();

@@ -223,6 +223,64 @@ test_copied (struct volume *v, unsigned int away)
   g_assert_cmpint (leg_byte (v, new, AT), ==, away ? 5 : 4);
 }
 
+/* Legs 1 and 2 miss a write to so many PLACES, which leg 0 then cannot read.  Leg 1 returns. */
+static void
+resync_past_bad_sectors (struct volume *v, bool with_sums, sector_t places)
+{
+  if (with_sums)
+    volume_with_sums (v, DM_SUM_CACHE);
+  volume_fill (v, 4);
+  volume_start (v);
+  volume_await_in_sync (v);
+  for (unsigned int leg = 1; leg < LEGS; leg++)
+    g_assert_cmpint (dm_mirror_fail (v->mirror, leg), ==, 0);
+  for (sector_t i = 0; i < places; i++) {
+    g_assert_true (volume_write_fua (v, 9, AT + 2 * i * BLOCK, BLOCK));
+    volume_fail (v, 0, MOCK_READ, EIO, AT + 2 * i * BLOCK, 1);
+  }
+  volume_add_leg (v, 1);
+  volume_await_state (v, 1, DM_MIRROR_IN_SYNC);
+  for (sector_t i = 0; i < places; i++) {
+    g_assert_cmpint (volume_read (v, AT + 2 * i * BLOCK), ==, -1);
+    g_assert_cmpint (leg_byte (v, 1, AT + 2 * i * BLOCK), ==, 4);
+    g_assert_cmpint (volume_read (v, AT + (2 * i + 1) * BLOCK), ==, 4);
+  }
+}
+
+static void
+test_skipped_and_found (struct volume *v, unsigned int with_sums)
+{
+  const sector_t places = 6;
+
+  resync_past_bad_sectors (v, with_sums, places);
+  g_assert_false (volume_write (v, 7, AT + 2 * (places - 1) * BLOCK + 1, 1));
+  volume_heal (v);
+  for (sector_t i = 0; i < places; i++) {
+    g_assert_cmpint (volume_read (v, AT + 2 * i * BLOCK), ==, 9);
+    g_assert_cmpint (leg_byte (v, 1, AT + 2 * i * BLOCK), ==, 9);
+  }
+  assert_listed (v, DAMAGE_NONE);
+}
+
+/* Only the user's word makes the old data that of the block. */
+static void
+test_skipped_and_given_up (struct volume *v, unsigned int with_sums)
+{
+  resync_past_bad_sectors (v, with_sums, 1);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, 0), ==, 0);
+  for (unsigned int leg = 0; leg < LEGS; leg += 2) {
+    g_autofree char *error = NULL;
+
+    g_assert_cmpint (dm_mirror_remove (v->mirror, leg, &error), ==, 0);
+  }
+  scrub (v, true, -1);
+  assert_listed (v, DAMAGE_SKIPPED);
+  g_assert_cmpint (volume_read (v, AT), ==, -1);
+  scrub (v, true, 1);
+  assert_listed (v, DAMAGE_NONE);
+  g_assert_cmpint (volume_read (v, AT), ==, 4);
+}
+
 /* The user gives up the checksums, or all legs but one: then a scrub empties the list. */
 static void
 test_given_up (struct volume *v, unsigned int unused)
@@ -296,6 +354,10 @@ test_removal_refused (struct volume *v, unsigned int log_fails)
 
 static const struct volume_test tests[] = {
   { "written/repairable", test_written, DAMAGE_REPAIRABLE, &volume_plain },
+  { "skipped/found/plain", test_skipped_and_found, false, &volume_plain },
+  { "skipped/found/sums", test_skipped_and_found, true, &volume_plain },
+  { "skipped/given-up/plain", test_skipped_and_given_up, false, &volume_plain },
+  { "skipped/given-up/sums", test_skipped_and_given_up, true, &volume_plain },
   { "written/undecided", test_written, DAMAGE_UNDECIDED, &volume_plain },
   { "written/unreadable", test_written, DAMAGE_UNREADABLE, &volume_plain },
   { "written/lost", test_written, DAMAGE_LOST, &volume_plain },

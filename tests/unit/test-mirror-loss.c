@@ -329,13 +329,13 @@ static void
 test_quorum_shows_less (struct volume *v, unsigned int unread)
 {
   start_with_suspect (v);
-  volume_fail (v, 0, MOCK_READ, EIO, 5 * CHUNK, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, 5 * CHUNK, 1);
   g_assert_cmpint (dm_mirror_start (v->mirror), ==, 0);
   AWAIT (leg_out_of_sync (v, 1) == CHUNK * SECTOR);
   g_assert_cmpint (leg_byte (v, 1, 0), ==, 1);
   leg_set (v, 0, 7, 0, 1);
   volume_heal (v);
-  volume_fail (v, 0, MOCK_READ, EIO, 5 * CHUNK, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, 5 * CHUNK, 1);
   if (unread)
     volume_fail (v, 0, MOCK_READ, EIO, 0, 1);
   log_lines_await_count ("*can be relied on again*", 1);

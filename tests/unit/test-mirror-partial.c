@@ -131,8 +131,8 @@ test_partial_stuck (struct volume *v, unsigned int unused)
 
   doubt_crash (v, BIT (2));
   v->options.quorum = 2;
-  volume_fail (v, 0, MOCK_READ, EIO, AT + 1, 1);
-  volume_fail (v, 1, MOCK_READ, EIO, AT + 1, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, AT + 1, 1);
+  volume_fail (v, 1, MOCK_READ, EPERM, AT + 1, 1);
   volume_start (v);
   doubt_await_partial (v, 1);
   log_lines_await ("*out of sync on it cannot be read*");
@@ -149,7 +149,7 @@ test_partial_other_stuck (struct volume *v, unsigned int what)
   doubt_start_partial (v, 1, LEGS, 2);
   g_assert_cmpint (dm_mirror_fail (v->mirror, 2), ==, 0);
   g_assert_true (volume_write (v, 7, ELSEWHERE, 1));
-  volume_fail (v, 0, MOCK_READ, EIO, ELSEWHERE, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, ELSEWHERE, 1);
   volume_add_leg (v, 2);
   log_lines_await ("*out of sync on it cannot be read*");
   await_part (v, 1, what, AT + 2);

@@ -19,7 +19,7 @@ begin_unreadable (struct volume *v)
 {
   leg_set (v, 0, 7, 0, SECTORS);
   leg_set (v, 1, 8, 0, SECTORS);
-  volume_fail (v, 0, MOCK_READ, EIO, 2 * CHUNK + 9, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, 2 * CHUNK + 9, 1);
   volume_start (v);
   AWAIT (leg_out_of_sync (v, 1) == CHUNK * SECTOR);
   log_lines_await ("*leg1*cannot be read from any region in sync*");

@@ -263,12 +263,18 @@ read_checked (struct dm_mirror *m, void *data, sector_t sector, sector_t count,
 {
   JOBS_VISIT (m);
   jobs_note_request (m);
-  const bool is_plain = !needs_verifying (m, sector, count);
-  bool ok = is_plain && read_settled (m, data, sector, count, false, results);
+  unsigned int cures;
+  bool ok;
 
-  /* The reconcile that a read begins with may have listed a difference. */
-  if (!is_plain || (ok && needs_verifying (m, sector, count)))
-    ok = read_verified (m, data, sector, count, results);
+  do {
+    cures = mirror_damage_cures (m);
+    const bool is_plain = !needs_verifying (m, sector, count);
+
+    ok = is_plain && read_settled (m, data, sector, count, false, results);
+    /* The reconcile that a read begins with may have listed a difference. */
+    if (!is_plain || (ok && needs_verifying (m, sector, count)))
+      ok = read_verified (m, data, sector, count, results);
+  } while (ok && cures != mirror_damage_cures (m));
   if (ok)
     recheck_damage (m, sector, sector + count);
   else
@@ -332,7 +338,7 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
                    struct bdev_extent *extents, int max)
 {
   JOBS_VISIT (m);
-  const unsigned int differences = members_differences (m);
+  const unsigned int differences = members_differences (m), cures = mirror_damage_cures (m);
   unsigned long tried = 0;
   int r;
 
@@ -362,7 +368,8 @@ dm_mirror_extents (struct dm_mirror *m, sector_t sector, sector_t count,
     return all_data (extents, count);
   if (r < 0)
     return r;
-  return verify_extents (m, sector, extents, bdev_round_extents (extents, r, m->block_size));
+  r = verify_extents (m, sector, extents, bdev_round_extents (extents, r, m->block_size));
+  return cures == mirror_damage_cures (m) ? r : all_data (extents, count);
 }
 
 int

@@ -11,6 +11,7 @@
 #include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
 #include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/repair-io.h"
 
 #define PIECE_BLOCKS 64
@@ -254,6 +255,8 @@ undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t cou
     return false;
   u.read = u.wanted + BYTES (PIECE_SECTORS);
   verify_whole_blocks (m, &sector, &count);
+  if (mirror_damage_is_skipped (m, sector, count)) /* any leg may get the data of any other */
+    mirror_damage_add_lacking (m, u.legs);
 
   bool ok = true;
   for (u.sector = sector; ok && u.sector < sector + count; u.sector += u.count) {

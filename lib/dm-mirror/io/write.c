@@ -347,7 +347,7 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   if (w->sums != NULL && w->losses != members_losses (m)) /* the loss may have missed this write */
     dm_sum_doubt (m->sums);
   if (ok && !refused) {
-    mirror_damage_remove (m, DAMAGE_ANY, w->sector, w->count);
+    ok = mirror_damage_cure (m, w->sector, w->count, w->losses);
     unverified_forget (m, w->sector, w->count);
   }
   if (m->log != NULL)
@@ -449,7 +449,8 @@ write_legs (struct write *w)
   w->legs = members_all (m);
   w->step = m->log != NULL ? STEP_LOG : STEP_LEGS;
   if (m->log != NULL && (!members_have_quorum (m, ~0UL, w->sector, w->count) ||
-                         (w->sums != NULL && !prepare_sums (m, w->sums)))) {
+                         (w->sums != NULL && !prepare_sums (m, w->sums)) ||
+                         !mirror_damage_may_write (m, w->sector, w->count))) {
     memset (w->results, 0, dm_mirror_num_legs (m) * sizeof w->results[0]);
     range_unlock (m->ranges, &w->range);
     return;

@@ -257,11 +257,14 @@ members_fini (struct dm_mirror *m)
 static bool
 check_recorded (const struct dm_mirror_leg *leg, int r, char **error)
 {
-  return r >= 0 || REFUSE (error, "region '%s' cannot be recorded in the log: %s", leg->name,
-                           r == -EDQUOT ? "its file system is full; free some space there" :
-                           r != -ENOSPC ? g_strerror (-r) :
-                                          "there can be at most 64 legs, and one that was removed "
-                                          "counts until all requests to it have ended");
+  return r >= 0 ||
+         REFUSE (error, "region '%s' cannot be recorded in the log: %s", leg->name,
+                 r == -EDQUOT ? "its file system is full; free some space there" :
+                 r == -EXFULL ? "the list of lost blocks has filled it; write some of them again, "
+                                "which 'dmioctl status -v' names, or remove a leg" :
+                 r != -ENOSPC ? g_strerror (-r) :
+                                "there can be at most 64 legs, and one that was removed "
+                                "counts until all requests to it have ended");
 }
 
 static struct dm_log_leg

@@ -22,6 +22,9 @@
  * checksum, even if that is no longer sure or known.  For a block that is listed as undecided no
  * majority counts, since it may consist of copies of one leg.
  *
+ * Where a resync has skipped a block (S7), the legs that may lack it count as unreadable.  Only a
+ * sure checksum can show that one of them has it.
+ *
  * A block is disputed if two legs agree against its checksum after a crash, while another leg is
  * stale (E8).  It is listed as lost, and its checksum is weak.  Reads of it fail, and each leg
  * keeps what it has, until the block is written or the user names the leg that is right.  A list
@@ -121,6 +124,7 @@ read_legs (struct comparison *s, unsigned long legs)
 {
   struct dm_mirror *m = s->mirror;
 
+  s->bad |= s->lacking;
   FOR_EACH_LEG (i, legs & ~(s->read | s->away | s->bad)) {
     const unsigned long leg = 1UL << i;
 
@@ -722,7 +726,10 @@ compare_run (struct comparison *s, sector_t sector, sector_t count)
   s->legs = find_legs (s);
   s->unflushed = members_unflushed (m);
   s->read = s->empty = s->away = s->bad = s->n = 0;
-  s->bad_sector = false;
+  s->bad_sector = mirror_damage_is_skipped (m, sector, count);
+  s->lacking = s->bad_sector ? s->legs & mirror_damage_lacking (m) & ~s->named : 0;
+  if (must_split (s))
+    return 0;
   if (!make_room (s))
     return -ENOMEM;
   if (verified)
@@ -747,7 +754,11 @@ compare_run (struct comparison *s, sector_t sector, sector_t count)
   for (unsigned int i = 0; i < s->n && is_unchanged (s, losses); i++) {
     struct finding *f = &s->findings[i];
 
-    if (is_known_damage (s, f, entries[i].sum)) {
+    if (f->listed == DAMAGE_SKIPPED) {
+      if (f->trust == DM_SUM_SURE && is_outranked (s, f))
+        rescue (s, f, entries[i].sum);
+    }
+    else if (is_known_damage (s, f, entries[i].sum)) {
       f->trust = DM_SUM_SURE;
       judge (s, f, &entries[i]);
       rescue (s, f, entries[i].sum);

@@ -52,6 +52,7 @@ struct comparison {
   unsigned long forced;  /* and those of them that are not compared, as that would prove nothing */
   bool sparing;          /* read only one leg in sync, unless there is a doubt */
   bool in_part;          /* also read legs that are in sync for this range only */
+  unsigned long named;   /* the leg that the user says is right, even in skipped blocks */
   const struct burst *ahead; /* NULL, or data that has been read already */
 
   sector_t sector, count;
@@ -60,6 +61,7 @@ struct comparison {
   unsigned long read;      /* of these and the targets: those whose data is known, */
   unsigned long empty;     /* of these: known to be zero from their extents alone */
   unsigned long away, bad; /* those that cannot be reached, and others that cannot be read */
+  unsigned long lacking;   /* legs that count as bad, since a resync has skipped the block */
   unsigned long unflushed; /* see members_unflushed */
   bool bad_sector;         /* one of the legs may be able to read a part */
   unsigned int n;          /* 0 if there is a bad sector, and more than one block */

@@ -7,7 +7,7 @@
  *
  * Whoever changes the list has the range locked, so a finding and a write of the same block have
  * an order.  Without a log nothing is listed.  These functions can be called by many threads, and
- * do not wait, except for mirror_damage_record.
+ * do not wait, except for those that flush or record.
  */
 
 #ifndef DMIO_MIRROR_REPAIR_MIRROR_DAMAGE_H
@@ -19,11 +19,29 @@
 extern void mirror_damage_init (struct dm_mirror *m);
 extern void mirror_damage_fini (struct dm_mirror *m);
 
-/* KINDS is a set, such as DAMAGE_ANY. */
+/* KINDS is a set, such as DAMAGE_ANY.  Neither changes what is listed as skipped. */
 extern void mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, sector_t sector,
                                sector_t count);
 extern void mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector,
                                   sector_t count);
+
+/* List a block as skipped (S7).  False if the log has no room for that. */
+extern bool mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count);
+extern bool mirror_damage_is_skipped (struct dm_mirror *m, sector_t sector, sector_t count);
+/* The legs that may have other data in skipped blocks.  After a start that is all of them. */
+extern unsigned long mirror_damage_lacking (struct dm_mirror *m);
+extern void mirror_damage_add_lacking (struct dm_mirror *m, unsigned long legs);
+/* False, which is logged, if a write of these sectors could not take them off the list. */
+extern bool mirror_damage_may_write (struct dm_mirror *m, sector_t sector, sector_t count);
+/* All legs have been written here since members_losses was LOSSES: take the sectors off the list.
+ * Skipped ones are flushed first, and stay listed if that fails; then the result is false.
+ */
+extern bool mirror_damage_cure (struct dm_mirror *m, sector_t sector, sector_t count,
+                                unsigned int losses);
+/* Changes before a skipped block leaves the list.  What was read without a lock until then is void.
+ */
+extern unsigned int mirror_damage_cures (const struct dm_mirror *m);
+
 /* Count that a block was needed which matches its checksum on no leg. */
 extern void mirror_damage_count_hit (struct dm_mirror *m);
 /* If the user has turned the checksums off, nothing shows any more that lost blocks are wrong. */
@@ -33,6 +51,8 @@ extern void mirror_damage_follow_sums (struct dm_mirror *m);
  * has damage that has left the list.
  */
 extern bool mirror_damage_record (struct dm_mirror *m);
+/* The same, but true only if the log has all that was listed before the call. */
+extern bool mirror_damage_commit (struct dm_mirror *m);
 
 /* Like damage_find.  Takes no lock if the list is empty. */
 extern bool mirror_damage_find (struct dm_mirror *m, sector_t sector, sector_t count,

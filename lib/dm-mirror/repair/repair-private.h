@@ -54,6 +54,18 @@ extern void findings_report_lost (const struct comparison *s, const struct findi
 /* The legs that were wrong have got the data, though they may only have had a newer write. */
 extern void findings_note_overruled (const struct comparison *s, const struct finding *f);
 
+/* skip.c lets a resync go on past a lost block (S7).  It is called with the block locked. */
+
+/* No leg in sync has returned the block of F right, and the BAD ones have returned an error.  True
+ * if it is durably listed, so that TARGETS may join without it.
+ */
+extern bool skip_block (struct dm_mirror *m, const struct finding *f, unsigned long bad,
+                        unsigned long targets);
+/* F is about a skipped block.  If that has been found, give it to all legs.  True if it is no
+ * longer listed.  SERVED: see findings_learn.
+ */
+extern bool skip_restore (const struct comparison *s, const struct finding *f, bool served);
+
 /* reclaim.c: a resync goes from the beginning of the volume to its end.  A leg that has run out of
  * room may still hold data further on which the volume has trimmed.  That room is reclaimed first
  * (E10).

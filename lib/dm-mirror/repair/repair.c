@@ -14,7 +14,7 @@
  * A leg where that is not possible, or whose flush has failed, is forced: it is written anyway.
  *
  * Where a leg cannot read a piece, its blocks are taken one by one; and where no leg can read a
- * block, its sectors are (R2).
+ * block, its sectors are (R2).  If that fails, too, a resync skips the block (S7).
  */
 
 #include <config.h>
@@ -238,6 +238,51 @@ settle_unread (struct repair *r, struct finding f)
   return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
 }
 
+/* A chunk is copied only after it has been reconciled. */
+static bool
+holds_up_a_leg (const struct repair *r, const struct finding *f)
+{
+  const unsigned long legs = members_recovering (r->mirror);
+
+  return r->kind == REPAIR_RESYNC ||
+         (r->kind == REPAIR_RECONCILE &&
+          dm_log_in_sync_for (r->mirror->log, legs, f->sector, f->count) != legs);
+}
+
+static int
+settle_unread_block (struct repair *r, struct finding f)
+{
+  const unsigned long bad = r->comparison.bad & r->comparison.legs;
+  const int result = settle_unread (r, f);
+  sector_t sector = f.sector, count = f.count;
+
+  verify_whole_blocks (r->mirror, &sector, &count);
+  if (result != -ENODATA || count != f.count || !holds_up_a_leg (r, &f))
+    return result;
+  return skip_block (r->mirror, &f, bad, r->comparison.targets) ? 0 : result;
+}
+
+static int
+settle_skipped (struct repair *r, struct finding *f)
+{
+  const struct comparison *s = &r->comparison;
+
+  if (s->read & s->named && !(f->verdict == VERDICT_PROVED && f->trust == DM_SUM_SURE))
+    compare_overrule (s, f, FIRST (s->named));
+  const bool is_restored = skip_restore (s, f, r->kind == REPAIR_READ);
+
+  if (is_restored && r->kind == REPAIR_SCRUB)
+    note_difference (r, f, s->legs & ~f->right, f->matches, true);
+  r->needs_leaving |= !is_restored && findings_is_conclusive (f) && r->leaving & 1UL << f->source;
+  if (is_restored || (r->kind == REPAIR_READ && f->verdict == VERDICT_PROVED)) {
+    deliver (r, f);
+    return 0;
+  }
+  if (r->kind == REPAIR_RESYNC || r->kind == REPAIR_RECONCILE)
+    return skip_block (r->mirror, f, 0, s->targets) ? 0 : -ENODATA;
+  return r->kind == REPAIR_READ ? -EBADMSG : -ENODATA;
+}
+
 /* A write that has failed, or is to be tried again, explains that only a stale leg has the old
  * checksum.  The next checkpoint settles such a block.
  */
@@ -260,12 +305,13 @@ settle (struct repair *r, struct finding *f)
   const unsigned long wrong = f->wrong;
   int result = 0;
 
+  if (f->listed == DAMAGE_SKIPPED)
+    return settle_skipped (r, f);
   if (r->kind == REPAIR_SCRUB && is_unsettled (s, f))
     return -EAGAIN;
-  if (r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 && f->wrong != 0 &&
-      f->verdict != VERDICT_PROVED && f->verdict != VERDICT_UNPROVED &&
-      s->read & 1UL << r->scrub->from)
-    compare_overrule (s, f, r->scrub->from);
+  if (s->read & s->named && f->wrong != 0 && f->verdict != VERDICT_PROVED &&
+      f->verdict != VERDICT_UNPROVED)
+    compare_overrule (s, f, FIRST (s->named));
   if (!scans (r) && f->wrong != 0 && (f->verdict == VERDICT_LOST || f->verdict == VERDICT_UNPROVED))
     findings_report_lost (s, f);
   if (f->verdict == VERDICT_UNPROVED && r->kind == REPAIR_SCRUB && f->wrong != 0) {
@@ -274,7 +320,7 @@ settle (struct repair *r, struct finding *f)
     return 0;
   }
   if (f->verdict == VERDICT_UNREAD || f->verdict == VERDICT_UNPROVED)
-    return settle_unread (r, *f);
+    return settle_unread_block (r, *f);
   if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
     return scans (r) ? -EAGAIN : -EIO;
   findings_report_unverified (s, f, r->data != NULL || f->stale != 0);
@@ -366,6 +412,19 @@ drop_away (const struct comparison *s)
   return members_drop (s->mirror, &failure) == 0 ? -EAGAIN : -EIO;
 }
 
+/* A block is skipped only if all legs in sync have answered.  One that is away does not fail by
+ * itself while the quorum needs it, but writes must not wait for it because of one block.
+ */
+static bool
+blocks_the_quorum (const struct repair *r)
+{
+  const struct comparison *s = &r->comparison;
+
+  return r->kind == REPAIR_RESYNC && s->bad_sector && s->n == 1 &&
+         !findings_is_conclusive (s->findings) &&
+         mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror);
+}
+
 static int
 repair_part (struct repair *r, sector_t sector, sector_t count)
 {
@@ -374,14 +433,15 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
 
   r->failed_at = sector;
   for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++) {
-    if ((result = compare_run (s, sector, count)) == 0 && equalizes (r))
+    if ((result = compare_run (s, sector, count)) == 0 && (equalizes (r) || blocks_the_quorum (r)))
       result = drop_away (s);
     if (result == 0 && equalizes (r) && i < TRIES / 2 && undo_unfinished (s))
       result = -EAGAIN;
   }
   if (result < 0 || (scans (r) && must_wait (r)))
     return scans (r) ? -EAGAIN : -EIO;
-  r->unreadable &= ~s->bad; /* the comparison shows which blocks are bad */
+  /* The comparison shows which blocks are bad, and a skipped block explains an error, too. */
+  r->unreadable &= mirror_damage_is_skipped (r->mirror, sector, count) ? 0 : ~s->bad;
   if (s->n == 0)
     return repair_blocks (r, sector, sector + count);
   r->sources |= s->read & s->legs;
@@ -460,6 +520,8 @@ prepare_comparison (struct repair *r, sector_t sector, sector_t count)
   s->mirror = m;
   s->sparing = r->kind == REPAIR_RESYNC;
   s->in_part = r->kind == REPAIR_READ;
+  s->named =
+    r->kind == REPAIR_SCRUB && r->scrub->repair && r->scrub->from >= 0 ? 1UL << r->scrub->from : 0;
   s->targets = (all ? ~0UL : r->kind == REPAIR_RESYNC ? r->targets : 0) & members_recovering (m);
 }
 

@@ -53,9 +53,9 @@ struct repair {
 
 /* Repair the blocks of these sectors, as far as they are in the volume.  They are locked piece by
  * piece, and what is only copied is not flushed.  Returns 0, also if a target has failed and is
- * dropped; -ENODATA if some blocks cannot be read from any leg; -EBADMSG if a client needs a block
- * that no leg has right; -EAGAIN if SCRUB or FILL have to wait; -EIO for all other failures.
- * repair_clear frees the memory of any number of calls.
+ * dropped; -ENODATA if some blocks cannot be read from any leg, nor be skipped (S7); -EBADMSG if a
+ * client needs a block that no leg has right; -EAGAIN if SCRUB or FILL have to wait; -EIO for all
+ * other failures. repair_clear frees the memory of any number of calls.
  */
 extern int repair_range (struct repair *r, sector_t sector, sector_t count);
 extern void repair_clear (struct repair *r);

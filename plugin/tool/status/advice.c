@@ -78,6 +78,47 @@ is_being_replaced (GVariant *status, GVariant *leg)
   return false;
 }
 
+/* True if an object in this LIST of the status has that VALUE. */
+static bool
+lists (GVariant *status, const char *list, const char *key, const char *value)
+{
+  g_autoptr (GPtrArray) objects = value_get_list (status, list);
+
+  for (guint i = 0; i < objects->len; i++)
+    if (g_strcmp0 (value_get_string (objects->pdata[i], key), value) == 0)
+      return true;
+  return false;
+}
+
+/* A block that a resync has skipped is listed as lost.  No scrub runs before the resync has ended.
+ */
+static bool
+is_held_up (GVariant *status, const char *cause, GVariant *leg)
+{
+  const bool is_waiting = leg != NULL && strcmp (cause, "leg-not-in-sync") == 0 &&
+                          g_strcmp0 (value_get_string (leg, "state"), "recovering") == 0;
+
+  return (is_waiting || strcmp (cause, "replacing") == 0 ||
+          strcmp (cause, "damage-unreadable") == 0) &&
+         lists (status, "legs", "state", "recovering") &&
+         lists (status, "damage", "kind", "unreadable");
+}
+
+static struct advice
+advise_held_up (GVariant *status)
+{
+  const char *effect = "Blocks that cannot be read may hold up the resync.";
+
+  if (lists (status, "missing_features", "feature", "lost-blocks"))
+    return (struct advice){
+      effect, "Write them again; 'status -v' names them.  Or let it go on without them:", "upgrade"
+    };
+  return (struct advice){
+    effect,
+    "If it does not end, check the cable, or write them again.  To see where they are:", "status -v"
+  };
+}
+
 struct advice
 advice_for (GVariant *status, GVariant *problem, GVariant *leg)
 {
@@ -87,6 +128,8 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
 
   if (is_paused && (strcmp (cause, "replacing") == 0 || strcmp (cause, "reconciling") == 0))
     return resume;
+  if (!is_paused && is_held_up (status, cause, leg))
+    return advise_held_up (status);
   if (leg != NULL && strcmp (cause, "leg-stuck") == 0 &&
       strstr (value_get_string (leg, "reason") ?: "", "split brain") != NULL)
     return (

@@ -1,0 +1,110 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A resync leaves out a block that no leg in sync can read (S7).  It writes nothing there, since a
+ * target may still have the block.  So the target joins with data that must not be served.
+ *
+ * The block is listed as skipped, which fails its reads whatever becomes of its checksum.  The
+ * checksum alone would not do: a crash makes it unsure, and the user can turn it off.
+ */
+
+#include <config.h>
+
+#include <inttypes.h>
+
+#include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/io/verify.h"
+#include "dm-mirror/repair/mirror-damage.h"
+#include "dm-mirror/repair/remote-compare.h"
+#include "dm-mirror/repair/repair-io.h"
+#include "dm-mirror/repair/repair-private.h"
+
+/* True if the next read of these sectors comes from the medium, or nothing can make it do so. */
+static bool
+uncache (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  if (remote_compare_legs (m, 1UL << leg) != 0)
+    return remote_compare_uncache (m, 1UL << leg, sector, count) != 0;
+  return bdev_is_on_server (members_bdev (m, leg)) ||
+         leg_io_uncache (m, 1UL << leg, sector, count) != 0;
+}
+
+/* True if the leg can read other data than the block at BAD.  Holes and caches answer through a bad
+ * cable, too; so unless the medium has answered, most tries have to succeed.
+ */
+static bool
+answers_elsewhere (struct dm_mirror *m, unsigned int leg, sector_t bad)
+{
+  const sector_t end = mirror_sectors (m);
+  const sector_t places[] = { 0, end / 2, end - 1, bad + COMPARE_SECTORS, bad + DM_SUM_SECTORS };
+  unsigned char data[DM_SUM_BYTES];
+  unsigned int good = 0, failed = 0;
+
+  for (size_t i = 0; i < G_N_ELEMENTS (places); i++) {
+    sector_t at = MIN (places[i], end - 1) / DM_SUM_SECTORS * DM_SUM_SECTORS, count = 1;
+
+    at += leg_io_count_zero (m, 1UL << leg, at, end - at);
+    if (at == end || at / DM_SUM_SECTORS == bad / DM_SUM_SECTORS)
+      continue;
+    verify_whole_blocks (m, &at, &count);
+    const bool is_of_medium = uncache (m, leg, at, count);
+
+    if (leg_io_read (m, leg, data, at, count, NULL) != 0)
+      failed++;
+    else if (is_of_medium)
+      return true;
+    else
+      good++;
+  }
+  return failed == 0 || good > failed;
+}
+
+/* The block is read once more at the end, since an error of the whole leg may just have ended. */
+static bool
+have_bad_sectors (struct dm_mirror *m, const struct finding *f, unsigned long legs)
+{
+  unsigned char data[DM_SUM_BYTES];
+
+  FOR_EACH_LEG (i, legs)
+    if (!answers_elsewhere (m, i, f->sector) ||
+        leg_io_read (m, i, data, f->sector, f->count, NULL) != EIO)
+      return false;
+  return (legs & members_offline (m)) == 0 && (legs | f->wrong) == members_in_sync (m);
+}
+
+bool
+skip_block (struct dm_mirror *m, const struct finding *f, unsigned long bad, unsigned long targets)
+{
+  const bool is_new = f->listed != DAMAGE_SKIPPED;
+  const bool was_wrong = is_new && f->listed != DAMAGE_NONE && f->listed != DAMAGE_UNREADABLE;
+
+  if (is_new && (dm_log_room_for_skipped (m->log) == 0 || !have_bad_sectors (m, f, bad) ||
+                 !mirror_damage_skip (m, f->sector, f->count)))
+    return false;
+  mirror_damage_add_lacking (m, was_wrong ? ~0UL : targets | f->wrong);
+  if (is_new)
+    members_notify (
+      m, f->source, NOTICE_DATA_LOST,
+      ": %" PRIu64 " bytes at offset %" PRIu64 " cannot be read from any region in sync, "
+      "so the resync leaves them out, and reads of them fail; write them again from a backup",
+      BYTES (f->count), BYTES (f->sector));
+  return mirror_damage_commit (m);
+}
+
+/* The write also marks the chunk out of sync on the legs that are away. */
+bool
+skip_restore (const struct comparison *s, const struct finding *f, bool served)
+{
+  struct dm_mirror *m = s->mirror;
+  const unsigned int losses = members_losses (m);
+
+  mirror_damage_add_lacking (m, f->verdict == VERDICT_UNDECIDED ? s->legs : f->wrong);
+  if (!findings_is_conclusive (f) || f->unverified || f->keeps_sum)
+    return false;
+  findings_report_unverified (s, f, true);
+  return repair_io_write_durably (s, f, members_all (m), s->bad & s->legs & ~s->lacking) &&
+         findings_learn (s, f, served) && mirror_damage_cure (m, f->sector, f->count, losses) &&
+         mirror_damage_record (m);
+}
