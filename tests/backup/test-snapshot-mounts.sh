@@ -26,14 +26,19 @@ at_exit "umount -l $(printf %q "$tmp/usb")"
 
 # The legs on this server have no folders.  Reads past the first 2 MiB wait while the file "gate" exists.
 mkdir far
-make_regions 4M far/{a,b}
+make_regions 4M far/b
 start_nbdkit eval open="echo $tmp/far/\$3" get_size='echo 4M' flush=: \
   pwrite="dd of=\$2 seek=\$4 bs=1M oflag=seek_bytes conv=notrunc status=none" \
   pread="while [ \$4 -ge 2097152 ] && [ -e $tmp/gate ]; do touch $tmp/waiting; sleep 0.1; done
          dd if=\$2 skip=\$4 count=\$3 bs=1M iflag=skip_bytes,count_bytes status=none"
 
-# A folder that is away does not pass for an empty one.
-dmioctl create m --size 4M usb/leg "${uri/\?/a?}"
+# A folder that is away does not pass for an empty one.  The other leg is a disk, which has a copy
+# of the log but no folder.
+mkdir usb/legs
+second=''
+make_regions 160M second.disk
+new_disk second second.disk
+dmioctl create m --size 4M usb/legs/leg "$second"
 change 'write -P 1 0 64k'
 dmioctl snapshot create kept
 dmioctl snapshot create deleted
@@ -45,6 +50,41 @@ dmioctl restart
 dmioctl wait
 snapshots_are 'kept whole 1'
 [ -z "$(find usb -name 'deleted.*')" ]
+
+# Nor does a replace drop the leg of that folder before its snapshot has followed.
+is_held_up ()
+{
+  [[ $(dmioctl status) == *"$1"* ]]
+}
+
+has_two_legs ()
+{
+  [ "$(status m '.legs | length')" -eq 2 ]
+}
+
+cp usb/legs/leg instant
+change 'write -P 2 0 64k'
+umount -l usb
+dmioctl replace --create 0 new
+wait_for is_held_up "no other place has a copy of snapshot 'kept'"
+mount "$disk" usb
+dmioctl snapshot list
+wait_for has_two_legs
+same instant new.dmpoints/kept.*.img
+
+# A leg that is away may also have all that is right of a block.
+dmioctl add --create usb/legs/other
+dmioctl wait
+scribble new.dmpoints/kept.*.img 0
+dmioctl fail usb/legs/other
+umount -l usb
+dmioctl scrub m --wait || snapshots_are 'kept damaged 1'
+exits 1 'may lack blocks' remove "$tmp/usb/legs/other"
+mount "$disk" usb
+dmioctl snapshot list
+wait_for dmioctl remove usb/legs/other
+wait_for snapshots_are 'kept whole 1'
+same instant new.dmpoints/kept.*.img
 dmioctl destroy --yes m
 
 # The disk loses the first half of an image, and returns with the same device number.
@@ -71,7 +111,7 @@ dmioctl snapshot create --dir other again
 snapshot_is again far/b
 
 # The source of a new copy drops out.  What has been copied is kept, since that disk may be dead, and
-# a scrub mends the rest when it is back.  The copy stops at the gate, since it needs the volume for
+# the rest follows when it is back.  The copy stops at the gate, since it needs the volume for
 # a block that has rotted.
 cp far/b instant
 change 'write -P 3 3M 1M'
@@ -89,7 +129,7 @@ cmp -n 2097152 instant "$image"
 [[ $(dmioctl snapshot list) == *damaged* ]]
 wait_for umount usb
 mount "$disk" usb
-dmioctl scrub m --wait
+wait_for snapshots_are 'lost incomplete 0 first whole 2 again whole 2'
 same instant "$image"
 
 # A scrub that has mended a copy and is stopped does not keep its file system busy.

@@ -4,7 +4,8 @@
  */
 
 /* Gives each place a right copy of each snapshot.  A place takes the digests of its copy, and gets
- * the extents that are wrong: in a scrub, and for a new copy.
+ * the extents that are wrong: in a scrub, for a new copy, and when a damaged snapshot has a new
+ * source.
  */
 
 #include <config.h>
@@ -14,6 +15,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "block-device/nbd/nbd-uri.h"
 #include "volume/snapshots/snapshots-private.h"
 
 #define SURVEY_NSEC (300 * NSEC_PER_SEC)
@@ -178,8 +180,13 @@ fill (struct snapshots *s, struct point *p, const struct place *place,
     __atomic_store_n (&s->copied, extents_offset (p->label.header.extents, i), __ATOMIC_RELAXED);
   }
   g_free (similar.digests);
-  if (err == 0 && found.lost > 0)
-    snapshots_set_state (s, e->id, CATALOG_DAMAGED, NULL);
+  if (err == 0 && found.lost > 0) {
+    places_forget_merged (s, e);
+    if (!snapshots_set_state (s, e->id, CATALOG_DAMAGED, NULL)) {
+      err = EAGAIN;
+      is_new = false; /* it stays for the next attempt, without a label */
+    }
+  }
   err = err ?: copies_seal (f, e, &p->label);
   if ((err != 0 && is_new) || *snapshots_find (s, NULL, e->id).name == '\0') {
     folder_remove (f, files.new_label);
@@ -212,6 +219,111 @@ fill_place (struct snapshots *s, const struct place *place, const GArray *catalo
   }
 }
 
+/*----------------------------------------------------------------------
+ * Damaged snapshots
+ *
+ * Nothing tells a dead disk from one that will return.  So a new copy keeps what it could get, and
+ * the snapshot is recorded as damaged.  Each copy of such a snapshot is repaired again whenever a
+ * source answers that it has not been merged with.
+ */
+
+/* A digest is taken from the medium, whereas a listing may come from a cache. */
+static bool
+is_source (const struct snapshots *s, const struct place *place, const struct catalog_entry *e)
+{
+  const struct catalog_files files = catalog_files (e);
+  g_autoptr (Folder) f = place_open (s, place, true);
+  uint64_t digest = DIGEST_UNKNOWN;
+
+  return (place->is_ready || !nbdev_is_uri (place->location)) &&
+         folder_digests (f, files.image, BACKUP_BLOCK, 0, 1, &digest) == 0 &&
+         folder_digests (f, files.label, BACKUP_BLOCK, 0, 1, &digest) == 0 &&
+         digest != DIGEST_UNKNOWN;
+}
+
+static int
+repair_copy (struct snapshots *s, const struct place *place, const struct catalog_entry *e,
+             struct scrub_step *found)
+{
+  g_autoptr (Point) p = snapshots_open_entry (s, e, NULL);
+  g_autoptr (Folder) f = place_open (s, place, false);
+  int err = p != NULL ? 0 : EBADMSG;
+
+  for (uint64_t i = 0; err == 0 && i < extents_count (p->label.header.extents);
+       i += batch_at (p, i))
+    if (has_data (p, i))
+      err = is_wanted (s, e, place) ?
+              repair_batch (s, p, f, catalog_files (e).image, i, false, found) :
+              ECANCELED;
+  return err ?: folder_sync (f, catalog_files (e).image);
+}
+
+/* A source may have been away during a part of the repair.  So it counts as merged only if it still
+ * answers, and there was nothing to get.
+ */
+static void
+merge_into (struct snapshots *s, const GArray *places, const struct place *target,
+            const struct catalog_entry *e)
+{
+  g_autoptr (GPtrArray) sources = g_ptr_array_new ();
+  struct scrub_step found = { .lost = 0 };
+
+  FOR_EACH_PLACE (p, places)
+    if (!places_are_merged (s, e, target->location, p->location) && is_source (s, p, e))
+      g_ptr_array_add (sources, p);
+  if (sources->len == 0)
+    return;
+
+  const int err = repair_copy (s, target, e, &found);
+  if (err != 0 && is_wanted (s, e, target))
+    owner_message (&s->v->owner, "the copy of snapshot '%s' at %s cannot be repaired now: %s",
+                   e->name, target->location, folder_strerror (err));
+  if (err == 0 && found.lost == 0)
+    places_note_merged (s, e, target->location, EVERY_SOURCE);
+  for (guint i = 0; i < sources->len && err == 0 && found.repaired == 0; i++) {
+    const struct place *source = sources->pdata[i];
+
+    if (is_source (s, source, e))
+      places_note_merged (s, e, target->location, source->location);
+  }
+}
+
+/* False while the snapshot stays damaged.  A place that is away may have a copy with gaps. */
+static bool
+merge_copies (struct snapshots *s, const struct catalog_entry *e)
+{
+  g_autoptr (GArray) places = places_get (s);
+  bool are_right = true;
+
+  FOR_EACH_PLACE (p, places)
+    if (p->is_ready && place_has (p, e) && is_wanted (s, e, p)) {
+      merge_into (s, places, p, e);
+      places_note_merged (s, e, p->location, NO_SOURCE);
+    }
+  FOR_EACH_PLACE (p, places)
+    are_right &= places_are_merged (s, e, p->location, EVERY_SOURCE);
+
+  g_autoptr (Point) point = are_right ? snapshots_open_entry (s, e, NULL) : NULL;
+  const bool is_whole = point != NULL && point->label.header.damage.n == 0 &&
+                        snapshots_set_state (s, e->id, CATALOG_WHOLE, NULL);
+
+  g_array_unref (places_survey (s));
+  return is_whole;
+}
+
+/* False if any stays damaged. */
+static bool
+merge_damaged (struct snapshots *s)
+{
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+  bool ok = true;
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DAMAGED && !s->v->params.readonly)
+      ok &= merge_copies (s, e);
+  return ok;
+}
+
 uint64_t
 copies_job (void *context)
 {
@@ -226,6 +338,7 @@ copies_job (void *context)
     is_troubled |= p->error != 0;
   }
   snapshots_set_text (s, &s->copy_failure, failure);
+  is_troubled |= !merge_damaged (s);
   pthread_mutex_lock (&s->lock);
   const bool is_space_low = s->is_space_low;
   pthread_mutex_unlock (&s->lock);
@@ -334,6 +447,7 @@ conclude (struct snapshots *s, const struct scrubbing *b)
             "scrub: in the copies of snapshot '%s', %" PRIu64 " bytes are repaired, and %" PRIu64
             " cannot be",
             b->entry.name, b->repaired, b->lost);
+  places_forget_merged (s, &b->entry);
   if (b->folders->len > 0)
     snapshots_set_state (s, b->entry.id, is_damaged ? CATALOG_DAMAGED : CATALOG_WHOLE, NULL);
   snapshots_follow_legs (s);

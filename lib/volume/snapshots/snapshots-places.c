@@ -8,8 +8,10 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
+#include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "volume/snapshots/snapshots-private.h"
 
@@ -130,6 +132,51 @@ place_open (const struct snapshots *s, const struct place *p, bool is_urgent)
 }
 
 /*----------------------------------------------------------------------
+ * Damaged snapshots
+ */
+
+static char *
+merge_key (const struct catalog_entry *e, const char *target, const char *source)
+{
+  return g_strdup_printf ("%" PRIu64 "\n%s\n%s", e->id, target, source);
+}
+
+void
+places_note_merged (struct snapshots *s, const struct catalog_entry *e, const char *target,
+                    const char *source)
+{
+  pthread_mutex_lock (&s->lock);
+  g_hash_table_add (s->merged, merge_key (e, target, source));
+  pthread_mutex_unlock (&s->lock);
+}
+
+bool
+places_are_merged (struct snapshots *s, const struct catalog_entry *e, const char *target,
+                   const char *source)
+{
+  g_autofree char *one = merge_key (e, target, source), *all = merge_key (e, target, EVERY_SOURCE);
+
+  pthread_mutex_lock (&s->lock);
+  const bool are = g_hash_table_contains (s->merged, one) || g_hash_table_contains (s->merged, all);
+  pthread_mutex_unlock (&s->lock);
+  return are;
+}
+
+static gboolean
+is_key_of (void *key, void *unused, void *id)
+{
+  return g_ascii_strtoull (key, NULL, 10) == *(const uint64_t *)id;
+}
+
+void
+places_forget_merged (struct snapshots *s, const struct catalog_entry *e)
+{
+  pthread_mutex_lock (&s->lock);
+  g_hash_table_foreach_remove (s->merged, is_key_of, &(uint64_t){ e->id });
+  pthread_mutex_unlock (&s->lock);
+}
+
+/*----------------------------------------------------------------------
  * A survey
  */
 
@@ -201,6 +248,8 @@ describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog
       is_wanted |= place_lacks (p, e);
       *is_lacking |=
         place_lacks (p, e) && !p->is_successor && p->error == 0 && places_count (places, e) > 0;
+      *is_lacking |= e->state == CATALOG_DAMAGED && p->is_ready && place_has (p, e) &&
+                     !places_are_merged (s, e, p->location, NO_SOURCE);
       if (fault == NULL && p->error != 0)
         refuse (
           &fault, "the snapshots at %s cannot be listed: %s%s", p->location,
@@ -315,6 +364,27 @@ snapshots_follow_legs (struct snapshots *s)
   job_schedule (s->copier, JOB_NOW);
 }
 
+/* False if OLD may have a part of the snapshot that no other place has. */
+static bool
+is_redundant (struct snapshots *s, const GArray *places, const struct place *old,
+              const struct catalog_entry *e, char **error)
+{
+  if (!catalog_is_readable (e) || (old->is_listed && !place_has (old, e)))
+    return true;
+  FOR_EACH_PLACE (p, places)
+    if (p != old && place_has (p, e) &&
+        (e->state == CATALOG_WHOLE || places_are_merged (s, e, p->location, old->location)))
+      return true;
+  if (places_count (places, e) > (place_has (old, e) ? 1 : 0))
+    return refuse (error,
+                   "the other copies of snapshot '%s' may lack blocks that this leg has; %s, or "
+                   "delete that snapshot; 'dmioctl create --salvage --from' saves the rest",
+                   e->name, old->is_listed ? "wait until they are copied" : "bring the leg back");
+  return refuse (
+    error, "no other place has a copy of snapshot '%s'; delete that, or first %s", e->name,
+    old->is_listed ? "give it a place with 'dmioctl snapshot create --dir'" : "bring the leg back");
+}
+
 bool
 snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
 {
@@ -329,8 +399,10 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
     old = p->slot == (int)slot ? p : old;
     successor = next >= 0 && p->slot == next ? p : successor;
   }
+
+  const bool waits = next < 0 || (old != NULL && old->is_listed);
   /* A dead machine must not keep its vote.  'machine prune' spares what only it has. */
-  if (next >= 0 && (old == NULL || !old->is_listed))
+  if (!waits && (old == NULL || nbdev_is_uri (old->location)))
     return true;
   pthread_mutex_lock (&s->lock);
   g_autofree char *failure = g_strdup (s->copy_failure);
@@ -338,20 +410,14 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
   pthread_mutex_unlock (&s->lock);
 
   FOR_EACH_SNAPSHOT (e, catalog) {
-    const unsigned int others = places_count (places, e) - (old != NULL && place_has (old, e));
-
-    if (successor != NULL && place_lacks (successor, e) && places_count (places, e) > 0) {
+    if (waits && successor != NULL && place_lacks (successor, e) && places_count (places, e) > 0) {
       if (successor->error != 0 || failure != NULL)
         refuse (error, "its snapshots have to follow first: %s",
                 failure ?: folder_strerror (successor->error));
       return false;
     }
-    if (old != NULL && catalog_is_readable (e) && others == 0 &&
-        (place_has (old, e) || !old->is_listed))
-      return refuse (error,
-                     "no other place has a copy of snapshot '%s'; delete that, or first give it a "
-                     "place with 'dmioctl snapshot create --dir'",
-                     e->name);
+    if (old != NULL && !is_redundant (s, places, old, e, error))
+      return false;
   }
-  return !is_making || old == NULL;
+  return !waits || !is_making || old == NULL;
 }

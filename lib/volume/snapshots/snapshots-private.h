@@ -49,6 +49,7 @@ struct snapshots {
   pthread_mutex_t lock; /* owns the rest; only that of the log is taken under it */
   GArray *places;       /* as they were seen last */
   GHashTable *rooms;    /* bytes by id */
+  GHashTable *merged;   /* a set: see places_note_merged */
   uint64_t making_id;   /* or 0 */
   char *failure, *copy_failure;
   char *ending; /* the snapshot of the rollback whose end is being recorded, or NULL */
@@ -84,6 +85,18 @@ extern char **places_locations (struct snapshots *s);
 
 /* Remove the images beside legs that are short of space.  False if there are none. */
 extern bool places_remove (struct snapshots *s, const struct catalog_entry *e);
+
+/* What is known of a damaged snapshot: the copy at the location TARGET has each extent right that
+ * the one at SOURCE has; or, with EVERY_SOURCE, all extents.  NO_SOURCE only says that a repair has
+ * been tried.
+ */
+#define EVERY_SOURCE "every"
+#define NO_SOURCE "none"
+extern void places_note_merged (struct snapshots *s, const struct catalog_entry *e,
+                                const char *target, const char *source);
+extern bool places_are_merged (struct snapshots *s, const struct catalog_entry *e,
+                               const char *target, const char *source);
+extern void places_forget_merged (struct snapshots *s, const struct catalog_entry *e);
 
 extern bool place_has (const struct place *p, const struct catalog_entry *e);
 extern bool place_lacks (const struct place *p, const struct catalog_entry *e);

@@ -72,6 +72,7 @@ snapshots_new (struct volume *v)
     job_new (v->scheduler, copies_job, s),
     job_new (v->scheduler, rollback_job, s),
     .rooms = g_hash_table_new (NULL, NULL),
+    .merged = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
   };
   pthread_mutex_init (&s->command_lock, NULL);
   pthread_mutex_init (&s->survey_lock, NULL);
@@ -105,6 +106,7 @@ snapshots_free (struct snapshots *s)
   pthread_mutex_destroy (&s->lock);
   g_clear_pointer (&s->places, g_array_unref);
   g_hash_table_destroy (s->rooms);
+  g_hash_table_destroy (s->merged);
   g_free (s->failure);
   g_free (s->copy_failure);
   g_free (s);
