@@ -10,12 +10,15 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include <glib.h>
 
+#include "dm-io/salvage.h"
 #include "dm-log/log-choose.h"
+#include "dm-log/log-duplicates.h"
 
 /* What was found in the copies so far. */
 struct merge {
@@ -142,28 +145,58 @@ copies_still_answer (struct log_finds *f)
   return true;
 }
 
-/* A start goes on without a damaged record, and forgets the snapshots and settings for good.  So a
- * passing error must not count as damage.  False with a message in *F->error.
+/* True if BLOCK of a copy has something else than the record, or has a bad sector. */
+static bool
+is_record_damaged_at (struct log_finds *f, const struct io_region *region, unsigned int block)
+{
+  const struct log_super *super = &f->ruling->super;
+  const sector_t at = region->sector + (sector_t) block * LOG_BLOCK_SECTORS;
+  const int error = log_read_blocks (region, block, 1, f->writer.buffer);
+  struct log_names names;
+
+  if (error != 0)
+    return error == EFBIG || salvage_is_bad_sector (region->bdev, at, region->sector) ||
+      salvage_is_bad_sector (region->bdev, at, region->sector + LOG_BLOCK_SECTORS);
+  if (!log_decode_leg (f->writer.buffer, super->uuid, LOG_RECORD, super->legs[LOG_RECORD].revision,
+                       &names, f->writer.checksum))
+    return true;
+  log_names_clear (&names);
+  return false;
+}
+
+static bool
+is_record_damaged (struct log_finds *f, unsigned int copy)
+{
+  const struct log_super *super = &f->ruling->super;
+  const struct log_geometry layout = log_layout_of_find (f, &f->find[copy]);
+  const unsigned int at = log_leg_at (&layout, super->legs[LOG_RECORD].described);
+  const unsigned int duplicate =
+    log_has_duplicates (super->features, super->num_legs) ? log_duplicate_at (&layout, at) : 0;
+
+  return is_record_damaged_at (f, &f->copies[copy].region, at) &&
+    (duplicate == 0 || is_record_damaged_at (f, &f->copies[copy].region, duplicate));
+}
+
+/* The log is loaded without a damaged record: see log_check_record.  False with a message in
+ * *F->error.
  */
 static bool
 read_record (struct log_finds *f, struct merge *m)
 {
-  const unsigned int attempts = 8;
-
-  for (unsigned int i = 0; i < attempts; i++) {
-    if (find_names (f, m, LOG_RECORD))
-      return true;
-    if (!copies_still_answer (f))
+  if (find_names (f, m, LOG_RECORD))
+    return true;
+  for (unsigned int i = 0; i < f->n; i++)
+    if (f->find[i].current && !is_record_damaged (f, i)) {
+      log_refuse (f->error, "log copy %s: it has failed while it was being read; start again",
+                  log_name_of_find (f, &f->find[i]));
       return false;
-  }
+    }
   if (f->ruling->super.features & DM_LOG_ROLLBACK) {
     log_refuse (f->error, "log copy %s: the volume may be half rolled back, and the block that names "
                 "the snapshot is damaged; name another copy, too, or make a new mirror from a copy "
                 "of the snapshot's image", log_name_of_find (f, f->ruling));
     return false;
   }
-  g_warning ("log copy %s: the block with the settings, name and spares of the volume is damaged, "
-             "as on all other copies; give them again", log_name_of_find (f, f->ruling));
   m->log->legs[LOG_RECORD].info.revision = 0;
   return true;
 }

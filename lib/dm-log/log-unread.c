@@ -60,3 +60,22 @@ log_erase_unreadable (struct dm_log *log, const char *id)
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
 }
+
+bool
+log_check_record (const struct dm_log *log, bool may_forget, char **error)
+{
+  static const char fault[] =
+    "the log's block with the snapshots, settings, name and spares of the "
+    "volume is damaged or unreadable on all copies that are there";
+
+  if (log->super.legs[LOG_RECORD].revision == 0 || log_has_record (log))
+    return true;
+  if (may_forget)
+    g_warning ("%s; give the settings again; the images of snapshots stay in their directories",
+               fault);
+  else
+    log_refuse (error, "%s; %s, or say degraded=yes for one start to forget all that", fault,
+                log->copy_missing ? "bring back the missing members" :
+                                    "start again in case the error passes");
+  return may_forget;
+}

@@ -3,7 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Legs whose own log copies cannot be read, and whose ages are therefore not known (L8). */
+/* Legs whose own log copies cannot be read, and whose ages are therefore not known (L8); and a
+ * record that cannot be read (S8).
+ */
 
 #ifndef DMIO_LOG_UNREAD_H
 #define DMIO_LOG_UNREAD_H
@@ -22,5 +24,11 @@ extern bool log_is_written_off (const struct dm_log *log, unsigned int leg);
  * that, so that dm_log_restore can bring it into use.  Waits for I/O, and reports a failure.
  */
 extern void log_erase_unreadable (struct dm_log *log, const char *id);
+
+/* Right after dm_log_load.  If no copy has given the record, the next commit forgets it for good,
+ * although an absent copy may have it, or a bad sector may recover.  Unless MAY_FORGET, this then
+ * returns false with a message in *ERROR.
+ */
+extern bool log_check_record (const struct dm_log *log, bool may_forget, char **error);
 
 #endif /* DMIO_LOG_UNREAD_H */
