@@ -298,7 +298,7 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
     return;
 
   const struct term_report *report = &inventory_export (m, m->place.replica)->report;
-  if (log_rivals_may_serve (report, v->log->term.number) &&
+  if (log_rivals_may_serve (report, log_rivals_least_term (&v->log->super)) &&
       (v->server == NULL || report->term.number > v->server->number))
     v->server = &report->term;
 }

@@ -123,6 +123,21 @@ is_in_use (const struct survey_replica *r)
   return r->leg.report.in_use || r->log.report.in_use;
 }
 
+static bool
+has_other_user (const struct survey_export *e, const struct term *term)
+{
+  return e->report.in_use && strcmp (e->report.term.owner, term->owner) != 0;
+}
+
+bool
+leftover_may_be_fenced (const struct survey_replica *r)
+{
+  const struct log_description *own = r->description;
+
+  return own != NULL && own->voters != 0 && !has_other_user (&r->leg, &own->term) &&
+         !has_other_user (&r->log, &own->term);
+}
+
 /* The UUID of the volume that all of the replica AT was of, if no volume counts it; else NULL. */
 static const char *
 stray_of (const struct inventory *all, struct inventory_place at)
@@ -169,9 +184,9 @@ enum leftover_kind
 leftover_kind (const struct inventory *all, struct inventory_place at)
 {
   const struct survey_replica *r = at.replica;
-  const char *uuid = idle_stray_of (all, at);
+  const char *uuid = stray_of (all, at);
 
-  if (uuid == NULL)
+  if (uuid == NULL || (is_in_use (r) && !leftover_may_be_fenced (r)))
     return LEFTOVER_NONE;
 
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, r->description);
@@ -179,7 +194,8 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
     return LEFTOVER_DESTROYED;
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
-  return v != NULL && is_retired (all, v, at) && inventory_is_whole (v) && !may_mend (v, at) ?
+  return v != NULL && !is_in_use (r) && is_retired (all, v, at) && inventory_is_whole (v) &&
+             !may_mend (v, at) ?
            LEFTOVER_RETIRED :
            LEFTOVER_NONE;
 }

@@ -35,6 +35,11 @@ extern bool leftover_is_retired (const struct inventory *all, struct inventory_p
 extern bool leftover_may_rejoin (const struct inventory *all, const struct inventory_volume *v,
                                  struct inventory_place at);
 
+/* True if each connection of R is of the server that has last written its log, and that needs a
+ * majority.  Such connections only linger once the volume has no server, or is destroyed.
+ */
+extern bool leftover_may_be_fenced (const struct survey_replica *r);
+
 /* True if R has a leg, and a copy of the log that nobody has ever used, as a replace leaves it that
  * did not get to the vote.  The leg server deletes that with the leg.
  */

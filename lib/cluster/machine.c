@@ -12,6 +12,7 @@
 
 #include "base/value.h"
 #include "block-device/nbd/nbd-uri.h"
+#include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "config/owner.h"
 #include "inspect/sidecar.h"
@@ -315,6 +316,30 @@ append_hex (GString *question, const char *text)
 {
   for (const char *c = text; *c != '\0'; c++)
     g_string_append_printf (question, "%02x", (unsigned char)*c);
+}
+
+bool
+machine_fence (const char *text, struct term_report *seen, unsigned int timeout, char **error)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  struct term next;
+
+  term_init (&next, seen->term.number, term_make_id (g_random_int ()), g_get_host_name ());
+
+  const char *const never = HEARD_CLAIM "1000000000000"; /* so that only the owner decides */
+  g_autofree char *term = term_format (&next);
+  g_autofree char *label = replica_format (&(struct replica_wish){ .replica = seen->replica });
+  g_autofree char *question =
+    g_strjoin (HEARD_SEPARATOR, never, seen->term.owner, term, label, NULL);
+  g_autofree char *answer = ask_about (text, question, timeout, &why);
+
+  if (answer == NULL)
+    return refuse (error, "%s", why.text);
+  if (!g_str_has_prefix (answer, REPLICA_DONE))
+    return refuse (error, "%s: it has another server by now; stop that", text);
+  seen->term = next;
+  seen->in_use = false;
+  return true;
 }
 
 bool

@@ -116,6 +116,12 @@ extern bool machine_enlarge (const char *text, const char *uuid, uint64_t least,
 extern bool machine_allocate (const char *text, const char *uuid, unsigned int timeout,
                               struct machine_error *error);
 
+/* End the connections of the export by a higher term, if it still has the replica label and the
+ * term that were SEEN.  *SEEN then has the new term.
+ */
+extern bool machine_fence (const char *text, struct term_report *seen, unsigned int timeout,
+                           char **error);
+
 /* Delete the export if it still has the replica label and the term that were SEEN, and no server
  * (L7).  Then the machine stores the TOMBSTONE for the volume of that label, unless it is empty.
  */

@@ -218,7 +218,8 @@ check_stray (struct check *c, struct inventory_place at)
             "the replica '%s' hangs, and no other machine knows its volume; look at its disk, or "
             "use 'dmioctl machine add' for the others",
             r->name);
-  else if ((r->leg.report.in_use || r->log.report.in_use) && !leftover_is_retired (c->all, at))
+  else if ((r->leg.report.in_use || r->log.report.in_use) && !leftover_is_retired (c->all, at) &&
+           leftover_kind (c->all, at) == LEFTOVER_NONE)
     object (c, r->name, "unknown",
             "the replica '%s' is in use, but no majority log names it; stop its server", r->name);
   else if (uuid != NULL && v == NULL && leftover_kind (c->all, at) == LEFTOVER_NONE)

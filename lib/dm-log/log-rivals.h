@@ -56,11 +56,16 @@ enum log_contest {
 extern enum log_contest log_rivals_settle (struct log_rivals *r, struct dm_log *log,
                                            uint64_t timeout);
 
-/* True if REPORT, which may be NULL, shows a connection of a server that may still be serving.
- * RECORDED is the term of a superblock of a majority log, or 0.  A majority has obeyed that, so a
- * connection with a lower term only lingers on a leg server that was cut off.
+/* The lowest term that can still serve after SUPER was written; 0 unless it is of a majority log. A
+ * majority has obeyed its term, which is over, too, if its server has ended in order.
  */
-extern bool log_rivals_may_serve (const struct term_report *report, uint64_t recorded);
+struct log_super;
+extern uint64_t log_rivals_least_term (const struct log_super *super);
+
+/* True if REPORT, which may be NULL, shows a connection of a server that may still be serving.  One
+ * with a term below LEAST only lingers on a leg server that was cut off.
+ */
+extern bool log_rivals_may_serve (const struct term_report *report, uint64_t least);
 
 /* Those of the N COPIES that have a vote, as a set, and in *VOTERS how many voters there are.  Only
  * reads, as dm_log_look_ahead does.

@@ -29,7 +29,7 @@ struct glance {
   unsigned int n;
   struct block_device *bdevs[LOG_MAX_COPIES + LOG_MAX_LEGS];
   uint64_t highest;             /* term of a copy, and then also of a leg server */
-  uint64_t recorded;            /* term of the copy that rules */
+  uint64_t least;               /* term that can still serve, by the copy that rules */
   bool appointed;               /* see struct log_super */
   unsigned int voters, votes;   /* by the newest copy; no votes: there is no log */
   unsigned long seated;         /* the copies that have these votes */
@@ -117,7 +117,7 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
     return ok;
   g->highest = MAX (g->highest, newest->super.term.number);
   newest = log_choose_side (finds, n, newest);
-  g->recorded = newest->super.term.number;
+  g->least = log_rivals_least_term (&newest->super);
   g->voters = newest->super.voters;
   g->appointed = newest->super.appointed;
   g->votes = log_count_votes (finds, n, &newest->super);
@@ -214,23 +214,28 @@ check_takeover (const struct glance *g, const struct dm_log_rules *rules, char *
   return *error == NULL;
 }
 
-bool
-log_rivals_may_serve (const struct term_report *report, uint64_t recorded)
+uint64_t
+log_rivals_least_term (const struct log_super *super)
 {
-  return report != NULL && report->in_use && report->term.number >= recorded;
+  return super->voters != 0 ? super->term.number + super->orderly : 0;
+}
+
+bool
+log_rivals_may_serve (const struct term_report *report, uint64_t least)
+{
+  return report != NULL && report->in_use && report->term.number >= least;
 }
 
 /* The connections of a server whose host has died seem open for ever. */
 static bool
 check_unused (const struct glance *g, const struct dm_log_rules *rules, char **error)
 {
-  const uint64_t recorded = g->voters != 0 ? g->recorded : 0;
   const struct term_report *report;
   unsigned int i;
 
   for (i = 0; *error == NULL && i < g->n; i++) {
     report = g->bdevs[i]->leg_server;
-    if (!log_rivals_may_serve (report, recorded) || strcmp (report->term.owner, g->ended.owner) == 0)
+    if (!log_rivals_may_serve (report, g->least) || strcmp (report->term.owner, g->ended.owner) == 0)
       continue;
     if (rules->voters != 0 && term_is_maintenance (&report->term))
       log_refuse (error, "%s: dmioctl on host %.*s " TERM_IN_MAINTENANCE "; try again when that has ended, or "

@@ -43,16 +43,35 @@ insist_on_yes (const char *warning)
     die ("%s; say --yes to go ahead", warning);
 }
 
-/* False after a message. */
+static char *
+spec_of_export (struct inventory_place at, bool is_log)
+{
+  const struct machine m = { at.machine->address, .options = (char *)"" };
+
+  return machine_spec (&m, at.replica->name, is_log ? REPLICA_LOG : REPLICA_LEG);
+}
+
+/* A leg server deletes no export that has a connection.  Sets *SEEN for machine_delete. */
+static bool
+end_lingering (struct inventory_place at, bool is_log, struct term_report *seen, char **error)
+{
+  g_autofree char *spec = spec_of_export (at, is_log);
+
+  *seen = is_log ? at.replica->log.report : at.replica->leg.report;
+  return !seen->in_use || !leftover_may_be_fenced (at.replica) ||
+         machine_fence (spec, seen, 0, error);
+}
+
+/* Its volume has no server, or it is a leftover.  False after a message. */
 static bool
 delete_export (struct inventory_place at, bool is_log, const char *tombstone)
 {
   const struct survey_export *e = is_log ? &at.replica->log : &at.replica->leg;
-  const struct machine m = { at.machine->address, .options = (char *)"" };
-  g_autofree char *spec = machine_spec (&m, at.replica->name, is_log ? REPLICA_LOG : REPLICA_LEG);
-  g_autofree char *why = NULL;
+  g_autofree char *spec = spec_of_export (at, is_log), *why = NULL;
+  struct term_report seen;
 
-  if (e->size == 0 || machine_delete (spec, &e->report, tombstone, 0, &why))
+  if (e->size == 0 ||
+      (end_lingering (at, is_log, &seen, &why) && machine_delete (spec, &seen, tombstone, 0, &why)))
     return true;
   note ("%s", why);
   options.exit_status = EXIT_FAILURE;
@@ -359,8 +378,15 @@ static uint64_t
 delete_vote (const struct inventory_volume *v, const struct inventory_member *voter)
 {
   const int number = voter->place.replica->description->copy;
-  g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, number);
+  g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, number), *why = NULL;
+  struct term_report seen;
 
+  /* Only the log shows whose connection the leg has. */
+  if (!end_lingering (voter->place, false, &seen, &why)) {
+    note ("%s", why);
+    options.exit_status = EXIT_FAILURE;
+    return 0;
+  }
   return delete_export (voter->place, true, tombstone) ? UINT64_C (1) << number : 0;
 }
 
