@@ -3,7 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# A leg of a local file system returns on FUSE, where even fstat can hang.  When it does, commands
+# A leg on tmpfs returns on FUSE, where even fstat can hang.  When it does, commands
 # and clients go on (P2).
 
 # shellcheck source=lib/own-mounts.sh
@@ -16,16 +16,19 @@ requires_python_nbd
 set -x
 
 make_regions 8M a.img c.img
-make_frozen_leg 8M
-moved=$leg
+mkdir first
+mount -t tmpfs tmpfs first
+at_exit "umount -l $tmp/first 2> /dev/null"
+moved=$tmp/first/b.img
+make_regions 8M "$moved"
 start_mirror a.img "$moved" init=clean integrity=on timeout=3
 client "write 0 65536 0x61" flush
 dmioctl fail 1
 
 make_fuse_leg 8M
-cp -a frozen/b.img* fuse
-mount --bind fuse frozen
-at_exit "umount -l $tmp/frozen 2> /dev/null"
+cp -a first/b.img* fuse
+mount --bind fuse first
+at_exit "umount -l $tmp/first 2> /dev/null"
 dmioctl add "$moved"
 dmioctl wait
 

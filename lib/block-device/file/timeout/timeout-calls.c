@@ -236,13 +236,22 @@ call_by_request (struct timeout_layer *layer, struct arguments *a)
   return a->result;
 }
 
+/* A path may lead to another medium by now.  Only a request can close the layer. */
+static bool
+needs_request (const struct timeout_layer *layer, enum operation operation)
+{
+  if (layer->is_in_memory)
+    return operation == CLOSE || operation == REOPEN || operation == REVIVE;
+  return !layer->is_local || operation >= CLOSE;
+}
+
 static int64_t
 call (struct block_device *bdev, struct arguments *a)
 {
   struct timeout_layer *layer = layer_of (bdev);
 
   if (timeout_running_for != NULL ||
-      (layer->is_local && a->operation < CLOSE && !bdev_is_given_up (bdev)))
+      (!needs_request (layer, a->operation) && !bdev_is_given_up (bdev)))
     return perform (layer, a);
   pthread_mutex_lock (&timeout_lock);
   return call_by_request (layer, a);
@@ -484,7 +493,7 @@ timeout_attach (struct block_device *bdev, unsigned int timeout)
 {
   struct file_bdev *f = (struct file_bdev *)bdev;
 
-  if (f->file == NULL || fd_is_in_memory (f->fd))
+  if (f->file == NULL)
     return;
   struct timeout_layer *layer = g_new (struct timeout_layer, 1);
   const struct stat *st = &f->file->st;

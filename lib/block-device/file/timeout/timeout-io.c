@@ -140,6 +140,9 @@ timeout_way (const struct bdev_io *io)
 {
   const struct timeout_layer *layer = layer_of (io->bdev);
 
+  if (layer->is_in_memory)
+    return has_data (io) && io->flags == 0 && !bdev_writes_are_slow (io->bdev) ? BDEV_COPY :
+                                                                                 BDEV_WAIT;
   if (!layer->is_local || layer->file->direct || !has_data (io) || io->flags != 0)
     return BDEV_START;
   if (io->op == DM_IO_READ)
@@ -166,13 +169,17 @@ try_read (struct timeout_layer *layer, const struct bdev_io *io)
   return n == (ssize_t)io->length && (layer->is_disk || file_check_after_read (layer->file) == 0);
 }
 
+/* The file may have left memory since timeout_way, so IO can be of any kind. */
 int
 timeout_run (struct bdev_io *io, uint64_t *now)
 {
-  if (io->op == DM_IO_WRITE)
+  if (layer_of (io->bdev)->is_in_memory && !bdev_is_given_up (io->bdev))
+    return bdev_run_here (io, now);
+  if (io->op == DM_IO_WRITE && timeout_own_handler != NULL)
     return timeout_write_inline (io, now);
-  const int error =
-    try_read (layer_of (io->bdev), io) ? 0 : bdev_start_and_wait (io, timeout_start_unattended);
+  const int error = io->op == DM_IO_READ && io->flags == 0 && try_read (layer_of (io->bdev), io) ?
+                      0 :
+                      bdev_start_and_wait (io, timeout_start_unattended);
 
   *now = clock_now ();
   return error;

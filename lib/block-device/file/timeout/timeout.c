@@ -34,7 +34,8 @@ timeout_locate (struct timeout_layer *layer, const struct stat *st)
   char *real = realpath (path, NULL);
 
   layer->is_local = fd_has_local_cache (layer->file->fd);
-  layer->file->must_not_seek = layer->is_local;
+  layer->is_in_memory = !layer->file->direct && fd_is_in_memory (layer->file->fd);
+  layer->file->must_not_seek = layer->is_local && !layer->is_in_memory;
   pthread_mutex_lock (&timeout_lock);
   g_free (layer->stem);
   g_free (layer->real_stem);

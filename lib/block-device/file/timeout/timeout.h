@@ -18,7 +18,8 @@
 
 #include "block-device/block-device.h"
 
-/* Put the layer on a device that file_bdev_open has just returned, unless its file is in memory.
+/* Put the layer on a device that file_bdev_open has just returned.  It passes calls through
+ * for as long as the file is in memory; that can change when the device is opened again.
  * TIMEOUT is 0, or a timeout in seconds for this device and its sidecars alone.  A device with a
  * timeout of its own gets no inline writes.
  */
