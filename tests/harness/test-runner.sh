@@ -123,6 +123,19 @@ for signal in INT TERM KILL; do
 done
 jq -ne "$(seconds_of_stage_one) > $before"
 
+# If its supervisor is killed, too, the next run ends the test first.
+rm daemon cleaned
+bash project/tests/run.sh long > interrupted.log 2>&1 &
+runner=$!
+servers+=("$runner")
+wait_for test -s daemon
+kill -STOP $runner
+kill -KILL "$(pgrep -P $runner)" $runner
+wait_for has_ended $runner
+forget_server $runner
+echo 'flock -n alive test -e cleaned && exit 77' > second
+runs 77 second long
+
 # A skip is no pass, and an open case is counted apart.
 echo 'echo "second: skipped: no such disk"; exit 77' > second
 runs 77 second long

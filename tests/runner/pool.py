@@ -4,21 +4,54 @@
 
 """Runs jobs side by side, each under supervise.py, until they are done or a signal arrives."""
 
+import contextlib
 import os
 import signal
 import subprocess
 import sys
 import time
 
+from tree import Refusal
+
+MARK = "DMIO_JOB_OF"  # in the environment of all processes of a job: the directory of its tree
+CLEANUP_SECONDS = 30
+
 
 class Interrupted(Exception):
     """Its argument is the signal."""
 
 
+def marked(tree):
+    """The ids of the processes that jobs of this tree have started."""
+    mark = os.fsencode(f"{MARK}={tree.directory.resolve()}")
+    found = []
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/environ", "rb") as environment:
+            if mark in environment.read().split(b"\0"):
+                found.append(int(pid))
+    return found
+
+
+def end_orphans(tree):
+    """The tree is locked, so a process that has its mark has lost its supervisor."""
+    for number in signal.SIGTERM, signal.SIGKILL:
+        for pid in marked(tree):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+                os.kill(pid, signal.SIGCONT)
+        deadline = time.monotonic() + CLEANUP_SECONDS
+        while (left := marked(tree)) and time.monotonic() < deadline:
+            time.sleep(0.1)
+        if not left:
+            return
+    raise Refusal(f"these processes of the last run do not end: {left}; end them, and try again")
+
+
 class Pool:
     def __init__(self, tree, environment):
+        end_orphans(tree)
         self._tree = tree
-        self._environment = environment
+        self._environment = environment | {MARK: str(tree.directory.resolve())}
         self._cores = len(os.sched_getaffinity(0))
         self._running = {}  # by job, its supervisor and when it began
         self._signal = None
