@@ -239,6 +239,15 @@ static const struct request_kind {
   { .key = NULL },
 };
 
+bool
+client_has_request (const char *key)
+{
+  for (const struct request_kind *kind = request_kinds; kind->key != NULL; kind++)
+    if (strcmp (key, kind->key) == 0)
+      return true;
+  return false;
+}
+
 static void
 draw_request (struct act *a)
 {
@@ -261,6 +270,8 @@ parse_sectors (const char *text, char **end)
 {
   const unsigned long n = strtoul (text, end, 10);
 
+  if (n > UINT32_MAX)
+    usage_error ("client: %s is beyond any volume; write a range such as 24+8", text);
   return MIN (n, MAX_BLOCKS * BLOCK_SECTORS);
 }
 

@@ -43,7 +43,7 @@ static struct {
   int jobs;
   char *setup, *faults, *bans, *scripted, *store;
   gboolean shrinks, prints, counts, verbose;
-} given = { .seed = -1, .schedule = -1, .shrink_seconds = 20, .jobs = 1 };
+} given = { .seed = -1, .histories = -1, .schedule = -1, .shrink_seconds = 20, .jobs = 1 };
 
 static const GOptionEntry entries[] = {
   { "case", 0, 0, G_OPTION_ARG_STRING, (void *)&given.scripted, "a scripted case, or all", "NAME" },
@@ -176,9 +176,9 @@ search (void)
              .setup = given.setup != NULL ? find_name (given.setup, setup_names, SETUPS) : -1,
              .faults = given.faults != NULL ? parse_faults (given.faults) : -1,
              .bans = given.bans != NULL ? parse_faults (given.bans) : 0 },
-    .histories = given.histories != 0 ? given.histories :
-                 given.minutes != 0   ? INT64_MAX :
-                                        1,
+    .histories = given.histories > 0 ? given.histories :
+                 given.minutes != 0  ? INT64_MAX :
+                                       1,
     .seconds = given.minutes != 0 ? 60 * given.minutes : INFINITY,
     .shrink_seconds = given.shrink_seconds,
     .jobs = given.jobs,
@@ -201,11 +201,11 @@ run_by_hand (int argc, char **argv)
 
   const bool replays = argc > 1 || given.scripted != NULL;
 
-  if (given.jobs < 1 || given.histories < 0 || given.schedules < 0 || given.cut < 0 ||
-      !(given.minutes >= 0) || given.seed < -1 || given.schedule < -1)
+  if (given.jobs < 1 || given.histories < -1 || given.histories == 0 || given.schedules < 0 ||
+      given.cut < 0 || !(given.minutes >= 0) || given.seed < -1 || given.schedule < -1)
     usage_error ("numbers have to be positive; see --help");
   if (replays ?
-        given.seed >= 0 || given.histories != 0 || given.minutes != 0 || given.prints ||
+        given.seed >= 0 || given.histories > 0 || given.minutes != 0 || given.prints ||
           given.setup != NULL || given.faults != NULL || given.bans != NULL || given.store != NULL :
         given.schedule >= 0 || given.schedules != 0 || given.cut != 0)
     usage_error ("--schedule, --schedules and --cut are for files and cases; --seed and the "

@@ -65,7 +65,17 @@ expect 1 '0 of 4 times: wait' h
 history 'pull member=5'
 expect 1 '0 of 4 times: pull' h
 history 'pull membr=1'
-expect 1 '0 of 4 times: pull' h
+expect 2 'no act has the word' h --schedules 1
+history 'pull membr=1 optional'
+expect 2 'no act has the word' h
+history 'wait for=flushd optional'
+expect 2 'no event' h
+history 'client write=0+4294967304'
+expect 2 'beyond any volume' h
+history kill
+expect 0 '^ok' h --cut 20
+expect 2 'beyond its' h --cut 999999
+expect 2 positive --histories 0
 
 # A wait ends at its event: the leg has been written, and the client has no answer yet.
 history 'client background write=24+8' 'wait for=written member=1 part=leg' kill

@@ -355,6 +355,7 @@ extern void server_create (const struct plan *plan);
 
 /* The requests of the act, or a few of all kinds. */
 extern void client_run (struct server *s, void *unused);
+extern bool client_has_request (const char *key);
 extern void client_read_all (struct server *s, void *unused);
 
 /* Write whole blocks, or trim them, and perhaps flush; or read them.  This is their ARG. */

@@ -39,6 +39,28 @@ choice_key (char *buffer, const char *key, unsigned int number)
   return buffer;
 }
 
+/* The linker defines these. */
+extern const char *const first_key[] __asm__ ("__start_sim_keys");
+extern const char *const end_of_keys[] __asm__ ("__stop_sim_keys");
+
+bool
+choice_exists (const char *key)
+{
+  /* These reach CHOOSE only in a variable. */
+  static const char *const passed_on[] = { "asked-on", "for", "on", "other", NULL };
+  const char *dash = strrchr (key, '-');
+  const bool is_numbered =
+    dash != NULL && g_ascii_string_to_unsigned (dash + 1, 10, 0, UINT_MAX, NULL, NULL);
+  g_autofree char *stem = is_numbered ? g_strndup (key, dash - key) : g_strdup (key);
+  g_autofree char *quoted = g_strdup_printf ("\"%s\"", stem),
+                  *whole = g_strdup_printf ("\"%s\"", key);
+
+  for (const char *const *text = first_key; text < end_of_keys; text++)
+    if (strstr (*text, quoted) != NULL || strstr (*text, whole) != NULL)
+      return true;
+  return g_strv_contains (passed_on, stem);
+}
+
 bool
 choice_is_open (const struct choice *c)
 {

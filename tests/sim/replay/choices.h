@@ -32,8 +32,15 @@ extern enum sim_stream choice_stream (void);
 extern uint64_t choice_record (const struct choice *c, uint64_t value);
 extern uint64_t choice_read (const struct choice *c);
 
+/* True if some act has a choice with this key.  CHOOSE collects the source text of its keys. */
+extern bool choice_exists (const char *key);
+
+#define NOTE_KEY(key, ...)                                                                         \
+  static const char *const key_text __attribute__ ((__section__ ("sim_keys"), __used__)) = #key
+
 #define CHOOSE(drawn, ...)                                                                         \
-  (choice_is_open (&(struct choice){ __VA_ARGS__ }) ?                                              \
+  (({ NOTE_KEY (__VA_ARGS__); }),                                                                  \
+   choice_is_open (&(struct choice){ __VA_ARGS__ }) ?                                              \
      choice_record (&(struct choice){ __VA_ARGS__ }, DRAW (choice_stream (), drawn)) :             \
      choice_read (&(struct choice){ __VA_ARGS__ }))
 

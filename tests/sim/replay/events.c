@@ -45,6 +45,19 @@ sim_events_count (void)
   return total;
 }
 
+bool
+sim_events_exists (const char *name)
+{
+  static const char *const names[] = { "open",       "read",         "write",   "flush",   "change",
+                                       "directory",  "half-written", "written", "flushed", "closed",
+                                       "connection", "request",      "reply",   "answer",  NULL };
+
+  for (enum notice_kind kind = 0; kind < NOTICE_KINDS; kind++)
+    if (g_strcmp0 (notice_name (kind), name) == 0)
+      return true;
+  return g_strv_contains (names, name);
+}
+
 static bool
 matches (struct event pattern, struct event e)
 {

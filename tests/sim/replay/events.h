@@ -10,6 +10,7 @@
 #ifndef DMIO_SIM_EVENTS_H
 #define DMIO_SIM_EVENTS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct member;
@@ -18,6 +19,9 @@ extern void sim_events_reset (void);
 
 /* Something has happened that is not about one medium.  NAME is a static string; M may be NULL. */
 extern void sim_events_tell (const char *name, const struct member *m);
+
+/* True if an act can wait for NAME. */
+extern bool sim_events_exists (const char *name);
 
 /* How many there have been. */
 extern uint64_t sim_events_count (void);

@@ -37,6 +37,19 @@ find_kind (const char *name, const struct act_kind **list)
   return NULL;
 }
 
+/* An act that does not run asks for none of its words, so they are checked beforehand. */
+static void
+check_words (const struct act *a, const char *path)
+{
+  FOR_EACH_WORD (w, a)
+    if (!choice_exists (w->key) && !client_has_request (w->key))
+      usage_error ("%s: %s: no act has the word '%s'; --seed N --print shows examples", path,
+                   a->name, w->key);
+    else if (strcmp (a->name, "wait") == 0 && strcmp (w->key, "for") == 0 &&
+             !sim_events_exists (w->value))
+      usage_error ("%s: wait: there is no event '%s'; sim/README.md lists them", path, w->value);
+}
+
 void
 play_check (const struct history *h, const char *path)
 {
@@ -52,6 +65,8 @@ play_check (const struct history *h, const char *path)
       usage_error ("%s: '%s' is none of the acts:%s", path, a->name, names->str);
     else if (a > h->acts && strcmp (a->name, "create") == 0)
       usage_error ("%s: only the first act can be 'create'", path);
+    else
+      check_words (a, path);
 }
 
 bool

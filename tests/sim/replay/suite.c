@@ -130,6 +130,8 @@ test_stored (const char *path)
   const struct outcome *o = runs_play (&h, how, is_whole ? h.schedules : suite->schedules);
   const bool passes = has_passed (o, path);
 
+  if (passes && suite->cut_at > o->events + 1)
+    usage_error ("%s: --cut is beyond its %" PRIu64 " events", path, o->events);
   if (is_open && history_shows (&h, o->finding)) {
     printf ("not ok - %s # TODO open: %s\n", name, h.cause);
     return true;
