@@ -131,6 +131,7 @@ plugin_tests = \
 	backup/test-history.sh \
 	backup/test-hung-leg.sh \
 	backup/test-instant.sh \
+	backup/test-lost-record.sh \
 	backup/test-mistakes.sh \
 	backup/test-room.sh \
 	backup/test-servers.sh \
@@ -186,6 +187,7 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
+	names/test-lingering.sh \
 	names/test-only-copies.sh \
 	names/test-destroy-doubts.sh \
 	names/test-room.sh \

@@ -71,8 +71,7 @@ is_served (const struct findings *found, const struct term_report *report)
 {
   const struct membership *last = found->members.plan != NULL ? found->members.plan->log : NULL;
 
-  return log_rivals_may_serve (report,
-                               last != NULL && last->log.voters != 0 ? last->log.term.number : 0);
+  return log_rivals_may_serve (report, last != NULL ? log_rivals_least_term (&last->log.super) : 0);
 }
 
 /* Maintenance has no clients, so a start takes over from it unasked, if it can fence it (Q14). */
@@ -471,6 +470,9 @@ open_log (struct volume *v, struct findings *found, char **error)
                    "a member has gone during the start, and state=%s shows that the others are "
                    "outdated; bring it back, and try again",
                    v->params.state);
+  if (!log_check_record (
+        v->log, v->params.readonly || (v->params.degraded && !v->params.degraded_auto), error))
+    return false;
   if (!found->members.plan->is_copy)
     log_files_expect_disks (v->files, v->log);
   return check_params (v, copies[0].name, dm_log_uuid (v->log), dm_log_chunk (v->log), error) &&

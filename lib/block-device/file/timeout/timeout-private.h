@@ -72,6 +72,7 @@ struct timeout_layer {
   _Atomic dev_t medium;
   int fds[2]; /* the descriptor for I/O, and the one that holds the file's lock or else -1 */
   bool is_disk;
+  _Atomic bool is_in_memory;       /* nothing waits, so callers make their own system calls */
   _Atomic bool is_local;           /* fstat never waits, and a write is a copy in memory */
   struct ring_thread *ring_thread; /* NULL unless the device is direct and local */
 
