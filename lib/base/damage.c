@@ -12,12 +12,12 @@
 
 #include "base/damage.h"
 
-/* An entry of skipped blocks has their number in so many low bits, and above them the first. */
-#define COUNT_BITS 13
-#define MOST_BLOCKS ((UINT64_C (1) << COUNT_BITS) - 1)
+/* An entry has the number of its blocks below DAMAGE_ENTRY_IS_LOST, and the first above. */
+#define FIRST_SHIFT 13
+#define MOST_BLOCKS (DAMAGE_ENTRY_IS_LOST - 1)
 
 /* So a full list has two neighbours that may be merged. */
-G_STATIC_ASSERT (2 * DAMAGE_SUMMARY_SKIPPED < DAMAGE_MAX_RANGES);
+G_STATIC_ASSERT (2 * DAMAGE_SUMMARY_ENTRIES < DAMAGE_MAX_RANGES);
 
 const char *
 damage_kind_name (enum damage_kind kind)
@@ -210,21 +210,20 @@ damage_digest (const struct damage_list *list)
   return digest;
 }
 
-/* Returns how many ENTRIES the skipped ranges have got. */
+/* Add the exact ranges of this KIND to N ENTRIES, as far as they fit.  Returns the new number. */
 static unsigned int
-encode_skipped (const struct damage_list *list, uint64_t entries[DAMAGE_SUMMARY_SKIPPED])
+encode (const struct damage_list *list, enum damage_kind kind, uint64_t *entries, unsigned int n)
 {
-  unsigned int n = 0;
+  const uint64_t flag = kind == DAMAGE_LOST ? DAMAGE_ENTRY_IS_LOST : 0;
 
   for (const struct damage_range *range = list->ranges; range < list->ranges + list->n; range++) {
     const uint64_t end = (end_of (range) + DAMAGE_BLOCK_SECTORS - 1) / DAMAGE_BLOCK_SECTORS;
 
-    if (range->kind != DAMAGE_SKIPPED)
+    if (range->kind != kind || !range->exact)
       continue;
-    for (uint64_t at = range->sector / DAMAGE_BLOCK_SECTORS; at < end; at += MOST_BLOCKS) {
-      g_assert (n < DAMAGE_SUMMARY_SKIPPED);
-      entries[n++] = at << COUNT_BITS | MIN (end - at, MOST_BLOCKS);
-    }
+    for (uint64_t at = range->sector / DAMAGE_BLOCK_SECTORS; at < end && n < DAMAGE_SUMMARY_ENTRIES;
+         at += MOST_BLOCKS)
+      entries[n++] = at << FIRST_SHIFT | flag | MIN (end - at, MOST_BLOCKS);
   }
   return n;
 }
@@ -232,9 +231,9 @@ encode_skipped (const struct damage_list *list, uint64_t entries[DAMAGE_SUMMARY_
 unsigned int
 damage_count_skipped (const struct damage_list *list)
 {
-  uint64_t entries[DAMAGE_SUMMARY_SKIPPED];
+  uint64_t entries[DAMAGE_SUMMARY_ENTRIES];
 
-  return encode_skipped (list, entries);
+  return encode (list, DAMAGE_SKIPPED, entries, 0);
 }
 
 void
@@ -252,7 +251,8 @@ damage_summarize (const struct damage_list *list, struct damage_summary *summary
   *summary = (struct damage_summary){ .digest = damage_digest (list), .n = n };
   for (unsigned int i = 0; i < n; i++)
     summary->ranges[i] = ranges[i];
-  summary->num_skipped = encode_skipped (list, summary->skipped);
+  summary->num_skipped = encode (list, DAMAGE_SKIPPED, summary->entries, 0);
+  summary->num_entries = encode (list, DAMAGE_LOST, summary->entries, summary->num_skipped);
 }
 
 void
@@ -261,12 +261,12 @@ damage_add_summary (struct damage_list *list, const struct damage_summary *summa
 {
   for (unsigned int i = 0; i < summary->n; i++)
     damage_add (list, summary->ranges[i]);
-  for (unsigned int i = 0; i < summary->num_skipped; i++) {
-    const uint64_t first =
-      MIN ((summary->skipped[i] >> COUNT_BITS) * DAMAGE_BLOCK_SECTORS, sectors);
-    const uint64_t count = (summary->skipped[i] & MOST_BLOCKS) * DAMAGE_BLOCK_SECTORS;
+  for (unsigned int i = summary->num_entries; i-- > 0;) {
+    const uint64_t entry = summary->entries[i];
+    const uint64_t first = MIN ((entry >> FIRST_SHIFT) * DAMAGE_BLOCK_SECTORS, sectors);
+    const uint64_t count = MIN ((entry & MOST_BLOCKS) * DAMAGE_BLOCK_SECTORS, sectors - first);
+    const enum damage_kind kind = entry & DAMAGE_ENTRY_IS_LOST ? DAMAGE_LOST : DAMAGE_SKIPPED;
 
-    damage_add (list,
-                (struct damage_range){ first, MIN (count, sectors - first), DAMAGE_SKIPPED, true });
+    damage_add (list, (struct damage_range){ first, count, kind, true });
   }
 }

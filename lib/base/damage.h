@@ -56,15 +56,18 @@ struct damage_list {
 #define DAMAGE_BLOCK_SECTORS 8
 
 /* A list made so short that it fits into the log's superblock. */
-#define DAMAGE_SUMMARY_SKIPPED 256
+#define DAMAGE_SUMMARY_ENTRIES 256
 #define DAMAGE_SUMMARY_RANGES 12
+#define DAMAGE_ENTRY_IS_LOST (UINT64_C (1) << 12)
 
 struct damage_summary {
   uint64_t digest; /* of the whole list; 0 if that is empty */
   unsigned int n;
   struct damage_range ranges[DAMAGE_SUMMARY_RANGES]; /* all but the skipped; they may span those */
-  unsigned int num_skipped;
-  uint64_t skipped[DAMAGE_SUMMARY_SKIPPED]; /* entries as in dmio-log(5) */
+  /* Exact ranges, as in dmio-log(5): all skipped ones, and then as many lost ones as fit. */
+  unsigned int num_skipped, num_entries;
+  uint64_t entries[DAMAGE_SUMMARY_ENTRIES];
+  uint64_t holders; /* the legs that have missed no write to a skipped block */
 };
 
 /* "repairable", "undecided", "unreadable", "lost" or "skipped". */

@@ -374,16 +374,27 @@ skipped_at (unsigned int i)
 static void
 put_skipped (void *block, unsigned int num_legs, const struct damage_summary *damage)
 {
-  g_assert (damage->num_skipped <= log_room_for_skipped (num_legs));
-  for (unsigned int i = 0; i < damage->num_skipped; i++)
-    put64 (block, skipped_at (i), damage->skipped[i]);
+  const unsigned int n = MIN (damage->num_entries, log_room_for_skipped (num_legs));
+
+  g_assert (damage->num_skipped <= n);
+  if (damage->num_skipped > 0)
+    put64 (block, skipped_at (0), damage->holders);
+  for (unsigned int i = 0; i < n; i++)
+    put64 (block, skipped_at (1 + i), damage->entries[i]);
 }
 
 static void
 get_skipped (const void *block, unsigned int num_legs, struct damage_summary *damage)
 {
-  for (unsigned int i = 0; i < log_room_for_skipped (num_legs) && get64 (block, skipped_at (i)) != 0; i++)
-    damage->skipped[damage->num_skipped++] = get64 (block, skipped_at (i));
+  uint64_t entry;
+
+  for (unsigned int i = 0; i < log_room_for_skipped (num_legs) && (entry = get64 (block, skipped_at (1 + i))) != 0; i++) {
+    damage->entries[damage->num_entries++] = entry;
+    if (!(entry & DAMAGE_ENTRY_IS_LOST))
+      damage->num_skipped = damage->num_entries;
+  }
+  if (damage->num_skipped > 0)
+    damage->holders = get64 (block, skipped_at (0));
 }
 
 void
@@ -424,7 +435,8 @@ log_encode_super (void *block, const struct log_super *super,
   put64 (block, AT_LOSS, super->loss);
   memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
   put_damage (block, &super->damage);
-  put_skipped (block, super->num_legs, &super->damage);
+  if (super->features & DM_LOG_LOST_BLOCKS)
+    put_skipped (block, super->num_legs, &super->damage);
   put_overruled (block, super->num_legs, &super->overruled);
   for (i = 0; i < super->num_history; i++)
     put64 (block, AT_HISTORY + i * 8, super->history[i]);

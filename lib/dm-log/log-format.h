@@ -153,14 +153,14 @@ struct log_overruled {
   struct log_range { sector_t first, end; } ranges[LOG_MAX_LEGS];
 };
 
-/* Those slots also have room for so many entries of skipped blocks (S7). */
+/* Those slots also have room for so many words about lost blocks (S7): one for the holders, and the entries. */
 #define LOG_SKIPPED_PER_SLOT 4
-G_STATIC_ASSERT (LOG_MAX_LEGS * LOG_SKIPPED_PER_SLOT == DAMAGE_SUMMARY_SKIPPED);
+G_STATIC_ASSERT (LOG_MAX_LEGS * LOG_SKIPPED_PER_SLOT == DAMAGE_SUMMARY_ENTRIES);
 
 static inline unsigned int
 log_room_for_skipped (unsigned int used_slots)
 {
-  return used_slots < LOG_MAX_LEGS ? (LOG_MAX_LEGS - used_slots) * LOG_SKIPPED_PER_SLOT : 0;
+  return used_slots < LOG_MAX_LEGS ? (LOG_MAX_LEGS - used_slots) * LOG_SKIPPED_PER_SLOT - 1 : 0;
 }
 
 /* HISTORY has the epochs before this one that other copies may still have, the latest first.

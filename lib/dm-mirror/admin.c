@@ -302,6 +302,10 @@ dm_mirror_move (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_le
   how.verified = is_verified (m, leg, to);
   how.busy = leg_io_is_busy (m, leg);
   mirror_damage_add_lacking (m, ~members_all (m)); /* it gets one of those slots */
+  if (!mirror_damage_commit (m)) {
+    *error = g_strdup ("the log cannot be written; see 'dmioctl status', and try again");
+    return -1;
+  }
   return members_move (m, leg, &how, error);
 }
 

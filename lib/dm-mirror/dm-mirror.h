@@ -555,6 +555,9 @@ extern int dm_mirror_set_integrity (struct dm_mirror *mirror, bool on);
 /* Set *LIST, which is empty without a log.  Does not wait. */
 extern void dm_mirror_get_damage (struct dm_mirror *mirror, struct damage_list *list);
 
+/* List a block as skipped on all legs (S7).  False if the log cannot take it.  Waits for I/O. */
+extern bool dm_mirror_give_up (struct dm_mirror *mirror, sector_t sector, sector_t count);
+
 /* LIST was kept elsewhere: use it, if the log has its summary and no damage has come or gone since the start. */
 extern void dm_mirror_restore_damage (struct dm_mirror *mirror, const struct damage_list *list);
 

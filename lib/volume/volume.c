@@ -137,7 +137,8 @@ volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **erro
   return registry_end (v->registry, record, error);
 }
 
-/* The block gets a checksum that does not match its data.  The read then lists it as damaged. */
+/* The block gets a checksum that does not match its data.  If it cannot be listed as skipped, the
+ * read lists it as lost. */
 bool
 volume_spoil (struct volume *v, sector_t sector)
 {
@@ -150,7 +151,8 @@ volume_spoil (struct volume *v, sector_t sector)
   return dm_sum_is_on (v->sums) &&
          volume_io_write (v, DM_IO_WRITE, DM_IO_FUA, block, sector, count, &outcome) &&
          dm_sum_learn (v->sums, dm_sum_ticket (v->sums), &run, true) &&
-         !volume_io_read (v, block, sector, count, &outcome);
+         (dm_mirror_give_up (v->mirror, sector, count) ||
+          !volume_io_read (v, block, sector, count, &outcome));
 }
 
 /* A server for maintenance may be the last for a long time, and nothing outside it shows that a

@@ -179,16 +179,33 @@ test_skipped (void)
   for (uint64_t i = 0; i < 2200; i++)
     damage_add (
       &list, (struct damage_range){ 16 * i, 8, i % 9 == 7 ? DAMAGE_SKIPPED : DAMAGE_LOST, true });
-  damage_add (&list, (struct damage_range){ far, 200003, DAMAGE_SKIPPED, true });
+  damage_add (&list, (struct damage_range){ far, 40003, DAMAGE_SKIPPED, true });
   damage_summarize (&list, &summary);
-  damage_add_summary (&loaded, &summary, far + 200003);
+  damage_add_summary (&loaded, &summary, far + 40003);
   g_assert_true (damage_find (&loaded, far - 1, far, DAMAGE_ANY, &found));
   g_assert_cmpuint (found.sector, ==, far);
-  g_assert_cmpuint (found.count, ==, 200003);
+  g_assert_cmpuint (found.count, ==, 40003);
   for (uint64_t i = 0; i < 2200; i++) {
     g_assert_true (damage_find (&loaded, 16 * i, 8, DAMAGE_ANY, &found));
     g_assert_cmpint (found.kind, ==, i % 9 == 7 ? DAMAGE_SKIPPED : DAMAGE_LOST);
   }
+}
+
+/* After a crash, only the exact list tells a lost block from an unflushed write. */
+static void
+test_lost (void)
+{
+  static struct damage_list list, loaded;
+  struct damage_summary summary;
+  struct damage_range found;
+
+  for (uint64_t i = 0; i < 200; i++)
+    damage_add (&list, (struct damage_range){ 16 * i, 8, DAMAGE_LOST, true });
+  damage_summarize (&list, &summary);
+  damage_add_summary (&loaded, &summary, 4000);
+  for (uint64_t i = 0; i < 400; i++)
+    g_assert_cmpint (damage_find (&loaded, 8 * i, 8, DAMAGE_ANY, &found) && found.exact, ==,
+                     i % 2 == 0);
 }
 
 int
@@ -198,6 +215,7 @@ main (int argc, char *argv[])
   g_test_add_func ("/damage/exact", test_exact);
   g_test_add_func ("/damage/full", test_full);
   g_test_add_func ("/damage/skipped", test_skipped);
+  g_test_add_func ("/damage/lost", test_lost);
   g_test_add_func ("/damage/day-count", test_day_count);
   g_test_add_func ("/damage/request-age", test_request_age);
   return g_test_run ();

@@ -262,6 +262,16 @@ test_skipped_and_found (struct volume *v, unsigned int with_sums)
   assert_listed (v, DAMAGE_NONE);
 }
 
+/* The user names a leg that never got the block, while another can read it again. */
+static void
+test_skipped_and_misnamed (struct volume *v, unsigned int unused)
+{
+  resync_past_bad_sectors (v, false, 1);
+  volume_heal (v);
+  scrub (v, true, 1);
+  g_assert_cmpint (volume_read (v, AT), ==, 9);
+}
+
 /* Only the user's word makes the old data that of the block. */
 static void
 test_skipped_and_given_up (struct volume *v, unsigned int with_sums)
@@ -356,6 +366,7 @@ static const struct volume_test tests[] = {
   { "written/repairable", test_written, DAMAGE_REPAIRABLE, &volume_plain },
   { "skipped/found/plain", test_skipped_and_found, false, &volume_plain },
   { "skipped/found/sums", test_skipped_and_found, true, &volume_plain },
+  { "skipped/misnamed", test_skipped_and_misnamed, 0, &volume_plain },
   { "skipped/given-up/plain", test_skipped_and_given_up, false, &volume_plain },
   { "skipped/given-up/sums", test_skipped_and_given_up, true, &volume_plain },
   { "written/undecided", test_written, DAMAGE_UNDECIDED, &volume_plain },

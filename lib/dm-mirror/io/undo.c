@@ -255,10 +255,12 @@ undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t cou
     return false;
   u.read = u.wanted + BYTES (PIECE_SECTORS);
   verify_whole_blocks (m, &sector, &count);
-  if (mirror_damage_is_skipped (m, sector, count)) /* any leg may get the data of any other */
-    mirror_damage_add_lacking (m, u.legs);
 
   bool ok = true;
+  if (mirror_damage_is_skipped (m, sector, count)) { /* any leg may get the data of any other */
+    mirror_damage_add_lacking (m, u.legs);
+    ok = mirror_damage_commit (m);
+  }
   for (u.sector = sector; ok && u.sector < sector + count; u.sector += u.count) {
     u.count = count_empty (&u, sector + count);
     if (u.count > 0)

@@ -484,6 +484,14 @@ has_block (const struct comparison *s, struct finding *f, unsigned int leg, unsi
   return error == 0 && has_sum (data, f->count, sum);
 }
 
+/* A resync needs no leg for a block that a sure checksum shows to be zero. */
+static bool
+is_unreadable_zero (const struct comparison *s, const struct finding *f, uint64_t sum)
+{
+  return s->targets != 0 && s->bad_sector && (s->legs & ~s->bad) == 0 && f->trust == DM_SUM_SURE &&
+         f->listed < DAMAGE_LOST && sum == dm_sum_of (NULL, f->count);
+}
+
 /* Search further for data that matches the checksum.  A leg that is behind may have the block,
  * whatever the log says; a leg may return the right data the second time; and legs may have
  * different bad sectors in the block.  A weak checksum proves no such data right, but keeps the
@@ -507,6 +515,10 @@ rescue (const struct comparison *s, struct finding *f, uint64_t sum)
       return;
     }
     having |= 1UL << i;
+  }
+  if (is_unreadable_zero (s, f, sum)) {
+    conclude (s, f, VERDICT_PROVED, f->source, memset (data, 0, BYTES (f->count)));
+    f->matches = true;
   }
   if (having != 0 && !is_binding (f))
     f->verdict = VERDICT_UNDECIDED;

@@ -47,7 +47,7 @@ mirror_damage_init (struct dm_mirror *m)
   dm_log_get_damage (m->log, &summary);
   damage_add_summary (&m->damage->list, &summary, dm_log_volume (m->log));
   m->damage->any = m->damage->list.n > 0;
-  m->damage->lacking = ~0UL;
+  m->damage->lacking = ~summary.holders;
 }
 
 void
@@ -134,7 +134,7 @@ mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector, 
 
 /* A block that follows a range seldom takes an entry, so it may use the room of the writes. */
 bool
-mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count)
+mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count, unsigned long lacking)
 {
   struct mirror_damage *const damage = m->damage;
   const unsigned long legs = members_all (m);
@@ -145,8 +145,8 @@ mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count)
   const unsigned int used = damage_count_skipped (&damage->list);
   const bool fits = used + KEPT_FOR_LEGS + (follows ? 0 : KEPT_FOR_WRITES) < room;
 
-  if (used == 0)
-    STORE (damage->lacking, ~legs);
+  if (fits)
+    STORE (damage->lacking, (used == 0 ? ~legs : damage->lacking) | lacking);
   if (fits &&
       damage_add (&damage->list, (struct damage_range){ sector, count, DAMAGE_SKIPPED, true }))
     note_change (damage);
@@ -176,7 +176,10 @@ mirror_damage_add_lacking (struct dm_mirror *m, unsigned long legs)
   if (is_empty (m))
     return;
   pthread_mutex_lock (&m->damage->lock);
-  STORE (m->damage->lacking, m->damage->lacking | legs);
+  if (legs & ~m->damage->lacking) {
+    STORE (m->damage->lacking, m->damage->lacking | legs);
+    note_change (m->damage);
+  }
   pthread_mutex_unlock (&m->damage->lock);
 }
 
@@ -315,6 +318,7 @@ mirror_damage_record (struct dm_mirror *m)
   const uint64_t version = damage->version;
   const bool shrunk = damage->shrunk > damage->recorded;
   damage_summarize (&damage->list, &summary);
+  summary.holders = ~damage->lacking;
   pthread_mutex_unlock (&damage->lock);
 
   if ((shrunk && !flush_cures (m)) || dm_log_set_damage (m->log, &summary, version) < 0)
@@ -328,6 +332,8 @@ mirror_damage_record (struct dm_mirror *m)
 bool
 mirror_damage_commit (struct dm_mirror *m)
 {
+  if (is_empty (m))
+    return true;
   const uint64_t version = LOAD (m->damage->version);
 
   return mirror_damage_record (m) && LOAD (m->damage->recorded) >= version;

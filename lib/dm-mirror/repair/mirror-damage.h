@@ -25,10 +25,12 @@ extern void mirror_damage_add (struct dm_mirror *m, enum damage_kind kind, secto
 extern void mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector,
                                   sector_t count);
 
-/* List a block as skipped (S7).  False if the log has no room for that. */
-extern bool mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count);
+/* List a block as skipped (S7), which these legs are LACKING.  False if the log has no room for
+ * that. */
+extern bool mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count,
+                                unsigned long lacking);
 extern bool mirror_damage_is_skipped (struct dm_mirror *m, sector_t sector, sector_t count);
-/* The legs that may have other data in skipped blocks.  After a start that is all of them. */
+/* The legs that may have other data in skipped blocks.  The log records them with the list. */
 extern unsigned long mirror_damage_lacking (struct dm_mirror *m);
 extern void mirror_damage_add_lacking (struct dm_mirror *m, unsigned long legs);
 /* False, which is logged, if a write of these sectors could not take them off the list. */

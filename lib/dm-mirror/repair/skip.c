@@ -16,6 +16,7 @@
 
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"
 #include "dm-mirror/repair/repair-io.h"
@@ -79,11 +80,12 @@ skip_block (struct dm_mirror *m, const struct finding *f, unsigned long bad, uns
 {
   const bool is_new = f->listed != DAMAGE_SKIPPED;
   const bool was_wrong = is_new && f->listed != DAMAGE_NONE && f->listed != DAMAGE_UNREADABLE;
+  const unsigned long lacking = was_wrong ? ~0UL : targets | f->wrong;
 
   if (is_new && (dm_log_room_for_skipped (m->log) == 0 || !have_bad_sectors (m, f, bad) ||
-                 !mirror_damage_skip (m, f->sector, f->count)))
+                 !mirror_damage_skip (m, f->sector, f->count, lacking)))
     return false;
-  mirror_damage_add_lacking (m, was_wrong ? ~0UL : targets | f->wrong);
+  mirror_damage_add_lacking (m, lacking);
   if (is_new)
     members_notify (
       m, f->source, NOTICE_DATA_LOST,
@@ -107,4 +109,16 @@ skip_restore (const struct comparison *s, const struct finding *f, bool served)
   return repair_io_write_durably (s, f, members_all (m), s->bad & s->legs & ~s->lacking) &&
          findings_learn (s, f, served) && mirror_damage_cure (m, f->sector, f->count, losses) &&
          mirror_damage_record (m);
+}
+
+bool
+dm_mirror_give_up (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  JOBS_VISIT (m);
+  struct range_lock range;
+
+  range_lock (m->ranges, &range, sector, count);
+  const bool is_listed = mirror_damage_skip (m, sector, count, ~0UL);
+  range_unlock (m->ranges, &range);
+  return is_listed && mirror_damage_commit (m);
 }

@@ -23,6 +23,8 @@ struct budget {
   int64_t needed;
 };
 
+#define UNWRITABLE "the volume cannot be written; see whether its legs answer, and have room"
+
 struct restoring {
   struct snapshots *s;
   struct point *point;
@@ -118,8 +120,7 @@ restore_extent (const struct restoring *r, uint64_t index, bool is_hole, char **
       end = MIN (end + DM_SUM_BYTES, bytes);
     if (change != SAME && !apply (r, change == TO_DATA ? data + begin : NULL, end - begin,
                                   sector * DM_IO_SECTOR_SIZE + begin))
-      return refuse (error,
-                     "the volume cannot be written; see whether its legs answer, and have room");
+      return refuse (error, UNWRITABLE);
   }
   return true;
 }
@@ -148,6 +149,24 @@ restore_all (const struct restoring *r, char **error)
   return true;
 }
 
+/* A write into the middle of a skipped range fails if their list is full (S7). */
+static bool
+zero_skipped (const struct restoring *r, char **error)
+{
+  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
+
+  dm_mirror_get_damage (r->s->v->mirror, list);
+  for (const struct damage_range *d = list->ranges; d < list->ranges + list->n; d++)
+    for (sector_t at = 0; d->kind == DAMAGE_SKIPPED && at < d->count; at += DAMAGE_BLOCK_SECTORS) {
+      const sector_t sector = d->sector + at;
+      const sector_t count = MIN (DAMAGE_BLOCK_SECTORS, r->extents.volume - sector);
+
+      if (!apply (r, NULL, count * DM_IO_SECTOR_SIZE, sector * DM_IO_SECTOR_SIZE))
+        return refuse (error, UNWRITABLE);
+    }
+  return true;
+}
+
 bool
 restore_volume (struct snapshots *s, struct point *p, char **error)
 {
@@ -157,7 +176,7 @@ restore_volume (struct snapshots *s, struct point *p, char **error)
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   struct dm_mirror_client client;
 
-  if (!restore_all (&r, error))
+  if (!zero_skipped (&r, error) || !restore_all (&r, error))
     return false;
 
   /* The first flush may tell of a loss from before the rollback. */

@@ -98,20 +98,26 @@ is_held_up (GVariant *status, const char *cause, GVariant *leg)
   const bool is_waiting = leg != NULL && strcmp (cause, "leg-not-in-sync") == 0 &&
                           g_strcmp0 (value_get_string (leg, "state"), "recovering") == 0;
 
-  return (is_waiting || strcmp (cause, "replacing") == 0 ||
+  return (is_waiting || strcmp (cause, "replacing") == 0 || strcmp (cause, "writes-refused") == 0 ||
           strcmp (cause, "damage-unreadable") == 0) &&
          lists (status, "legs", "state", "recovering") &&
          lists (status, "damage", "kind", "unreadable");
 }
 
 static struct advice
-advise_held_up (GVariant *status)
+advise_held_up (GVariant *status, const char *cause)
 {
   const char *effect = "Blocks that cannot be read may hold up the resync.";
 
   if (lists (status, "missing_features", "feature", "lost-blocks"))
     return (struct advice){
       effect, "Write them again; 'status -v' names them.  Or let it go on without them:", "upgrade"
+    };
+  if (strcmp (cause, "writes-refused") == 0)
+    return (struct advice){
+      effect,
+      "If it does not end and no other leg can return, allow writes to one leg, and restart:",
+      "set quorum=1"
     };
   return (struct advice){
     effect,
@@ -129,7 +135,7 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
   if (is_paused && (strcmp (cause, "replacing") == 0 || strcmp (cause, "reconciling") == 0))
     return resume;
   if (!is_paused && is_held_up (status, cause, leg))
-    return advise_held_up (status);
+    return advise_held_up (status, cause);
   if (leg != NULL && strcmp (cause, "leg-stuck") == 0 &&
       strstr (value_get_string (leg, "reason") ?: "", "split brain") != NULL)
     return (
