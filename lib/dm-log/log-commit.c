@@ -574,12 +574,18 @@ run_commit (struct dm_log *log, bool *again)
     log_died (log);
 }
 
+/* Those who waited for cleared bits when the log died have left.  So the commit that revives it
+ * waits in their place.  A start clears bits itself.
+ */
 void
 log_run_commit (struct dm_log *log)
 {
+  const bool revives = log->dead && !log->starting;
   bool again = false;
 
+  log->clear_waiters += revives;
   run_commit (log, &again);
+  log->clear_waiters -= revives;
   if (again && !log->dead)
     run_commit (log, &again);
 }
