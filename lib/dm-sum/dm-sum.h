@@ -281,6 +281,8 @@ extern void dm_sum_clean_end (struct dm_sum *sums);
  */
 extern bool dm_sum_maintain (struct dm_sum *sums);
 extern bool dm_sum_wants_maintenance (struct dm_sum *sums);
+/* The next dm_sum_maintain tries the copies that have failed, however recently.  Does not wait. */
+extern void dm_sum_retry_now (struct dm_sum *sums);
 
 /* A scrub has passed N blocks from FIRST on: read their part of all copies from the media, and
  * report and repair what is damaged.  The parts are larger than blocks, and all are covered when

@@ -97,6 +97,7 @@ prepare (struct dm_sum *s, unsigned int copy)
     return false;
   }
   s->copies[copy].journal_at = s->copies[copy].journal_version = 0;
+  sum_reserve_duplicate (s, copy);
   return true;
 }
 
@@ -245,7 +246,7 @@ find_displaced (struct dm_sum *s)
 void
 sum_erase_headers (struct dm_sum *s, unsigned long copies)
 {
-  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, SUM_MAX_COPIES);
+  struct sum_transfer *t = sum_new_headers ();
   const struct sum_header erased = { .token = sum_random () };
 
   FOR_EACH_COPY (i, copies)
@@ -257,7 +258,7 @@ sum_erase_headers (struct dm_sum *s, unsigned long copies)
 static uint64_t
 count_journal_data (struct dm_sum *s, struct sum_copy *c)
 {
-  const struct io_region where = sum_locate (c, 0, SUM_JOURNAL_PAGES);
+  const struct io_region where = sum_locate (c, 0, SUM_DUPLICATE_AT);
   const uint64_t length = where.count * DM_IO_SECTOR_SIZE;
   struct bdev_extent extents[16];
   uint64_t at = 0, end = 0;
@@ -270,7 +271,7 @@ count_journal_data (struct dm_sum *s, struct sum_copy *c)
     at += extents[i].length;
     end = extents[i].zero ? end : at;
   }
-  return at < length ? SUM_JOURNAL_PAGES : (MIN (end, length) + SUM_PAGE - 1) / SUM_PAGE;
+  return at < length ? SUM_DUPLICATE_AT : (MIN (end, length) + SUM_PAGE - 1) / SUM_PAGE;
 }
 
 /* A scrub would take old data in the journal's room for damage. */
@@ -378,7 +379,7 @@ fill_copy (struct dm_sum *s, unsigned int copy)
  */
 
 /* Read the header on the medium into PAGE, and set *HASH to its hash, or to 0 if that is a bad
- * sector.  False if the copy cannot be read at all.
+ * sector without a duplicate.  False if the copy cannot be read at all.
  */
 static bool
 hash_header (struct dm_sum *s, unsigned int copy, unsigned char *page, uint64_t *hash)
@@ -393,7 +394,7 @@ hash_header (struct dm_sum *s, unsigned int copy, unsigned char *page, uint64_t 
     if (sum_io (s, copy, DM_IO_READ, sum_directory_at (0), 1, page) != 0)
       return false;
   }
-  *hash = 0;
+  *hash = sum_read_duplicate (s, copy, page) ? sum_hash (page, SUM_RECORD, 0) : 0;
   return true;
 }
 
@@ -520,6 +521,8 @@ sum_maintain (struct dm_sum *s)
   const int wanted = s->on ? find_wanted (s) : -1;
   if (wanted < 0)
     return sum_usable (s) != 0 && sum_settle_some (s);
+  if (s->waiters > 0 && sum_usable (s) != 0) /* they go first, as the new copy may be slow */
+    return true;
   s->opening = 1UL << wanted;
   begin_copy (s, wanted);
   s->opening = 0;
@@ -533,8 +536,10 @@ sum_make_ready (struct dm_sum *s)
   /* A takeover handler could not take over the locks. */
   struct timeout_handler *handler = timeout_set_handler (NULL);
 
+  s->waiters++;
   pthread_mutex_unlock (&s->lock);
   sum_lock_both (s);
+  s->waiters--;
   for (bool more = true; more && s->current != 0 && (!sum_is_ready (s) || sum_is_crowded (s));) {
     const uint64_t lapses = s->lapses;
 

@@ -114,6 +114,12 @@ sum_has_magic (const void *sector)
   return memcmp (sector, magic, sizeof magic) == 0;
 }
 
+bool
+sum_is_garbled_header (const void *page)
+{
+  return !sum_has_magic (page) || get (page, AT_CHECKSUM) != checksum (page, 0);
+}
+
 static bool
 is_plausible (const struct sum_header *h)
 {
@@ -128,7 +134,7 @@ sum_decode_header (const void *page, const char *uuid, struct sum_header *header
 {
   for (size_t i = 0; i < G_N_ELEMENTS (header_fields); i++)
     G_STRUCT_MEMBER (uint64_t, header, header_fields[i].offset) = get (page, header_fields[i].at);
-  return sum_has_magic (page) && get (page, AT_CHECKSUM) == checksum (page, 0) &&
+  return !sum_is_garbled_header (page) &&
          memcmp ((const uint64_t *)page + AT_UUID, uuid, UUID_LENGTH) == 0 && is_plausible (header);
 }
 
@@ -151,4 +157,28 @@ sum_decode_record (const void *record, uint64_t seed, uint64_t *words)
   for (size_t i = 0; words != NULL && i < SUM_WORDS; i++)
     words[i] = get (record, i);
   return sequence;
+}
+
+/* The duplicate is a valid record of the journal, with a sequence that no run reaches.  So a
+ * release that keeps none neither replays it nor takes it for damage.
+ */
+#define DUPLICATE_SEED sum_journal_record_seed (SUM_DUPLICATE_AT *SUM_RECORDS)
+#define DUPLICATE_SEQUENCE ((uint64_t)INT64_MAX)
+
+void
+sum_encode_duplicate (void *duplicate, const void *header)
+{
+  memcpy (duplicate, header, SUM_PAGE);
+  put (duplicate, AT_SEQUENCE, DUPLICATE_SEQUENCE);
+  put (duplicate, AT_CHECKSUM, checksum (duplicate, DUPLICATE_SEED));
+}
+
+bool
+sum_decode_duplicate (void *page)
+{
+  if (sum_decode_record (page, DUPLICATE_SEED, NULL) != DUPLICATE_SEQUENCE)
+    return false;
+  put (page, AT_SEQUENCE, 0);
+  put (page, AT_CHECKSUM, checksum (page, 0));
+  return true;
 }

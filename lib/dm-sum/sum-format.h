@@ -30,6 +30,8 @@
 #define SUM_GROUP (SUM_RECORDS * SUM_WORDS * 32)
 /* The room for the journal. */
 #define SUM_JOURNAL_PAGES 1024
+/* Its last page has the duplicate of the header (S8), unless an earlier release uses all of it. */
+#define SUM_DUPLICATE_AT (SUM_JOURNAL_PAGES - 1)
 
 /* What the directory says of a page of the table. */
 enum sum_listing {
@@ -101,6 +103,13 @@ struct sum_header {
  */
 extern void sum_encode_header (void *page, const char *uuid, const struct sum_header *header);
 extern bool sum_decode_header (const void *page, const char *uuid, struct sum_header *header);
+
+/* True if PAGE is not what any mirror has written as a header, or as an erased one. */
+extern bool sum_is_garbled_header (const void *page);
+
+/* Make the DUPLICATE of a HEADER; and turn such a PAGE back into the header, or return false. */
+extern void sum_encode_duplicate (void *duplicate, const void *header);
+extern bool sum_decode_duplicate (void *page);
 
 /* XXH3 of 64 bits. */
 extern uint64_t sum_hash (const void *data, size_t length, uint64_t seed);

@@ -307,6 +307,18 @@ sum_drop_cache (struct dm_sum *s, unsigned int copy, uint64_t at, uint64_t n)
   sum_end_use (s, c);
 }
 
+bool
+sum_read_duplicate (struct dm_sum *s, unsigned int copy, unsigned char *page)
+{
+  const struct sum_copy *c = &s->copies[copy];
+
+  if (c->region.count / SUM_PAGE_SECTORS <= c->base + SUM_DUPLICATE_AT)
+    return false;
+  sum_drop_cache (s, copy, SUM_DUPLICATE_AT, 1);
+  return sum_io (s, copy, DM_IO_READ, SUM_DUPLICATE_AT, 1, page) == 0 &&
+         sum_decode_duplicate (page);
+}
+
 /* The request to one copy. */
 struct part {
   struct sum_transfer *transfer;

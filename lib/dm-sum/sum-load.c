@@ -21,9 +21,21 @@
 
 struct found {
   unsigned long valid, unread; /* copies with a header; those that may have one */
+  unsigned long damaged;       /* they are open, and their header is unreadable or garbled */
   unsigned long in_use;        /* their copies of the log are in use */
   struct sum_header headers[SUM_MAX_COPIES];
 };
+
+/* PAGE has been decoded into f->headers. */
+static void
+accept_header (struct dm_sum *s, struct found *f, unsigned int copy, const unsigned char *page)
+{
+  struct sum_copy *c = &s->copies[copy];
+
+  f->valid |= 1UL << copy;
+  c->known_header = c->sent_header = sum_hash (page, SUM_RECORD, 0);
+  c->has_long_journal = f->headers[copy].journal_pages > SUM_DUPLICATE_AT;
+}
 
 static void
 read_header (struct dm_sum *s, struct found *f, unsigned int copy)
@@ -39,10 +51,10 @@ read_header (struct dm_sum *s, struct found *f, unsigned int copy)
     sum_fail_copy (s, copy, error);
   if (r < 0 || sum_io (s, copy, DM_IO_READ, SUM_HEADER, 1, page) != 0)
     f->unread |= r != -ENOTSUP ? f->in_use & 1UL << copy : 0;
-  else if (sum_decode_header (page, dm_log_uuid (s->log), &f->headers[copy])) {
-    f->valid |= 1UL << copy;
-    s->copies[copy].known_header = s->copies[copy].sent_header = sum_hash (page, SUM_RECORD, 0);
-  }
+  else if (sum_decode_header (page, dm_log_uuid (s->log), &f->headers[copy]))
+    accept_header (s, f, copy, page);
+  if (r == 0 && sum_is_garbled_header (page))
+    f->damaged |= 1UL << copy;
 }
 
 /* Read the headers of the copies whose copies of the log are IN_USE, or of the other copies. */
@@ -62,13 +74,41 @@ read_headers (struct dm_sum *s, struct found *f, bool in_use)
   }
 }
 
+static bool
+has_token (const struct sum_header *header, uint64_t token)
+{
+  return header->token == token || header->before == token;
+}
+
+/* A duplicate counts only with the log's TOKEN.  A release that keeps none may have used the copy
+ * since, and then the duplicate says nothing of the table; but each start takes a new token.
+ */
+static void
+read_duplicate (struct dm_sum *s, struct found *f, unsigned int copy, uint64_t token)
+{
+  const uint64_t bases[] = { 1, sum_upgraded_base (s->blocks) };
+  struct sum_header *header = &f->headers[copy];
+  unsigned char page[SUM_PAGE];
+
+  for (size_t i = 0; i < G_N_ELEMENTS (bases); i++) {
+    s->copies[copy].base = bases[i];
+    if (sum_read_duplicate (s, copy, page) &&
+        sum_decode_header (page, dm_log_uuid (s->log), header) && header->version == SUM_VERSION &&
+        header->base == bases[i] && has_token (header, token)) {
+      accept_header (s, f, copy, page);
+      sum_report_damage (s, copy);
+      return;
+    }
+  }
+}
+
 static unsigned long
 having_token (const struct found *f, uint64_t token)
 {
   unsigned long copies = 0;
 
   FOR_EACH_COPY (i, f->valid)
-    if (f->headers[i].token == token || f->headers[i].before == token)
+    if (has_token (&f->headers[i], token))
       copies |= 1UL << i;
   return copies;
 }
@@ -269,6 +309,8 @@ sum_begin_run (struct dm_sum *s)
 {
   sum_follow_log (s);
   sum_reserve_journal (s, sum_usable (s), true);
+  FOR_EACH_COPY (i, sum_usable (s))
+    sum_reserve_duplicate (s, i);
   const uint64_t lapses = s->lapses;
 
   s->token_is_stale = s->token_is_stale || sum_usable (s) != 0;
@@ -299,6 +341,8 @@ load (struct dm_sum *s, struct found *f, struct dm_sum_past past, char **error)
   read_headers (s, f, true);
   if (having_token (f, token) == 0)
     read_headers (s, f, false);
+  FOR_EACH_COPY (i, having_token (f, token) == 0 ? f->damaged : 0)
+    read_duplicate (s, f, i, token);
   unsigned long copies = having_token (f, token);
   const bool is_outdated = copies == 0;
 

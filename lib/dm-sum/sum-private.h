@@ -77,7 +77,9 @@ struct sum_copy {
 
   /* Hashes of the header that it was last known to have, and of the last that was sent to it. */
   uint64_t known_header, sent_header;
-  bool unproven; /* it was opened again, and is not read until it has shown one of these */
+  bool unproven;         /* it was opened again, and is not read until it has shown one of these */
+  bool has_duplicate;    /* there is room for the duplicate of its header */
+  bool has_long_journal; /* but its header still gives that page to the journal */
 
   bool journal_busy;        /* a thread is writing its journal */
   uint64_t journal_version; /* the version of the journal that it has */
@@ -147,8 +149,9 @@ struct dm_sum {
    * sync has made up.  Writes wait while they differ.
    */
   uint64_t lapses, lapses_repaired;
-  uint64_t retry_at;  /* clock_now: the next try while all copies are failing */
-  uint64_t synced_at; /* clock_now: when the last sync began */
+  uint64_t retry_at;    /* clock_now: the next try while all copies are failing */
+  uint64_t synced_at;   /* clock_now: when the last sync began */
+  unsigned int waiters; /* for maintenance, in sum_make_ready */
   struct sum_transfer *abandoned;
   struct sum_journal journal;
   struct sum_memory *memory; /* or NULL */
@@ -297,6 +300,9 @@ extern struct io_region sum_locate (const struct sum_copy *c, uint64_t at, uint6
 extern int sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n,
                    void *data);
 
+/* I/O.  Set PAGE to the header that the duplicate on the medium has.  False if there is none. */
+extern bool sum_read_duplicate (struct dm_sum *s, unsigned int copy, unsigned char *page);
+
 /* I/O.  True if this page, which could not be read, has a bad sector in a copy that answers. */
 extern bool sum_is_bad_sector (struct dm_sum *s, unsigned int copy, uint64_t at);
 
@@ -375,6 +381,8 @@ extern void sum_directory_amend (struct dm_sum *s, GArray *snapshot, uint64_t pa
 extern bool sum_reserve_directory (struct dm_sum *s, unsigned int copy, uint64_t blocks);
 extern bool sum_reserve_least (struct dm_sum *s, unsigned int copy);
 extern void sum_reserve_journal (struct dm_sum *s, unsigned long copies, bool may_shorten);
+/* I/O, before the copy gets a new token.  Without room, it keeps no duplicate of its header. */
+extern void sum_reserve_duplicate (struct dm_sum *s, unsigned int copy);
 /* I/O.  Reserve the pages that a write is going to need, if there is room. */
 extern void sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run);
 /* There is a new copy, or the volume has grown. */
@@ -528,7 +536,10 @@ extern void sum_suspects_free (struct dm_sum *s);
  * sum-sync.c.  With maintenance; I/O.  They return false if no copy could be written.
  */
 
-/* Write each of COPIES its header: copy i gets page i of T, which is freed. */
+/* Write each of COPIES its header and the duplicate: copy i gets page i of T.  T comes from the
+ * first function, and is freed.
+ */
+extern struct sum_transfer *sum_new_headers (void);
 extern void sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies);
 /* Only the pages and the directory. */
 extern bool sum_sync_tables (struct dm_sum *s);
@@ -590,6 +601,8 @@ extern void sum_erase_headers (struct dm_sum *s, unsigned long copies);
 extern bool sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *header,
                          enum dm_sum_trust limit, char **error);
 extern void sum_end_upgrade (struct dm_sum *s);
+/* The base of a copy that was upgraded when the volume had so many blocks. */
+extern uint64_t sum_upgraded_base (uint64_t blocks);
 /* See dm_sum_load; and dm_sum_start, which cannot fail, and sets s->token for the log. */
 extern bool sum_load (struct dm_sum *s, const struct dm_sum_past *past, char **error);
 extern void sum_begin_run (struct dm_sum *s);

@@ -89,6 +89,12 @@ sum_reserve_least (struct dm_sum *s, unsigned int copy)
   return sum_reserve_directory (s, copy, s->blocks) && reserve (s, copy, 0, 1) == 1;
 }
 
+void
+sum_reserve_duplicate (struct dm_sum *s, unsigned int copy)
+{
+  s->copies[copy].has_duplicate = reserve (s, copy, SUM_DUPLICATE_AT, 1) == 1;
+}
+
 /* The copies may share a file system, so they take turns. */
 void
 sum_reserve_journal (struct dm_sum *s, unsigned long copies, bool may_shorten)

@@ -44,7 +44,7 @@ dm_sum_new (struct dm_log *log, const struct dm_sum_store *store, uint64_t cache
   s->blocks = dm_sum_blocks (dm_log_volume (log));
   s->max_pages = CLAMP (cache / sizeof (struct sum_page), 1, G_MAXINT);
   s->journal.pages = MIN (JOURNAL_TIMES * sum_pages (s->blocks), cache / JOURNAL_PART / SUM_PAGE);
-  s->journal.pages = CLAMP (s->journal.pages, LEAST_JOURNAL, SUM_JOURNAL_PAGES);
+  s->journal.pages = CLAMP (s->journal.pages, LEAST_JOURNAL, SUM_DUPLICATE_AT);
   s->journal.version = 1;
   s->journal.seed = sum_random () >> 2; /* a sequence has 63 bits */
   s->ticket = DM_SUM_NO_TICKET + 1;
@@ -171,6 +171,14 @@ retry_now (struct dm_sum *s)
   s->retry_at = 0;
   for (unsigned int i = 0; i < SUM_MAX_COPIES; i++)
     s->copies[i].retry_at = 0;
+}
+
+void
+dm_sum_retry_now (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  retry_now (s);
+  pthread_mutex_unlock (&s->lock);
 }
 
 static int

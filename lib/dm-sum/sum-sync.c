@@ -87,16 +87,29 @@ sum_sync_tables (struct dm_sum *s)
   return conclude (s);
 }
 
+struct sum_transfer *
+sum_new_headers (void)
+{
+  return sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, (size_t)2 * SUM_MAX_COPIES);
+}
+
+/* After a crash either the old or the new header will do, so the duplicate needs no order. */
 void
 sum_send_headers (struct dm_sum *s, struct sum_transfer *t, unsigned long copies)
 {
   FOR_EACH_COPY (i, copies) {
     s->copies[i].sent_header = sum_hash (sum_transfer_page (t, i), SUM_RECORD, 0);
     sum_transfer_add (s, t, 1UL << i, SUM_HEADER, i, 1);
+    if (!s->copies[i].has_duplicate || s->copies[i].has_long_journal)
+      continue;
+    sum_encode_duplicate (sum_transfer_page (t, SUM_MAX_COPIES + i), sum_transfer_page (t, i));
+    sum_transfer_add (s, t, 1UL << i, SUM_DUPLICATE_AT, SUM_MAX_COPIES + i, 1);
   }
   sum_transfer_run (s, t);
   FOR_EACH_COPY (i, copies & ~s->failing)
     s->copies[i].known_header = s->copies[i].sent_header;
+  FOR_EACH_COPY (i, copies & s->written & ~s->failing)
+    s->copies[i].has_long_journal = false;
 }
 
 /* A new header would hide that a copy was restored from an image while it was in use (E5).  A copy
@@ -119,7 +132,7 @@ check_headers (struct dm_sum *s)
 static void
 write_headers (struct dm_sum *s, struct sum_header header)
 {
-  struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, DM_IO_FUA, SUM_MAX_COPIES);
+  struct sum_transfer *t = sum_new_headers ();
 
   sum_follow_log (s);
   header.token = s->token;

@@ -36,6 +36,12 @@ old_pages (uint64_t blocks)
   return (blocks + OLD_PER_PAGE - 1) / OLD_PER_PAGE;
 }
 
+uint64_t
+sum_upgraded_base (uint64_t blocks)
+{
+  return 1 + old_pages (blocks);
+}
+
 /* The position of a PAGE of version 1, for sum_io.  It is before the base, so this wraps around. */
 static uint64_t
 old_page_at (const struct sum_copy *c, uint64_t page)
@@ -201,7 +207,7 @@ sum_upgrade (struct dm_sum *s, unsigned long copies, const struct sum_header *he
     struct sum_copy *c = &s->copies[i];
     g_autofree char *why = NULL;
 
-    c->base = 1 + old_pages (s->blocks);
+    c->base = sum_upgraded_base (s->blocks);
     if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &why) < 0)
       sum_fail_copy (s, i, why);
     else

@@ -54,9 +54,9 @@ bounded "${no_aslr[@]}" "$builddir/clients/client-model" -t 3 "$uri"
 bounded nbdcopy random "$uri"
 [ "$(status '.legs[0].wrong + .legs[1].wrong')" -eq 4096 ]
 stop_server
-# The table, a header and a page of directory; and the journal, which is an eighth of the cache, but at
-# least four pages.
-[ "$(allocated a.img.dmsum)" -le $(( (16 << 20) * 21 / 10000 + 12288 + 4 * 4096 )) ]
+# The table, the header twice and a page of directory; and the journal, which is an eighth of the cache,
+# but at least four pages.
+[ "$(allocated a.img.dmsum)" -le $(( (16 << 20) * 21 / 10000 + 16384 + 4 * 4096 )) ]
 start_mirror a.img b.img read=first
 has_copies 2
 is_proved a.img

@@ -557,8 +557,8 @@ test_thin (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 2, COVERED, BLOCK));
   g_assert_true (dm_mirror_write (v->mirror, DM_IO_DISCARD, 0, NULL, 2 * COVERED - 8, 2 * COVERED, v->results));
   restart (v);
-  /* The header; and one page each of the journal, the directory and the table. */
-  g_assert_cmpuint (mock_allocated (v->sum_copies[0]), ==, 4 * SUM_PAGE);
+  /* The header twice; and one page each of the journal, the directory and the table. */
+  g_assert_cmpuint (mock_allocated (v->sum_copies[0]), ==, 5 * SUM_PAGE);
   assert_proved (v, 0, 0);
   assert_proved (v, 3 * COVERED, 0);
 }

@@ -12,6 +12,8 @@
 
 #include "sums-fixture.h"
 
+#define DUPLICATE_AT (JOURNAL_AT + SUM_DUPLICATE_AT * SUM_PAGE)
+
 /* With data in each page of the table, of which few are in the cache. */
 static struct sums *
 make_full (unsigned int copies)
@@ -46,6 +48,7 @@ check_alone (struct sums *f, unsigned int copy, enum dm_sum_trust least)
 {
   sums_crash (f, KILL);
   sums_erase (f, 1 - copy, 0, SUM_PAGE);
+  sums_erase (f, 1 - copy, DUPLICATE_AT, SUM_PAGE);
   sums_restart (f, KILL);
   sums_check (f, least);
 }
@@ -422,19 +425,106 @@ test_restored_in_use (const void *copies)
   sums_close (f);
 }
 
+static const struct mock_fault bad_header = { MOCK_READ, 0, SECTOR, .until_written = true,
+                                              .error = EIO };
+
 /* A header that cannot be read proves nothing, but does not stop writes for ever. */
 static void
 test_last_has_bad_header (void)
 {
-  const struct mock_fault bad = { MOCK_READ, 0, SECTOR, .until_written = true, .error = EIO };
   struct sums *f = make_full (1);
 
   restore_first (f);
-  mock_fault (f->devices[0], &bad);
+  mock_fault (f->devices[0], &bad_header);
   await_copies (f, 1);
   g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
   check_none_is_old (f);
   sums_close (f);
+}
+
+/* The only header is unreadable or zeroed, after a power cut at each step of a checkpoint (S8). */
+static void
+test_header_is_lost (const void *is_zeroed)
+{
+  for (unsigned int steps = 0, ended = false; !ended; steps++) {
+    struct sums *f = make_full (1);
+
+    g_assert_cmpuint (steps, <, 200);
+    g_assert_true (sums_write (f, 0, 3) && sums_flush (f));
+    mock_power_off_after (steps);
+    sums_clean (f);
+    ended = !mock_power_is_off ();
+    sums_crash (f, 1 + steps);
+    if (is_zeroed != NULL)
+      sums_erase (f, 0, 0, SUM_PAGE);
+    else
+      mock_fault (f->devices[0], &bad_header);
+    g_assert_true (sums_try_start (f, DM_SUM_SURE));
+    sums_check (f, DM_SUM_EARLIER);
+    g_assert_cmpint (sums_entry (f, SPAN).trust, ==, DM_SUM_SURE);
+    g_assert_cmpuint (log_lines_count ("*a part of them is damaged*"), >, 0);
+    g_assert_false (sum_is_garbled_header (mock_data (f->devices[0])));
+    sums_close (f);
+  }
+}
+
+static void
+test_header_is_lost_in_use (void)
+{
+  struct sums *f = make_full (1);
+
+  fail (f->devices[0], MOCK_ANY, 0, 0);
+  g_assert_false (dm_sum_sync (f->sums));
+  mock_clear_faults (f->devices[0]);
+  mock_fault (f->devices[0], &bad_header);
+  await_copies (f, 1);
+  sums_check (f, DM_SUM_SURE);
+  sums_close (f);
+}
+
+/* A release that keeps no duplicate sees an old record of the journal there, and leaves it behind.
+ */
+static void
+test_old_duplicate (void)
+{
+  struct sums *f = make_full (1);
+  g_autofree void *old = g_memdup2 (mock_data (f->devices[0]) + DUPLICATE_AT, SUM_PAGE);
+
+  g_assert_cmpuint (sum_decode_record (old, SUM_DUPLICATE_AT * SUM_RECORDS, NULL), ==, INT64_MAX);
+  sums_restart (f, KILL);
+  g_assert_true (sums_write (f, 0, 1) && sums_flush (f));
+  sums_crash (f, KILL);
+  mock_set (f->devices[0], DUPLICATE_AT, old, SUM_PAGE);
+  sums_erase (f, 0, 0, SUM_PAGE);
+  sums_restart (f, KILL);
+  g_assert_cmpuint (log_lines_count ("*no copy of the checksums is up to date*"), ==, 1);
+  g_assert_cmpint (sums_entry (f, 0).trust, ==, DM_SUM_UNKNOWN);
+  sums_close (f);
+}
+
+/* The journal of such a release can have that page, which stays as long as its header does. */
+static void
+test_long_journal (void)
+{
+  for (unsigned int steps = 0, ended = false; !ended; steps++) {
+    struct sums *f = make_full (1);
+    unsigned char page[SUM_PAGE];
+    struct sum_header header;
+
+    g_assert_cmpuint (steps, <, 200);
+    g_assert_true (sum_decode_header (mock_data (f->devices[0]), dm_log_uuid (f->log), &header));
+    header.journal_pages = SUM_JOURNAL_PAGES;
+    sum_encode_header (page, dm_log_uuid (f->log), &header);
+    sums_crash (f, KILL);
+    mock_set (f->devices[0], 0, page, SUM_PAGE);
+    sums_erase (f, 0, DUPLICATE_AT, SUM_PAGE);
+    mock_power_off_after (steps);
+    ended = sums_try_start (f, DM_SUM_SURE) && !mock_power_is_off ();
+    sums_crash (f, 1 + steps);
+    if (ended || memcmp (mock_data (f->devices[0]), page, SUM_RECORD) == 0)
+      g_assert_cmpint (sum_has_magic (mock_data (f->devices[0]) + DUPLICATE_AT), ==, ended);
+    sums_close (f);
+  }
 }
 
 static bool
@@ -741,6 +831,11 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums/restored-in-use/last", GUINT_TO_POINTER (1), test_restored_in_use);
   g_test_add_data_func ("/sums/restored-in-use/one", GUINT_TO_POINTER (2), test_restored_in_use);
   g_test_add_func ("/sums/last-has-bad-header", test_last_has_bad_header);
+  g_test_add_data_func ("/sums/header-is-lost/unreadable", NULL, test_header_is_lost);
+  g_test_add_data_func ("/sums/header-is-lost/zeroed", "", test_header_is_lost);
+  g_test_add_func ("/sums/header-is-lost/in-use", test_header_is_lost_in_use);
+  g_test_add_func ("/sums/old-duplicate", test_old_duplicate);
+  g_test_add_func ("/sums/long-journal", test_long_journal);
   g_test_add_func ("/sums/idle-is-flushed", test_idle_is_flushed);
   g_test_add_data_func ("/sums/one-fails/lead", GUINT_TO_POINTER (0), test_one_fails);
   g_test_add_data_func ("/sums/one-fails/other", GUINT_TO_POINTER (1), test_one_fails);

@@ -94,9 +94,22 @@ test_upgrade (void)
   sums_restart (f, KILL);
   g_assert_cmpuint (log_lines_count ("*upgraded from format version 1 to 2*"), ==, 1);
   assert_zero (mock_data (f->devices[0]) + SUM_PAGE, OLD_SIZE - SUM_PAGE);
-  g_assert_cmpuint (mock_allocated (f->devices[0]), <=, 10 * SUM_PAGE);
+  g_assert_cmpuint (mock_allocated (f->devices[0]), <=, 11 * SUM_PAGE);
   sums_restart (f, 1);
   g_assert_cmpuint (log_lines_count ("*checksums*"), ==, 0);
+  check_and_close (f);
+}
+
+/* The duplicate of the header is found behind the old table, too (S8). */
+static void
+test_header_is_lost (void)
+{
+  struct sums *f = make_old (1);
+
+  sums_restart (f, KILL);
+  sums_crash (f, KILL);
+  sums_erase (f, 0, 0, SUM_PAGE);
+  sums_restart (f, KILL);
   check_and_close (f);
 }
 
@@ -190,6 +203,7 @@ main (int argc, char *argv[])
   test_init (&argc, &argv);
   log_lines_keep ();
   g_test_add_func ("/sums/upgrade/plain", test_upgrade);
+  g_test_add_func ("/sums/upgrade/header-is-lost", test_header_is_lost);
   g_test_add_func ("/sums/upgrade/power-cuts", test_power_cuts);
   g_test_add_func ("/sums/upgrade/full-disk", test_full_disk);
   g_test_add_func ("/sums/upgrade/one-full-disk", test_one_full_disk);

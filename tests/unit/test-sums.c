@@ -306,8 +306,8 @@ test_thin (void)
   g_assert_cmpuint (dm_sum_count_trusted (f->sums, 0, blocks, DM_SUM_SURE), ==, blocks);
   g_assert_cmpuint (dm_sum_may_be_zero (f->sums, 0, blocks), ==, 3);
   g_assert_cmpuint (dm_sum_may_be_zero (f->sums, 4, blocks - 4), ==, blocks - 4);
-  /* The header, and a page of the journal and of the table. */
-  g_assert_cmpuint (mock_allocated (f->devices[0]), <=, (3 + sum_groups (blocks)) * SUM_PAGE);
+  /* The header twice, and a page of the journal and of the table. */
+  g_assert_cmpuint (mock_allocated (f->devices[0]), <=, (4 + sum_groups (blocks)) * SUM_PAGE);
   sums_close (f);
 }
 
