@@ -285,12 +285,72 @@ is_duplicated (const struct dm_log *log, bool is_super)
      !(log->kept_descriptions & UINT64_C (1) << LOG_SUPER_DUPLICATE));
 }
 
+/* A slow voter comes into use when clients wait for it, and has most of its duplicates still.  So these are read while
+ * the originals are written, and only those that differ cost another write.
+ */
+struct old_duplicates {
+  unsigned long copy;           /* that voter, or 0 */
+  struct log_writer reader;     /* block i is for block i of the write */
+  const struct part *parts[LOG_BUFFER_BLOCKS]; /* likewise; NULL if it is not read */
+};
+
+static void
+start_reading_duplicates (struct dm_log *log, struct old_duplicates *old, unsigned long copies,
+                          unsigned int at, unsigned int n)
+{
+  pthread_mutex_lock (&log->lock);
+  copies = log->dead && at + n > LOG_LABEL_AT && is_duplicated (log, false) ? copies : 0;
+  while (copies != 0 && !log->copies[__builtin_ctzl (copies)].pace.rests)
+    copies &= copies - 1;
+  pthread_mutex_unlock (&log->lock);
+  if (copies == 0 || !log_writer_init (&old->reader))
+    return;
+
+  const unsigned int copy = __builtin_ctzl (copies);
+  struct log_transfer *t = old->reader.transfer;
+
+  old->copy = 1UL << copy;
+  for (unsigned int i = 0; i < n; i++) {
+    const unsigned int duplicate = log_duplicate_at (&log->copies[copy].layout, at + i);
+
+    if (duplicate != 0 && at + i >= LOG_LABEL_AT) {
+      old->parts[i] = &t->parts[t->num_parts];
+      start_part (t, &log->copies[copy], copy, DM_IO_READ, 0, i, duplicate, 1);
+    }
+  }
+}
+
+/* Returns the voter if its reads were given up, else 0. */
+static unsigned long
+end_reading_duplicates (struct dm_log *log, struct old_duplicates *old)
+{
+  struct log_transfer *t = old->reader.transfer;
+  const uint64_t begun = clock_now ();
+
+  while (old->copy != 0 && t->unfinished > 0)
+    if (!await_part (t) && give_up (log, &old->reader, begun)) {
+      memset (old->parts, 0, sizeof old->parts);
+      keep_given_up (log, t);
+      return old->copy;
+    }
+  return 0;
+}
+
+/* The voter, if it has the duplicate of block I of the buffer already; else 0. */
+static unsigned long
+having_duplicate (const struct old_duplicates *old, const struct log_writer *writer, size_t i)
+{
+  return old->parts[i] != NULL && old->parts[i]->result.error == 0 &&
+    memcmp (old->reader.buffer + i * LOG_BLOCK, writer->buffer + i * LOG_BLOCK, LOG_BLOCK) == 0 ? old->copy : 0;
+}
+
 /* Write blocks FROM to N - 1 of the buffer to the places of their duplicates.  The buffer is for block AT of COPIES, so
  * they have one layout.  Erasing both superblocks erases their duplicate, but filling a damaged one leaves it alone.
  */
 static unsigned long
 write_duplicates (struct dm_log *log, struct log_writer *writer, unsigned long copies,
-                  unsigned int flags, unsigned int at, unsigned int from, unsigned int n)
+                  unsigned int flags, unsigned int at, unsigned int from, unsigned int n,
+                  const struct old_duplicates *old)
 {
   const struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
   unsigned long failed = 0;
@@ -305,7 +365,8 @@ write_duplicates (struct dm_log *log, struct log_writer *writer, unsigned long c
     const unsigned int duplicate = log_duplicate_at (&copy->layout, at + i);
 
     if (duplicate != 0 && at + i != LOG_SUPER_AT + 1)
-      failed |= run_transfer (log, writer, copies & ~failed, DM_IO_WRITE, flags, i, duplicate, 1);
+      failed |= run_transfer (log, writer, copies & ~failed & ~having_duplicate (old, writer, i),
+                              DM_IO_WRITE, flags, i, duplicate, 1);
   }
   return failed;
 }
@@ -317,12 +378,17 @@ log_copies_io (struct dm_log *log, struct log_writer *writer,
 {
   /* The duplicate must not outlive the erasure of the superblocks. */
   const unsigned int erased = op == DM_IO_WRITE && at == LOG_SUPER_AT && n > 1 ? LOG_LABEL_AT : 0;
-  unsigned long failed = erased > 0 ? write_duplicates (log, writer, copies, flags, at, 0, erased) : 0;
+  struct old_duplicates old = { 0 };
+  unsigned long failed = erased > 0 ? write_duplicates (log, writer, copies, flags, at, 0, erased, &old) : 0;
 
+  if (op == DM_IO_WRITE)
+    start_reading_duplicates (log, &old, copies & ~failed, at, n);
   failed |= run_transfer (log, writer, copies & ~failed, op, flags, 0, at, n);
-  if (op != DM_IO_WRITE || failed == copies)
-    return failed;
-  return failed | write_duplicates (log, writer, copies & ~failed, flags, at, erased, n);
+  failed |= end_reading_duplicates (log, &old);
+  if (op == DM_IO_WRITE && failed != copies)
+    failed |= write_duplicates (log, writer, copies & ~failed, flags, at, erased, n, &old);
+  log_writer_fini (&old.reader);
+  return failed;
 }
 
 /* True if BLOCK is a superblock or a label block of this log. */

@@ -25,6 +25,7 @@ read_probe (const struct log_copy *copy, const struct log_writer *writer)
   return log_read_blocks (&copy->region, LOG_LABEL_AT, 1, writer->buffer) == 0 ? LOG_LABEL_AT : 0;
 }
 
+/* This ends early if the log dies, since clients then wait for the copy. */
 static bool
 is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
 {
@@ -32,8 +33,9 @@ is_quick (struct dm_log *log, unsigned int i, uint64_t limit)
   const unsigned int at = log_writer_init (&writer) ? read_probe (&log->copies[i], &writer) : 0;
   bool ok = at != 0;
   struct probation_score score = { .needed = PROBATION_WRITES };
+  unsigned int all;
 
-  while (ok && !probation_is_over (&score)) {
+  while (ok && !probation_is_over (&score) && dm_log_copies (log, &all) > 0) {
     const uint64_t begun = clock_now ();
 
     ok = log_copies_io (log, &writer, 1UL << i, DM_IO_WRITE, DM_IO_FUA, at, 1) == 0;
@@ -57,8 +59,9 @@ log_may_end_rest (struct dm_log *log, unsigned int i)
     may = is_quick (log, i, limit);
     pthread_mutex_lock (&log->lock);
     pace->rests = !may;
-    pace->not_before = clock_now () + PAUSE_NSEC;
+    pace->not_before = may ? 0 : clock_now () + PAUSE_NSEC;
     pace->back_since = may ? clock_now () : pace->back_since;
+    may = may || log->dead;
   }
   if (may)
     pace->timed_out_at = 0;

@@ -19,6 +19,9 @@
 /* This leaves time for a round of the watchdog and a commit within half a second. */
 #define SILENT_NSEC (NSEC_PER_SEC * 3 / 10)
 
+/* What a timeout of a witness costs clients at most. */
+#define TIMEOUT_COST_NSEC (NSEC_PER_SEC / 2)
+
 #define FOR_EACH_COPY(copy, log)                                                                   \
   for (struct log_copy * (copy) = (log)->copies; (copy) < (log)->copies + (log)->num_copies;       \
        (copy)++)
@@ -67,6 +70,14 @@ dm_log_note_times (struct dm_log *log, unsigned long set, const char *const *pla
   }
 }
 
+static void
+begin_rest (struct log_pace *pace)
+{
+  pace->rests = true;
+  pace->ban = lag_next_backoff (pace->ban, pace->back_since, LAG_BACKOFF_NSEC);
+  pace->not_before = clock_now () + pace->ban;
+}
+
 unsigned long
 log_choose_slow (struct dm_log *log)
 {
@@ -81,9 +92,7 @@ log_choose_slow (struct dm_log *log)
     if (pace->lags && log->seats != 0 && log->current & ~bound & bit &&
         log_can_do_without (log, chosen | bit)) {
       chosen |= bit;
-      pace->rests = true;
-      pace->ban = lag_next_backoff (pace->ban, pace->back_since, LAG_BACKOFF_NSEC);
-      pace->not_before = clock_now () + pace->ban;
+      begin_rest (pace);
       notice (&log->sink, NOTICE_LOG_COPY_FAILED, -1, copy->name,
               "log copy %s: it is much slower than the others, and is not used until it is quick "
               "again, or is needed (slow=keep keeps it)",
@@ -106,6 +115,19 @@ find_silent (const struct dm_log *log, uint64_t nsec)
   return silent;
 }
 
+/* The witness may come back as soon as it answers, unless its timeouts add up to being slow. */
+static void
+time_out (struct dm_log *log, struct log_copy *copy)
+{
+  struct log_pace *pace = &copy->pace;
+
+  if (lag_meter_note (&pace->meter, TIMEOUT_COST_NSEC) && !pace->rests)
+    begin_rest (pace);
+  pace->timed_out_at = clock_now ();
+  pace->limit = SILENT_NSEC + __atomic_load_n (&log->usual_nsec, __ATOMIC_RELAXED);
+  bdev_time_out (copy->region.bdev);
+}
+
 bool
 dm_log_watch_witnesses (struct dm_log *log, bool is_excused)
 {
@@ -120,11 +142,8 @@ dm_log_watch_witnesses (struct dm_log *log, bool is_excused)
 
     if (is_excused || (waiting & ~witnesses) != 0 || !log_can_do_without (log, waiting | silent))
       copy->pace.excused_at = now;
-    else if (silent & left & -left && now >= copy->pace.excused_at + SILENT_NSEC) {
-      copy->pace.timed_out_at = now;
-      copy->pace.limit = SILENT_NSEC + __atomic_load_n (&log->usual_nsec, __ATOMIC_RELAXED);
-      bdev_time_out (copy->region.bdev);
-    }
+    else if (silent & left & -left && now >= copy->pace.excused_at + SILENT_NSEC)
+      time_out (log, copy);
   }
   pthread_mutex_unlock (&log->lock);
   return witnesses != 0;

@@ -11,6 +11,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
 #include "dm-mirror/members/members.h"
+#include "dm-mirror/monitor/leg-probes.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
 #include "dm-mirror/repair/mirror-damage.h"
@@ -27,29 +28,30 @@ is_stalled (struct dm_mirror *m, unsigned int leg)
 
 /* Before LEG leaves on the user's word: the others may have died or changed unnoticed (Q15).  One
  * that fails the flush is dropped, which can make LEG the last.  A leg that hangs leaves at once.
+ * Nor is another waited for, once as many have answered as are NEEDED.
  */
 static void
-check_others (struct dm_mirror *m, unsigned int leg)
+check_others (struct dm_mirror *m, unsigned int leg, unsigned int needed)
 {
   JOBS_VISIT (m);
   const unsigned long legs = members_reachable (m) & ~members_unflushed (m);
 
   if (legs & 1UL << leg && !is_stalled (m, leg))
-    leg_io_flush (m, legs & ~(1UL << leg));
+    leg_probes_run (m, legs & ~(1UL << leg), needed);
   outside_writes_stat (m);
 }
 
 int
 dm_mirror_fail (struct dm_mirror *m, unsigned int leg)
 {
-  check_others (m, leg);
+  check_others (m, leg, m->has_majority ? mirror_quorum (m) : 1);
   return members_fail (m, leg, true);
 }
 
 int
 dm_mirror_set_aside (struct dm_mirror *m, unsigned int leg)
 {
-  check_others (m, leg);
+  check_others (m, leg, mirror_quorum (m));
   return members_fail (m, leg, false);
 }
 
@@ -101,10 +103,12 @@ dm_mirror_hand_over (struct dm_mirror *m, unsigned int leg, char **error)
   return dm_mirror_may_remove (m, leg, error);
 }
 
+/* A leg that is replaced waits for all others, since its successor is among them. */
 int
 dm_mirror_remove (struct dm_mirror *m, unsigned int leg, char **error)
 {
-  check_others (m, leg);
+  check_others (m, leg,
+                dm_mirror_find_replacement (m, leg) >= 0 ? DM_IO_MAX_REGIONS : mirror_quorum (m));
   return members_remove (m, leg, error) ? 0 : -1;
 }
 

@@ -23,6 +23,7 @@ struct jobs {
   struct scheduler *own_scheduler; /* NULL if the options have one */
   struct started_job *started;
   /* Atomic. */
+  struct scheduler *running;
   unsigned int n, resync_wakeups;
   enum activity activity;
   bool stopping;
@@ -121,7 +122,17 @@ jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsigned int n)
       (struct started_job){ m, &table[i], job_new (scheduler, run, &jobs->started[i]) };
   STORE (jobs->n, n);
   schedule (jobs, ~0U);
-  return scheduler_start (scheduler);
+
+  const int r = scheduler_start (scheduler);
+
+  STORE (jobs->running, r == 0 ? scheduler : NULL);
+  return r;
+}
+
+struct scheduler *
+jobs_scheduler (const struct dm_mirror *m)
+{
+  return LOAD (m->jobs->running);
 }
 
 void

@@ -28,6 +28,7 @@ enum job_kind {
   JOB_WATCHDOG = 1 << 8, /* goes on after jobs_stop, since the last steps may hang, too */
   JOB_COMMIT = 1 << 9,
   JOB_PROBATION = 1 << 10,
+  JOB_VOTERS = 1 << 11,
 };
 
 struct mirror_job {
@@ -44,6 +45,9 @@ extern int jobs_start (struct dm_mirror *m, const struct mirror_job *table, unsi
 extern void jobs_stop (struct dm_mirror *m, void (*interrupt) (struct dm_mirror *m));
 /* True after jobs_stop, and after another server has taken over. */
 extern bool jobs_are_stopping (const struct dm_mirror *m);
+
+/* For jobs that are not in the table.  NULL unless jobs_start has succeeded. */
+extern struct scheduler *jobs_scheduler (const struct dm_mirror *m);
 
 /* Run the jobs of these kinds at once. */
 extern void jobs_wake (struct dm_mirror *m, unsigned int kinds);

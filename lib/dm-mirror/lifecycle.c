@@ -11,6 +11,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/slots.h"
 #include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/leg-probes.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
@@ -30,6 +31,7 @@ static const struct mirror_job jobs[] = {
   { JOB_RETRY, monitor_retry_job, 0 },
   { JOB_WATCHDOG, watchdog_job, 0 },
   { JOB_COMMIT, watchdog_commit_job, JOB_NEVER },
+  { JOB_VOTERS, watchdog_voters_job, JOB_NEVER },
   { JOB_PROBATION, probation_job, JOB_NEVER },
   { JOB_CHECKPOINT, checkpoint_job, CHECKPOINT_NSEC },
   { JOB_LEASE, checkpoint_lease_job, CHECKPOINT_NSEC },
@@ -80,6 +82,7 @@ init_parts (struct dm_mirror *m, unsigned int num_legs, const struct dm_mirror_l
   m->outside_check = outside_check_new ();
   m->slots = slots_new ();
   m->probations = probations_new ();
+  m->leg_probes = leg_probes_new ();
   m->watchdog = watchdog_new ();
   m->monitor = monitor_new ();
   m->checkpoint = checkpoint_new ();
@@ -93,6 +96,7 @@ free_parts (struct dm_mirror *m)
   checkpoint_free (m->checkpoint);
   monitor_free (m->monitor);
   watchdog_free (m->watchdog);
+  leg_probes_free (m->leg_probes);
   probations_free (m->probations);
   slots_free (m->slots);
   outside_check_free (m->outside_check);
@@ -177,6 +181,7 @@ dm_mirror_free (struct dm_mirror *m)
   if (m == NULL)
     return;
   jobs_stop (m, scan_interrupt);
+  leg_probes_stop (m->leg_probes);
   if (m->log != NULL && !m->options.read_only && !mirror_is_superseded (m))
     checkpoint_final (m);
   unverified_report (m);

@@ -99,3 +99,17 @@ wait $writer
 go_on
 stop_server
 stop_named server
+
+# Nor does a command wait for another leg, whose hang no request has shown yet.
+rm -f [acd].img*
+make_regions 8M {a,c,d}.img
+make_server_leg 8M
+start_mirror "$leg" {a,c,d}.img init=clean timeout=1h
+hang
+dmioctl fail 2
+dmioctl remove 3
+dmioctl fail 0
+client "write 0 4096 0x65" flush
+stop_server
+go_on
+stop_named server

@@ -13,6 +13,8 @@
 
 #include <string.h>
 
+#include "dm-log/log-duplicates.h"
+#include "dm-log/log-private.h"
 #include "dm-log/log-rivals.h"
 #include "log-fixture.h"
 
@@ -85,6 +87,31 @@ test_start (void)
   g_assert_null (dm_log_missing_copies (f.log));
   g_assert_cmpint (dm_log_start (f.log, 0, 0), ==, 0);
   assert_refused (load_with_term (&f, 5, 2), "a server on host host has just started*term 3*");
+  logs_close (&f);
+}
+
+/* Clients wait for a slow voter, so it gets only the duplicates that it lacks (Q11, S8). */
+static void
+test_slow_voter (void)
+{
+  struct logs f;
+  unsigned long absent;
+
+  make_with_majority (&f);
+  g_assert_cmpint (dm_log_upgrade (f.log), ==, 0);
+
+  const unsigned int right = log_leg_at (&f.log->g, LOG_FIRST_DUPLICATE);
+  const unsigned int wrong = log_leg_at (&f.log->g, LOG_FIRST_DUPLICATE + 1);
+
+  f.log->copies[2].pace.lags = true;
+  dm_log_rest_slow (f.log);
+  g_assert_true (log_has_magic (copy_block (&f, 2, right)) && log_has_magic (copy_block (&f, 2, wrong)));
+  memset (copy_block (&f, 2, wrong), 0, LOG_BLOCK);
+  mock_fault (f.where[2].bdev, &(struct mock_fault){ MOCK_WRITE, (uint64_t) right * LOG_BLOCK, 1, .error = EIO });
+  mock_fault (f.where[0].bdev, &(struct mock_fault){ .ops = MOCK_ANY, .error = EIO });
+  g_assert_cmpint (dm_log_begin (f.log, 0, 1, &absent), ==, -EIO);
+  g_assert_true (dm_log_restore (f.log));
+  g_assert_cmpmem (copy_block (&f, 2, wrong), LOG_BLOCK, copy_block (&f, 1, wrong), LOG_BLOCK);
   logs_close (&f);
 }
 
@@ -190,5 +217,6 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-term/q5-reserved", test_reserved);
   g_test_add_func ("/log-term/q4-unread", test_unread);
   g_test_add_func ("/log-term/first-number", test_first_number);
+  g_test_add_func ("/log-term/q11-slow-voter", test_slow_voter);
   return g_test_run ();
 }

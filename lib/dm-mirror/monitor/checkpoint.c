@@ -187,7 +187,7 @@ checkpoint_job (struct dm_mirror *m)
   /* With a majority log, one more failed copy may stop the volume, so restore copies at once. */
   if ((round % RESTORE_ROUNDS == 0 || dm_log_voters (m->log) != 0) &&
       dm_log_copies (m->log, &all) < all)
-    dm_log_restore (m->log);
+    monitor_restore_log (m);
   if (jobs_are_idle (m)) {
     space_job (m);
     monitor_report_health (m);

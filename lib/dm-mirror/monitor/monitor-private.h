@@ -26,6 +26,9 @@ extern uint64_t monitor_retry_job (struct dm_mirror *m);
 /* Fail the legs of dm_log_rolled_back.  The watch job does that while it runs. */
 extern void monitor_reject_rolled_back (struct dm_mirror *m);
 
+/* Call dm_log_restore, and wake the jobs that wait for a voter which has returned. */
+extern void monitor_restore_log (struct dm_mirror *m);
+
 /* Report if writes begin or cease to be refused, and call the watcher. */
 extern void monitor_report_health (struct dm_mirror *m);
 
@@ -94,5 +97,9 @@ extern void watchdog_free (struct watchdog *w);
 extern uint64_t watchdog_job (struct dm_mirror *m);
 /* Commits the changes of the watchdog. */
 extern uint64_t watchdog_commit_job (struct dm_mirror *m);
+/* Brings back voters that were left out for holding clients up: a witness as soon as its pause is
+ * over, and any of them when the majority is lost.
+ */
+extern uint64_t watchdog_voters_job (struct dm_mirror *m);
 
 #endif /* DMIO_MONITOR_PRIVATE_H */

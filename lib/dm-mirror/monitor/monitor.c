@@ -117,6 +117,20 @@ confirm_legs (struct dm_mirror *m)
     dm_log_confirm_drops (m->log, number);
 }
 
+/* After an outage clients wait for confirm_legs, so the checksums of the voter are not hurried. */
+void
+monitor_restore_log (struct dm_mirror *m)
+{
+  if (!dm_log_restore (m->log) || !m->has_majority)
+    return;
+  if (dm_log_unconfirmed (m->log) != 0)
+    jobs_wake (m, JOB_WATCH);
+  else if (dm_sum_is_on (m->sums)) {
+    dm_sum_retry_now (m->sums);
+    jobs_wake (m, JOB_FILL_SUMS);
+  }
+}
+
 #define ROLLED_BACK "was set back to an older state while it was in use, as its log copy was"
 
 /* The only leg in sync was set back.  The OTHERS may differ from it anywhere, and may have the only

@@ -20,10 +20,13 @@
 #define ALERT_NSEC (NSEC_PER_SEC / 10)
 /* If a round is so late, the process or its machine was stopped, or the mirror was idle. */
 #define SLEPT_NSEC NSEC_PER_SEC
+/* A witness that has timed out is tried in quick rounds for so long, and later by checkpoints. */
+#define PAUSE_NSEC (5 * NSEC_PER_SEC)
 
 struct watchdog {
   uint64_t due;
   unsigned long hung; /* legs that this job has abandoned, as opposed to the start */
+  bool needs_voter;   /* in the last round, the majority was lost while a voter was left out */
 };
 
 struct watchdog *
@@ -93,6 +96,43 @@ watch_witnesses (struct dm_mirror *m, bool has_slept)
                                    (m->sums != NULL && dm_sum_is_short_of_copies (m->sums)));
 }
 
+static bool
+has_pausing_witness (struct dm_mirror *m)
+{
+  struct dm_log_copy_status copy;
+
+  for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (!copy.in_use && !copy.is_slow && copy.timed_out_at != 0 &&
+        clock_now () < copy.timed_out_at + PAUSE_NSEC)
+      return true;
+  return false;
+}
+
+static bool
+has_slow_voter (struct dm_mirror *m)
+{
+  struct dm_log_copy_status copy;
+
+  for (unsigned int i = 0; dm_log_get_copy (m->log, i, &copy); i++)
+    if (copy.is_slow || copy.timed_out_at != 0)
+      return true;
+  return false;
+}
+
+/* True if the next round should be soon. */
+static bool
+watch_voters (struct dm_mirror *m)
+{
+  unsigned int all;
+  const bool has_slow = has_slow_voter (m);
+  const bool needs_voter = has_slow && dm_log_copies (m->log, &all) == 0;
+
+  if (has_pausing_witness (m) || (needs_voter && !m->watchdog->needs_voter))
+    jobs_wake (m, JOB_VOTERS);
+  m->watchdog->needs_voter = needs_voter;
+  return has_slow;
+}
+
 uint64_t
 watchdog_job (struct dm_mirror *m)
 {
@@ -108,9 +148,11 @@ watchdog_job (struct dm_mirror *m)
     probe_legs (m);
   if (watch.is_alert)
     dm_mirror_rouse (m);
+  const bool has_slow = m->has_majority && watch_voters (m);
   const bool has_witness = watch_witnesses (m, watch.has_slept);
 
-  m->watchdog->due = clock_now () + (watch.is_alert || has_witness ? ALERT_NSEC : ROUND_NSEC);
+  m->watchdog->due =
+    clock_now () + (watch.is_alert || has_slow || has_witness ? ALERT_NSEC : ROUND_NSEC);
   return m->watchdog->due;
 }
 
@@ -119,4 +161,11 @@ watchdog_commit_job (struct dm_mirror *m)
 {
   dm_log_commit (m->log);
   return JOB_NEVER;
+}
+
+uint64_t
+watchdog_voters_job (struct dm_mirror *m)
+{
+  monitor_restore_log (m);
+  return has_pausing_witness (m) ? clock_now () + ALERT_NSEC : JOB_NEVER;
 }
