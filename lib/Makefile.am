@@ -262,6 +262,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/monitor/free-space.h \
 	dm-mirror/monitor/health.c \
 	dm-mirror/monitor/health.h \
+	dm-mirror/monitor/leg-probes.c \
+	dm-mirror/monitor/leg-probes.h \
 	dm-mirror/monitor/low-space.h \
 	dm-mirror/monitor/monitor-private.h \
 	dm-mirror/monitor/monitor.c \

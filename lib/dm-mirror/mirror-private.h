@@ -51,6 +51,7 @@ struct dm_mirror {
   struct outside_check *outside_check;
   struct slots *slots;
   struct probations *probations;
+  struct leg_probes *leg_probes;
   struct watchdog *watchdog;
   struct monitor *monitor;
   struct space *space;
