@@ -144,6 +144,41 @@ judge_was_served_since (const struct membership *log, const struct membership *o
          strcmp (own->log.term.owner, log->log.term.owner) != 0;
 }
 
+/* True if the file of the leg in SLOT was last written under LOG, and later than OLD allows. */
+static bool
+has_taken_leg (struct inspections *all, const struct membership *old, const struct membership *log,
+               unsigned int slot)
+{
+  const struct log_leg_description *was = &old->log.legs[slot], *is = &log->log.legs[slot];
+  const struct inspection *seen = inspected (all, log->legs[slot].place);
+  const uint64_t mtime = inspection_mtime (seen);
+
+  return is->state == DM_LOG_IN_SYNC && was->stamp.valid && is->stamp.valid &&
+         identity_is_same (&seen->identity, &log->legs[slot].identity) &&
+         mtime > MAX (was->stamp.mtime, was->until) && mtime >= is->stamp.mtime &&
+         mtime <= MAX (is->stamp.mtime, is->until);
+}
+
+bool
+judge_is_superseded (struct inspections *all, const struct membership *old,
+                     const struct membership *log)
+{
+  bool has_leg = false;
+
+  if (log == NULL || !is_ours (log, old) || old->log.voters != 0 || log->log.voters != 0 ||
+      log->log.super.unproven || !log_descriptions_conflict (&old->log, &log->log))
+    return false;
+  FOR_EACH_SLOT (i, old) {
+    const bool is_in_sync = old->log.legs[i].state == DM_LOG_IN_SYNC;
+
+    if (!identity_is_same (&old->legs[i].identity, &log->legs[i].identity) ||
+        membership_has_duplicate_id (log, i) || (is_in_sync && !has_taken_leg (all, old, log, i)))
+      return false;
+    has_leg |= is_in_sync;
+  }
+  return has_leg;
+}
+
 struct identity
 judge_recorded_copy (const struct membership *log, const struct spec *location)
 {
@@ -454,7 +489,7 @@ is_other_leg (const struct facts *f)
 }
 
 static const char *
-why_unverified (const struct facts *f)
+why_unverified (const struct facts *f, bool *is_log_unread)
 {
   if (f->c->slot < 0)
     return "it is new";
@@ -468,7 +503,8 @@ why_unverified (const struct facts *f)
     return "something else was put over its label";
   if (!lacks_own_log (f))
     return NULL;
-  return is_own_log_unread (f) ? JUDGE_LOG_UNREAD : "its label is missing";
+  *is_log_unread = is_own_log_unread (f);
+  return *is_log_unread ? JUDGE_LOG_UNREAD : "its label is missing";
 }
 
 static struct facts
@@ -506,7 +542,7 @@ judge_region (const struct membership *log, struct inspections *all, const struc
   }
   find_foreign (f, command, &j);
   j.verdict = (struct dm_mirror_verdict){
-    .why = why_unverified (f),
+    .why = why_unverified (f, &j.is_log_unread),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_replaced_leg (f)),
     .is_twin = is_ambiguous (f),
     .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),

@@ -30,7 +30,6 @@ struct candidate {
   const struct io_region *region, *source;
 };
 
-/* As the reason of a verdict. */
 #define JUDGE_LOG_UNREAD "its copy of the log cannot be read"
 
 struct judgement {
@@ -38,6 +37,7 @@ struct judgement {
   bool is_claimed;            /* foreign by a log or replica label, not only by its data */
   bool needs_samples;         /* it may be foreign: that could not be decided */
   bool is_ahead;              /* its own log copy is ahead, but looks outdated to the log */
+  bool is_log_unread;         /* it is unverified because its own log copy cannot be read */
   bool is_copy;               /* another file, whose own log copy shows it as a copy of the leg */
   enum dm_mirror_add consent; /* what a command needs to overwrite it */
   char *foreign;              /* a message with the remedy, or NULL */
@@ -95,6 +95,12 @@ extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
 
 /* True if another server has used the copy OWN since the running server of LOG has started. */
 extern bool judge_was_served_since (const struct membership *log, const struct membership *own);
+
+/* True if the copy OLD contradicts LOG, but describes no data any more: each file that it has in
+ * sync has since been written as a leg in sync of LOG (S2).  Either may be NULL.
+ */
+extern bool judge_is_superseded (struct inspections *all, const struct membership *old,
+                                 const struct membership *log);
 
 /* NULL if what is SEEN may be written as the copy at LOCATION, whose recorded identity is KNOWN
  * (L7).  Otherwise the reason, to be freed with g_free.  A disk without a recorded identity must

@@ -54,7 +54,9 @@ append (struct planner *p, struct spec *location, const struct spec *recorded,
 
   if (recorded != NULL && p->plan->log != NULL && !p->is_copied && !p->are_clones)
     copy.known = judge_recorded_copy (p->plan->log, recorded);
-  if (kind != COPY_OWN && p->plan->log != NULL && has_other_history (p, seen, kind == COPY_NAMED))
+  copy.is_superseded = judge_is_superseded (p->seen, seen->log, p->plan->log);
+  if (kind != COPY_OWN && p->plan->log != NULL && !copy.is_superseded &&
+      has_other_history (p, seen, kind == COPY_NAMED))
     spec_refuse (&copy.left, location,
                  "has another history of this mirror (split brain), and is left as it is; if that "
                  "may be lost, use 'dmioctl log remove' and 'dmioctl log add --overwrite'");
@@ -152,12 +154,46 @@ has_majority (const struct planner *p)
          (p->plan->log != NULL && p->plan->log->log.voters != 0);
 }
 
+/* True if the log has recorded a labelled disk at this location, and not an added file. */
+static bool
+is_log_disk (const struct planner *p, const struct spec *recorded)
+{
+  return recorded->sector == DISK_LABEL_LOG_SECTOR &&
+         judge_recorded_copy (p->plan->log, recorded).kind != IDENTITY_FILE;
+}
+
+/* The present locations of the files from 'dmioctl log add', in use or not.  One that holds
+ * something else now is no member any more.  The specs belong to the planner.
+ */
+static GPtrArray *
+find_added (struct planner *p)
+{
+  const bool are_used =
+    !p->is_copied && !has_majority (p) && (p->plan->in_sidecars || !p->said_degraded);
+  g_auto (GStrv) texts = record_copies (are_used ? p->plan->log->log.record : NULL);
+  GPtrArray *added = g_ptr_array_new ();
+
+  for (char **text = texts; *text != NULL; text++) {
+    struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));
+    struct spec *location =
+      recorded != NULL && !is_log_disk (p, recorded) ? locate_log (p, recorded) : NULL;
+
+    if (location != NULL && (may_have_log (p, location) || !plan_exists (p, location) ||
+                             plan_see (p, location)->is_unreadable))
+      g_ptr_array_add (added, location);
+  }
+  return added;
+}
+
 /* With degraded=yes only the named legs are used, and so only their own copies. */
 void
 copies_consider (struct planner *p)
 {
   const struct membership *log = p->plan->log;
+  g_autoptr (GPtrArray) added = find_added (p);
 
+  for (guint i = 0; i < added->len; i++)
+    history_log_at (p, added->pdata[i]);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
     const struct spec *location = log->copies[i];
 
@@ -176,6 +212,30 @@ copies_consider (struct planner *p)
  * Copies of legs
  */
 
+/* True if the file of LEG has no writes that the other legs in sync lack, going by another copy
+ * than its own.  The first start of a volume has to show that all members work.
+ */
+static bool
+is_dispensable (const struct planner *p, const struct planned_leg *leg)
+{
+  const struct inspection *seen = plan_see (p, leg->spec);
+  const struct membership *log = p->plan->log, *own = plan_see (p, seen->own_log)->log;
+
+  if (leg->slot < 0 || !p->plan->degraded || record_has (log->log.record, RECORD_CREATE, NULL))
+    return false;
+
+  const struct log_leg_description *known = &log->log.legs[leg->slot];
+  bool has_other = false;
+
+  for (guint i = 0; i < p->finds->len; i++) {
+    const struct membership *other = g_array_index (p->finds, struct find, i).log;
+
+    has_other |= other != own && other->log.epoch == log->log.epoch;
+  }
+  return has_other && (own == NULL || log_description_knows_no_more (&own->log, &log->log)) &&
+         inspection_mtime (seen) <= MAX (known->stamp.mtime, known->until);
+}
+
 /* The sidecar of a missing file is still worth reading. */
 static void
 add_own (struct planner *p, const struct planned_leg *leg)
@@ -192,7 +252,7 @@ add_own (struct planner *p, const struct planned_leg *leg)
       !inspection_is (seen, LOCATION_OTHER) &&
       (inspection_exists (seen) || (kind != IDENTITY_LABEL && kind != IDENTITY_DEVICE)) &&
       !is_planned (p, seen->own_log))
-    append (p, seen->own_log, NULL, COPY_OWN, leg->spec);
+    append (p, seen->own_log, NULL, COPY_OWN, leg->spec)->is_dispensable = is_dispensable (p, leg);
 }
 
 /* Is the leg in SLOT planned at another location? */
@@ -389,11 +449,12 @@ add_log_disks (struct planner *p)
 {
   const struct membership *log = p->plan->log;
   g_auto (GStrv) locations =
-    record_log_disks (log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL);
+    record_copies (log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL);
 
   for (char **text = locations; *text != NULL && !has_majority (p) && !p->said_degraded; text++) {
     struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));
-    struct spec *location = recorded != NULL ? follow_disk (p, recorded) : NULL;
+    struct spec *location =
+      recorded != NULL && is_log_disk (p, recorded) ? follow_disk (p, recorded) : NULL;
 
     if (location == NULL || p->plan->copies->len >= DM_IO_MAX_REGIONS)
       continue;
@@ -408,6 +469,65 @@ add_log_disks (struct planner *p)
       location = plan_keep (p, spec_nowhere (location));
     append_judged (p, location, recorded, COPY_RECORDED);
   }
+}
+
+/* Earlier releases do not list the files that were added.  These are the ones to which no link
+ * leads, which shows only while all legs are there.
+ */
+static void
+mark_unlisted (struct planner *p)
+{
+  unsigned long there = 0;
+
+  FOR_EACH_PLANNED (leg, p->plan->legs)
+    if (leg->slot >= 0 && !leg->is_left && (leg->spec->is_uri || plan_exists (p, leg->spec)))
+      there |= 1UL << leg->slot;
+  FOR_EACH_SLOT (i, p->plan->log)
+    if (!(there & 1UL << i))
+      return;
+  FOR_EACH_PLANNED (copy, p->plan->copies)
+    copy->is_added |= copy->kind == COPY_RECORDED && copy->leg == NULL &&
+                      copy->known.kind == IDENTITY_FILE && may_have_log (p, copy->spec);
+}
+
+/* True if the file that was at LOCATION is in the plan under another name. */
+static bool
+was_renamed (const struct planner *p, const struct spec *location)
+{
+  const struct identity known = judge_recorded_copy (p->plan->log, location);
+
+  FOR_EACH_PLANNED (copy, p->plan->copies)
+    if (!plan_exists (p, location) &&
+        identity_is_same (&known, &plan_see (p, copy->spec)->identity))
+      return true;
+  return false;
+}
+
+/* An added file stays in the plan while it is away or unreadable, so that it is taken back. */
+static void
+add_added (struct planner *p)
+{
+  if (p->plan->log == NULL)
+    return;
+
+  g_autoptr (GPtrArray) added = find_added (p);
+
+  for (guint i = 0; i < added->len; i++) {
+    struct spec *location = added->pdata[i];
+
+    if (was_renamed (p, location))
+      continue;
+    add (p, location, COPY_RECORDED, NULL);
+    FOR_EACH_PLANNED (copy, p->plan->copies) {
+      if (copy->kind == COPY_OWN || !plan_meet (p, copy->spec, location) ||
+          g_ptr_array_find (p->logs, copy->spec, NULL))
+        continue;
+      copy->is_added = true;
+      if (copy->kind == COPY_RECORDED && plan_exists (p, location) && !may_have_log (p, location))
+        spec_refuse (&copy->left, location, "cannot be read, and is not used until it can");
+    }
+  }
+  mark_unlisted (p);
 }
 
 bool
@@ -427,6 +547,7 @@ copies_plan (struct planner *p)
 {
   if (p->plan->in_sidecars) {
     plan_sidecars (p);
+    add_added (p);
     add_log_disks (p);
     return;
   }
@@ -437,6 +558,7 @@ copies_plan (struct planner *p)
     return;
   if (!has_majority (p) && !p->said_degraded)
     add_unnamed (p);
+  add_added (p);
   add_log_disks (p);
   if (p->given->params->log_quorum == LOG_QUORUM_MAJORITY && p->plan->log->log.super.appointed)
     follow_voters (p);

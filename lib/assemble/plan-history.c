@@ -310,9 +310,20 @@ history_is_foreign (struct planner *p, const struct membership *log, bool is_nam
 {
   if (log == NULL || !is_of (log, p->uuid))
     return log != NULL;
+  if (judge_is_superseded (p->seen, log, p->side))
+    return false;
   if (log_descriptions_conflict (&log->log, &p->side->log))
     return p->own != NULL || (!is_named && p->given->state.uuid == NULL);
   return history_is_other_side (p, log);
+}
+
+static bool
+is_superseded (const struct planner *p, const struct membership *log)
+{
+  FOR_EACH_FIND (f, p)
+    if (judge_is_superseded (p->seen, log, f.log))
+      return true;
+  return false;
 }
 
 /* The newest copy of the mirror UUID, in the chosen history if there is one yet; or NULL. */
@@ -324,7 +335,8 @@ find_newest (struct planner *p, const char *uuid)
 
   FOR_EACH_FIND (f, p)
     if (is_of (f.log, uuid) && membership_newer (newest, f.log) != newest &&
-        (p->side == NULL || f.log == p->side || !is_other_side (p, &f))) {
+        (p->side == NULL ? !is_superseded (p, f.log) :
+                           f.log == p->side || !is_other_side (p, &f))) {
       newest = f.log;
       at = f_at;
     }

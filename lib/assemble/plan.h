@@ -47,6 +47,9 @@ struct planned_copy {
   struct spec *leg;      /* whose own copy or link it is; or NULL */
   char *left;            /* NULL, or why it is not opened */
   struct identity known; /* what the log has recorded of it, unless it is a leg's own */
+  bool is_added;         /* a file from 'dmioctl log add', which is waited for while it is away */
+  bool is_dispensable;   /* an own copy: if it cannot be opened, the start does without its leg */
+  bool is_superseded;    /* see judge_is_superseded */
 };
 
 struct plan {

@@ -76,7 +76,7 @@ record_spares (const char *record)
 }
 
 char **
-record_log_disks (const char *record)
+record_copies (const char *record)
 {
   return record_values (record, RECORD_COPY);
 }

@@ -50,10 +50,10 @@ extern char *record_get (const char *record, const char *key);
 extern bool record_has (const char *record, const char *key, const char *value);
 /* The SPECs of the spares. */
 extern char **record_spares (const char *record);
-/* The locations of the labelled disks that have only a copy of the log, also of those that are
- * away.
+/* The locations of the labelled disks that have only a copy of the log, and of the files from
+ * 'dmioctl log add'; also of those that are away.
  */
-extern char **record_log_disks (const char *record);
+extern char **record_copies (const char *record);
 /* All values of KEY. */
 extern char **record_values (const char *record, const char *key);
 /* True if a leg is or was at the location ID, a spec_id. */

@@ -15,6 +15,7 @@
 
 #include "base/memory.h"
 #include "block-device/file/open-file.h"
+#include "block-device/nbd/nbd-connect.h"
 #include "devices/devices.h"
 #include "dm-io/overlay.h"
 #include "dm-log/log-format.h"
@@ -437,6 +438,7 @@ check (const struct devices *all, struct device *d, unsigned int flags, char **e
   if (flags & OPEN_READ_ONLY ||
       (all->is_dry_run ? device_could_be_written (d) : bdev_can_be_written (d->region.bdev)))
     return 0;
+  d->fault = "it is read-only";
   spec_refuse (error, d->spec,
                "cannot be written; make it%s writable for the user of this process%s",
                d->spec->is_log ? "" : ", or its file system or server,",
@@ -632,6 +634,30 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
     write_gate_begin (flags & OPEN_AS_GIVEN ? d->spec->device : d->spec->absolute, &options);
 }
 
+/* The write gate has failed with ERR and the message WHY, which may be NULL. */
+static const char *
+name_fault (int err, const char *why)
+{
+  if (why != NULL && strstr (why, NBDEV_KEY_REFUSED) != NULL)
+    return "its machine does not accept the key of this host, so give both the same key";
+  switch (err) {
+  case EBUSY:
+    return "another program has it open";
+  case EXDEV:
+    return "something else is in its place, or it cannot be read";
+  case EACCES:
+  case EPERM:
+    return "the server has no permission to open it";
+  case EUCLEAN:
+  case EBADMSG:
+    return "its file system is damaged";
+  case ETIMEDOUT:
+    return "it does not answer";
+  default:
+    return NULL;
+  }
+}
+
 int
 device_end (struct devices *all, struct device *d, unsigned int flags,
             const struct block_device *instead, char **error)
@@ -654,6 +680,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   if (bdev != NULL && all->read_only)
     bdev = overlay_open (bdev, d->spec->is_log ? UINT64_MAX : MAX_CORRECTED_BYTES);
   if (bdev == NULL) {
+    d->fault = name_fault (err, why);
     spec_refuse (error, d->spec, "%s", why != NULL ? why : strerror (err));
     return err;
   }
@@ -661,6 +688,7 @@ device_end (struct devices *all, struct device *d, unsigned int flags,
   new.region = (struct io_region){ .bdev = bdev, .count = dm_bdev_sectors (bdev) };
   err = hold_file (all, &new, error) ? check (all, &new, flags, error) : EBUSY;
   d->remains = new.remains;
+  d->fault = new.fault;
   if (err == 0 && (d->alias = find_alias (all, &new, instead, error)) != NULL)
     err = EADDRINUSE;
   if (err == 0 && take (all, d, &new, instead, error))
@@ -710,8 +738,10 @@ devices_try (struct devices *all, struct spec *spec, struct permit permit, char 
 bool
 device_may_return (const struct device *d, int err)
 {
-  static const int passing[] = { ENOENT,    ENOTDIR,   ENXIO, ENODEV, EIO,   ESTALE, ENOTCONN,
-                                 ETIMEDOUT, EHOSTDOWN, EROFS, EACCES, EPERM, EXDEV };
+  static const int passing[] = { ENOENT,    ENOTDIR,   ENXIO,     ENODEV,       EIO,
+                                 ESTALE,    ENOTCONN,  ETIMEDOUT, EHOSTDOWN,    EROFS,
+                                 EACCES,    EPERM,     EXDEV,     EUCLEAN,      EBADMSG,
+                                 ENOMEDIUM, EREMOTEIO, ENODATA,   ECONNABORTED, EHOSTUNREACH };
 
   for (size_t i = 0; i < G_N_ELEMENTS (passing); i++)
     if (err == passing[i])

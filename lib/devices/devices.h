@@ -31,6 +31,7 @@ struct device {
   unsigned int direct;   /* 0, DM_BDEV_DIRECT or DM_BDEV_BUFFERED */
   bool is_own;           /* a leg's own copy of the log (L1) */
   bool is_sidecar;       /* an own copy in a file, which nobody has named */
+  bool is_added;         /* a copy from 'dmioctl log add', which only the log can remember */
   struct identity known; /* what any other copy must be, if the start could not open it */
 
   enum device_role role;
@@ -42,6 +43,8 @@ struct device {
   bool has_changed;            /* it could not be opened, since the gate found something else */
   bool is_absent;              /* or since there is no such file or export */
   struct block_device *alias; /* if it could not be opened because this device is the same export */
+  const char
+    *fault; /* for the status: why it is not open, although it is there; a constant, or NULL */
 
   unsigned int windows; /* atomic, for sum-store.c: its checksums are open */
 

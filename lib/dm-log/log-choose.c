@@ -87,6 +87,21 @@ judge_none (struct log_finds *f)
 }
 
 static bool
+is_superseded (const struct log_finds *f, const struct log_find *find)
+{
+  return f->copies[find - f->find].is_superseded;
+}
+
+static bool
+rules_over (const struct log_finds *f, const struct log_find *a, const struct log_find *b)
+{
+  if (is_superseded (f, a) != is_superseded (f, b) && !log_knows_no_more (&a->super, &b->super) &&
+      !log_knows_no_more (&b->super, &a->super))
+    return is_superseded (f, b);
+  return log_rules_over (&a->super, &b->super);
+}
+
+static bool
 find_ruling (struct log_finds *f)
 {
   struct log_find *find;
@@ -98,9 +113,7 @@ find_ruling (struct log_finds *f)
       log_refuse (f->error, "log copy %s: %s", log_name_of_find (f, find), why);
       return false;
     }
-    if (find->what == LOG_FIND_VALID &&
-        (f->ruling == NULL ||
-         log_rules_over (&find->super, &f->ruling->super)))
+    if (find->what == LOG_FIND_VALID && (f->ruling == NULL || rules_over (f, find, f->ruling)))
       f->ruling = find;
   }
   if (f->ruling == NULL)
@@ -186,6 +199,11 @@ check_relation (struct log_finds *f, struct log_find *find)
                "it: it is ignored", log_name_of_find (f, find));
     return true;
   case ESTRANGED:
+    if (is_superseded (f, find) && !is_superseded (f, f->ruling)) {
+      g_warning ("log copy %s: its legs have since been written without it, so the commands that only it "
+                 "has recorded are forgotten; it is written anew", log_name_of_find (f, find));
+      return true;
+    }
     log_refuse (f->error, "log copies %s and %s contradict each other: the mirror "
                 "was used with only the one and then with only the other "
                 "(split brain), so each has changes that the other has not; decide which "

@@ -31,6 +31,7 @@
 
 #include "base/clock.h"
 #include "dm-log/log-exact.h"
+#include "dm-log/log-handover.h"
 #include "dm-log/log-private.h"
 #include "dm-log/log-read.h"
 #include "dm-log/log-wide.h"
@@ -310,16 +311,23 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   const bool is_read_only = log->current != 0 &&
     bdev_whole (log->copies[__builtin_ctzl (log->current)].region.bdev)->read_only;
   unsigned long copies;
-  int r = log_catch_up (log);
+  const bool hands_over = log_read_only_copy (log) != NULL;
+  int r = hands_over ? 0 : log_catch_up (log);
 
   if (r < 0)
     return r;
+  if (hands_over)
+    log->current = log->behind = 0;
   log_write_where (log, &log->writer, log->current);
   pthread_mutex_lock (&log->lock);
   log_defer_descriptions (log);
   log_reserve (log, log->current);
   set_absent (log, absent, lost);
   write_marks_again (log);
+  if (hands_over && !log_hand_over (log)) {
+    pthread_mutex_unlock (&log->lock);
+    return -EROFS;
+  }
   /* What could not be read may have a vote, which overwriting would take: dm_log_restore reads first. */
   copies = log_unused_copies (log) & ~(log->seats != 0 ? log->unread : 0) & ~log_forked (log);
   log->unlabelled |= version != 0 ? mislabelled (log) : 0;

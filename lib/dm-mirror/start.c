@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "dm-io/samples.h"
+#include "dm-log/log-handover.h"
 #include "dm-log/log-unread.h"
 #include "dm-mirror/choice.h"
 #include "dm-mirror/io/leg-io.h"
@@ -23,12 +24,13 @@
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/scrub.h"
 
-/* How long a start compares a leg of unknown age with a source. */
+/* How long a start compares a leg of unknown age with a source, unless it needs a full result. */
 #define COMPARE_NSEC (10 * NSEC_PER_SEC)
 
 struct findings {
   struct evidence evidence;
   struct choice choice;
+  const char *why_missing[DM_IO_MAX_REGIONS]; /* see struct dm_mirror_leg */
   bool sums_loaded;
   uint64_t late; /* how long after the start writes of the last server may land (S5) */
   struct {
@@ -83,6 +85,7 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
   if (l->facts & FACT_GIVEN)
     return REFUSE (error, "region '%s' is given twice", leg->name);
   members_give (m, i, leg);
+  f->why_missing[i] = is_open ? "it cannot be flushed" : leg->why_missing; /* see do_without */
   l->verdict = leg->verdict;
   l->rank = COUNT (evidence_legs (&f->evidence, FACT_GIVEN));
   l->facts = FACT_GIVEN | (is_open ? FACT_OPEN : 0) | (leg->is_new ? FACT_NEW : 0);
@@ -179,6 +182,21 @@ check_leg (struct dm_mirror *m, struct evidence *e, unsigned int leg,
   return true;
 }
 
+/* A read-only copy cannot record that another has taken over from it (S9).  So an absent copy
+ * counts as missing, even if it was out of use, when some legs in sync were written without others.
+ */
+static bool
+may_have_been_handed_over (const struct dm_mirror *m, const struct evidence *e)
+{
+  unsigned long written = 0;
+
+  FOR_EACH_LEG (i, evidence_legs (e, FACT_IN_SYNC | FACT_CHANGED))
+    written |= e->legs[i].now.mtime > e->legs[i].then.mtime ? 1UL << i : 0;
+  return m->options.absent_copies != NULL && !e->has_majority && written != 0 &&
+         evidence_legs (e, FACT_IN_SYNC | FACT_CHANGED) !=
+           evidence_legs (e, FACT_IN_SYNC | FACT_OPEN);
+}
+
 static bool
 check_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -193,6 +211,7 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     if (e->legs[i].facts & FACT_OPEN && !check_leg (m, e, i, &known, error))
       return false;
   }
+  e->lacks_copy |= may_have_been_handed_over (m, e);
   FOR_EACH_LEG (i, evidence_legs (e, FACT_OPEN)) {
     struct block_device *bdev = members_bdev (m, i);
     struct leg_evidence *l = &e->legs[i];
@@ -300,13 +319,17 @@ take_samples (struct dm_mirror *m, struct findings *f, const struct question *q,
   return true;
 }
 
-/* Samples come first, since they reach all over a leg that is too large for the time. */
+/* Only the start can show that a leg is equal, since clients then change the source.  So it takes
+ * the time, unless the leg joins anyway, or a read error has put the proof out of reach.  Samples
+ * come first, since they reach all over the leg.
+ */
 static enum answer
 compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
 {
   const uint64_t until = clock_now () + COMPARE_NSEC;
   const sector_t size = mirror_sectors (m);
   enum answer is_equal = ANSWER_YES;
+  bool is_announced = false;
   sector_t at;
 
   if (samples_compare (&members_leg (m, source)->region, &members_leg (m, leg)->region, size, NULL,
@@ -315,9 +338,19 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
 
   char *ours = g_malloc (2 * BYTES (COMPARE_SECTORS)), *theirs = ours + BYTES (COMPARE_SECTORS);
 
-  for (at = 0; at < size && is_equal != ANSWER_NO && clock_now () < until; at += COMPARE_SECTORS) {
+  for (at = 0; at < size && is_equal != ANSWER_NO; at += COMPARE_SECTORS) {
     const sector_t count = MIN (COMPARE_SECTORS, size - at);
 
+    if (clock_now () >= until) {
+      if (m->options.log_is_last || m->options.read_only || is_equal == ANSWER_UNKNOWN)
+        break;
+      if (!is_announced)
+        g_warning (
+          "region '%s': its copy of the log cannot be read, so the start compares all of it "
+          "with '%s'; %" PRIu64 " bytes are left.  To serve sooner, start without it",
+          members_leg (m, leg)->name, members_leg (m, source)->name, BYTES (size - at));
+      is_announced = true;
+    }
     if (leg_io_read (m, leg, theirs, at, count, NULL) != 0 ||
         leg_io_read (m, source, ours, at, count, NULL) != 0)
       is_equal = ANSWER_UNKNOWN;
@@ -430,6 +463,8 @@ may_start (struct dm_mirror *m, const struct findings *f, char **error)
   const struct member *source = members_leg (m, f->sampled.source),
                       *leg = members_leg (m, f->sampled.leg);
 
+  if (copies == NULL && e->lacks_copy)
+    copies = g_strdup (m->options.absent_copies);
   switch (f->choice.refusal) {
   case REFUSAL_NONE:
     break;
@@ -464,6 +499,23 @@ may_start (struct dm_mirror *m, const struct findings *f, char **error)
   return true;
 }
 
+/* A later start may find only the read-only copy.  Then the state file or the mtimes of the legs
+ * have to show that it is outdated (S9).
+ */
+static bool
+may_hand_over (const struct dm_mirror *m, const struct findings *f, char **error)
+{
+  const char *copy = log_read_only_copy (m->log);
+  const bool leaves_trace = f->evidence.log_is_last ||
+                            (f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_STAMPED)) == 0;
+
+  return copy == NULL || (leaves_trace && f->evidence.degraded) ||
+         REFUSE (
+           error, "log copy %s: it is the newest, but is read-only; make it writable, or %s", copy,
+           leaves_trace ? "say degraded=yes to let another copy take over" :
+                          "copy it and its checksums to a writable place, and name that instead");
+}
+
 static bool
 choose_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -472,12 +524,26 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
     if (!answer (m, f, &f->choice.question, error))
       return false;
   } while (f->choice.question.kind != ASK_NOTHING);
-  return may_start (m, f, error);
+  return may_start (m, f, error) && may_hand_over (m, f, error);
 }
 
 /*----------------------------------------------------------------------
  * The result
  */
+
+/* To be freed with g_free.  A failed leg does not return by itself, so its status says that first.
+ */
+static char *
+explain_missing (const struct findings *f, unsigned int i)
+{
+  const uint32_t facts = f->evidence.legs[i].facts;
+  const char *state = facts & FACT_FOREIGN ?
+                        "it may have newer data, which 'dmioctl add --overwrite' gives up; " :
+                      facts & FACT_FAILED ? "it is failed until 'dmioctl add'; " :
+                                            "";
+
+  return g_strconcat (state, f->why_missing[i] ?: f->choice.legs[i].reason, NULL);
+}
 
 /* A file that has no stamp in the log has never been in sync; other devices never have one. */
 static void
@@ -488,9 +554,10 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
   const bool is_new = facts & FACT_OPEN &&
                       !(facts & (FACT_STAMPED | FACT_IN_SYNC | FACT_FOREIGN)) &&
                       !(f->choice.foreign & 1UL << i) && bdev_shows_changes (members_bdev (m, i));
+  g_autofree char *reason =
+    state == DM_MIRROR_MISSING ? explain_missing (f, i) : g_strdup (f->choice.legs[i].reason);
 
-  members_start_leg (m, i, state, state != DM_MIRROR_IN_SYNC ? f->choice.legs[i].reason : NULL,
-                     is_new);
+  members_start_leg (m, i, state, state != DM_MIRROR_IN_SYNC ? reason : NULL, is_new);
 }
 
 /* A leg in sync that did not contribute to the recent set may have a write that no other has. */

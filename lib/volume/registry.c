@@ -179,11 +179,11 @@ add_copies (const struct registry *r, char **record, const char *old)
   }
 }
 
-/* Record the disks that hold only a copy of the log, since the log forgets a copy that is absent at
- * a start.
+/* Record the added files, and the disks that hold only a copy of the log, since the log forgets a
+ * copy that is out of use.
  */
 static void
-add_log_disks (const struct registry *r, char **record, const char *old)
+add_awaited_copies (const struct registry *r, char **record, const char *old)
 {
   record_remove (record, RECORD_COPY, NULL);
   FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY) {
@@ -191,11 +191,12 @@ add_log_disks (const struct registry *r, char **record, const char *old)
     const struct identity known =
       d->region.bdev != NULL ? write_gate_admitted (d->region.bdev).identity : d->known;
 
-    if (known.kind != IDENTITY_LABEL || d->is_own || d->spec->sector != DISK_LABEL_LOG_SECTOR)
+    if (!d->is_added &&
+        (known.kind != IDENTITY_LABEL || d->is_own || d->spec->sector != DISK_LABEL_LOG_SECTOR))
       continue;
     record_add (record, RECORD_COPY, d->id);
     if (d->region.bdev == NULL) {
-      record_set_identity (record, RECORD_COPY, id, known.text);
+      record_set_identity (record, RECORD_COPY, id, identity_text (&known));
       keep_hardware (record, old, known.text);
     }
   }
@@ -233,7 +234,7 @@ add_members (const struct registry *r, char **record, const struct membership *l
     keep_hardware (record, old, label);
   }
   add_copies (r, record, old);
-  add_log_disks (r, record, old);
+  add_awaited_copies (r, record, old);
   add_hardware (r, record, old, log);
   if (has_same_lines (*record, old)) {
     g_free (*record);

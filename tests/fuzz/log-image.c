@@ -248,7 +248,7 @@ image_open (struct image *image, struct fuzz_input input)
       if (edits[j].copies >> i & 1)
         apply (image->devices[i], &g, &edits[j]);
     image->copies[i] =
-      (struct dm_log_copy){ sparse_region (image->devices[i]), names[i], names[i], NULL };
+      (struct dm_log_copy){ sparse_region (image->devices[i]), names[i], .place = names[i] };
   }
 }
 

@@ -165,6 +165,10 @@ dmioctl keygen w/etc/dmio/key.psk
 machine w
 ask vol "write 0 4096 2" flush
 wait_for blames_key
+dmioctl restart vol
+dmioctl status vol > said
+grep 'region.*w\.sock.*does not accept the key' said
+grep 'copies of the log.*w\.sock.*does not accept the key' said
 kill_named w
 mv right.psk w/etc/dmio/key.psk
 machine w

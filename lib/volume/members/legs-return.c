@@ -95,6 +95,8 @@ legs_admit (struct legs *legs, const char *id, const struct io_region *region,
 
   admission->verdict = j.verdict;
   admission->foreign = j.foreign;
+  if (j.is_log_unread)
+    admission->reason = JUDGE_LOG_UNREAD ": see the log of the server";
 }
 
 bool
@@ -219,9 +221,13 @@ static void
 reopen (struct legs *legs, struct leg_row *row, unsigned int slot)
 {
   g_autofree char *why = NULL;
+  const char *const fault = row->dev.fault;
 
-  if (!open_missing (legs, row, slot, &why))
+  if (!open_missing (legs, row, slot, &why)) {
     owner_debug (legs->owner, "%s", why);
+    if (row->dev.fault != fault)
+      dm_mirror_note_left (legs->mirror, slot, row->dev.fault ?: why, false);
+  }
   else if (dm_mirror_attach (legs->mirror, slot, &row->dev.region, &why)) {
     device_set_in_use (legs->devices, &row->dev);
     return;

@@ -37,7 +37,11 @@ legs_device (const struct legs *legs, unsigned int i)
 struct dm_mirror_leg
 legs_get (const struct legs *legs, unsigned int i)
 {
-  return legs_describe (row_at (legs, i));
+  const struct leg_row *row = row_at (legs, i);
+  struct dm_mirror_leg leg = legs_describe (row);
+
+  leg.why_missing = row->refusal ?: row->dev.fault;
+  return leg;
 }
 
 /*----------------------------------------------------------------------
@@ -257,6 +261,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
            (!leg->is_named || a->plan->degraded || dm_log_is_vouched (legs->log))) {
     owner_error (legs->owner, "region '%s': is smaller than it was, and is not used",
                  row->dev.spec->text);
+    row->dev.fault = "it is smaller than it was";
     device_close (legs->devices, &row->dev);
   }
 }
@@ -287,6 +292,7 @@ keep_sector_size (const struct adoption *a)
         "region '%s': has sectors of %u bytes now, and the volume of %s, so it is not used; "
         "attach it as before, or use 'dmioctl replace'",
         row->dev.spec->text, dm_bdev_block_size (row->dev.region.bdev), text);
+      row->dev.fault = "its sectors are larger than those of the volume";
       device_close (a->legs->devices, &row->dev);
     }
 }

@@ -656,6 +656,31 @@ log_files_remove_retired (struct log_files *f)
   }
 }
 
+/* As add, for a copy that replaces OLD, which may be NULL.  An added copy that is away can be made
+ * again at its location.
+ */
+static struct copy *
+add_by_command (struct log_files *f, const struct copy *old, struct spec *spec, char **error)
+{
+  struct copy *away = copies_find (f, spec);
+  const bool is_again = away != NULL && away != old && away->dev.is_added && !IS_OPEN (away);
+  const struct identity known = is_again ? away->dev.known : identity_parse (NULL);
+
+  if (is_again)
+    copies_drop (f, away);
+
+  struct copy *c = add (f, spec, error);
+
+  if (c != NULL)
+    c->dev.is_added =
+      (old == NULL || old->dev.is_added) && c->leg == NULL && device_is_file (&c->dev);
+  else if (is_again && (away = copies_append (f, spec, NULL)) != NULL) {
+    away->dev.is_added = true;
+    away->dev.known = known;
+  }
+  return c;
+}
+
 bool
 log_files_change (struct log_files *f, const char *from, const char *to,
                   struct command_context *cmd, char **error)
@@ -684,7 +709,7 @@ log_files_change (struct log_files *f, const char *from, const char *to,
   added = old != NULL ? copies_find (f, spec) : NULL;
   if (added != NULL && added != old && status_of (f, added).in_use)
     return remove_copy (f, old, added, false, error);
-  added = add (f, spec, error);
+  added = add_by_command (f, old, spec, error);
   if (added == NULL || old == NULL || remove_copy (f, old, added, false, error))
     return added != NULL;
   /* The log would be left with a working copy less, and perhaps depend on a single one. */

@@ -212,7 +212,8 @@ copy_open_or_create (struct log_files *f, struct copy *c, char **error)
 struct dm_log_copy
 copy_describe (const struct copy *c)
 {
-  return (struct dm_log_copy){ c->dev.region, c->dev.spec->text, c->dev.id, c->leg };
+  return (struct dm_log_copy){ c->dev.region, c->dev.spec->text, c->dev.id, c->leg,
+                               c->is_superseded };
 }
 
 void
@@ -316,6 +317,18 @@ retry_named (struct log_files *f, struct copy *c)
     owner_debug (f->owner, "%s", why);
 }
 
+/* No parameter names this file, so it is neither created nor taken unless it holds the log (L7). */
+static void
+retry_added (struct log_files *f, struct copy *c)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *why = NULL;
+
+  if (strcmp (inspect (all, c->dev.spec)->uuid, dm_log_uuid (f->log)) == 0 &&
+      open_late (f, c, &why) != 0)
+    owner_debug (f->owner, "%s", why);
+}
+
 /* It leaves the log without being erased, and is replaced by a copy that is not open. */
 static void
 close_read_only (struct log_files *f, struct copy *c)
@@ -324,7 +337,7 @@ close_read_only (struct log_files *f, struct copy *c)
   g_autofree char *leg = g_strdup (c->leg);
   const struct identity known = c->dev.known;
   const mode_t mode = c->mode;
-  const bool stays = copy_is_awaited (c);
+  const bool stays = copy_is_awaited (c), is_added = c->dev.is_added;
 
   if (bdev_release (c->dev.region.bdev) < 0 ||
       dm_log_remove_copy (f->log, c->dev.region.bdev, NULL, NULL) != 0) {
@@ -337,6 +350,8 @@ close_read_only (struct log_files *f, struct copy *c)
   copies_drop (f, c);
   if (stays && (c = copies_append (f, spec, leg)) != NULL) {
     c->dev.known = known;
+    c->dev.is_added = is_added;
+    c->dev.fault = "it is read-only";
     c->mode = mode;
   }
 }
@@ -393,7 +408,8 @@ retry_sidecars (struct log_files *f, struct dm_mirror *mirror)
 static bool
 is_missed (const struct log_files *f, const struct copy *c)
 {
-  return !IS_OPEN (c) && (f->in_sidecars ? is_log_disk (c) || c->is_owed : c->leg == NULL);
+  return !IS_OPEN (c) &&
+         (f->in_sidecars ? is_log_disk (c) || c->is_owed || c->dev.is_added : c->leg == NULL);
 }
 
 /* Called with the lock. */
@@ -404,7 +420,9 @@ count_unopened (struct log_files *f, bool retry)
 
   retry = retry && clock_now () >= f->not_before;
   FOR_EACH_COPY (c, f) {
-    if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
+    if (retry && !IS_OPEN (c) && c->dev.is_added)
+      retry_added (f, c);
+    else if (retry && !IS_OPEN (c) && c->leg == NULL && !f->in_sidecars)
       retry_named (f, c);
     n += is_missed (f, c);
   }
@@ -426,7 +444,8 @@ log_files_unopened (struct log_files *f, struct dm_mirror *mirror, bool retry)
 
   FOR_EACH_COPY (c, f)
     if (is_missed (f, c))
-      g_string_append_printf (names, "%s%s", names->len > 0 ? "; " : "", c->dev.spec->text);
+      g_string_append_printf (names, "%s%s%s%s", names->len > 0 ? "; " : "", c->dev.spec->text,
+                              c->dev.fault != NULL ? ": " : "", c->dev.fault ?: "");
   copies_unlock (&f);
   if (mirror != NULL) {
     dm_mirror_set_concern (mirror, DM_MIRROR_COPIES_UNOPENED, n > 0 ? names->str : NULL);
@@ -464,7 +483,8 @@ relocate (struct log_files *f, struct copy *c, struct spec *spec, const char *id
   char *leg = g_strdup (id);
 
   if (IS_OPEN (c))
-    dm_log_move_copy (f->log, &(struct dm_log_copy){ c->dev.region, spec->text, location, id });
+    dm_log_move_copy (f->log,
+                      &(struct dm_log_copy){ c->dev.region, spec->text, location, .leg = id });
   device_relocate (f->devices, &c->dev, spec, location);
   g_free (c->leg);
   c->leg = leg;

@@ -126,6 +126,8 @@ log_files_begin (struct log_files *f, const struct plan *plan, struct inspection
 
     devices_put_last (f->devices, &c->dev);
     c->kind = planned->kind;
+    c->dev.is_added = planned->is_added;
+    c->is_superseded = planned->is_superseded;
     c->created = false;
     if (kept[i] == NULL)
       begin (f, plan, planned, c, seen);
@@ -229,7 +231,7 @@ open_one (struct log_files *f, const struct planned_copy *planned, struct copy *
   return true;
 }
 
-/* If the leg has failed along with its copy, the start goes on as if that had happened earlier. The
+/* If the leg has failed along with its copy, or is dispensable, the start goes on without it.  The
  * copy is still read, since it may show that the other legs are stale.
  */
 static bool
@@ -238,13 +240,23 @@ open_with_or_without_leg (struct log_files *f, const struct planned_copy *planne
 {
   if (open_one (f, planned, c, error))
     return true;
-  if (f->params->init != INIT_NOT_SAID || !has_lost_its_leg (f, c))
+
+  struct device *leg = c->kind == COPY_OWN ? find_open_leg (f, c->leg) : NULL;
+
+  if (f->params->init != INIT_NOT_SAID || leg == NULL ||
+      !(planned->is_dispensable || has_lost_its_leg (f, c)))
     return false;
-  owner_error (f->owner, "%s", *error);
-  g_clear_pointer (error, g_free);
-  device_close (f->devices, find_open_leg (f, c->leg));
+
+  g_autofree char *why = g_steal_pointer (error);
+
+  c->has_cost_leg = !has_lost_its_leg (f, c);
+  device_close (f->devices, leg);
+  leg->fault = "its copy of the log cannot be opened for writing";
   c->mode = 0;
-  return open_one (f, planned, c, error);
+  if (!open_one (f, planned, c, error))
+    return false;
+  owner_error (f->owner, "%s", why);
+  return true;
 }
 
 bool
@@ -262,12 +274,28 @@ log_files_open (struct log_files *f, const struct plan *plan, char **error)
   return true;
 }
 
+static bool
+has_current_copy (struct log_files *f, const struct plan *plan)
+{
+  FOR_EACH_COPY (c, f) {
+    g_autoptr (Membership) log = IS_OPEN (c) ? membership_read (&c->dev.region) : NULL;
+
+    if (log != NULL && plan->log != NULL && log->log.epoch == plan->log->log.epoch)
+      return true;
+  }
+  return false;
+}
+
 bool
 log_files_suffice (struct log_files *f, const struct plan *plan, char **error)
 {
   bool any = false, linked = false;
 
   FOR_EACH_COPY (c, f) {
+    if (c->has_cost_leg && !has_current_copy (f, plan))
+      return spec_refuse (
+        error, c->dev.spec,
+        "cannot be opened, nor can any other current copy; repair its file system");
     linked |= c->kind == COPY_LINKED;
     any |= IS_OPEN (c) || c->mode != 0;
     if (!IS_OPEN (c) && !copy_is_awaited (c))
@@ -309,6 +337,18 @@ log_files_names (struct log_files *f)
   FOR_EACH_COPY (c, f)
     g_string_append_printf (names, "%s%s", names->len > 0 ? ", " : "", c->dev.spec->text);
   return g_string_free (names, FALSE);
+}
+
+char *
+log_files_absent (struct log_files *f)
+{
+  GString *names = g_string_new (NULL);
+
+  FOR_EACH_COPY (c, f)
+    if (c->leg == NULL && (!IS_OPEN (c) || c->created) &&
+        (c->dev.known.kind != IDENTITY_NONE || c->dev.spec->is_uri))
+      g_string_append_printf (names, "%s%s", names->len > 0 ? ", " : "", c->dev.spec->text);
+  return g_string_free (names, names->len == 0);
 }
 
 sector_t
