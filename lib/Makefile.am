@@ -171,6 +171,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-format.h \
 	dm-log/log-geometry.c \
 	dm-log/log-grow.c \
+	dm-log/log-handover.c \
+	dm-log/log-handover.h \
 	dm-log/log-hangs.c \
 	dm-log/log-io.c \
 	dm-log/log-join.c \
@@ -465,6 +467,8 @@ libdmio_volume_la_SOURCES = \
 	volume/snapshots/snapshots-rollback.c \
 	volume/snapshots/snapshots.c \
 	volume/snapshots/snapshots.h \
+	volume/start-mirror.c \
+	volume/start-mirror.h \
 	volume/start.c \
 	volume/stats.c \
 	volume/stats.h \

@@ -146,6 +146,7 @@ plugin_tests = \
 	integrity/test-journal.sh \
 	integrity/test-machines.sh \
 	integrity/test-read-only-leg.sh \
+	integrity/test-unusable-log.sh \
 	integrity/test-table-cost.sh \
 	plugin/test-background.sh \
 	plugin/test-bad-input.sh \

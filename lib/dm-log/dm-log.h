@@ -99,6 +99,7 @@ struct dm_log_copy {
   const char *name;             /* in messages; copied */
   const char *place;            /* absolute; copied; NULL: not known */
   const char *leg;              /* id of the leg beside which it is; copied; or NULL */
+  bool is_superseded;           /* for dm_log_load: the legs show that it is outdated, whatever its epoch says */
 };
 
 /* For messages: how to get rid of a log.  A copy may share its file with a region. */

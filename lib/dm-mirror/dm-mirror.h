@@ -96,6 +96,7 @@ struct dm_mirror_leg {
   bool was_closed;              /* likewise: its owner has just opened it again */
   const char *replaces;         /* for dm_mirror_add: number or name of the leg whose place a new one
                                  * takes when it is in sync; or NULL */
+  const char *why_missing;      /* for dm_mirror_new: why it is not open; or NULL */
 };
 
 /* Which leg is read, of those that can be. */
@@ -143,6 +144,7 @@ struct dm_mirror_options {
   struct dm_sum *sums;
   bool integrity;
   bool degraded;
+  const char *absent_copies;    /* only during dm_mirror_new: names of log copies that are away, in use or not; or NULL */
   bool log_is_last;             /* the mirror is known not to have gone on without the copies that are there */
   unsigned long labelled;       /* the legs on labelled disks, whose own copies show if another server has used them */
   bool larger;

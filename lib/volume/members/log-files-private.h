@@ -26,6 +26,8 @@ struct copy {
   bool is_tried;         /* by log_files_open */
   bool is_closed_here;   /* not closed by the log, which would open it again */
   bool is_owed;          /* a sidecar that the start could not create */
+  bool is_superseded;    /* see struct planned_copy */
+  bool has_cost_leg;     /* the start does without a sound leg, as this copy of it has failed */
   bool is_other;         /* it is not the file that the log has recorded there */
   char *leg;             /* id of the leg whose sidecar it is, or NULL */
   mode_t mode;           /* permissions to create it with; 0: do not */
@@ -147,7 +149,8 @@ copy_is_read_only (const struct copy *c)
 static inline bool
 copy_is_awaited (const struct copy *c)
 {
-  return c->kind != COPY_LINKED && (c->kind != COPY_RECORDED || is_log_disk (c));
+  return c->dev.is_added ||
+         (c->kind != COPY_LINKED && (c->kind != COPY_RECORDED || is_log_disk (c)));
 }
 
 #endif /* DMIO_VOLUME_MEMBERS_LOG_FILES_PRIVATE_H */
