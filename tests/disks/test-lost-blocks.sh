@@ -51,7 +51,7 @@ ${DMIO_CC:-cc} -shared -fPIC -o bad-sectors.so "$srcdir/disks/bad-sectors.c"
 make_regions "$disk_size" medium map
 touch a.disk
 nbdfuse -P fuse.pid a.disk --command \
-  nbdkit -s --exit-with-parent ./bad-sectors.so file=medium map=map 2> fuse.log 9>&- &
+  nbdkit -s --exit-with-parent ./bad-sectors.so file=medium map=map 2> fuse.text 9>&- &
 exit_commands+=("umount -l $tmp/a.disk")
 wait_for test -s fuse.pid
 plug a
@@ -104,6 +104,7 @@ for step in true 'dmioctl integrity on' crash_and_start; do
 done
 
 # A copy lacks the same blocks, also without checksums.
+dmioctl set reconnect-window=1
 dmioctl stop m
 dmioctl create copy --from "${dev[c]}" copy.img
 dmioctl integrity off copy
@@ -113,7 +114,7 @@ dmioctl destroy --yes copy
 # The rollback has to write into the middle of a range while the list is full.
 dmioctl start m
 each write 0x22 149 151
-dmioctl snapshot rollback --yes m@before
+wait_for dmioctl snapshot rollback --yes m@before
 crash_and_start
 serves m before
 shows '.damage | length' 0
