@@ -144,6 +144,12 @@ static const GOptionEntry start_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry restart_options[] = {
+  { "announce", 0, 0, G_OPTION_ARG_NONE, &options.announce,
+    "Only tell the server that its next end is a restart", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry destroy_options[] = {
   { "data", 0, 0, G_OPTION_ARG_NONE, &options.data,
     "Also delete its files, or its replicas on machines", NULL },
@@ -379,7 +385,7 @@ static const struct command {
     "stop it",
     "Stop the server of a mirror, until 'start' or the next boot.  Clients that are still connected\n"
     "after 10 seconds are cut off." },
-  { "restart", "[MIRROR]", command_restart, NULL,
+  { "restart", "[MIRROR]", command_restart, restart_options,
     "give it a new server; its device stays",
     "End the server of a mirror, also one that hangs, and start another.  Requests to the device\n"
     "wait meanwhile.  Other clients are cut off, and can connect again." },

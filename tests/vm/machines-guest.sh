@@ -91,6 +91,33 @@ moves_between_hosts ()
   take_back
 }
 
+take_if_dead ()
+{
+  timeout 300 unshare --uts sh -c 'hostname elsewhere; exec "$@"' - \
+    nbdkit -U - dmio config=/etc/dmio/vol.conf takeover=if-dead --run "nbdinfo --size \"\$uri\""
+}
+
+# Q12.  The restart gets no further than the end of the old server.
+restart_is_no_stop ()
+{
+  local drop_in=/run/systemd/system/dmio@vol.service.d/held.conf
+
+  ctl -m vol set dead-after=600
+  mkdir -p "${drop_in%/*}"
+  printf '[Unit]\nConditionPathExists=!/run/held\n' > $drop_in
+  systemctl daemon-reload
+  touch /run/held
+  systemctl restart dmio@vol
+  has dmio@vol MainPID 0
+  refused dead-after take_if_dead
+  rm /run/held
+  systemctl start dmio@vol
+  systemctl stop dmio@vol
+  take_if_dead
+  ctl start vol
+  ctl -m vol set dead-after=30
+}
+
 outlives_leg_servers ()
 {
   systemctl stop dmio-leg
@@ -130,6 +157,7 @@ step_machines ()
   write_volume "$vol"
   echo "GUEST: serving"
 
+  restart_is_no_stop
   moves_between_hosts
   echo "GUEST: moved"
   outlives_leg_servers

@@ -169,11 +169,14 @@ announce_restart (const struct mirror *mirror)
 void
 command_restart (char **arguments)
 {
-  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+  /* A command that has the lock may be waiting for the unit that announces. */
+  g_autoptr (Mirror) mirror = (options.announce ? mirror_choose : choose_and_lock) (arguments[0]);
   g_autofree char *owner = mirrors_use_systemd () ? NULL : owner_of_socket (mirror);
 
   if (mirror_is_shared (mirror))
     announce_restart (mirror);
+  if (options.announce)
+    return;
   service_stop (mirror);
   start (mirror);
   owner_keep (mirror, owner); /* a server of an earlier release could not */
