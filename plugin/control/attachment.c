@@ -30,6 +30,18 @@ last_value (char *const *lines, const char *key)
   return value;
 }
 
+static char *
+read_all (int fd)
+{
+  GString *text = g_string_new (NULL);
+  char part[4096];
+  ssize_t count;
+
+  while ((count = read (fd, part, sizeof part)) > 0)
+    g_string_append_len (text, part, count);
+  return g_string_free (text, FALSE);
+}
+
 /* The lock is tested before the file is read, because the relay records an orderly end before it
  * releases the lock.
  */
@@ -39,13 +51,12 @@ attachment_read (const char *control, struct attachment *a)
   g_autofree char *path = attachment_path (control);
   const int fd = path != NULL ? open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
   struct flock lock = { .l_type = F_RDLCK };
-  char text[16384] = "";
 
   *a = (struct attachment){ .device = NULL };
   if (fd == -1)
     return;
 
-  const bool is_read = fcntl (fd, F_GETLK, &lock) == 0 && read (fd, text, sizeof text - 1) > 0;
+  g_autofree char *text = fcntl (fd, F_GETLK, &lock) == 0 ? read_all (fd) : g_strdup ("");
   const bool is_served = lock.l_type != F_UNLCK;
   g_auto (GStrv) lines = g_strsplit (text, "\n", 0);
   g_autofree char *instance = last_value (lines, ATTACHMENT_INSTANCE);
@@ -55,7 +66,8 @@ attachment_read (const char *control, struct attachment *a)
   a->instance = g_ascii_strtoull (instance ?: "0", NULL, 10);
   a->is_served = is_served;
   a->relay = is_served ? MAX (lock.l_pid, 0) : 0;
-  if (!is_read || (!is_served && record_has (text, ATTACHMENT_ENDING, NULL)))
+  a->is_ending = record_has (text, ATTACHMENT_ENDING, NULL);
+  if (!is_served && a->is_ending)
     return;
   a->device = g_strdup (a->last_device);
   a->run_id = last_value (lines, ATTACHMENT_RUN);

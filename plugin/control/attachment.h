@@ -38,6 +38,7 @@ struct attachment {
   char *last_device;
   uint64_t instance; /* tells it from later devices with its number; 0: an earlier release's */
   bool is_served;    /* the relay lives */
+  bool is_ending;    /* its end was asked for */
 };
 
 /* Returns the path of the file, to be freed with g_free; NULL if CONTROL has another name. */

@@ -35,6 +35,11 @@ instance_of_device ()
   stat -c %i "/sys/block/${dev##*/}"/{backend,loop/backing_file} 2> /dev/null || true
 }
 
+has_lost_device ()
+{
+  [ "$(instance_of_device)" != "$instance" ]
+}
+
 is_all_gone ()
 {
   local pid
@@ -42,7 +47,7 @@ is_all_gone ()
   for pid in $supervisor $relay $guard $nbdfuse; do
     has_ended "$pid" || return
   done
-  [ "$(instance_of_device)" != "$instance" ] && [ ! -L "$link" ]
+  has_lost_device && [ ! -L "$link" ]
 }
 
 # kill_together ROLE...
@@ -176,7 +181,7 @@ is_unlinked_or_probed ()
   [ ! -L "$link" ] || { [ -n "$nbdfuse" ] && grep -q '^ *[1-9]' "/sys/block/${dev##*/}/inflight"; }
 }
 
-# The link goes although the relay still waits to flush.
+# The link goes although the relay still waits to flush.  A loop device returns with the server.
 end_by_others ()
 {
   attach_and_look
@@ -186,8 +191,57 @@ end_by_others ()
   if [ -n "$nbdfuse" ]; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
   wait_for is_unlinked_or_probed
   dmioctl start ends
+  if [ -n "$nbdfuse" ]; then
+    wait_for has_returned
+    has bytes "$link" 31
+    dmioctl detach ends
+  fi
   wait_for is_all_gone
   has bytes legs/ends-a 31
+}
+
+has_returned ()
+{
+  has_lost_device && settle &&
+    grep -s ends.dmio-device "/sys/block/$(basename "$(realpath "$link")")/loop/backing_file"
+}
+
+# It keeps the size to which it has grown, however long its state file has become.
+outlives_umount_d ()
+{
+  attach_and_look
+  dmioctl grow ends --size 40M
+  printf "instance=$instance\n%.0s" {1..2000} >> "${DMIO_ROOT:-}/run/dmio/ends@attach/state"
+  mount -t ext4 "$dev" mnt
+  fill mnt/cached
+  umount -d mnt
+  wait_for has_returned
+  [ "$(blockdev --getsize64 "$link")" -eq $(( 40 << 20 )) ]
+  mount -t ext4 "$link" mnt
+  cmp bytes mnt/cached
+  umount mnt
+  dmioctl status ends > health
+  fails grep 'gives only errors' health
+}
+
+# Another test may be quicker to take the number, which does as well.
+loses_its_number ()
+{
+  local taken=
+
+  attach_and_look
+  fill "$dev" seek=31 conv=fsync
+  truncate -s 1M legs/control
+  kill -STOP "$supervisor"
+  losetup --detach "$dev"
+  wait_for has_lost_device
+  ! losetup "$dev" legs/control || taken=$dev
+  kill -CONT "$supervisor"
+  attach_and_look
+  has bytes "$link" 31
+  dmioctl detach ends
+  wait_for is_all_gone
+  [ -z "$taken" ] || losetup --detach "$taken"
 }
 
 run_ends ()
@@ -213,5 +267,7 @@ run_ends ()
   end_of_stopped_processes supervisor
   detach_while_failed
   end_by_others
+  [ -z "$nbdfuse" ] || outlives_umount_d
+  [ -z "$nbdfuse" ] || loses_its_number
   dmioctl stop ends
 }

@@ -72,6 +72,8 @@ part_link ()
   exec 7< "$old"
   settle
   dmioctl detach --force --yes first 7<&-
+  udevadm trigger --settle "$old"
+  [ ! -L /dev/dmio/first ]
   new=$(realpath "$(dmioctl attach first 7<&-)")
   udevadm trigger --settle "$new"
   udevadm trigger --settle "$old"
@@ -154,7 +156,7 @@ part_loads ()
 mkdir -p /run /usr/bin /var/tmp /tmp/legs /tmp/mnt
 mount -t tmpfs run /run
 ln -s /proc/self/fd /dev/fd
-ln -s /applets/{basename,grep} /usr/bin
+ln -s /applets/basename /usr/bin
 ln -s /proc/self/mounts /etc/mtab
 ln -s dash /bin/sh
 cd /tmp

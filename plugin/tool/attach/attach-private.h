@@ -56,6 +56,9 @@ extern void attach_kill_nbdfuse (const struct mirror *mirror);
 /* If the relay has ended, end the requests of its device, and remove what is left. */
 extern void attach_clean_up (const struct mirror *mirror);
 
+/* Remove the state file, while no relay can run.  A failed device loses its link for good. */
+extern void attach_forget (const struct mirror *mirror);
+
 /* If the supervisor has ended, let its device go with the last user.  Does not wait for that. */
 extern void attach_release_orphan (const struct mirror *mirror);
 
@@ -174,6 +177,9 @@ extern GBytes *fuse_greeting (const struct export_shape *shape, bool for_loop);
 extern char *fuse_mount_volume (const char *name, int socket, const char *directory,
                                 const char *lock, pid_t *pid);
 
+/* Returns a descriptor that keeps nbdfuse alive.  To close it never waits for a request. */
+extern int fuse_hold_file (const char *file);
+
 /* Unmounts DIRECTORY, if it is mounted.  nbdfuse ends when its file's last user closes it. */
 extern void fuse_unmount_volume (const char *directory);
 
@@ -230,8 +236,13 @@ extern uint64_t sysfs_instance (const struct block_driver *driver, const char *n
 extern void sysfs_record (const struct block_driver *driver, const struct mirror *mirror,
                           const char *path);
 
-/* loop.c: Makes and records a loop device on FILE.  Returns its path, to be freed with g_free. */
-extern char *loop_make_device (const struct mirror *mirror, const char *file,
+/* A socket that gets the kernel's events of all devices, and does not block; or -1. */
+extern int sysfs_listen (void);
+
+/* loop.c: Makes and records a loop device on FILE, which is from fuse_hold_file.  It is the device
+ * FORMER, unless that is NULL or taken.  Returns its path, to be freed with g_free.
+ */
+extern char *loop_make_device (const struct mirror *mirror, int file, const char *former,
                                const struct export_shape *shape);
 
 /* kernel.c: A block device by the kernel's NBD client. */

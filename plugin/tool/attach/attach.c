@@ -35,6 +35,7 @@
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define SUPERVISOR_SECONDS 120
+#define RETURN_SECONDS 30
 #define UDEV_SECONDS 1 /* udev has a device open for a moment after each change */
 
 static int64_t
@@ -101,6 +102,19 @@ systemctl_succeeds (const char *verb, const struct mirror *mirror)
   g_autofree char *error = try_systemctl (verb, mirror);
 
   return error == NULL;
+}
+
+/* The unit outlives its device for a moment, in which a start would do nothing. */
+static void
+await_end_of_unit (const struct mirror *mirror)
+{
+  const int64_t end = in_seconds (SUPERVISOR_SECONDS);
+
+  while (mirrors_use_systemd () && !attach_has_processes (mirror) &&
+         systemctl_succeeds ("is-active", mirror))
+    if (!pause_until (end))
+      die ("a process of the last device of %s does not end; see 'systemctl status dmio-attach@%s'",
+           mirror->name, mirror->name);
 }
 
 static bool
@@ -247,6 +261,7 @@ start_supervisor (const struct mirror *mirror)
          mirror->name);
   attach_clean_up (mirror);
   attach_refuse_if_failed_in_use (mirror);
+  await_end_of_unit (mirror);
   service_start (mirror, TAKEOVER_NO);
   if (mirrors_use_systemd ()) {
     systemctl_succeeds ("reset-failed", mirror); /* fails unless it is loaded */
@@ -281,6 +296,32 @@ review_device (const struct mirror *mirror)
     attach_follow_size (mirror->control, status);
 }
 
+/* True while the supervisor has yet to set up a loop device that another program has ended. */
+static bool
+is_returning (const struct mirror *mirror)
+{
+  bool has_supervisor;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  attach_find_supervisor (mirror, &has_supervisor);
+  return has_supervisor && a.device != NULL && a.failure == NULL && !a.is_ending &&
+         g_str_has_prefix (a.device, loop_driver.prefix) &&
+         (block_find (mirror->name, &a) == NULL || !is_attached (mirror));
+}
+
+static void
+await_return (const struct mirror *mirror)
+{
+  service_start (mirror, TAKEOVER_NO);
+  for (const int64_t end = in_seconds (RETURN_SECONDS); is_returning (mirror);)
+    if (!pause_until (end))
+      die (
+        "the device of %s or its link was removed, and has not returned; use 'dmioctl detach %s', "
+        "and attach it again",
+        mirror->name, mirror->name);
+}
+
 /* Also for the device of an earlier release, and so that the user sees a warning. */
 static void
 remove_scheduler (const struct mirror *mirror)
@@ -302,6 +343,8 @@ command_attach (char **arguments)
     supervisor_run (mirror);
     return;
   }
+  if (is_returning (mirror))
+    await_return (mirror);
   if (is_attached (mirror))
     review_device (mirror);
   if (!is_attached (mirror))
@@ -416,6 +459,7 @@ kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
                  -supervisor :
                  a.relay,
                SIGKILL);
+  attach_kill_nbdfuse (mirror); /* the supervisor may be waiting for it */
   if (a.last_device == NULL)
     a.last_device = g_strdup (device);
   if (a.last_device != NULL)
@@ -441,7 +485,7 @@ forget_device (const struct mirror *mirror)
     return;
   attach_clean_up (mirror);
   attach_warn_if_failed_in_use (mirror);
-  attach_state_remove (mirror);
+  attach_forget (mirror);
   close (lock);
 }
 
@@ -471,10 +515,7 @@ stop_supervisor (const struct mirror *mirror, bool by_force)
            "goes away after that, or with 'dmioctl detach --force %s'",
            mirror->name, mirror->name, mirror->name);
   forget_device (mirror);
-  /* A start that follows must not find the unit active. */
-  while (pid != 0 && mirrors_use_systemd () && systemctl_succeeds ("is-active", mirror) &&
-         pause_until (end))
-    continue;
+  await_end_of_unit (mirror);
 }
 
 void

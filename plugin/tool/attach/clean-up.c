@@ -57,6 +57,20 @@ attach_clean_up_all (void)
     clean_up (mirrors->pdata[i], false);
 }
 
+void
+attach_forget (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  attach_state_remove (mirror);
+  if (block_find (mirror->name, &a) == NULL)
+    return;
+  /* Until its next event, udev would fall back on it whenever another device gives up the link. */
+  attach_remove_link (mirror);
+  sysfs_write (a.last_device, "uevent", "change");
+}
+
 static bool
 is_orphan (const struct mirror *mirror)
 {

@@ -157,9 +157,15 @@ void
 attach_make_link (const struct mirror *mirror, const char *target)
 {
   g_autofree char *link = attach_link (mirror);
+  struct stat st;
 
   remove_other_links (mirror, target);
   make_parents (link, 0755);
+  if (lstat (link, &st) == 0 && S_ISREG (st.st_mode)) {
+    note ("%s was written while there was no device; that is not on the volume, so write it again",
+          link);
+    attach_remove_link (mirror);
+  }
   if (symlink (target, link) == -1 && errno != EEXIST)
     die ("%s: %m", link);
 }

@@ -58,6 +58,16 @@ fuse_greeting (const struct export_shape *shape, bool for_loop)
   return g_bytes_new (&greeting, sizeof greeting);
 }
 
+int
+fuse_hold_file (const char *file)
+{
+  const int fd = open (file, O_PATH | O_CLOEXEC);
+
+  if (fd == -1)
+    die ("%s: %m", file);
+  return fd;
+}
+
 void
 fuse_unmount_volume (const char *directory)
 {

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -20,6 +21,8 @@
 #include "tool/die.h"
 
 #define LOOP_ATTEMPTS 64
+#define LOCK_USEC (10 * G_USEC_PER_SEC)
+#define POLL_USEC 1000
 
 static void
 close_quietly (int fd)
@@ -31,23 +34,47 @@ close_quietly (int fd)
   errno = error;
 }
 
+/* A loop device keeps this lock until it has ended, so there are never two, each with its cache. */
+static int
+open_and_lock (int file, const struct export_shape *shape)
+{
+  g_autofree char *path = g_strdup_printf ("/proc/self/fd/%d", file);
+  const int fd = open (path, (shape->flags & NBD_FLAG_READ_ONLY ? O_RDONLY : O_RDWR) | O_CLOEXEC);
+  const int64_t end = g_get_monotonic_time () + LOCK_USEC;
+
+  if (fd == -1)
+    die ("cannot open the file of nbdfuse: %m; attach the mirror again");
+  while (flock (fd, LOCK_EX | LOCK_NB) == -1) {
+    if (g_get_monotonic_time () > end)
+      die ("cannot lock the file of nbdfuse: %m; 'losetup --list' shows which device has it");
+    g_usleep (POLL_USEC);
+  }
+  return fd;
+}
+
+static int
+configure_device (const struct loop_config *config, const char *path)
+{
+  const int fd = open (path, O_RDWR | O_CLOEXEC);
+
+  if (fd == -1 || ioctl (fd, LOOP_CONFIGURE, config) == 0)
+    return fd;
+  close_quietly (fd);
+  return -1;
+}
+
 static int
 configure_free_device (const struct loop_config *config, char **path)
 {
   const int control = open ("/dev/loop-control", O_RDWR | O_CLOEXEC);
   const int number = control != -1 ? ioctl (control, LOOP_CTL_GET_FREE) : -1;
-  int fd;
 
   close_quietly (control);
   if (number == -1)
     return -1;
   g_free (*path);
   *path = g_strdup_printf ("/dev/loop%d", number);
-  fd = open (*path, O_RDWR | O_CLOEXEC);
-  if (fd == -1 || ioctl (fd, LOOP_CONFIGURE, config) == 0)
-    return fd;
-  close_quietly (fd);
-  return -1;
+  return configure_device (config, *path);
 }
 
 /* Returns 0 or an error number. */
@@ -64,22 +91,22 @@ keep_after_close (int fd)
 
 /* Until it is recorded, the device goes with this process. */
 char *
-loop_make_device (const struct mirror *mirror, const char *file, const struct export_shape *shape)
+loop_make_device (const struct mirror *mirror, int file, const char *former,
+                  const struct export_shape *shape)
 {
-  const int backing =
-    open (file, (shape->flags & NBD_FLAG_READ_ONLY ? O_RDONLY : O_RDWR) | O_CLOEXEC);
+  const int backing = open_and_lock (file, shape);
   const struct loop_config config = {
     .fd = backing,
     .block_size = shape->sector_size,
     .info.lo_sizelimit = shape->size,
     .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_PARTSCAN | LO_FLAGS_DIRECT_IO,
   };
-  char *path = NULL;
-  int fd = -1;
+  char *path = g_strdup (former);
+  int fd = former != NULL ? configure_device (&config, former) : -1;
 
   /* Somebody else can be quicker to take the free one. */
-  for (int i = 0; backing != -1 && i < LOOP_ATTEMPTS; i++)
-    if ((fd = configure_free_device (&config, &path)) != -1 || errno != EBUSY)
+  for (int i = 0; fd == -1 && i < LOOP_ATTEMPTS; i++)
+    if ((fd = configure_free_device (&config, &path)) == -1 && errno != EBUSY)
       break;
   close_quietly (backing);
   if (fd == -1)

@@ -6,8 +6,9 @@
 /* The processes behind an attached device.
  *
  * The supervisor makes the device, and takes it away.  Its child, the relay, serves it.  A guard
- * takes the place of a supervisor that was killed (clean-up.c), unless systemd then kills all.
+ * takes the place of a supervisor that was killed (clean-up.c).
  * None of them keeps the device open: only its last close writes back and drops its cache (D3).
+ * So 'umount -d' can end a loop device, and the supervisor then sets it up again.
  */
 
 #include <config.h>
@@ -30,9 +31,11 @@
 #include "tool/attach/attach-private.h"
 #include "tool/service/daemon.h"
 #include "tool/die.h"
+#include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
 
 #define STATUS_SECONDS 1
+#define LOOP_CHECK_MSEC 1000 /* some containers get no events */
 
 enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 
@@ -44,6 +47,12 @@ struct supervisor {
   int socket;   /* the device's end; it stays open here only for the kernel's client */
   int children; /* a signalfd for SIGCHLD, and for SIGHUP, which does nothing */
   int stops;    /* a signalfd for SIGTERM and SIGINT */
+  struct export_shape shape;
+  struct attachment made; /* the state when the device was made */
+
+  /* For a loop device; else -1. */
+  int file;   /* see fuse_hold_file */
+  int events; /* see sysfs_listen */
 };
 
 /*----------------------------------------------------------------------
@@ -161,9 +170,9 @@ await_child (const struct supervisor *s)
 
 /* Without udev, nobody else opens a new NBD device before its partitions are needed. */
 static void
-scan_partitions (const struct supervisor *s, const struct export_shape *shape)
+scan_partitions (const struct supervisor *s)
 {
-  const pid_t scan = block_begin_scan (s->path, !(shape->flags & NBD_FLAG_READ_ONLY));
+  const pid_t scan = block_begin_scan (s->path, !(s->shape.flags & NBD_FLAG_READ_ONLY));
   int status = 0;
 
   while (waitpid (scan, &status, WNOHANG) == 0 && !has_ended (s->relay))
@@ -175,7 +184,7 @@ scan_partitions (const struct supervisor *s, const struct export_shape *shape)
 }
 
 static void
-make_device_by_fuse (struct supervisor *s, const struct export_shape *shape)
+make_device_by_fuse (struct supervisor *s)
 {
   g_autofree char *directory = attach_own_file (s->mirror, "fuse");
   g_autofree char *lock = attach_own_file (s->mirror, ATTACH_NBDFUSE_LOCK);
@@ -188,7 +197,9 @@ make_device_by_fuse (struct supervisor *s, const struct export_shape *shape)
     attach_state_add (s->mirror, ATTACHMENT_DEVICE, s->path);
     return;
   }
-  s->path = loop_make_device (s->mirror, file, shape);
+  s->file = fuse_hold_file (file);
+  s->events = sysfs_listen ();
+  s->path = loop_make_device (s->mirror, s->file, NULL, &s->shape);
   /* The loop device keeps the file.  At a shutdown this mount would be in the way. */
   fuse_unmount_volume (directory);
 }
@@ -196,17 +207,15 @@ make_device_by_fuse (struct supervisor *s, const struct export_shape *shape)
 static void
 make_device (struct supervisor *s)
 {
-  struct export_shape shape;
-
-  if (recv (s->socket, &shape, sizeof shape, MSG_WAITALL) != sizeof shape)
+  if (recv (s->socket, &s->shape, sizeof s->shape, MSG_WAITALL) != sizeof s->shape)
     exit (EXIT_FAILURE); /* the relay has said why */
   s->guard = attach_start_guard (s->mirror);
   if (s->way == BY_KERNEL)
-    s->path = kernel_make_device (s->mirror, s->socket, &shape);
+    s->path = kernel_make_device (s->mirror, s->socket, &s->shape);
   else
-    make_device_by_fuse (s, &shape);
+    make_device_by_fuse (s);
   if (s->way != BY_FILE)
-    scan_partitions (s, &shape);
+    scan_partitions (s);
 }
 
 static void
@@ -216,32 +225,87 @@ notify_udev (const struct supervisor *s, const char *action)
     sysfs_write (s->path, "uevent", action); /* fails in a container, which has no udev */
 }
 
-/* Returns true after a signal to end.  False if the relay has ended, or somebody else has taken the
- * device away; the relay may then wait long for its server, while the link has to go at once.
+static void
+publish_device (struct supervisor *s)
+{
+  attachment_clear (&s->made);
+  attachment_read (s->mirror->control, &s->made);
+  attach_make_link (s->mirror, s->path);
+  notify_udev (s, "change");
+  notify_udev (s, "add"); /* LVM looks at an NBD device only then */
+}
+
+/* The link goes first, since anybody can take the number (D1).  Without a server the rest is left
+ * for the next call: no signal would end the kernel's wait for the partition table.
+ */
+static void
+restore_loop_device (struct supervisor *s)
+{
+  attach_remove_link (s->mirror);
+
+  g_autoptr (GVariant) status = rpc_client_status (s->mirror, STATUS_SECONDS);
+
+  if (status == NULL)
+    return;
+
+  g_autofree char *former = s->path;
+  const uint64_t size = value_get_number (status, "size");
+
+  s->shape.size = MAX (s->shape.size, size - size % s->shape.sector_size);
+  s->path = loop_make_device (s->mirror, s->file, former, &s->shape);
+  if (strcmp (s->path, former) != 0) /* otherwise a 'blockdev --setro' was meant for this volume */
+    scan_partitions (s);
+  publish_device (s);
+  note ("another program has ended the loop device of %s, which is back as %s; 'dmioctl detach %s' "
+        "ends it for good",
+        s->mirror->name, s->path, s->mirror->name);
+}
+
+static void
+check_loop_device (struct supervisor *s)
+{
+  char event;
+
+  while (s->events != -1 && read (s->events, &event, sizeof event) > 0)
+    continue;
+  if (block_find (s->mirror->name, &s->made) == NULL)
+    restore_loop_device (s);
+}
+
+/* Returns true after a signal to end.  False if the relay has ended, or somebody has disconnected
+ * the device; the relay may then wait long for its server, while the link has to go at once.
  */
 static bool
-await_signal (const struct supervisor *s)
+await_signal (struct supervisor *s)
 {
+  const int timeout = s->way == BY_LOOP ? LOOP_CHECK_MSEC : -1;
+
   for (;;) {
     struct pollfd fds[] = { { s->stops, POLLIN, 0 },
                             { s->children, POLLIN, 0 },
-                            { s->socket, 0, 0 } };
+                            { s->socket, 0, 0 },
+                            { s->events, POLLIN, 0 } };
     const bool is_over = has_ended (s->relay) || has_ended (s->nbdfuse);
 
-    poll (fds, G_N_ELEMENTS (fds), is_over ? 0 : -1);
+    poll (fds, G_N_ELEMENTS (fds), is_over ? 0 : timeout);
     if (fds[0].revents != 0 || fds[2].revents != 0 || is_over)
       return fds[0].revents != 0;
     if (fds[1].revents != 0)
       await_child (s);
+    else if (s->way == BY_LOOP)
+      check_loop_device (s);
   }
 }
 
 /* Returns the status of the relay. */
 static int
-end_device (const struct supervisor *s, const struct attachment *a, bool is_asked)
+end_device (struct supervisor *s, bool is_asked)
 {
+  const struct attachment *a = &s->made;
   int status = 0;
 
+  if (s->file != -1)
+    close (g_steal_fd (&s->file));
   attach_remove_files (s->mirror);
   (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
   if (s->nbdfuse != 0)
@@ -294,20 +358,17 @@ void
 supervisor_run (const struct mirror *mirror)
 {
   static struct supervisor s;
-  AUTO_ATTACHMENT a;
 
-  s = (struct supervisor){ .mirror = mirror, .way = choose_way () };
+  s = (struct supervisor){ .mirror = mirror, .way = choose_way (), .file = -1, .events = -1 };
   attach_clean_up_all ();
   attach_lock (mirror);
   attach_refuse_if_failed_in_use (mirror);
   attach_remove_files (mirror);
+  attach_forget (mirror);
   protect_processes (&s);
   s.relay = start_relay (mirror, s.way, &s.socket);
   make_device (&s);
-  attachment_read (mirror->control, &a);
-  attach_make_link (mirror, s.path);
-  notify_udev (&s, "change");
-  notify_udev (&s, "add"); /* LVM looks at an NBD device only then */
+  publish_device (&s);
   notify_systemd ("READY=1");
   supervisor_notify_server (mirror);
 
@@ -315,16 +376,16 @@ supervisor_run (const struct mirror *mirror)
 
   if (is_asked)
     attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
-  else if (s.way != BY_FILE && block_find (mirror->name, &a) == NULL && !has_ended (s.relay))
+  else if (s.way != BY_FILE && block_find (mirror->name, &s.made) == NULL && !has_ended (s.relay))
     attach_state_add (mirror, ATTACHMENT_FAILURE, "another program has taken it away");
 
-  const int status = end_device (&s, &a, is_asked);
+  const int status = end_device (&s, is_asked);
 
   if (!is_asked) {
     supervisor_notify_server (mirror);
     die ("the device of %s has failed; unmount it, and attach it again", mirror->name);
   }
-  attach_state_remove (mirror);
+  attach_forget (mirror);
   if (WIFSIGNALED (status) && WTERMSIG (status) == SIGKILL)
     note ("the device of %s was ended by force; what it had not flushed may be lost", mirror->name);
   else if (status != 0)

@@ -13,7 +13,10 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
+
+#include <linux/netlink.h>
 
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
@@ -36,6 +39,19 @@ sysfs_write (const char *path, const char *attribute, const char *value)
   return error;
 }
 
+int
+sysfs_listen (void)
+{
+  const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK, .nl_groups = 1 };
+  const int fd =
+    socket (AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_KOBJECT_UEVENT);
+
+  if (fd == -1 || bind (fd, (const struct sockaddr *)&kernel, sizeof kernel) == 0)
+    return fd;
+  close (fd);
+  return -1;
+}
+
 uint64_t
 sysfs_instance (const struct block_driver *driver, const char *name, const char *path)
 {
@@ -50,14 +66,14 @@ sysfs_instance (const struct block_driver *driver, const char *name, const char 
 void
 sysfs_record (const struct block_driver *driver, const struct mirror *mirror, const char *path)
 {
-  g_autofree char *instance =
-    g_strdup_printf ("%" PRIu64, sysfs_instance (driver, mirror->name, path));
+  const uint64_t number = sysfs_instance (driver, mirror->name, path);
+  g_autofree char *instance = g_strdup_printf ("%" PRIu64, number);
   AUTO_ATTACHMENT a;
 
   attach_state_add (mirror, ATTACHMENT_INSTANCE, instance);
   attach_state_add (mirror, ATTACHMENT_DEVICE, path);
   attachment_read (mirror->control, &a);
-  if (a.instance != 0 && a.last_device != NULL)
+  if (number != 0 && a.instance == number && g_strcmp0 (a.last_device, path) == 0)
     return;
   if (driver->disconnect != NULL)
     driver->disconnect (mirror->name, path);
