@@ -45,17 +45,22 @@ kill_backend ()
   wait_for test ! -e "/proc/$pid"
 }
 
-# suspend_under_load DIRECTORY: two more writers always wait for the device.
+# suspend_under_load DIRECTORY: more writers always wait for the device.  The second has a FUSE daemon in its unit,
+# through which a third writes.
 suspend_under_load ()
 {
   local n before
+  local write='while :; do dd if=/dev/zero bs=16k count=500 oflag=direct conv=notrunc,fsync status=none'
 
   mount -o remount,strictatime,nodiratime "$1"
-  for n in 1 2; do
-    systemd-run --unit=busy$n sh -ec \
-      "while :; do dd if=/dev/zero of=$1/busy$n bs=16k count=500 oflag=direct conv=notrunc,fsync status=none; done"
-    wait_for test -s "$1/busy$n"
+  mkdir -p /fuse
+  truncate -s 8M "$1/image"
+  systemd-run --unit=busy1 sh -ec "$write of=$1/busy1; done"
+  systemd-run --unit=busy2 sh -ec "nbdfuse /fuse/file --command nbdkit -s file $1/image & $write of=$1/busy2; done"
+  for n in "$1"/busy{1,2} /fuse/file; do
+    wait_for test -s "$n"
   done
+  systemd-run --unit=busy3 sh -ec "$write of=/fuse/file; done"
   # The alarm stays a few seconds ahead until the kernel freezes this loop.  By its name, the hook does not.
   systemd-run --unit=dmio-alarm sh -c 'while rtcwake --utc --mode no --seconds 15 > /dev/null; do sleep 1; done'
   before=$(< /sys/power/suspend_stats/success)
@@ -67,6 +72,10 @@ suspend_under_load ()
   for n in 1 2; do
     wait_for test -s "$1/busy$n"
   done
+  [ -z "$(find /sys/fs/cgroup -name dmio-sleep)" ]
+  systemctl is-active busy3
+  systemctl stop busy3
+  umount /fuse
   systemctl stop busy1 busy2 dmio-alarm
   rm "$1"/busy?
 }
@@ -112,6 +121,68 @@ ends_with_its_unit ()
   wait_for ctl status db --check
 }
 
+kill_supervisor ()
+{
+  systemctl kill --kill-whom=main --signal=KILL "dmio-attach@$1"
+  wait_for has "dmio-attach@$1" MainPID 0
+}
+
+outlives_its_supervisor ()
+{
+  kill_supervisor db
+  systemctl daemon-reload
+  systemctl is-active dmio-attach@db
+  dd if=/dev/zero of=/db/later bs=4k count=1 conv=fsync
+  timeout 120 umount /db
+  wait_for ctl attach db
+  mount -o noinit_itable /dev/dmio/db /db
+  [ -s /db/later ]
+}
+
+# A failed device gets no link once it is forgotten: neither by its own event, nor when the next device goes.
+forgets_failed_device ()
+{
+  local old
+
+  old=$(realpath /dev/dmio/db)
+  echo 1 > "/sys/fs/cgroup$(systemctl show -P ControlGroup dmio-attach@db)/cgroup.kill"
+  wait_for systemctl is-failed dmio-attach@db
+  udevadm trigger --settle "$old"
+  ctl detach db
+  ctl attach db
+  udevadm settle
+  ctl detach db
+  udevadm settle
+  [ ! -L /dev/dmio/db ]
+  udevadm trigger --settle "$old"
+  [ ! -L /dev/dmio/db ]
+  timeout 120 umount /db
+  ctl attach db
+  mount -o noinit_itable /dev/dmio/db /db
+}
+
+# leave_to_shutdown NAME: a new mirror without its supervisor, with a cached file on LVM.
+leave_to_shutdown ()
+{
+  ctl create "$1" --size 32M "/srv/$1"-{a,b}
+  ctl attach "$1"
+  vgcreate "$1" "/dev/dmio/$1"
+  lvcreate --yes --size 16M --name data "$1"
+  mkfs.ext4 -q "/dev/$1/data"
+  mount --mkdir "/dev/$1/data" "/$1"
+  kill_supervisor "$1"
+  echo cached > "/$1/file"
+}
+
+step_after_database ()
+{
+  journalctl -b -1 -o cat -u dmio-attach@hung | grep 'ended by force'
+  journalctl -b -1 -o cat -u dmio-attach@orphan > /run/journal
+  ! grep -E 'by force|timed out' /run/journal || return 1
+  wait_for mount /dev/orphan/data /orphan
+  grep cached /orphan/file
+}
+
 # The hook is killed while it waits for a server.  Nothing stays frozen.
 thaws_without_server ()
 {
@@ -138,7 +209,8 @@ hang_under_lvm ()
   mkfs.ext4 -q /dev/vg/data
   mount /dev/vg/data /db
   echo cached > /db/file
-  systemctl kill --kill-whom=main --signal=STOP dmio@db
+  echo more >> /hung/file
+  systemctl kill --kill-whom=main --signal=STOP dmio@db dmio@hung
 }
 
 step_database ()
@@ -167,6 +239,10 @@ step_database ()
   echo "DATABASE: $rounds rounds on $(realpath /dev/dmio/db) of Linux $(uname -r)"
   check_database
   thaws_without_server
+  outlives_its_supervisor
+  forgets_failed_device
   ends_with_its_unit
+  leave_to_shutdown orphan
+  leave_to_shutdown hung
   hang_under_lvm
 }

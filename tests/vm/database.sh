@@ -18,4 +18,5 @@ run_database ()
   wait_vm success
   patience=600 end_vm
   grep '^DATABASE: ' guest.log
+  boot after_database one two
 }
