@@ -67,7 +67,11 @@ find_data (const struct io_region *region, sector_t from, sector_t end)
 
   for (i = 0; i < n && extents[i].zero; i++)
     done += extents[i].length;
-  if (n > 0 && i == n)
+  /* A file may alternate between holes and allocated zeroes, but gives them all as a single extent. */
+  if (i == MAX_EXTENTS && bdev_extents (region->bdev, offset, length, extents, 1) == 1 && extents[0].zero &&
+      extents[0].length >= done)
+    done = extents[0].length;
+  else if (n > 0 && i == n)
     return end;
   return from + MIN (done, length) / DM_IO_SECTOR_SIZE;
 }

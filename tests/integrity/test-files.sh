@@ -61,7 +61,6 @@ dmioctl -m vol wait
 # Allocated zeroes look like a hole.
 bounded /usr/bin/python3 -m nbd -u "$(dmioctl uri vol)" \
   -c 'h.zero(1048576, 7340032, nbd.CMD_FLAG_NO_HOLE); h.flush()'
-dmioctl restart vol             # with all chunks dirty it would be a full resync, which frees no zeroes
 dmioctl -m vol fail legs/b
 use "trim 7340032 1048576" flush
 dmioctl -m vol add legs/b

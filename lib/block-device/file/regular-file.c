@@ -17,7 +17,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
@@ -287,6 +290,32 @@ file_extent (struct file_bdev *f, uint64_t offset, uint64_t length,
   return 0;
 }
 
+/* SEEK_DATA takes allocated zeroes for a hole.  Cut such an EXTENT at OFFSET down to a part that is all allocated, or
+ * not at all.  Without FIEMAP it stays a hole.
+ */
+static void
+find_allocated (int fd, uint64_t offset, struct bdev_extent *extent)
+{
+  union {
+    char room[sizeof (struct fiemap) + sizeof (struct fiemap_extent)];
+    struct fiemap map;
+  } u = { { 0 } };
+  const struct fiemap_extent *first = u.map.fm_extents;
+
+  u.map = (struct fiemap) { .fm_start = offset, .fm_length = extent->length, .fm_extent_count = 1 };
+  if (ioctl (fd, FS_IOC_FIEMAP, &u.map) == -1 || u.map.fm_mapped_extents == 0)
+    return;
+
+  const bool is_hole = first->fe_logical > offset;
+  const uint64_t end = first->fe_logical + (is_hole ? 0 : first->fe_length);
+
+  if (end > offset && end % DM_IO_SECTOR_SIZE == 0) {
+    extent->hole = is_hole;
+    extent->length = MIN (extent->length, end - offset);
+  }
+}
+
+/* A caller that asks for one extent wants to know how far the zeroes go, so it gets them all as one hole. */
 static int
 file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
               struct bdev_extent *extents, int max)
@@ -298,6 +327,8 @@ file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
     r = file_extent (f, offset, length, &extents[n]);
     if (r < 0)
       return r;
+    if (max > 1 && extents[n].hole)
+      find_allocated (f->fd, offset, &extents[n]);
     offset += extents[n].length;
     length -= extents[n].length;
     n++;

@@ -14,6 +14,8 @@
 
 /* For this long after a touch, no other is needed. */
 #define TOUCH_NSEC (10 * NSEC_PER_SEC)
+/* So many extents are asked for at once. */
+#define WALK_EXTENTS 128
 
 /* When repair_io_touch_others last gave the legs a new mtime. */
 struct repair_io {
@@ -37,18 +39,116 @@ repair_io_free (struct repair_io *repair_io)
   g_free (repair_io);
 }
 
+/*----------------------------------------------------------------------
+ * What a leg has allocated
+ */
+
+enum allocation { HOLE = 1 << 0, ALLOCATED_ZEROES = 1 << 1, DATA = 1 << 2 };
+
+/* Goes forward through the extents of a leg, up to END.  The fields after that start as zero. */
+struct walk {
+  struct dm_mirror *mirror;
+  unsigned int leg;
+  sector_t end;
+  sector_t next; /* where extent I ends */
+  int i, n;
+  struct bdev_extent extents[WALK_EXTENTS];
+};
+
+/* In whole blocks.  What the leg cannot tell counts as data. */
+static void
+fetch_extents (struct walk *w, sector_t sector)
+{
+  const int n =
+    leg_io_extents (w->mirror, w->leg, sector, w->end - sector, w->extents, WALK_EXTENTS);
+
+  if (n <= 0)
+    w->extents[0] = (struct bdev_extent){ .length = BYTES (w->end - sector) };
+  w->n = bdev_round_extents (w->extents, MAX (n, 1), DM_SUM_BYTES);
+  w->i = 0;
+  w->next = sector;
+}
+
+static enum allocation
+allocation_at (struct walk *w, sector_t sector)
+{
+  while (w->next <= sector) {
+    if (++w->i >= w->n)
+      fetch_extents (w, sector);
+    w->next += w->extents[w->i].length / DM_IO_SECTOR_SIZE;
+  }
+  if (!w->extents[w->i].zero)
+    return DATA;
+  return w->extents[w->i].hole ? HOLE : ALLOCATED_ZEROES;
+}
+
+/* The first sector from SECTOR on that is of one of these KINDS, or else END. */
+static sector_t
+walk_to (struct walk *w, unsigned int kinds, sector_t sector, sector_t end)
+{
+  while (sector < end && !(allocation_at (w, sector) & kinds))
+    sector = w->next;
+  return MIN (sector, end);
+}
+
+sector_t
+repair_io_sum_holes (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct walk walk = { m, compare_choose_source (m, members_in_sync (m)), .end = sector + count };
+  sector_t sum = 0;
+
+  while (sector < walk.end) {
+    const sector_t data = walk_to (&walk, DATA, sector, walk.end);
+
+    sum += data - sector;
+    sector = walk_to (&walk, HOLE | ALLOCATED_ZEROES, data, walk.end);
+  }
+  return sum;
+}
+
+/*----------------------------------------------------------------------
+ * Data, zeroes and holes
+ */
+
+static bool
+is_file_or_replica (struct block_device *bdev)
+{
+  return bdev_shows_changes (bdev) || bdev->leg_server != NULL;
+}
+
 static bool
 is_thick (struct dm_mirror *m, unsigned int leg)
 {
   return m->options.is_thick || bdev_is_thick (members_bdev (m, leg));
 }
 
+/* True if a returning leg and its source both have room for the zeroes of F, which a client may
+ * have reserved.  If the source has it only for some of them, copy_holes frees the rest.
+ */
+static bool
+both_have_room (struct walk *from, struct walk *to, const struct finding *f)
+{
+  struct dm_mirror *m = to->mirror;
+  const sector_t end = f->sector + f->count;
+
+  return f->stale & 1UL << to->leg && !members_get (m, to->leg).is_new &&
+         is_file_or_replica (members_bdev (m, from->leg)) &&
+         is_file_or_replica (members_bdev (m, to->leg)) &&
+         walk_to (from, DATA | ALLOCATED_ZEROES, f->sector, end) < end &&
+         walk_to (to, HOLE, f->sector, end) == end;
+}
+
 /* A fully allocated file stays so, unless the source has a hole there. */
 static bool
 keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
 {
-  return is_thick (m, leg) && (is_thick (m, f->source) ||
-                               leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0);
+  struct walk from = { m, f->source, .end = f->sector + f->count },
+              to = { m, leg, .end = from.end };
+
+  if (is_thick (m, leg) && (is_thick (m, f->source) ||
+                            leg_io_count_zero (m, 1UL << f->source, f->sector, f->count) == 0))
+    return true;
+  return both_have_room (&from, &to, f);
 }
 
 /* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
@@ -103,8 +203,9 @@ has_missed_trim (struct dm_mirror *m, unsigned int source, unsigned int leg, sec
                                 leg_io_count_zero (m, 1UL << source, first, count) == count);
 }
 
-unsigned long
-repair_io_thin_servers (struct dm_mirror *m, unsigned long legs)
+/* Those of LEGS that are on leg servers, and on which a plain write of zeroes is to make a hole. */
+static unsigned long
+find_thin_servers (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs)
     if (members_bdev (m, i)->leg_server == NULL || is_thick (m, i) || !leg_io_can_punch (m, i))
@@ -112,136 +213,115 @@ repair_io_thin_servers (struct dm_mirror *m, unsigned long legs)
   return legs;
 }
 
-/* The TARGETS that are to have holes where SOURCE has. */
-static unsigned long
-find_punchable (struct dm_mirror *m, unsigned int source, unsigned long targets)
+static struct walk *
+walk_of (struct dm_mirror *m, struct resync_piece *piece, unsigned int leg)
 {
-  unsigned long able = 0;
-
-  FOR_EACH_LEG (i, targets == 0 || is_thick (m, source) ? 0 : targets & members_written (m)) {
-    struct block_device *bdev = members_bdev (m, i);
-
-    if ((bdev_shows_changes (bdev) || bdev->leg_server != NULL) && leg_io_can_punch (m, i))
-      able |= 1UL << i;
+  if (piece->walks[leg] == NULL) {
+    piece->walks[leg] = g_new (struct walk, 1);
+    *piece->walks[leg] = (struct walk){ m, leg, .end = piece->end };
   }
-  return able;
+  return piece->walks[leg];
 }
 
-/* False if that is not known without asking a server. */
-static bool
-takes_no_more_room (struct block_device *bdev, struct block_device *source)
-{
-  if (bdev_is_on_server (bdev) || bdev_is_on_server (source))
-    return false;
-
-  const struct bdev_space own = bdev_space (bdev), other = bdev_space (source);
-
-  return (own.used ?: bdev_size (bdev) - own.wanted) <=
-         (other.used ?: bdev_size (source) - other.wanted);
-}
-
-/* Those of LEGS that keep their allocated zeroes.  Those may be reserved room, which SOURCE has,
- * too; and nothing suggests a missed trim. */
-static unsigned long
-find_reserving (struct dm_mirror *m, unsigned int source, unsigned long legs)
-{
-  FOR_EACH_LEG (i, legs) {
-    const struct member_state leg = members_get (m, i);
-
-    if (!leg.is_new && leg.to_copy < mirror_chunks (m) &&
-        !takes_no_more_room (members_bdev (m, i), members_bdev (m, source)))
-      legs &= ~(1UL << i);
-  }
-  return legs;
-}
-
-/* SOURCE has a hole in these whole blocks.  The extents of the targets are not asked, since file
- * systems show allocated zeroes as a hole.
- */
+/* A burst has no flags, so zeroes that keep their room are sent as data. */
 static int
-make_hole (struct dm_mirror *m, struct burst **burst, unsigned int source, unsigned long targets,
+gather_zeroes (struct dm_mirror *m, struct resync_piece *piece, const struct finding *f)
+{
+  const unsigned long source = 1UL << f->source;
+  unsigned long keeping = 0;
+
+  FOR_EACH_LEG (i, f->stale & members_written (m))
+    if (both_have_room (walk_of (m, piece, f->source), walk_of (m, piece, i), f))
+      keeping |= 1UL << i;
+
+  g_autofree void *zeroes = keeping != 0 ? g_malloc0 (BYTES (f->count)) : NULL;
+  const int result =
+    leg_io_burst_copy (m, &piece->burst, keeping, source, zeroes, f->sector, f->count);
+
+  return worse_result (result, leg_io_burst_copy (m, &piece->burst, f->stale & ~keeping, source,
+                                                  NULL, f->sector, f->count));
+}
+
+int
+repair_io_gather (struct resync_piece *piece, const struct comparison *s, const struct finding *f)
+{
+  if (f->data != NULL)
+    return leg_io_burst_copy (s->mirror, &piece->burst, f->stale, 1UL << f->source, f->data,
+                              f->sector, f->count);
+  if (find_thin_servers (s->mirror, f->stale) == f->stale)
+    return gather_zeroes (s->mirror, piece, f);
+  return write_zeroes (s, f, f->stale);
+}
+
+int
+repair_io_end_piece (struct dm_mirror *m, struct resync_piece *piece)
+{
+  for (size_t i = 0; i < G_N_ELEMENTS (piece->walks); i++)
+    g_free (g_steal_pointer (&piece->walks[i]));
+  return leg_io_end_burst (m, &piece->burst);
+}
+
+/* SOURCE has a hole in these whole blocks. */
+static int
+make_hole (struct dm_mirror *m, struct burst **burst, unsigned int source, unsigned int leg,
            sector_t sector, sector_t count)
 {
-  if (targets == 0 || verify_count_zero (m, sector, count) < count)
+  if (verify_count_zero (m, sector, count) < count || !has_missed_trim (m, source, leg, sector))
     return 0;
-  FOR_EACH_LEG (i, targets)
-    if (!has_missed_trim (m, source, i, sector))
-      targets &= ~(1UL << i);
-  const unsigned long servers = repair_io_thin_servers (m, targets);
-  const int result = leg_io_burst_punch (m, burst, servers, 1UL << source, sector, count);
+  if (find_thin_servers (m, 1UL << leg) != 0)
+    return leg_io_burst_punch (m, burst, 1UL << leg, 1UL << source, sector, count);
+  return leg_io_punch (m, 1UL << leg, 1UL << source, sector, count);
+}
 
-  return worse_result (result, leg_io_punch (m, targets & ~servers, 1UL << source, sector, count));
+/* Punch each hole of SOURCE in which LEG takes room.  A new leg has missed no trim, so its
+ * allocated zeroes are there on purpose.
+ */
+static int
+copy_holes (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t sector,
+            sector_t end)
+{
+  const unsigned int kept = members_get (m, leg).is_new ? ALLOCATED_ZEROES : 0;
+  struct walk from = { m, source, .end = end }, to = { m, leg, .end = end };
+  struct burst *burst = NULL;
+  int result = 0;
+
+  while (result == 0 && sector < end && members_written (m) & 1UL << leg) {
+    const sector_t hole = walk_to (&from, HOLE, sector, end);
+    const sector_t hole_end = walk_to (&from, DATA | ALLOCATED_ZEROES, hole, end);
+
+    for (sector = hole; result == 0 && sector < hole_end;) {
+      const sector_t first = walk_to (&to, (DATA | ALLOCATED_ZEROES) & ~kept, sector, hole_end);
+
+      sector = walk_to (&to, kept, first, hole_end);
+      if (first < sector)
+        result = make_hole (m, &burst, source, leg, first, sector - first);
+    }
+  }
+  return worse_result (result, leg_io_end_burst (m, &burst));
 }
 
 int
 repair_io_free_zeroes (struct dm_mirror *m, unsigned int source, unsigned long targets,
                        sector_t sector, sector_t count)
 {
-  const unsigned long able = find_punchable (m, source, targets);
-  const unsigned long legs = able & ~find_reserving (m, source, able);
-  struct burst *burst = NULL;
-  const int result = make_hole (m, &burst, source, legs, sector, count);
+  int result = 0;
 
-  return worse_result (result, leg_io_end_burst (m, &burst));
-}
-
-/* Add the leg to HOLES for each whole block that it shows as zero. */
-static void
-find_holes (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
-            unsigned long *holes)
-{
-  struct bdev_extent extents[COMPARE_BLOCKS];
-  uint64_t at = 0;
-
-  for (int n = 1; n > 0 && at < BYTES (count) && at % m->block_size == 0;) {
-    const sector_t done = at / DM_IO_SECTOR_SIZE;
-
-    n = leg_io_extents (m, leg, sector + done, count - done, extents, COMPARE_BLOCKS);
-    for (int i = 0; i < n; at += extents[i++].length) {
-      const uint64_t end = MIN (at + extents[i].length, BYTES (count)) / DM_SUM_BYTES;
-
-      for (uint64_t k = (at + DM_SUM_BYTES - 1) / DM_SUM_BYTES; extents[i].zero && k < end; k++)
-        holes[k] |= 1UL << leg;
-    }
-  }
-}
-
-sector_t
-repair_io_sum_holes (struct dm_mirror *m, sector_t sector, sector_t count)
-{
-  unsigned long holes[COMPARE_BLOCKS] = { 0 };
-  sector_t sum = 0;
-
-  find_holes (m, compare_choose_source (m, members_in_sync (m)), sector, count, holes);
-  for (unsigned int k = 0; k < COMPARE_BLOCKS; k++)
-    sum += holes[k] != 0 ? DM_SUM_SECTORS : 0;
-  return sum;
+  FOR_EACH_LEG (i, targets == 0 || is_thick (m, source) ? 0 : targets & members_written (m))
+    if (is_file_or_replica (members_bdev (m, i)) && leg_io_can_punch (m, i))
+      result = worse_result (result, copy_holes (m, source, i, sector, sector + count));
+  return result;
 }
 
 int
 repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector, sector_t count)
 {
-  const unsigned int source = compare_choose_source (m, members_in_sync (m));
-  const unsigned long able = find_punchable (m, source, targets);
-  unsigned long holes[COMPARE_BLOCKS] = { 0 };
-  struct burst *burst = NULL;
-  int result = 0;
-
-  if (able != 0)
-    find_holes (m, source, sector, count, holes);
-  if (memory_is_zero (holes, sizeof holes))
-    return 0;
-  FOR_EACH_LEG (i, find_reserving (m, source, able))
-    find_holes (m, i, sector, count, holes);
-  for (sector_t k = 0, end = 0; k < COMPARE_BLOCKS && result == 0; k = end) {
-    while (end < COMPARE_BLOCKS && holes[end] == holes[k])
-      end++;
-    if (holes[k] & 1UL << source)
-      result = make_hole (m, &burst, source, able & ~holes[k] & members_written (m),
-                          sector + k * DM_SUM_SECTORS, (end - k) * DM_SUM_SECTORS);
-  }
-  return worse_result (result, leg_io_end_burst (m, &burst));
+  return repair_io_free_zeroes (m, compare_choose_source (m, members_in_sync (m)), targets, sector,
+                                count);
 }
+
+/*----------------------------------------------------------------------
+ * Repairs of legs in sync
+ */
 
 /* A touch lasts until stamps are recorded, or for TOUCH_NSEC.  Like a write, it has to be within
  * the mtime window.

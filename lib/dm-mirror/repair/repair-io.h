@@ -38,18 +38,30 @@ worse_result (int a, int b)
   return a == 0 || (a == -ENODATA && b != 0) ? b : a;
 }
 
+/* The sectors that a resync has locked.  The caller sets END, and the rest to zero. */
+struct resync_piece {
+  sector_t end;
+  struct burst *burst;
+  struct walk *walks[DM_IO_MAX_REGIONS]; /* the extents of each leg, or NULL */
+};
+
+/* Like repair_io_write to the stale legs, for the findings of a piece in their order.  Small writes
+ * to servers are gathered, and repair_io_end_piece sends the rest.
+ */
+extern int repair_io_gather (struct resync_piece *piece, const struct comparison *s,
+                             const struct finding *f);
+extern int repair_io_end_piece (struct dm_mirror *m, struct resync_piece *piece);
+
 /* A resync has copied these sectors to TARGETS.  Where its source has holes, punch them in files
  * and on leg servers, too (E9).  Returns what repair_io_write does.
  */
 extern int repair_io_make_holes (struct dm_mirror *m, unsigned long targets, sector_t sector,
                                  sector_t count);
 
-/* The same where SOURCE and TARGETS all show holes, which may hide allocated zeroes. */
+/* The same where SOURCE and TARGETS all show zeroes, so that nothing was copied. */
 extern int repair_io_free_zeroes (struct dm_mirror *m, unsigned int source, unsigned long targets,
                                   sector_t sector, sector_t count);
-/* How many of at most COMPARE_SECTORS the source of a resync shows as holes. */
+/* How many of these sectors the source of a resync shows as zero. */
 extern sector_t repair_io_sum_holes (struct dm_mirror *m, sector_t sector, sector_t count);
-/* Those of LEGS that are on leg servers, and on which a plain write of zeroes is to make a hole. */
-extern unsigned long repair_io_thin_servers (struct dm_mirror *m, unsigned long legs);
 
 #endif /* DMIO_MIRROR_REPAIR_IO_H */
