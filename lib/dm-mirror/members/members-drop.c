@@ -591,6 +591,19 @@ members_trust_source (struct dm_mirror *m, unsigned int source, unsigned int leg
  * Unflushed legs (F1)
  */
 
+unsigned long
+members_left_unflushed (const struct dm_mirror *m, unsigned long failed)
+{
+  const unsigned long reachable = members_reachable (m), unflushed = members_unflushed (m);
+
+  if ((reachable & ~unflushed) != 0)
+    return 0;
+  FOR_EACH_LEG (i, failed & members_in_sync (m) & ~unflushed)
+    if (!members_device_has_failed (m, i))
+      return reachable & ~failed;
+  return 0;
+}
+
 void
 members_distrust (struct dm_mirror *m, unsigned long legs)
 {
