@@ -11,6 +11,8 @@
 #include <errno.h>
 #include <stdbool.h>
 
+#include <glib.h>
+
 #include "base/memory.h"
 #include "block-device/block-device.h"
 

@@ -557,13 +557,16 @@ dead_machine_costs_little (void)
   crash_and_count ((struct plan){ SETUP_MACHINES, .legs = 3 }, MEMBER (0));
 }
 
-static unsigned int round_trips;
+static unsigned int round_trips, leg_requests;
 
 /* A request that is sent while another is under way on its connection adds no wait. */
 static void
 count_round_trip (const struct command *command)
 {
-  round_trips += command->next == NULL && strstr (command->connection->export, "/leg") != NULL;
+  const bool is_for_leg = strstr (command->connection->export, "/leg") != NULL;
+
+  leg_requests += is_for_leg;
+  round_trips += is_for_leg && command->next == NULL;
 }
 
 static void
@@ -577,15 +580,109 @@ fragmented_leg_takes_few_round_trips (void)
   member_pull (MEMBER (2));
   for (uint32_t i = 0; i < extents; i++)
     write_and_flush (i * stride);
-  round_trips = 0;
+  round_trips = leg_requests = 0;
   network_before_send = count_round_trip;
   faults_end ();
   wait_until_whole ();
   network_before_send = NULL;
-  sim_trace ("%u round trips in series", round_trips);
+  sim_trace ("%u requests, %u round trips in series", leg_requests, round_trips);
+  if (leg_requests >= 3 * extents) /* a read and a write for each, and nothing for its hole */
+    sim_fail ("bytes: the resync of %u extents takes %u requests (E9)", extents, leg_requests);
   if (round_trips == 0 || round_trips > extents)
     sim_fail ("bytes: the resync of %u extents takes %u round trips in series (E9)", extents,
               round_trips);
+  history_finish ();
+}
+
+/* The requests for digests that the legs' servers are working on. */
+static struct digest_load {
+  unsigned int now, most, ended;
+  unsigned int flushes[3]; /* of each leg, since the first of them */
+  uint64_t first_at, busy_at,
+    busy; /* sim_now of the first and last busy time; the sum before that */
+  uint64_t idle_at;
+} digest_load;
+
+static void
+delay_digests (const struct connection *c, const struct command *command)
+{
+  struct digest_load *d = &digest_load;
+
+  if (command == NULL || strstr (c->export, "/leg") == NULL)
+    return;
+  for (size_t i = 0; i < G_N_ELEMENTS (d->flushes) && d->most > 0; i++)
+    d->flushes[i] += command->type == COMMAND_FLUSH && c->machine == MEMBER (i)->drive->machine;
+  if (strstr (c->export, "@digests") == NULL || command->type != COMMAND_READ)
+    return;
+  if (d->now++ == 0) {
+    d->busy += d->idle_at - d->busy_at;
+    d->busy_at = sim_now;
+  }
+  d->first_at = d->first_at != 0 ? d->first_at : sim_now;
+  d->most = MAX (d->most, d->now);
+  sim_sleep (SECOND / 20);
+  d->now--;
+  d->ended++;
+  d->idle_at = sim_now;
+}
+
+/* Every other chunk is out of sync, so that there is work for several jobs. */
+static void
+begin_scattered_resync (uint32_t runs, uint32_t chunk)
+{
+  begin_with (
+    (struct plan){ SETUP_MACHINES, .legs = 3, .blocks = 2 * runs * chunk, .chunk_blocks = chunk });
+  sim_sleep (30 * SECOND);
+  member_pull (MEMBER (2));
+  for (uint32_t i = 0; i < runs; i++)
+    write_and_flush (2 * i * chunk);
+  digest_load = (struct digest_load){ 0 };
+  network_gate = delay_digests;
+  faults_end ();
+}
+
+/* Batches and checkpoints flush the source, too.  One may be under way at the end. */
+static void
+writes_cost_a_resync_no_flushes (void)
+{
+  const uint32_t runs = 16, chunk = 16;
+  const struct digest_load *d = &digest_load;
+
+  begin_scattered_resync (runs, chunk);
+  for (const uint64_t end = sim_now + 120 * SECOND; d->ended < runs && sim_now < end;) {
+    for (uint32_t i = 0; i < (d->most > 0 ? runs : 1); i += 2)
+      order ((struct client_order){ (2 * i + 1) * chunk, .count = 1 });
+    sim_sleep (SECOND / 20);
+  }
+  network_gate = NULL;
+  if (d->ended < runs || d->flushes[2] > d->flushes[0] + 1)
+    sim_fail (
+      "bytes: %u requests for digests take %u flushes of the target, and %u of the source (E9)",
+      d->ended, d->flushes[2], d->flushes[0]);
+  history_finish ();
+}
+
+/* A job takes its first step without a rest before it, so the share may be a little over a third.
+ */
+static void
+scattered_resync_shares_its_third (void)
+{
+  const uint32_t runs = 24, chunk = 16;
+  const struct digest_load *d = &digest_load;
+
+  begin_scattered_resync (runs, chunk);
+  for (const uint64_t end = sim_now + 120 * SECOND; d->ended < runs && sim_now < end;) {
+    server_call (server, client_read, &(struct client_order){ .block = chunk, .count = 1 });
+    sim_sleep (SECOND / 20);
+  }
+  network_gate = NULL;
+
+  const unsigned int percent = 100 * d->busy / MAX (d->busy_at - d->first_at, 1);
+
+  sim_trace ("%u jobs work for %u %% of the time", d->most, percent);
+  if (d->ended < runs || d->most < 2 || percent > 36)
+    sim_fail ("bytes: beside clients, %u jobs take %u steps in %u %% of the time (E9)", d->most,
+              d->ended, percent);
   history_finish ();
 }
 
@@ -3231,6 +3328,8 @@ const struct scripted_case scripted_cases[] = {
   CASE (takeover_without_checksums_costs_little),
   CASE (dead_machine_costs_little),
   CASE (fragmented_leg_takes_few_round_trips),
+  CASE (scattered_resync_shares_its_third),
+  CASE (writes_cost_a_resync_no_flushes),
   CASE (file_gives_room_back),
   CASE (machine_gives_room_back),
   CASE (kill_costs_no_marks),

@@ -24,6 +24,8 @@ E8 dm-mirror/repair/compare.c must_dispute stale_leg_overrules_none return false
 E9 dm-mirror/repair/recent-set.c recent_skip takeover_costs_little return 0;
 E9 dm-mirror/repair/remote-compare.c remote_compare_run dead_machine_costs_little return false;
 E9 dm-mirror/repair/scan.c goes_by_digests fragmented_leg_takes_few_round_trips return false;
+E9 dm-mirror/repair/scan.c scan_is_scattered scattered_resync_shares_its_third return false;
+E9 dm-mirror/repair/remote-compare.c reject_matches writes_cost_a_resync_no_flushes return 256;
 E10 dm-mirror/io/undo.c undo_write full_files_keep_their_data return true;
 E10 dm-mirror/io/write.c find_needed_full full_machines_keep_their_data return 0;
 H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return true;

@@ -12,13 +12,18 @@
 #include <semaphore.h>
 #include <string.h>
 
+#include "dm-io/check-request.h"
 #include "dm-mirror/io/io-private.h"
 
-/* Each copy takes a worker thread.  All resync jobs together must leave some for the log. */
+/* A copy to several legs takes a worker thread.  All resync jobs together must leave some for the
+ * log. */
 #define MOST_COPIES 16
 #define MOST_SECTORS 512
 
 struct copy {
+  struct bdev_io io; /* this and the next two are for start_directly */
+  struct burst *burst;
+  uint64_t begun;
   unsigned long targets, source; /* the target of a read is the leg that it goes to */
   sector_t sector, count;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
@@ -45,6 +50,35 @@ copy_has_ended (unsigned long error, void *context)
 }
 
 static void
+io_has_ended (struct bdev_io *io, int error)
+{
+  struct copy *c = (struct copy *)io;
+
+  request_age_end (&io->bdev->age, io->generation);
+  c->results[0] = (struct dm_io_result){ .error = error, .nsec = clock_now () - c->begun };
+  sem_post (&c->burst->ended);
+}
+
+/* A worker would only wait for the leg server.  False if the request needs dm_io. */
+static bool
+start_directly (struct copy *c, const struct dm_io_request *request, const struct io_region *where)
+{
+  c->io = (struct bdev_io){ .bdev = where->bdev,
+                            .op = c->op,
+                            .offset = BYTES (where->sector),
+                            .length = BYTES (where->count),
+                            .data = memory_begin (&request->mem),
+                            .done = io_has_ended };
+  if (where->bdev->leg_server == NULL || dm_io_check_region (request, where) != 0 ||
+      bdev_way (&c->io) != BDEV_START)
+    return false;
+  c->begun = clock_now ();
+  c->io.generation = request_age_begin (&where->bdev->age);
+  bdev_start (&c->io);
+  return true;
+}
+
+static void
 begin_copy (struct dm_mirror *m, struct burst *b, struct copy *c)
 {
   struct dm_io_request request = leg_io_request (c->op, 0, c->data, c->data != NULL ? c->count : 0);
@@ -59,6 +93,8 @@ begin_copy (struct dm_mirror *m, struct burst *b, struct copy *c)
     return;
   }
   const unsigned int n = leg_io_begin (m, c->op, c->targets, c->sector, c->count, where);
+  if (n == 1 && start_directly (c, &request, where))
+    return;
   const int r = dm_io (&request, n, where, NULL);
   g_assert (r == 0);
 }
@@ -116,9 +152,12 @@ add_copy (struct burst **burst, enum dm_io_op op, unsigned long targets, sector_
 
   if (b == NULL || b->n == MOST_COPIES || room > MIN (MOST_SECTORS, COMPARE_SECTORS - b->used))
     return NULL;
-  b->copies[b->n] =
-    (struct copy){ targets, 0,        sector,
-                   count,   .op = op, .data = room > 0 ? b->data + BYTES (b->used) : NULL };
+  b->copies[b->n] = (struct copy){ .burst = b,
+                                   .targets = targets,
+                                   .sector = sector,
+                                   .count = count,
+                                   .op = op,
+                                   .data = room > 0 ? b->data + BYTES (b->used) : NULL };
   b->used += room;
   return &b->copies[b->n++];
 }

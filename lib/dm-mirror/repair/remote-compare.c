@@ -10,9 +10,13 @@
 #include "dm-io/digests.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/io/verify.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/mirror-damage.h"
 #include "dm-mirror/repair/remote-compare.h"
+
+/* To copy so many blocks needlessly costs less than a flush. */
+#define FEW_BLOCKS 32
 
 struct remote_compare {
   pthread_mutex_t lock; /* owns the rest; held while a connection is made */
@@ -164,17 +168,70 @@ are_all_known (const uint64_t *digests, sector_t count)
   return true;
 }
 
+static bool
+flush_and_fetch (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                 uint64_t digests[COMPARE_BLOCKS])
+{
+  return leg_io_flush (m, 1UL << leg) == 0 &&
+         fetch (m, leg, ALL_BLOCKS, true, sector, count, digests);
+}
+
 /* Dirty pages keep a server from reading its medium, so then the leg is flushed. */
 static bool
 fetch_of_medium (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
                  uint64_t digests[COMPARE_BLOCKS])
 {
+  return fetch (m, leg, ALL_BLOCKS, true, sector, count, digests) &&
+         (are_all_known (digests, count) || members_unflushed (m) & 1UL << leg ||
+          flush_and_fetch (m, leg, sector, count, digests));
+}
+
+/* DIGESTS come from the cache of LEG, where a match with SOURCE proves nothing, except in a hole.
+ * Make the other matches differ, so that they are written regardless (E1).  Returns their number.
+ */
+static unsigned int
+reject_matches (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                const uint64_t *source, uint64_t *digests)
+{
+  struct bdev_extent extents[COMPARE_BLOCKS];
+  const int n = leg_io_extents (m, leg, sector, count, extents, COMPARE_BLOCKS);
+  unsigned int rejected = 0;
+  uint64_t end = 0; /* of the first I extents */
+  int i = 0;
+
+  for (uint64_t k = 0; k < count / DM_SUM_SECTORS; k++) {
+    while (i < n && end <= k * DM_SUM_BYTES)
+      end += extents[i++].length;
+
+    const bool is_hole = i > 0 && extents[i - 1].zero && end >= (k + 1) * DM_SUM_BYTES &&
+                         digests[k] == dm_sum_of (NULL, 0);
+
+    if (digests[k] == source[k] && !is_hole) {
+      digests[k] = ~source[k];
+      rejected++;
+    }
+  }
+  return rejected;
+}
+
+/* The digests of a recovering leg, to be compared with SOURCE.  Clients keep making its pages
+ * dirty, so fetch_of_medium would flush it for nearly every piece.
+ */
+static bool
+fetch_of_target (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count,
+                 const uint64_t *source, uint64_t digests[COMPARE_BLOCKS])
+{
+  if (!((members_stale_cache (m) | members_failed_flush (m)) & 1UL << leg))
+    return fetch (m, leg, ALL_BLOCKS, false, sector, count, digests);
+  if (!jobs_clients_are_active (m))
+    return fetch_of_medium (m, leg, sector, count, digests);
   if (!fetch (m, leg, ALL_BLOCKS, true, sector, count, digests))
     return false;
-  if (are_all_known (digests, count) || members_unflushed (m) & 1UL << leg)
+  if (are_all_known (digests, count))
     return true;
-  return leg_io_flush (m, 1UL << leg) == 0 &&
-         fetch (m, leg, ALL_BLOCKS, true, sector, count, digests);
+  return fetch (m, leg, ALL_BLOCKS, false, sector, count, digests) &&
+         (reject_matches (m, leg, sector, count, source, digests) <= FEW_BLOCKS ||
+          flush_and_fetch (m, leg, sector, count, digests));
 }
 
 unsigned long
@@ -258,11 +315,8 @@ remote_compare_run (struct dm_mirror *m, unsigned long targets, sector_t sector,
   for (uint64_t k = 0; k < n; k++)
     lacking[k] = source[k] != 0 ? 0 : REMOTE_COMPARE_UNKNOWN;
   FOR_EACH_LEG (i, (is_sure ? 0 : in_sync & (in_sync - 1)) | targets) {
-    const bool has_stale_cache =
-      targets & (members_stale_cache (m) | members_failed_flush (m)) & 1UL << i;
-
-    if (has_stale_cache ? !fetch_of_medium (m, i, sector, count, other) :
-                          !fetch (m, i, ALL_BLOCKS, false, sector, count, other))
+    if (targets & 1UL << i ? !fetch_of_target (m, i, sector, count, source, other) :
+                             !fetch (m, i, ALL_BLOCKS, false, sector, count, other))
       return false;
     for (uint64_t k = 0; k < n; k++)
       if (other[k] != source[k])

@@ -7,7 +7,7 @@
  * to be copied, and records what it has copied in batches, after a flush of the targets and
  * sources.  At the end of a pass, recovering legs on which no chunk is out of sync join.  If chunks
  * are left, because they were written or a copy failed meanwhile, another pass follows.  While
- * clients are active only one job works, a third of the time.  While the resync is paused, passes
+ * clients are active the jobs work for a third of the time.  While the resync is paused, passes
  * find nothing to copy, but legs that lack nothing still join.
  */
 
@@ -201,11 +201,12 @@ has_work (const struct dm_mirror *m)
   return members_recovering (m) != 0 || members_may_differ (m);
 }
 
-/* While clients are active only one job works.  OTHERS: how many do. */
+/* While clients are active only one job works, unless it mostly waits for round trips.  OTHERS: how
+ * many work. */
 static bool
 is_wanted (struct dm_mirror *m, unsigned int others)
 {
-  return others == 0 || !scan_gives_way (m);
+  return others == 0 || !scan_gives_way (m) || scan_is_scattered (m);
 }
 
 /* True if the caller takes part in a pass now, which may be a new one. */

@@ -13,6 +13,8 @@
 
 /* Data and holes are taken in multiples of so many sectors. */
 #define LEAST_SECTORS 128
+/* The longest wait for the sake of clients. */
+#define MOST_REST_NSEC NSEC_PER_SEC
 
 struct throttle {
   pthread_mutex_t lock; /* owns the rest; a leaf */
@@ -21,6 +23,9 @@ struct throttle {
   uint64_t next_at;        /* when the limit allows the next step */
   unsigned int interrupts; /* calls of scan_interrupt */
   unsigned int waiters;    /* requests that wait for the resync (Q11) */
+  uint64_t worked_until;   /* when the last step of a resync that gives way has ended */
+  uint64_t rest_until;     /* when the clients have had their time after those steps */
+  bool is_scattered;       /* atomic: see scan_is_scattered */
 };
 
 struct throttle *
@@ -59,6 +64,25 @@ scan_gives_way (struct dm_mirror *m)
   return jobs_clients_are_active (m) && members_needed_for_quorum (m) == 0;
 }
 
+bool
+scan_is_scattered (const struct dm_mirror *m)
+{
+  return LOAD (m->throttle->is_scattered);
+}
+
+/* The jobs of a resync rest together, so that all of them take only a third of the time.  Time in
+ * which their steps overlap counts once.  OWN is the end of the rest for this step alone.
+ */
+static void
+extend_rest (struct throttle *t, uint64_t begun, uint64_t own)
+{
+  const uint64_t now = clock_now (), from = MAX (begun, t->worked_until);
+  const uint64_t until = MAX (t->rest_until, from) + 3 * (now - from);
+
+  t->rest_until = CLAMP (until, own, now + MOST_REST_NSEC);
+  t->worked_until = now;
+}
+
 /* Wait after a step that has run since BEGUN, and of which BYTES count for the limit.  INTERRUPTS
  * is the count from before the step.  Requests may be waiting for a step that IS_RESYNC.
  */
@@ -68,15 +92,19 @@ wait_after_step (struct dm_mirror *m, uint64_t begun, uint64_t bytes, unsigned i
 {
   struct throttle *t = m->throttle;
   const uint64_t now = clock_now ();
-  const uint64_t polite = scan_gives_way (m) ? now + MIN (2 * (now - begun), NSEC_PER_SEC) : now;
+  const uint64_t polite = scan_gives_way (m) ? now + MIN (2 * (now - begun), MOST_REST_NSEC) : now;
+  const bool is_shared = is_resync && polite > now;
+  const uint64_t *const rest = is_shared ? &t->rest_until : &polite;
 
   pthread_mutex_lock (&t->lock);
+  if (is_shared)
+    extend_rest (t, begun, polite);
   uint64_t limit = t->limit, until = now;
   if (limit != 0 && bytes > 0)
     until = t->next_at = MAX (t->next_at, now) + (double)bytes * NSEC_PER_SEC / limit;
   while (t->interrupts == interrupts && !jobs_are_stopping (m) && !(is_resync && t->waiters > 0) &&
-         clock_now () < MAX (until, polite)) {
-    clock_wait (&t->changed, &t->lock, MAX (until, polite));
+         clock_now () < MAX (until, *rest)) {
+    clock_wait (&t->changed, &t->lock, MAX (until, *rest));
     if (t->limit != limit)
       until = convert_rate (until, limit, t->limit);
     limit = t->limit;
@@ -164,24 +192,54 @@ goes_by_digests (const struct repair *r)
   return r->kind == REPAIR_RESYNC && remote_compare_legs (r->mirror, r->targets) == r->targets;
 }
 
+/* To skip a hole takes as many round trips as to compare the PIECE of that many sectors by digests.
+ */
+static bool
+is_worth_skipping (const struct repair *r, sector_t sector, sector_t piece)
+{
+  struct dm_mirror *m = r->mirror;
+  const unsigned int source = compare_choose_source (m, members_in_sync (m));
+  struct bdev_extent extent;
+
+  return !goes_by_digests (r) || (leg_io_extents (m, source, sector, piece, &extent, 1) == 1 &&
+                                  extent.zero && extent.length >= BYTES (piece));
+}
+
+/* repair_range, which also notes how much the jobs of a resync copy of what they compare. */
+static int
+repair_and_measure (struct repair *r, sector_t sector, sector_t count)
+{
+  struct dm_mirror *m = r->mirror;
+  const uint64_t copied_before = leg_io_copied (m), compared_before = repair_compared (m);
+  const int result = repair_range (r, sector, count);
+  const uint64_t copied = leg_io_copied (m) - copied_before;
+
+  if (r->kind >= REPAIR_RESYNC)
+    STORE (m->throttle->is_scattered, goes_by_digests (r) && copied > 0 &&
+                                        copied <= (repair_compared (m) - compared_before) / 2);
+  return result;
+}
+
 int
 scan_step (struct repair *r, sector_t sector, sector_t *count)
 {
   struct dm_mirror *m = r->mirror;
   const unsigned int interrupts = LOAD (m->throttle->interrupts);
   const uint64_t begun = clock_now ();
-  const sector_t holes = repair_skip_holes (r, sector, *count);
+  const sector_t piece = MIN (*count, COMPARE_SECTORS - sector % COMPARE_SECTORS);
+  const sector_t holes =
+    is_worth_skipping (r, sector, piece) ? repair_skip_holes (r, sector, *count) : 0;
 
   if (holes > 0) {
     *count = holes;
     return 1;
   }
   *count = goes_by_digests (r) || (r->kind == REPAIR_RECONCILE && recent_is_known (m)) ?
-             MIN (*count, COMPARE_SECTORS - sector % COMPARE_SECTORS) :
+             piece :
              count_data (m, sector, *count);
   if (r->kind == REPAIR_SCRUB)
     leg_io_uncache (m, members_in_sync (m), sector, *count);
-  const int result = repair_range (r, sector, *count);
+  const int result = repair_and_measure (r, sector, *count);
   const sector_t exempt =
     goes_by_digests (r) && scan_rate_limit (m) != 0 ? repair_io_sum_holes (m, sector, *count) : 0;
 

@@ -37,5 +37,9 @@ extern void scan_end_wait (struct dm_mirror *m, bool has_begun);
 
 /* True while clients are active, unless their writes wait for a resync. */
 extern bool scan_gives_way (struct dm_mirror *m);
+/* True if the last step of the resync has copied only a part of its blocks, to leg servers.  Such a
+ * step spends its time on round trips, and leaves disks and network mostly idle.
+ */
+extern bool scan_is_scattered (const struct dm_mirror *m);
 
 #endif /* DMIO_MIRROR_REPAIR_SCAN_H */
