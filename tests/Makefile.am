@@ -176,6 +176,7 @@ plugin_tests = \
 	space/test-files.sh \
 	space/test-machines.sh \
 	space/test-thick.sh \
+	space/test-trims.sh \
 	space/test-upgrade.sh \
 	succession/test-dead-claimant.sh \
 	succession/test-restored.sh \

@@ -222,16 +222,28 @@ drop (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
   return failure->legs;
 }
 
+static void
+try_flush (struct dm_mirror *m, unsigned long legs, struct leg_failure *failure)
+{
+  const struct dm_io_request req = { .op = DM_IO_FLUSH };
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  const unsigned long failed = legs != 0 ? leg_io_run (m, &req, legs, 0, 0, results) : 0;
+
+  FOR_EACH_LEG (i, failed)
+    leg_failure_add (failure, i, results[i].error);
+}
+
 int
 leg_io_flush (struct dm_mirror *m, unsigned long legs)
 {
-  const struct dm_io_request req = { .op = DM_IO_FLUSH };
   struct leg_failure failure = { .op = DM_IO_FLUSH };
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
 
-  if (legs != 0 && drop (m, &failure, leg_io_run (m, &req, legs, 0, 0, results), results) != 0)
-    return -EIO;
-  return 0;
+  try_flush (m, legs, &failure);
+  if (failure.legs == 0)
+    return 0;
+  try_flush (m, members_left_unflushed (m, failure.legs) & ~legs, &failure);
+  members_drop (m, &failure);
+  return -EIO;
 }
 
 int

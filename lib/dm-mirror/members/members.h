@@ -54,6 +54,10 @@ extern unsigned long members_recovering (const struct dm_mirror *m);
  * went on alone after an outage.  No chunk becomes clean until they have been rewritten (F1).
  */
 extern unsigned long members_unflushed (const struct dm_mirror *m);
+/* If a FAILED leg in sync has only lost its connection, and all that can be reached are unflushed,
+ * returns those.  They have to pass a flush before that leg is dropped (Q15).
+ */
+extern unsigned long members_left_unflushed (const struct dm_mirror *m, unsigned long failed);
 /* See dm_mirror_set_unopened_copies. */
 extern unsigned int members_unopened_copies (const struct dm_mirror *m);
 /* Legs with chunks in doubt (S5). */

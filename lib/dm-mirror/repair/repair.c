@@ -211,11 +211,9 @@ write_stale (struct repair *r, const struct finding *f)
 {
   if (f->verdict == VERDICT_LOST && f->stale != 0)
     mirror_damage_record (r->mirror);
-  if (r->kind != REPAIR_RESYNC ||
-      (f->data == NULL && repair_io_thin_servers (r->mirror, f->stale) != f->stale))
+  if (r->kind != REPAIR_RESYNC)
     return repair_io_write (&r->comparison, f, f->stale);
-  return leg_io_burst_copy (r->mirror, &r->burst, f->stale, 1UL << f->source, f->data, f->sector,
-                            f->count);
+  return repair_io_gather (&r->piece, &r->comparison, f);
 }
 
 static int repair_part (struct repair *r, sector_t sector, sector_t count);
@@ -353,6 +351,7 @@ repair_blocks (struct repair *r, sector_t sector, sector_t end)
 
 /* A leg in sync that has not answered is not known to be equal, and may have the only right copy of
  * a block.  So it is neither skipped nor written, but dropped.  Returns -EAGAIN if there is any.
+ * In favour of unflushed legs, which may be dead, only a flush drops it (Q15).
  */
 static int
 drop_away (const struct comparison *s)
@@ -361,6 +360,8 @@ drop_away (const struct comparison *s)
 
   if ((s->away & s->legs) == 0 || (s->legs & ~s->away) == 0)
     return 0;
+  if (members_left_unflushed (s->mirror, s->away) != 0)
+    return -EIO;
   FOR_EACH_LEG (i, s->away & s->legs)
     leg_failure_add (&failure, i, ENOTCONN);
   return members_drop (s->mirror, &failure) == 0 ? -EAGAIN : -EIO;
@@ -530,6 +531,7 @@ repair_resync (struct repair *r, sector_t sector, sector_t count)
   const bool is_remote =
     remote_compare_run (r->mirror, r->comparison.targets, sector, count, lacking);
 
+  r->piece.end = sector + count;
   if (!is_remote)
     r->comparison.forced = still_forced (r->mirror, r->comparison.forced, sector, count);
 
@@ -537,7 +539,7 @@ repair_resync (struct repair *r, sector_t sector, sector_t count)
     is_remote ? repair_known (r, sector, count, lacking) : repair_part (r, sector, count);
 
   r->sources |= is_remote ? sources : 0;
-  result = worse_result (result, leg_io_end_burst (r->mirror, &r->burst));
+  result = worse_result (result, repair_io_end_piece (r->mirror, &r->piece));
   return result == 0 ?
            repair_io_make_holes (r->mirror, targets & members_written (r->mirror), sector, count) :
            result;

@@ -48,7 +48,7 @@ struct repair {
 
   sector_t first, end; /* of the call */
   struct comparison comparison;
-  struct burst *burst; /* RESYNC: see leg_io_burst_copy */
+  struct resync_piece piece; /* RESYNC */
 };
 
 /* Repair the blocks of these sectors, as far as they are in the volume.  They are locked piece by
