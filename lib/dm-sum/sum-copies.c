@@ -201,7 +201,7 @@ why_displaced (struct io_region region, bool is_spare)
 
   if (bdev_is_truncated (bdev)) {
     bdev_release (bdev);
-    return "their file was truncated while it was in use";
+    return SUM_TRUNCATED;
   }
   if (place == BDEV_IN_PLACE && is_spare && is_overwritten (region)) {
     bdev_release (bdev);

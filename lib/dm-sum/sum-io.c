@@ -256,6 +256,12 @@ fails_copy (const struct block_device *bdev, enum dm_io_op op, int error)
   return error != 0 && (op != DM_IO_READ || __atomic_load_n (&bdev->failed, __ATOMIC_ACQUIRE));
 }
 
+static const char *
+why_failed (struct block_device *bdev, int error)
+{
+  return bdev_is_truncated (bdev) ? SUM_TRUNCATED : g_strerror (error);
+}
+
 int
 sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n, void *data)
 {
@@ -275,7 +281,7 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
   pthread_mutex_lock (&s->lock);
   end_request (c, op, 0);
   if (fails_copy (where.bdev, op, result.error))
-    sum_fail_copy (s, copy, g_strerror (result.error));
+    sum_fail_copy (s, copy, why_failed (where.bdev, result.error));
   return result.error;
 }
 
@@ -458,7 +464,7 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool abandoned)
       if (t->full != NULL && bdev_lacks_room (part->result.error) && part->where.bdev->may_fill)
         *t->full |= 1UL << part->copy;
       else
-        sum_fail_copy (s, part->copy, g_strerror (part->result.error));
+        sum_fail_copy (s, part->copy, why_failed (part->where.bdev, part->result.error));
     }
   }
   return left;

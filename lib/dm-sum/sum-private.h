@@ -38,6 +38,7 @@
 #include "dm-sum/sum-format.h"
 
 #define SUM_MAX_COPIES DM_IO_MAX_REGIONS
+#define SUM_TRUNCATED "their file was truncated while it was in use"
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): I is declared here */
 #define FOR_EACH_COPY(i, set)                                                                      \

@@ -23,6 +23,7 @@
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "dm-log/log-rivals.h"
+#include "dm-log/log-unread.h"
 #include "volume/members/cluster.h"
 #include "volume/registry.h"
 #include "volume/run.h"
