@@ -26,6 +26,7 @@ struct source_image {
   bool is_raw;              /* it is no leg and no restore point */
   bool has_4k_sectors;      /* its partition table needs the same in the copy */
   char *holds;              /* see contents_describe */
+  struct damage_list *lost; /* what must not be read from that region; or NULL */
 };
 
 /* TEXT is a SPEC, as are the TARGETS that it is copied to, which end with NULL.  The image is

@@ -211,6 +211,7 @@ source_image_close (struct source_image *image)
   g_clear_pointer (&image->point, point_free);
   spec_unref (image->spec);
   g_free (image->holds);
+  g_free (image->lost);
 }
 
 struct copy {
@@ -236,45 +237,83 @@ put (const struct copy *c, const char *data, uint64_t offset, uint64_t length)
                     offset);
 }
 
+/* What is behind the end of the image is zero. */
 static bool
-read_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+read_region (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
-  struct volume_outcome outcome;
+  const struct io_region *region = &c->image->region;
+  const uint64_t whole = MAX (MIN (region->count * DM_IO_SECTOR_SIZE, offset + length), offset);
+  const uint64_t tail = MIN (c->image->size, offset + length) - whole;
+  const enum contents_read read = contents_read (region, offset / DM_IO_SECTOR_SIZE,
+                                                 (whole - offset) / DM_IO_SECTOR_SIZE, buffer);
+  const uint64_t filled = read == CONTENTS_DATA ? whole - offset : 0;
+  bool ok = read != CONTENTS_UNREADABLE;
 
-  return volume_io_read (c->image->source.volume, buffer, offset / DM_IO_SECTOR_SIZE,
-                         length / DM_IO_SECTOR_SIZE, &outcome);
+  memset (buffer + filled, 0, length - filled);
+  if (ok && tail > 0)
+    ok = region->bdev->file != NULL && pread (region->bdev->file->fd, buffer + (whole - offset),
+                                              tail, (off_t)whole) == (ssize_t)tail;
+  return ok;
+}
+
+/* How many of these bytes come before the first that is in image->lost. */
+static uint64_t
+count_sound (const struct source_image *image, uint64_t offset, uint64_t length)
+{
+  struct damage_range d;
+
+  return image->lost != NULL && damage_find (image->lost, offset / DM_IO_SECTOR_SIZE,
+                                             length / DM_IO_SECTOR_SIZE, DAMAGE_ANY, &d) ?
+           d.sector * DM_IO_SECTOR_SIZE - offset :
+           length;
 }
 
 static bool
-is_listed_as_damaged (struct volume *volume, uint64_t offset)
+read_source (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
+  const uint64_t n = MIN (length, c->image->size - offset);
+  struct volume_outcome outcome;
+
+  if (c->image->source.volume == NULL)
+    return count_sound (c->image, offset, length) == length &&
+           read_region (c, buffer, offset, length);
+  memset (buffer + n, 0, length - n);
+  return volume_io_read (c->image->source.volume, buffer, offset / DM_IO_SECTOR_SIZE,
+                         n / DM_IO_SECTOR_SIZE, &outcome);
+}
+
+static bool
+is_listed_as_damaged (const struct source_image *image, uint64_t offset)
+{
+  if (image->source.volume == NULL)
+    return count_sound (image, offset, BLOCK) < BLOCK;
+
   g_autofree struct damage_list *list = g_new (struct damage_list, 1);
   struct damage_range found;
 
-  dm_mirror_get_damage (volume_mirror (volume), list);
+  dm_mirror_get_damage (volume_mirror (image->source.volume), list);
   return damage_find (list, offset / DM_IO_SECTOR_SIZE, 1, DAMAGE_ANY, &found);
 }
 
 /* An unreadable block counts as lost if the source lists it as damaged, or with --salvage. */
 static bool
-get_from_volume (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
+get (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
-  const uint64_t n = MIN (length, c->image->size - offset);
-
-  memset (buffer + n, 0, length - n);
-  if (read_source (c, buffer, offset, n))
+  if (read_source (c, buffer, offset, length))
     return true;
-  for (uint64_t at = 0; at < n; at += BLOCK) {
-    const uint64_t lost = offset + at;
+  for (uint64_t at = 0; at < length; at += BLOCK) {
+    const uint64_t lost = offset + at, n = MIN (BLOCK, length - at);
 
-    if (read_source (c, buffer + at, lost, MIN (BLOCK, n - at)))
+    if (!task_may_continue (c->image->task))
+      return false;
+    if (read_source (c, buffer + at, lost, n))
       continue;
-    if (!is_listed_as_damaged (c->image->source.volume, lost) && !c->image->salvage)
+    if (!is_listed_as_damaged (c->image, lost) && !c->image->salvage)
       return image_fail (c->image,
                          "cannot be read at offset %" PRIu64
-                         "; name another leg, or say --salvage to do without what cannot be read",
-                         lost);
-    memset (buffer + at, 0, MIN (BLOCK, n - at));
+                         "; name another %s, or say --salvage to do without what cannot be read",
+                         lost, c->image->is_raw ? "image" : "leg");
+    memset (buffer + at, 0, n);
     g_array_append_val (c->lost, lost);
   }
   return true;
@@ -304,25 +343,6 @@ get_from_point (const struct copy *c, char *buffer, uint64_t offset, uint64_t le
   return true;
 }
 
-/* What is behind the end of the image is zero. */
-static bool
-get (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
-{
-  const struct io_region *region = &c->image->region;
-  const uint64_t whole = MAX (MIN (region->count * DM_IO_SECTOR_SIZE, offset + length), offset);
-  const uint64_t tail = MIN (c->image->size, offset + length) - whole;
-  const enum contents_read read = contents_read (region, offset / DM_IO_SECTOR_SIZE,
-                                                 (whole - offset) / DM_IO_SECTOR_SIZE, buffer);
-  const uint64_t filled = read == CONTENTS_DATA ? whole - offset : 0;
-  bool ok = read != CONTENTS_UNREADABLE;
-
-  memset (buffer + filled, 0, length - filled);
-  if (ok && tail > 0)
-    ok = region->bdev->file != NULL && pread (region->bdev->file->fd, buffer + (whole - offset),
-                                              tail, (off_t)whole) == (ssize_t)tail;
-  return ok || image_fail (c->image, "cannot be read at offset %" PRIu64, offset);
-}
-
 static bool
 is_zero_block (const char *buffer, uint64_t at, uint64_t length)
 {
@@ -342,9 +362,7 @@ ends_backup (const char *block, uint64_t end)
 static bool
 copy_range (const struct copy *c, char *buffer, uint64_t offset, uint64_t length)
 {
-  if (!(c->image->point != NULL         ? get_from_point :
-        c->image->source.volume != NULL ? get_from_volume :
-                                          get) (c, buffer, offset, length))
+  if (!(c->image->point != NULL ? get_from_point : get) (c, buffer, offset, length))
     return false;
   for (uint64_t begin = 0, end; begin < length; begin = end) {
     const bool zero = is_zero_block (buffer, begin, length);
@@ -382,7 +400,7 @@ hole_at (const struct copy *c, uint64_t offset)
                                       most, &extent, 1)) < 1 ||
       !extent.zero)
     return 0;
-  return MIN (extent.length, most) / BLOCK * BLOCK;
+  return count_sound (c->image, offset, MIN (extent.length, most)) / BLOCK * BLOCK;
 }
 
 /* Without checksums the copy cannot remember what is lost. */
@@ -411,6 +429,9 @@ pass_on_damage (const struct copy *c)
                              "scrub status' lists them" :
                 is_as_it_is ? "the copy has old or wrong data there" :
                               "the copy has zeroes there");
+  if (are_marked && (c->image->point != NULL || c->image->lost != NULL))
+    image_report (c->image,
+                  "--salvage copies what it has in those blocks, which may be old or wrong");
   return true;
 }
 

@@ -51,17 +51,71 @@ find_log_on_machine (const struct source_image *image, const struct term_report 
   return NULL;
 }
 
+/* The image is read without its volume, in which it begins at the sector FIRST.  Where LOG lists a
+ * block as lost, the leg has wrong data, or some that the volume never had (S7).
+ */
+static void
+heed_damage (struct source_image *image, const struct membership *log, sector_t first)
+{
+  g_autofree struct damage_list *listed = g_new0 (struct damage_list, 1);
+  const unsigned int kinds = 1U << DAMAGE_LOST | 1U << DAMAGE_SKIPPED;
+  const sector_t end = first + image->region.count;
+  struct damage_range d;
+
+  if (log == NULL)
+    return;
+  damage_add_summary (listed, &log->log.super.damage, log->log.volume);
+  if (!damage_find (listed, first, end - first, kinds, &d))
+    return;
+  if (image->salvage) {
+    image_report (image,
+                  "its log lists lost blocks, the first at offset %" PRIu64
+                  "; the copy may have wrong data there",
+                  (d.sector - first) * DM_IO_SECTOR_SIZE);
+    return;
+  }
+  image->lost = image->lost ?: g_new0 (struct damage_list, 1);
+  for (sector_t at = first; at < end && damage_find (listed, at, end - at, kinds, &d);
+       at = d.sector + d.count) {
+    if (!d.exact) {
+      image_fail (image, "has lost blocks, and its log does not list them exactly; name a leg "
+                         "that is in sync, or " SALVAGE);
+      return;
+    }
+    damage_add (image->lost, (struct damage_range){ d.sector - first, d.count, d.kind, true });
+  }
+}
+
+/* A leg server with dir= keeps the log in the directory of the leg. */
+static void
+use_file_of_leg_server (struct source_image *image)
+{
+  g_autofree char *path = spec_canonical_path (image->spec);
+
+  image_report (image,
+                "is the file of a leg server, and is copied as it is, unverified; it may be "
+                "damaged or outdated.  Its NBD URI would be read with its log and checksums");
+  if (!g_str_has_suffix (path, REPLICA_LEG ".img"))
+    return;
+
+  g_autofree char *directory = g_path_get_dirname (path);
+  g_autofree char *file = g_strconcat (directory, REPLICA_LOG ".img", NULL);
+  g_autofree char *text = spec_quote (file, "");
+  AUTO_SPEC *log = spec_parse_log (text, NULL);
+  g_autoptr (Inspections) all = inspections_new ();
+
+  heed_damage (image, inspect (all, log)->log, image->region.sector);
+}
+
 struct spec *
-source_leg_find_log (const struct source_image *image)
+source_leg_find_log (struct source_image *image)
 {
   const struct term_report *server = image->region.bdev->leg_server;
   g_autoptr (Inspections) all = inspections_new ();
   g_autofree char *label = sidecar_name (image->spec, SIDECAR_REPLICA);
 
   if (label != NULL && sidecar_file_mode (label) != 0)
-    image_report (image,
-                  "is the file of a leg server, and is copied as it is, unverified; it may be "
-                  "damaged or outdated.  Its NBD URI would be read with its log and checksums");
+    use_file_of_leg_server (image);
   return server != NULL ? find_log_on_machine (image, server) :
                           member_find_log (all, image->spec, NULL);
 }
@@ -241,6 +295,7 @@ source_leg_open (struct source_image *image, const struct spec *log, char *const
                     own->error ?:
                                  "its copy of the log cannot be read");
   own_volume_clear (own);
+  heed_damage (image, membership, 0);
   return false;
 }
 

@@ -95,6 +95,20 @@ await_named served
 refused 'same data as the image' create n --overwrite --from "nbd+unix:///?socket=$tmp/served.sock" legs/served
 stop_named served
 
+# --salvage goes on past a bad sector of what is read without a log, such as a retired replica.
+${DMIO_CC:-cc} -shared -fPIC -o bad-sectors.so "$srcdir/disks/bad-sectors.c"
+truncate -s 1M map
+rot map 9
+launch_named weak -U "$tmp/weak.sock" -r ./bad-sectors.so file=image map=map
+await_named weak
+refused 'read at offset 4096.*--salvage' create n --from "nbd+unix:///?socket=$tmp/weak.sock" legs/n1
+exits 0 '1 blocks.* damaged' create n --salvage --from "nbd+unix:///?socket=$tmp/weak.sock" legs/n1
+ask n "read 4096 4096 0 EIO"
+cmp -n 4096 image legs/n1
+cmp -i 8192 image legs/n1
+forget_copy
+stop_named weak
+
 # Without checksums nothing says that another leg is better.
 dmioctl create bare --no-integrity --from image legs/x legs/y
 dmioctl stop bare
