@@ -225,8 +225,8 @@ leftover_obstacle (const struct inventory *all, struct inventory_place at)
            "and bring back or replace what is missing";
   if (is_retired (all, v, at) && may_mend (v, at))
     return "it is retired, but may have the only right copy of blocks that its volume lists as "
-           "damaged; 'dmioctl create NEW --from' saves its data, and it is deleted when those "
-           "blocks have been written again";
+           "damaged; 'dmioctl create NEW --salvage --from' with its export NAME/leg saves its "
+           "data, and it is deleted when those blocks have been written again";
   if (is_retired (all, v, at) && is_in_use (r))
     return "it is retired, but a server still has a connection to it; try again in a few minutes";
   return NULL;

@@ -27,6 +27,14 @@ token_of ()
   question "$1" "$2@create=4194304" | awk '$1 == "done" { print $3 }'
 }
 
+# copy_has RESULT OPTION...: of a read of the first block of a new volume.
+copy_has ()
+{
+  dmioctl create copy "${@:2}" legs/copy
+  ask copy "read 0 4096 $1" "read 4096 4096 0"
+  dmioctl destroy --data --yes copy
+}
+
 is_split ()
 {
   [ "$(status "$1" '.legs[0].reason')" = "split brain" ]
@@ -78,8 +86,27 @@ dd if=/dev/urandom of=n/rot/leg.img bs=4k count=1 conv=notrunc
 dmioctl start rot
 dmioctl machine drain "$(at s)" --to "$(at e)"
 boot s
-exits 0 "'rot' stays on .*s.sock.*only right copy" machine prune --yes
+exits 0 "'rot' stays on .*s.sock.*only right copy.*--salvage --from" machine prune --yes
 holds s/rot/leg.img 0 4096 1
+copy_has 1 --salvage --from "nbds+unix:///rot/leg?socket=$tmp/s.sock"
+
+# Nothing calls that volume whole, and the block stays lost in a copy of a failed leg or of its file.
+dmioctl -m rot fail "$(at e)"
+copy_has '0 EIO' --from "nbds+unix:///rot/leg?socket=$tmp/e.sock"
+dmioctl -m rot add "$(at e)"
+wait_for has rot 2 3
+dmioctl stop rot
+cp -a e/rot files
+fallocate --punch-hole --length 4096 files/leg.img
+copy_has '0 EIO' --from files/leg.img
+copy_has 0 --salvage --from files/leg.img
+for command in heal 'heal rot' list; do
+  # shellcheck disable=SC2086
+  exits 0 "'rot' has lost blocks" $command
+  ! grep whole said.text || die "$command calls it whole"
+done
+dmioctl list --json | jq -e '.[0] | .whole and .damaged'
+dmioctl start rot
 ask rot "write 0 4096 2" flush
 dmioctl -m rot scrub start --wait
 dmioctl machine prune --yes

@@ -181,7 +181,8 @@ heal (const struct inventory_volume *v, char **error)
 
 /* A volume may have been started or stopped while the one before it was healed. */
 static void
-heal_if_needed (const struct inventory_volume *was, bool is_stale, GVariantBuilder *list)
+heal_if_needed (const struct inventory *all, const struct inventory_volume *was, bool is_stale,
+                GVariantBuilder *list)
 {
   g_autoptr (Inventory) now = is_stale ? known_inventory (NULL, SHARED_TIMEOUT) : NULL;
   const struct inventory_volume *v = now != NULL ? inventory_volume (now, was->uuid) : was;
@@ -191,7 +192,15 @@ heal_if_needed (const struct inventory_volume *was, bool is_stale, GVariantBuild
     refuse (&why, "it is not found any more; see 'dmioctl machine list'");
   else if (!is_whole (v) && heal (v, &why) && replicas_lack_snapshot (v))
     refuse (&why, "a leg lacks a snapshot; see whether its machine has room, and this release");
-  resync_report (list, was, "is whole", NULL, why);
+
+  /* The resync may have lost blocks, or found some. */
+  g_autoptr (Inventory) after =
+    why == NULL && !is_whole (v) ? inventory_take_again (now ?: all, SHARED_TIMEOUT) : NULL;
+
+  if (after != NULL)
+    v = inventory_volume (after, was->uuid) ?: v;
+  resync_report (list, was, resync_note_lost_blocks (v) ? "has all its copies" : "is whole", NULL,
+                 why);
 }
 
 void
@@ -201,6 +210,7 @@ command_heal (char **arguments)
   g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
   unsigned int n = 0;
+  bool any_lost = false;
 
   if (all->machines->len == 0)
     die ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
@@ -210,7 +220,9 @@ command_heal (char **arguments)
     if (name != NULL ?
           strcmp (v->name, name) == 0 :
           !is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
-      heal_if_needed (v, n++ > 0, &list);
+      heal_if_needed (all, v, n++ > 0, &list);
+    else if (name == NULL)
+      any_lost |= resync_note_lost_blocks (v);
   }
   if (name != NULL && n == 0)
     die ("no machine that answers has a volume '%s'; see 'dmioctl list'", name);
@@ -219,5 +231,5 @@ command_heal (char **arguments)
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
   else if (n == 0 && options.exit_status == 0)
-    printf ("all volumes are whole\n");
+    printf ("all volumes %s\n", any_lost ? "have all their copies" : "are whole");
 }

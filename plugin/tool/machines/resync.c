@@ -163,3 +163,20 @@ resync_check_silent (const struct inventory *all)
         silent, silent == 1 ? "machine does" : "machines do");
   options.exit_status = EXIT_FAILURE;
 }
+
+bool
+resync_has_lost_blocks (const struct inventory_volume *v)
+{
+  return v != NULL && inventory_damage (v) & DAMAGE_FAILS_READS;
+}
+
+bool
+resync_note_lost_blocks (const struct inventory_volume *v)
+{
+  if (!resync_has_lost_blocks (v))
+    return false;
+  note ("volume '%s' has lost blocks, whose reads fail; while it runs, 'dmioctl status -v %s' "
+        "lists them; write them again from a backup",
+        v->name, v->name);
+  return true;
+}

@@ -38,4 +38,9 @@ extern void resync_report (GVariantBuilder *list, const struct inventory_volume 
  */
 extern void resync_check_silent (const struct inventory *all);
 
+/* True if the log of V, which may be NULL, lists blocks whose reads fail. */
+extern bool resync_has_lost_blocks (const struct inventory_volume *v);
+/* The same, and then it says so on stderr. */
+extern bool resync_note_lost_blocks (const struct inventory_volume *v);
+
 #endif /* DMIO_TOOL_MACHINES_RESYNC_H */

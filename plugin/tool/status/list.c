@@ -17,6 +17,7 @@
 #include "tool/tool-private.h"
 #include "tool/machines/import.h"
 #include "tool/machines/known.h"
+#include "tool/machines/resync.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
@@ -53,9 +54,10 @@ print_machine_columns (const struct overview_row *row)
   const bool is_known = row->volume != NULL;
 
   printf ("  %-9s  %-7s  %s", row->is_on_machines ? overview_served_name (row->served) : "-",
-          !is_known     ? "-" :
-          row->is_whole ? "whole" :
-                          "lacking",
+          !is_known                            ? "-" :
+          !row->is_whole                       ? "lacking" :
+          resync_has_lost_blocks (row->volume) ? "damaged" :
+                                                 "whole",
           !is_known          ? "-" :
           row->can_take_over ? "yes" :
                                "no");
@@ -141,6 +143,8 @@ describe (const struct overview_row *row)
     if (row->volume->server != NULL)
       message_put (&object, "host", message_string (term_host (row->volume->server)));
     message_put (&object, "whole", g_variant_new_boolean (row->is_whole));
+    if (resync_has_lost_blocks (row->volume))
+      message_put (&object, "damaged", g_variant_new_boolean (true));
     message_put (&object, "takeover", g_variant_new_boolean (row->can_take_over));
   }
   return g_variant_builder_end (&object);
@@ -198,6 +202,8 @@ list_mirrors (void)
   else
     note ("there is no mirror in %s; 'dmioctl create' makes one", directory);
   note_silent_machines (o);
+  for (unsigned int i = 0; i < o->rows->len; i++)
+    resync_note_lost_blocks (OVERVIEW_ROW (o, i)->volume);
 }
 
 void
