@@ -106,7 +106,9 @@ extent_read (struct dm_mirror *m, struct extents p, uint64_t index, char **error
                               extent->bytes, sector * DM_IO_SECTOR_SIZE);
     return NULL;
   }
-  if (memory_is_zero (extent->data, extent->bytes) && !extent_is_damaged (extent))
+  if (extent_is_damaged (extent))
+    extent->right_digest = digest_by_sums (m, sector, count);
+  else if (memory_is_zero (extent->data, extent->bytes))
     return extent_of_zeroes (p, index);
   extent->digest = digest_of (extent->data, count);
   return g_steal_pointer (&extent);

@@ -25,6 +25,7 @@ struct extent {
   uint64_t index, digest;
   size_t bytes;                                             /* of data; 0: the extent is all zero */
   uint8_t damaged[EXTENT_MAX_SECTORS / DM_SUM_SECTORS / 8]; /* a bit for each block (B9) */
+  uint64_t right_digest; /* if any is set: what digest_by_sums gives */
   unsigned char data[];
 };
 

@@ -79,9 +79,10 @@ send_extent (void *context, const struct extent *extent, char **error)
   if (is_damaged && !s->knows_damage)
     return refuse (error, "the volume has damaged blocks; use the dmioctl of the server's release");
 
-  bool ok = !is_damaged ||
-            wire_send (s->fd, (struct wire_message){ WIRE_DAMAGE, .bytes = sizeof extent->damaged },
-                       extent->damaged);
+  bool ok = !is_damaged || wire_send (s->fd,
+                                      (struct wire_message){ WIRE_DAMAGE, extent->right_digest,
+                                                             .bytes = sizeof extent->damaged },
+                                      extent->damaged);
   if (ok && extent != NULL)
     ok = wire_send (
       s->fd, (struct wire_message){ WIRE_EXTENT, extent->index, extent->digest, extent->bytes },

@@ -27,7 +27,7 @@ enum wire_kind {
   WIRE_FREEZE,   /* OK: a: the snapshot time.  Then its extents, and another OK */
   WIRE_BROKEN,   /* the target has no consistent image any more */
   WIRE_DONE,     /* the target has the image of the snapshot; data: what has failed nevertheless */
-  WIRE_DAMAGE,   /* before an extent, if the method has "damage"; data: see struct extent */
+  WIRE_DAMAGE,   /* before an extent, if the method has "damage"; a: right_digest; data: damaged */
   WIRE_BREAKING, /* as WIRE_BROKEN, but during WIRE_COPY, and without an answer */
 };
 

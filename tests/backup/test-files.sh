@@ -77,9 +77,17 @@ rot legs/a
 [ "$(status m '.backups | map(.whole) | @csv')" = true ]
 sends 64 image
 cmp image legs/b
+
+# The checksums prove that the backup has a lost block right.  An older one needs --salvage.
+change 'write -P 4 6148k 4k'
+cp legs/a right
+rot legs/a legs/b
+sends 64 image
+restores image right
 change 'write -P 4 6M 4k'
 rot legs/a legs/b
-exits 2 '4096 bytes are damaged.*offset 6291456' backup image
+exits 2 '4096 bytes are damaged.*offset 6291456.*--salvage' backup image
+restores image right --salvage
 holds image 6291456 4096 3
 exits 0 'damaged: 4096 bytes at offset 6291456' examine image
 exits 0 'image: +whole' examine image

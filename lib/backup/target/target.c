@@ -622,7 +622,6 @@ keep_last_good (struct target *t, struct extent *extent)
   const uint64_t known = t->meta.digests[extent->index];
   g_autofree char *old = g_malloc (extent->bytes);
 
-  backup_damage_add (&t->damage, extents, extent);
   if (backup_io_run (t->image, DM_IO_READ, extent->index * extents.each, count, old) != 0 ||
       (known != DIGEST_UNKNOWN ? known != digest_of (old, count) : t->meta.header.instant == 0))
     return;
@@ -634,6 +633,14 @@ keep_last_good (struct target *t, struct extent *extent)
   extent->digest = digest_of (extent->data, count);
 }
 
+/* An extent that matches the sure checksums of the volume is right, wherever its blocks are from.
+ */
+static bool
+is_in_doubt (const struct extent *extent)
+{
+  return extent_is_damaged (extent) && extent->digest != extent->right_digest;
+}
+
 bool
 target_put (struct target *t, struct extent *extent)
 {
@@ -641,8 +648,10 @@ target_put (struct target *t, struct extent *extent)
   if (!is_intact (extent, t->meta.header.extents))
     return location_fail (
       t->location, "data was damaged on its way there; check the memory, and the disk of TMPDIR");
-  if (extent_is_damaged (extent))
+  if (is_in_doubt (extent))
     keep_last_good (t, extent);
+  if (is_in_doubt (extent))
+    backup_damage_add (&t->damage, t->meta.header.extents, extent);
   backup_set_digest (&t->meta, extent->index, DIGEST_UNKNOWN);
   t->batch_bytes += extent->bytes;
   return (t->batch_bytes < BATCH_BYTES && t->batch->len < BATCH_EXTENTS) || target_flush (t);
@@ -711,7 +720,8 @@ target_finish (struct target *t)
   if (h->damage.n > 0)
     return g_strdup_printf (
       "%" PRIu64 " bytes are damaged in the volume, the first at offset %" PRIu64
-      ", and keep what the backup had there; 'dmioctl scrub status' lists them",
+      ", and keep what the backup had there; 'dmioctl scrub status' lists them, and 'dmioctl "
+      "create NEW --salvage --from' restores that data",
       backup_damage_count (&h->damage, 0, h->extents.volume) * DM_IO_SECTOR_SIZE,
       h->damage.ranges[0].sector * DM_IO_SECTOR_SIZE);
   if (t->rotten > 0)

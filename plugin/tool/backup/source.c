@@ -48,7 +48,7 @@ report_failure (void *context)
 static struct extent *
 receive_extent (const struct source *s, struct wire_message *m)
 {
-  struct extent head = { .index = 0 };
+  struct extent head = { .right_digest = m->kind == WIRE_DAMAGE ? m->a : DIGEST_UNKNOWN };
 
   if (m->kind == WIRE_DAMAGE && !(wire_receive (s->fd, head.damaged, sizeof head.damaged) &&
                                   wire_receive (s->fd, m, sizeof *m)))
@@ -61,6 +61,7 @@ receive_extent (const struct source *s, struct wire_message *m)
 
   struct extent *extent = extent_new (m->a, m->b, m->bytes);
   memcpy (extent->damaged, head.damaged, sizeof head.damaged);
+  extent->right_digest = head.right_digest;
   if (!wire_receive (s->fd, extent->data, extent->bytes))
     die_of_server ();
   return extent;
