@@ -295,6 +295,10 @@ find_displaced (struct dm_log *log, unsigned long *replaced, unsigned long *spoi
       *replaced |= 1UL << i;
     if (place == BDEV_IN_PLACE && is_spoiled (log, &log->copies[i]))
       *spoiled |= 1UL << i;
+    pthread_mutex_lock (&log->lock);
+    if (log->current & ~(displaced | *spoiled) & 1UL << i && !bdev_is_released (log->copies[i].region.bdev))
+      log->copies[i].displaced = false; /* the last copy stays in use while it is away from its path */
+    pthread_mutex_unlock (&log->lock);
   }
   return displaced | *spoiled;
 }
@@ -318,7 +322,7 @@ remake_last (struct dm_log *log, unsigned int i, bool replaced, bool spoiled)
                "no other copy: without it the mirror cannot be started again; "
                "%s", copy->name, how, replaced ?
                "move away what is there now" :
-               "make it possible to create it there");
+               "mount its file system again, or make it possible to create it there");
     copy->displaced = true;
   }
 }

@@ -32,6 +32,21 @@ start_nbdkit eval open="echo $tmp/far/\$3" get_size='echo 4M' flush=: \
   pread="while [ \$4 -ge 2097152 ] && [ -e $tmp/gate ]; do touch $tmp/waiting; sleep 0.1; done
          dd if=\$2 skip=\$4 count=\$3 bs=1M iflag=skip_bytes,count_bytes status=none"
 
+# The only copy of the log is not made again in the bare mount point.
+dmioctl create m --size 4M usb/only "${uri/\?/b?}"
+dmioctl wait
+umount -l usb
+wait_for grep 'log copy.*while it was in use' "$DMIO_ROOT/var/lib/dmio/m.messages"
+change 'write -P 7 0 64k'
+[ -z "$(ls usb)" ]
+mount "$disk" usb
+dmioctl wait
+dmioctl restart
+change 'read -P 7 0 64k'
+change 'write -z 0 64k'
+dmioctl destroy --yes m
+rm usb/only*
+
 # A folder that is away does not pass for an empty one.  The other leg is a disk, which has a copy
 # of the log but no folder.
 mkdir usb/legs
