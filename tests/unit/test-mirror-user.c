@@ -526,7 +526,7 @@ test_clock_set_back (struct volume *v, unsigned int unused)
   g_assert_true (volume_write (v, 1, 0, SECTORS));
   mock_touch (v->legs[0], clock_date () + 1000 * NSEC_PER_SEC);
   volume_stop (v);
-  volume_fail (v, 0, MOCK_READ, EIO, 3 * CHUNK, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, 3 * CHUNK, 1);
   volume_start (v);
   AWAIT (leg_out_of_sync (v, 1) == CHUNK * SECTOR);
   volume_crash (v, 1);
