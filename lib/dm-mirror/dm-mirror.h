@@ -144,7 +144,6 @@ struct dm_mirror_options {
   struct dm_sum *sums;
   bool integrity;
   bool degraded;
-  const char *absent_copies;    /* only during dm_mirror_new: names of log copies that are away, in use or not; or NULL */
   bool log_is_last;             /* the mirror is known not to have gone on without the copies that are there */
   unsigned long labelled;       /* the legs on labelled disks, whose own copies show if another server has used them */
   bool larger;

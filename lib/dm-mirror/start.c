@@ -182,21 +182,6 @@ check_leg (struct dm_mirror *m, struct evidence *e, unsigned int leg,
   return true;
 }
 
-/* A read-only copy cannot record that another has taken over from it (S9).  So an absent copy
- * counts as missing, even if it was out of use, when some legs in sync were written without others.
- */
-static bool
-may_have_been_handed_over (const struct dm_mirror *m, const struct evidence *e)
-{
-  unsigned long written = 0;
-
-  FOR_EACH_LEG (i, evidence_legs (e, FACT_IN_SYNC | FACT_CHANGED))
-    written |= e->legs[i].now.mtime > e->legs[i].then.mtime ? 1UL << i : 0;
-  return m->options.absent_copies != NULL && !e->has_majority && written != 0 &&
-         evidence_legs (e, FACT_IN_SYNC | FACT_CHANGED) !=
-           evidence_legs (e, FACT_IN_SYNC | FACT_OPEN);
-}
-
 static bool
 check_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -211,7 +196,6 @@ check_legs (struct dm_mirror *m, struct findings *f, char **error)
     if (e->legs[i].facts & FACT_OPEN && !check_leg (m, e, i, &known, error))
       return false;
   }
-  e->lacks_copy |= may_have_been_handed_over (m, e);
   FOR_EACH_LEG (i, evidence_legs (e, FACT_OPEN)) {
     struct block_device *bdev = members_bdev (m, i);
     struct leg_evidence *l = &e->legs[i];
@@ -463,8 +447,6 @@ may_start (struct dm_mirror *m, const struct findings *f, char **error)
   const struct member *source = members_leg (m, f->sampled.source),
                       *leg = members_leg (m, f->sampled.leg);
 
-  if (copies == NULL && e->lacks_copy)
-    copies = g_strdup (m->options.absent_copies);
   switch (f->choice.refusal) {
   case REFUSAL_NONE:
     break;
@@ -499,20 +481,19 @@ may_start (struct dm_mirror *m, const struct findings *f, char **error)
   return true;
 }
 
-/* A later start may find only the read-only copy.  Then the state file or the mtimes of the legs
- * have to show that it is outdated (S9).
+/* A later start may find only the read-only copy.  Nothing but the state file can then show that it
+ * is outdated (S9).
  */
 static bool
 may_hand_over (const struct dm_mirror *m, const struct findings *f, char **error)
 {
   const char *copy = log_read_only_copy (m->log);
-  const bool leaves_trace = f->evidence.log_is_last ||
-                            (f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_STAMPED)) == 0;
+  const bool leaves_trace = f->evidence.log_is_last;
 
   return copy == NULL || (leaves_trace && f->evidence.degraded) ||
          REFUSE (
            error, "log copy %s: it is the newest, but is read-only; make it writable, or %s", copy,
-           leaves_trace ? "say degraded=yes to let another copy take over" :
+           leaves_trace ? "say degraded=auto to let another copy take over" :
                           "copy it and its checksums to a writable place, and name that instead");
 }
 

@@ -101,7 +101,6 @@ start_make_mirror (struct volume *v, const struct findings *found, char **error)
 {
   const struct params *p = &v->params;
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
-  g_autofree char *absent = v->log != NULL ? log_files_absent (v->files) : NULL;
   struct dm_mirror_options options = {
     .policy = p->read,
     .slow = p->slow,
@@ -110,7 +109,6 @@ start_make_mirror (struct volume *v, const struct findings *found, char **error)
     .degraded = p->degraded || p->degraded_auto,
     .log_is_last =
       v->log != NULL && dm_log_progress (v->log).epoch == found->members.given.state.progress.epoch,
-    .absent_copies = absent,
     .larger = p->grow,
     .read_only = p->readonly,
     .has_no_clients = p->maintenance,

@@ -47,25 +47,23 @@ exits 1 "failed until 'dmioctl add'; another program has it open" status vol --c
 stop_server
 dmioctl destroy vol
 
-# The read-only copy knows nothing of its successor.  Alone, it does not let the stale leg win.
+# Without a state file nothing would know of the successor, so the user has to move the copy.
 make_regions 8M c d
 line=(c d "log=$tmp/disk/old" "log=$tmp/legs/new")
 start_nbdkit "$DMIO_PLUGIN" "${line[@]}" init=clean
 stop_server
 mount --bind -o ro legs legs
 start_nbdkit "$DMIO_PLUGIN" "${line[@]}" degraded=yes
+client "write 0 4096 0x33" flush
 stop_server
 umount legs
 mount -o remount,ro disk
-start_nbdkit "$DMIO_PLUGIN" "${line[@]:1}" degraded=yes
-client "write 0 4096 0x33" flush
-stop_server
+! bounded "${nbdkit[@]}" -U - "$DMIO_PLUGIN" "${line[@]}" degraded=yes --run true 2> said ||
+  die "it has started"
+grep 'disk/old: .* read-only; .* copy it' said
+cp disk/old moved
+start_nbdkit "$DMIO_PLUGIN" "${line[@]/disk\/old/moved}" degraded=yes
 mount -o remount,rw disk
-mv legs/new gone
-! bounded "${nbdkit[@]}" -U - "$DMIO_PLUGIN" "${line[@]}" --run true 2> said || die "it has started"
-grep 'is missing or not valid: .*legs/new' said
-mv gone/new legs
-start_nbdkit "$DMIO_PLUGIN" "${line[@]}"
 client "read 0 4096 0x33"
 stop_server
 

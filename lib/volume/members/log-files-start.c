@@ -339,18 +339,6 @@ log_files_names (struct log_files *f)
   return g_string_free (names, FALSE);
 }
 
-char *
-log_files_absent (struct log_files *f)
-{
-  GString *names = g_string_new (NULL);
-
-  FOR_EACH_COPY (c, f)
-    if (c->leg == NULL && (!IS_OPEN (c) || c->created) &&
-        (c->dev.known.kind != IDENTITY_NONE || c->dev.spec->is_uri))
-      g_string_append_printf (names, "%s%s", names->len > 0 ? ", " : "", c->dev.spec->text);
-  return g_string_free (names, names->len == 0);
-}
-
 sector_t
 log_files_least_room (struct log_files *f)
 {

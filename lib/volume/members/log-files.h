@@ -45,9 +45,6 @@ extern unsigned int log_files_get (struct log_files *f, bool created, struct dm_
 extern bool log_files_check (struct log_files *f, bool by_majority, char **error);
 /* The names of all copies, for a message, to be freed with g_free. */
 extern char *log_files_names (struct log_files *f);
-/* The same for the recorded copies of no leg that this start has not found; NULL if there is none.
- */
-extern char *log_files_absent (struct log_files *f);
 /* The sectors of the smallest copy with a fixed size; UINT64_MAX if no copy has one. */
 extern sector_t log_files_least_room (struct log_files *f);
 /* Enlarge the files of copies that the volume has outgrown, and notify LOG. */
