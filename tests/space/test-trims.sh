@@ -15,6 +15,7 @@
 # shellcheck source=names/cluster.sh
 . "$srcdir/names/cluster.sh"
 requires_python_nbd
+requires strace strace
 set -x
 
 # change NAME CODE: the functions take an offset and a length in units of 256 KiB.
@@ -53,6 +54,17 @@ check ()
 on one
 dmioctl create files --size 64M legs/a legs/b
 check files legs/a legs/b
+
+# SEEK_DATA walks all reserved extents up to the next data, so it is not asked for each of them.
+make_regions 64M striped
+start_nbdkit "$DMIO_PLUGIN" striped log=none
+bounded "$python" -m nbd -u "$uri" -c 'for i in range(512): h.zero(65536, i << 17, nbd.CMD_FLAG_NO_HOLE)'
+stop_server
+# shellcheck disable=SC2016  # nbdkit sets the variable
+ASAN_OPTIONS=detect_leaks=0 bounded strace -f -o seeks -e trace=lseek \
+  "${nbdkit[@]}" -U - "$DMIO_PLUGIN" striped log=none --run 'nbdinfo --map "$uri"' > map
+[ "$(wc -l < map)" -eq 1024 ]
+[ "$(grep -c SEEK_DATA seeks)" -lt 100 ]
 
 for m in n s w; do
   boot $m

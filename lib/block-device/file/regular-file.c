@@ -321,12 +321,16 @@ file_extents (struct block_device *bdev, uint64_t offset, uint64_t length,
               struct bdev_extent *extents, int max)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
+  uint64_t zero_end = 0;        /* SEEK_DATA walks all extents up to there, so it is asked only once */
   int n = 0, r;
 
   while (n < max && length > 0) {
-    r = file_extent (f, offset, length, &extents[n]);
-    if (r < 0)
+    if (offset < zero_end)
+      extents[n] = (struct bdev_extent) { .length = zero_end - offset, .hole = true, .zero = true };
+    else if ((r = file_extent (f, offset, length, &extents[n])) < 0)
       return r;
+    else if (extents[n].hole)
+      zero_end = offset + extents[n].length;
     if (max > 1 && extents[n].hole)
       find_allocated (f->fd, offset, &extents[n]);
     offset += extents[n].length;
