@@ -62,7 +62,7 @@ bounded "$python" -m nbd -u "$uri" -c 'for i in range(512): h.zero(65536, i << 1
 stop_server
 # shellcheck disable=SC2016  # nbdkit sets the variable
 ASAN_OPTIONS=detect_leaks=0 bounded strace -f -o seeks -e trace=lseek \
-  "${nbdkit[@]}" -U - "$DMIO_PLUGIN" striped log=none --run 'nbdinfo --map "$uri"' > map
+  "${nbdkit[@]}" -U - "$DMIO_PLUGIN" striped log=none --run 'LD_PRELOAD= nbdinfo --map "$uri"' > map
 [ "$(wc -l < map)" -eq 1024 ]
 [ "$(grep -c SEEK_DATA seeks)" -lt 100 ]
 
