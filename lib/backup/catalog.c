@@ -163,6 +163,16 @@ combine (const struct label *l, uint64_t index, char *data, const char *other)
   return false;
 }
 
+/* Keep the first wrong copy of an extent that is more than a gap, which reads as zeroes. */
+static void
+keep_wrong (char **wrong, const char *data, uint64_t bytes)
+{
+  if (*wrong == NULL)
+    *wrong = g_memdup2 (data, bytes);
+  else if (**wrong == 0 && memcmp (*wrong, *wrong + 1, bytes - 1) == 0)
+    memcpy (*wrong, data, bytes);
+}
+
 /* A second round connects again to leg servers that were restarted.  A part counts as damaged only
  * if all that have the file have answered.
  */
@@ -183,14 +193,16 @@ fetch (struct point *point, uint64_t index, void *data)
       if (err == 0 && (label_matches (&point->label, index, data) ||
                        (wrong != NULL && combine (&point->label, index, data, wrong))))
         return 0;
-      if (err == 0 && wrong == NULL)
-        wrong = g_memdup2 (data, extents_bytes (extents, index));
+      if (err == 0)
+        keep_wrong (&wrong, data, extents_bytes (extents, index));
       if (err == ENOTCONN || err == ETIMEDOUT)
         worst = err;
       else if (worst == ENOENT && (err == 0 || err == EIO))
         worst = EBADMSG;
     }
   }
+  if (wrong != NULL)
+    memcpy (data, wrong, extents_bytes (extents, index));
   return wrong != NULL && worst != EBADMSG ? EHOSTDOWN : worst;
 }
 

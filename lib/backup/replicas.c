@@ -72,18 +72,33 @@ replicas_lack_snapshot (const struct inventory_volume *v)
   return false;
 }
 
+static bool
+may_have (struct inventory_place at, const struct catalog_entry *e)
+{
+  g_auto (GStrv) files = NULL;
+
+  return at.replica->leg.size > 0 && (!list_files (at, &files) || catalog_has_copy (e, files));
+}
+
 char *
 replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
   g_autoptr (GPtrArray) lists = list_legs (v, catalog, at.machine);
 
-  FOR_EACH_SNAPSHOT (e, catalog) {
-    g_auto (GStrv) files = NULL;
-
-    if (catalog_is_readable (e) && at.replica->leg.size > 0 && count_copies (lists, e) == 0 &&
-        (!list_files (at, &files) || catalog_has_copy (e, files)))
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (catalog_is_readable (e) && count_copies (lists, e) == 0 && may_have (at, e))
       return g_strdup (e->name);
-  }
+  return NULL;
+}
+
+char *
+replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at)
+{
+  g_autoptr (GArray) catalog = catalog_read (v->log->record);
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DAMAGED && may_have (at, e))
+      return g_strdup (e->name);
   return NULL;
 }

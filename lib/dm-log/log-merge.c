@@ -16,6 +16,7 @@
 
 #include <glib.h>
 
+#include "base/clock.h"
 #include "dm-io/salvage.h"
 #include "dm-log/log-choose.h"
 #include "dm-log/log-duplicates.h"
@@ -151,9 +152,15 @@ is_record_damaged_at (struct log_finds *f, const struct io_region *region, unsig
 {
   const struct log_super *super = &f->ruling->super;
   const sector_t at = region->sector + (sector_t) block * LOG_BLOCK_SECTORS;
-  const int error = log_read_blocks (region, block, 1, f->writer.buffer);
+  const uint64_t until = clock_now () + 2 * NSEC_PER_SEC;
+  int error = log_read_blocks (region, block, 1, f->writer.buffer);
   struct log_names names;
 
+  /* A damaged record is forgotten for good, so an error gets time to pass. */
+  while (error != 0 && error != EFBIG && clock_now () < until) {
+    g_usleep (G_USEC_PER_SEC / 10);
+    error = log_read_blocks (region, block, 1, f->writer.buffer);
+  }
   if (error != 0)
     return error == EFBIG || salvage_is_bad_sector (region->bdev, at, region->sector) ||
       salvage_is_bad_sector (region->bdev, at, region->sector + LOG_BLOCK_SECTORS);

@@ -70,12 +70,16 @@ log_check_record (const struct dm_log *log, bool may_forget, char **error)
 
   if (log->super.legs[LOG_RECORD].revision == 0 || log_has_record (log))
     return true;
-  if (may_forget)
+
+  g_autofree char *missing = may_forget ? NULL : dm_log_missing_copies (log);
+
+  if (missing == NULL)
     g_warning ("%s; give the settings again; the images of snapshots stay in their directories",
                fault);
   else
-    log_refuse (error, "%s; %s, or say degraded=yes for one start to forget all that", fault,
-                log->copy_missing ? "bring back the missing members" :
-                                    "start again in case the error passes");
-  return may_forget;
+    log_refuse (error,
+                "%s; bring back %s; or, to forget all that, say degraded=yes for one start, and "
+                "take each region= of a former leg out of the configuration",
+                fault, missing);
+  return missing == NULL;
 }

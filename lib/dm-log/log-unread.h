@@ -25,9 +25,9 @@ extern bool log_is_written_off (const struct dm_log *log, unsigned int leg);
  */
 extern void log_erase_unreadable (struct dm_log *log, const char *id);
 
-/* Right after dm_log_load.  If no copy has given the record, the next commit forgets it for good,
- * although an absent copy may have it, or a bad sector may recover.  Unless MAY_FORGET, this then
- * returns false with a message in *ERROR.
+/* Right after dm_log_load.  If no copy has given the record, the next commit forgets it for good.
+ * This warns of that.  But if a copy in use is absent, which may have the record, it returns false
+ * with a message in *ERROR, unless MAY_FORGET.
  */
 extern bool log_check_record (const struct dm_log *log, bool may_forget, char **error);
 

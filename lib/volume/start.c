@@ -449,8 +449,10 @@ open_log (struct volume *v, struct findings *found, char **error)
                    "a member has gone during the start, and state=%s shows that the others are "
                    "outdated; bring it back, and try again",
                    v->params.state);
-  if (!log_check_record (
-        v->log, v->params.readonly || (v->params.degraded && !v->params.degraded_auto), error))
+  if (!log_check_record (v->log,
+                         (v->params.readonly && !v->owner.is_dry_run) ||
+                           (v->params.degraded && !v->params.degraded_auto),
+                         error))
     return false;
   if (!found->members.plan->is_copy)
     log_files_expect_disks (v->files, v->log);

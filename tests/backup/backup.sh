@@ -86,3 +86,13 @@ mount_new ()
   mount -o loop "$1.disk" "$1" || skip "this machine cannot mount $3"
   at_exit "umount -l $(printf %q "$tmp/$1")"
 }
+
+# spoil_record FILE: and its duplicate.  The volume has a snapshot "precious".
+spoil_record ()
+{
+  local offsets offset
+  offsets=$(grep -abo precious "$1" | cut -d: -f1)
+  for offset in $offsets; do
+    scribble "$1" "$offset"
+  done
+}

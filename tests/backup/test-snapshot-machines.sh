@@ -59,6 +59,18 @@ same first spare/m/leg.img.dmpoints/one.*.img
 rm {x,z,spare}/m/leg.img.dmpoints/two.*
 exits 0 "no leg has its snapshot 'two'" machine prune --yes
 dmioctl snapshot delete m@two
+for machine in x z spare; do
+  scribble $machine/m/leg.img.dmpoints/one.*.img 1048576
+done
+on here
+dmioctl start m
+dmioctl scrub start --wait || snapshots_are 'one damaged 3'
+exits 0 "damaged snapshot 'one'" machine prune --yes
+cp y/m/leg.img.dmpoints/one.*.img x/m/leg.img.dmpoints
+dmioctl scrub start --wait
+snapshots_are 'one whole 3'
+dmioctl stop m
+on there
 dmioctl machine prune --yes
 [ ! -e y/m ]
 dmioctl snapshot create m@stopped
@@ -69,6 +81,20 @@ serves m first
 snapshot_is stopped second
 dmioctl destroy --data --yes m
 [ -z "$(find x z spare -name '*.img*')" ]
+
+# S8: only a machine that is away may have the record.
+dmioctl create m --size 4M "$(at x)" "$(at y)" "$(at z)"
+dmioctl snapshot create precious
+dmioctl stop m
+kill_named z
+spoil_record x/m/log.img
+spoil_record y/m/log.img
+exits 0 ' no$' list
+exits 1 'snapshots, settings.*degraded=yes' start m
+echo degraded=yes >> "$DMIO_ROOT/etc/dmio/m.conf"
+exits 0 'give the settings again' start m
+dmioctl destroy --yes m
+boot z
 
 # The labels of a large volume do not fit one request of NBD.
 dmioctl create large --size 12G "$(at x)" "$(at y)" "$(at z)"

@@ -100,6 +100,21 @@ dmioctl snapshot list
 wait_for dmioctl remove usb/legs/other
 wait_for snapshots_are 'kept whole 1'
 same instant new.dmpoints/kept.*.img
+
+# A new copy gets a wrong extent as it is.  While that copy is away, the snapshot stays damaged.
+scribble new.dmpoints/kept.*.img 0
+dmioctl add --create usb/legs/third
+wait_for snapshots_are 'kept damaged 2'
+same {new,usb/legs/third}.dmpoints/kept.*.img
+dmioctl fail usb/legs/third
+umount -l usb
+cp instant new.dmpoints/kept.*.img
+exits 2 'no difference' scrub m --wait
+snapshots_are 'kept damaged 1'
+mount "$disk" usb
+dmioctl add usb/legs/third
+wait_for snapshots_are 'kept whole 2'
+same instant usb/legs/third.dmpoints/kept.*.img
 dmioctl destroy --yes m
 
 # The disk loses the first half of an image, and returns with the same device number.

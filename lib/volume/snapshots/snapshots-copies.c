@@ -437,6 +437,19 @@ scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
          (b->next += batch_at (b->point, b->next)) < extents_count (b->point->label.header.extents);
 }
 
+/* A place that was away, or is new, may have a copy with gaps. */
+static bool
+covers_all_places (struct snapshots *s, const struct scrubbing *b)
+{
+  g_autoptr (GArray) places = places_survey (s);
+  guint n = 0;
+
+  FOR_EACH_PLACE (p, places)
+    for (guint i = 0; i < b->folders->len; i++)
+      n += strcmp (folder_location (b->folders->pdata[i]), p->location) == 0;
+  return n == places->len;
+}
+
 static void
 conclude (struct snapshots *s, const struct scrubbing *b)
 {
@@ -448,7 +461,7 @@ conclude (struct snapshots *s, const struct scrubbing *b)
             " cannot be",
             b->entry.name, b->repaired, b->lost);
   places_forget_merged (s, &b->entry);
-  if (b->folders->len > 0)
+  if (b->folders->len > 0 && (is_damaged || covers_all_places (s, b)))
     snapshots_set_state (s, b->entry.id, is_damaged ? CATALOG_DAMAGED : CATALOG_WHOLE, NULL);
   snapshots_follow_legs (s);
 }

@@ -168,13 +168,18 @@ has_only_snapshot (const struct inventory *all, struct inventory_place at)
                                        inventory_volume (all, survey_uuid (at.replica)) :
                                        NULL;
   g_autofree char *name = v != NULL ? replicas_find_only_copy (v, at) : NULL;
+  g_autofree char *damaged = v != NULL && name == NULL ? replicas_find_damaged (v, at) : NULL;
 
   if (name != NULL)
     note (
       "%s on %s stays, as no leg has its snapshot '%s'; copy its directory leg.img" POINTS_FOLDER
       " to a leg, or delete that snapshot",
       at.replica->name, at.machine->address, name);
-  return name != NULL;
+  if (damaged != NULL)
+    note ("%s on %s stays, as it may have blocks that the damaged snapshot '%s' lacks; save the "
+          "image in its directory leg.img" POINTS_FOLDER ", and then delete that snapshot",
+          at.replica->name, at.machine->address, damaged);
+  return name != NULL || damaged != NULL;
 }
 
 void

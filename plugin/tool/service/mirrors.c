@@ -389,6 +389,7 @@ import_member (const char *text, const char *given_name)
   g_auto (Registration) r = registration_new ();
 
   r.uuid = g_strdup (named.membership->log.uuid);
+  r.lacks_record = named.membership->log.lacks_names && named.membership->log.record == NULL;
   check_not_known (&named, named.given, named.leg);
 
   g_autofree char *name = choose_name (&named, given_name);

@@ -181,13 +181,25 @@ undo_start (void *mirror)
   register_forget (mirror);
 }
 
+static void
+leave_registered (void *context)
+{
+  const struct mirror *mirror = context;
+
+  service_stop (mirror);
+  note ("the configuration %s stays, so that you can change it; then use 'dmioctl start %s', or "
+        "forget it with 'dmioctl destroy %s'",
+        mirror->config, mirror->name, mirror->name);
+  service_enable (mirror);
+}
+
 void
 register_start (const struct mirror *mirror, const struct registration *what)
 {
   die_if_interrupted ();
   if (!what->is_new)
     register_remove_state (mirror);
-  die_add_undo (undo_start, (void *)mirror);
+  die_add_undo (what->lacks_record ? leave_registered : undo_start, (void *)mirror);
   register_write (mirror, what);
   service_start (mirror, TAKEOVER_NO);
 }

@@ -19,6 +19,7 @@ typedef struct registration {
   GPtrArray *legs, *logs; /* SPECs with absolute paths */
   bool is_shared;         /* it is on machines, and other hosts can serve it, too */
   bool is_new;            /* it has just been made, with its state file */
+  bool lacks_record;      /* a start may need degraded=yes, so die leaves the configuration */
 } Registration;
 
 /* It has no members yet, and owns what is put into it. */

@@ -45,12 +45,21 @@ where_served (const struct overview_row *row)
   return v != NULL && inventory_is_certain (v) ? SERVED_NOWHERE : SERVED_UNKNOWN;
 }
 
+/* A start does not forget a damaged record unasked while an absent voter may have it (S8). */
+static bool
+waits_for_record (const struct inventory_volume *v)
+{
+  return v->log->lacks_names && v->log->record == NULL &&
+         inventory_count (v, v->voters, NULL) < (unsigned int)__builtin_popcountll (v->log->copies);
+}
+
 static void
 add_row (struct overview *o, struct overview_row row)
 {
   row.served = where_served (&row);
   row.is_whole = row.volume != NULL && inventory_is_whole (row.volume);
-  row.can_take_over = row.volume != NULL && inventory_can_serve (row.volume, NULL);
+  row.can_take_over =
+    row.volume != NULL && inventory_can_serve (row.volume, NULL) && !waits_for_record (row.volume);
   g_array_append_val (o->rows, row);
 }
 
