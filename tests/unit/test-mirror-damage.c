@@ -272,6 +272,23 @@ test_skipped_and_misnamed (struct volume *v, unsigned int unused)
   g_assert_cmpint (volume_read (v, AT), ==, 9);
 }
 
+/* After a resync of its own, the old leg is no longer known to have the block. */
+static void
+test_skipped_and_blank (struct volume *v, unsigned int unused)
+{
+  resync_past_bad_sectors (v, false, 1);
+  leg_set (v, 1, 0, AT, BLOCK);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, 0), ==, 0);
+  g_assert_true (volume_write_fua (v, 5, AT + BLOCK, BLOCK));
+  volume_heal (v);
+  volume_add_leg (v, 0);
+  volume_await_state (v, 0, DM_MIRROR_IN_SYNC);
+  scrub (v, true, 1);
+  assert_listed (v, DAMAGE_SKIPPED);
+  scrub (v, true, 0);
+  g_assert_cmpint (volume_read (v, AT), ==, 9);
+}
+
 /* Only the user's word makes the old data that of the block. */
 static void
 test_skipped_and_given_up (struct volume *v, unsigned int with_sums)
@@ -367,6 +384,7 @@ static const struct volume_test tests[] = {
   { "skipped/found/plain", test_skipped_and_found, false, &volume_plain },
   { "skipped/found/sums", test_skipped_and_found, true, &volume_plain },
   { "skipped/misnamed", test_skipped_and_misnamed, 0, &volume_plain },
+  { "skipped/blank", test_skipped_and_blank, 0, &volume_plain },
   { "skipped/given-up/plain", test_skipped_and_given_up, false, &volume_plain },
   { "skipped/given-up/sums", test_skipped_and_given_up, true, &volume_plain },
   { "written/undecided", test_written, DAMAGE_UNDECIDED, &volume_plain },

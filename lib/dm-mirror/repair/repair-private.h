@@ -61,6 +61,9 @@ extern void findings_note_overruled (const struct comparison *s, const struct fi
  */
 extern bool skip_block (struct dm_mirror *m, const struct finding *f, unsigned long bad,
                         unsigned long targets);
+/* The user has named a leg for the skipped block of F.  False, which is logged, if that is refused.
+ */
+extern bool skip_take_named (const struct comparison *s, struct finding *f);
 /* F is about a skipped block.  If that has been found, give it to all legs.  True if it is no
  * longer listed.  SERVED: see findings_learn.
  */

@@ -260,15 +260,14 @@ settle_unread_block (struct repair *r, struct finding f)
   return skip_block (r->mirror, &f, bad, r->comparison.targets) ? 0 : result;
 }
 
-/* A leg that has the block counts for more than one that the user names, if that never got it. */
 static int
 settle_skipped (struct repair *r, struct finding *f)
 {
   const struct comparison *s = &r->comparison;
-  const unsigned long holders = s->read & s->legs & ~mirror_damage_lacking (r->mirror);
 
-  if (s->read & s->named && !(f->verdict == VERDICT_PROVED && f->trust == DM_SUM_SURE))
-    compare_overrule (s, f, FIRST (holders == 0 || holders & s->named ? s->named : holders));
+  if (s->read & s->named && !(f->verdict == VERDICT_PROVED && f->trust == DM_SUM_SURE) &&
+      !skip_take_named (s, f))
+    return -ENODATA;
   const bool is_restored = skip_restore (s, f, r->kind == REPAIR_READ);
 
   if (is_restored && r->kind == REPAIR_SCRUB)

@@ -14,6 +14,7 @@
 
 #include <inttypes.h>
 
+#include "base/memory.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/io/verify.h"
 #include "dm-mirror/jobs.h"
@@ -93,6 +94,30 @@ skip_block (struct dm_mirror *m, const struct finding *f, unsigned long bad, uns
       "so the resync leaves them out, and reads of them fail; write them again from a backup",
       BYTES (f->count), BYTES (f->sector));
   return mirror_damage_commit (m);
+}
+
+/* The named leg may never have got the block.  So a leg that is known to have it goes first, and
+ * zeroes, as on a new disk, overwrite no data.
+ */
+bool
+skip_take_named (const struct comparison *s, struct finding *f)
+{
+  struct dm_mirror *m = s->mirror;
+  const unsigned long holders = s->read & s->legs & ~mirror_damage_lacking (m);
+  unsigned char data[DM_SUM_BYTES];
+
+  compare_overrule (s, f, FIRST (holders == 0 || holders & s->named ? s->named : holders));
+  FOR_EACH_LEG (i, holders == 0 && f->data == NULL ? s->lacking : 0)
+    if (leg_io_read (m, i, data, f->sector, f->count, NULL) == 0 &&
+        !memory_is_zero (data, BYTES (f->count))) {
+      members_notify (m, i, NOTICE_DATA_LOST,
+                      ": it has data in the lost block at offset %" PRIu64
+                      ", and the region of --repair-from only zeroes; name this region instead, or "
+                      "write the block",
+                      BYTES (f->sector));
+      return false;
+    }
+  return true;
 }
 
 /* The write also marks the chunk out of sync on the legs that are away. */
