@@ -248,6 +248,8 @@ find_members (struct planner *p)
     FOR_EACH_PLANNED (leg, p->plan->legs)
       history_own_log (p, leg->spec);
     copies_consider (p);
+    if (before->log.lacks_names && history_ruling (p)->location->sector == DISK_LABEL_LOG_SECTOR)
+      history_disks (p); /* this copy cannot say which disks to look for */
     p->plan->log = history_ruling (p)->log;
   } while (p->plan->log != before && p->plan->refusal == NULL);
 }

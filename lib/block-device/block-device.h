@@ -57,6 +57,7 @@ enum bdev_place {
   BDEV_IN_PLACE,                /* yes, or that cannot be found out */
   BDEV_DELETED,                 /* it has no name any more, and nothing is at the path */
   BDEV_MOVED,                   /* it has another name, and nothing is at the path */
+  BDEV_UNMOUNTED,               /* its file system has left the path, as by umount -l, and nothing is there */
   BDEV_REPLACED,                /* another file is at the path */
   BDEV_PULLED,                  /* it is a disk that has been taken out */
 };

@@ -207,6 +207,8 @@ why_displaced (struct io_region region, bool is_spare)
     bdev_release (bdev);
     return "their file was overwritten while it was in use";
   }
+  if (place == BDEV_UNMOUNTED && !is_spare) /* it stays in use, like the last copy of the log */
+    return NULL;
   if (place == BDEV_PULLED)
     return "their disk has been removed";
   return place != BDEV_IN_PLACE ? "their file was deleted or replaced while it was in use" : NULL;

@@ -37,6 +37,8 @@ dmioctl create m --size 4M usb/only "${uri/\?/b?}"
 dmioctl wait
 umount -l usb
 wait_for grep 'log copy.*while it was in use' "$DMIO_ROOT/var/lib/dmio/m.messages"
+change 'write -P 6 0 64k'
+sleep 3 # until the checksums have been looked for, too
 change 'write -P 7 0 64k'
 [ -z "$(ls usb)" ]
 mount "$disk" usb

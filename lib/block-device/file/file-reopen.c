@@ -38,20 +38,6 @@ remake (struct file_bdev *f, const struct stat *old)
   return open_file_create (f->path, bdev_size (&f->common), old);
 }
 
-/* True if the file OLD still exists, but its file system is no longer at the path, as after umount -l.  A new file
- * would be hidden when that returns, and OLD would then be outdated.  Another disk that is mounted there will do.
- */
-static bool
-is_unmounted (const struct file_bdev *f, const struct stat *old)
-{
-  g_autofree char *directory = g_path_get_dirname (f->path);
-  g_autofree char *parent = g_build_filename (directory, "..", NULL);
-  struct stat here, above;
-
-  return old->st_nlink > 0 && stat (directory, &here) == 0 && here.st_dev != old->st_dev &&
-    (stat (parent, &above) == -1 || above.st_dev == here.st_dev);
-}
-
 /* With BDEV_REMAKE, give the regular file FD its size back.  True if it has that now. */
 static bool
 regain_size (struct file_bdev *f, int fd)
@@ -173,7 +159,7 @@ revive (struct file_bdev *f)
   if (place == BDEV_IN_PLACE)
     return file_check_size (f);
   if (place != BDEV_REPLACED &&
-      (!f->remake || !file_status (f, &old) || is_unmounted (f, &old) || remake (f, &old) < 0))
+      (!f->remake || place == BDEV_UNMOUNTED || !file_status (f, &old) || remake (f, &old) < 0))
     return -EAGAIN;
   return open_anew (f);
 }

@@ -181,6 +181,20 @@ file_grown (struct block_device *bdev)
     __atomic_store_n (&bdev->size, size, __ATOMIC_RELAXED);
 }
 
+/* True if the file OLD still exists, but its file system is no longer at the path, as after umount -l.  A new file
+ * would be hidden when that returns, and OLD would then be outdated.  Another disk that is mounted there will do.
+ */
+static bool
+is_unmounted (const struct file_bdev *f, const struct stat *old)
+{
+  g_autofree char *directory = g_path_get_dirname (f->path);
+  g_autofree char *parent = g_build_filename (directory, "..", NULL);
+  struct stat here, above;
+
+  return old->st_nlink > 0 && stat (directory, &here) == 0 && here.st_dev != old->st_dev &&
+    (stat (parent, &above) == -1 || above.st_dev == here.st_dev);
+}
+
 enum bdev_place
 file_place (struct block_device *bdev)
 {
@@ -193,8 +207,9 @@ file_place (struct block_device *bdev)
   if (stat (f->path, &there) == -1) {
     if (errno != ENOENT && errno != ENOTDIR && errno != ESTALE)
       return BDEV_IN_PLACE;
-    return open.st_nlink > 0 ? BDEV_MOVED : BDEV_DELETED;
+    return is_unmounted (f, &open) ? BDEV_UNMOUNTED : open.st_nlink > 0 ? BDEV_MOVED : BDEV_DELETED;
   }
   return open.st_dev == there.st_dev && open.st_ino == there.st_ino ?
     BDEV_IN_PLACE : BDEV_REPLACED;
 }
+

@@ -343,7 +343,7 @@ members_fail (struct dm_mirror *m, unsigned int leg, bool lasting)
 bool
 members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
 {
-  const bool moved = place == BDEV_MOVED, pulled = place == BDEV_PULLED;
+  const bool moved = place == BDEV_MOVED || place == BDEV_UNMOUNTED, pulled = place == BDEV_PULLED;
 
   members_notice_pulls (m);
   members_lock (m);

@@ -125,7 +125,7 @@ check_files (struct dm_mirror *m)
     if (!(warned & 1UL << i))
       members_notify (
         m, i, NOTICE_LEG_CHANGED, "%s",
-        place == BDEV_MOVED ?
+        place == BDEV_MOVED || place == BDEV_UNMOUNTED ?
           ": its file was moved while it was in use, and no other is in sync, so it "
           "stays in use: name its new place when you start the server again" :
           ": its file was deleted or replaced while it was in use, and no other is in "
