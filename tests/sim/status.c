@@ -283,8 +283,8 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
     if (is_whole && m->has_lost_cache)
       m->rejoined_at = sim_now;
     if (is_whole)
-      m->has_lost_cache = m->may_be_rewritten = m->is_meddled = m->is_restored = m->is_moved =
-        m->has_lapsed = false;
+      m->has_lost_cache = m->is_meddled = m->is_restored = m->is_moved = m->has_lapsed = false;
+    m->may_be_rewritten &= !is_whole || has_requests (); /* a read may yet repair its error (R1) */
     m->awaits_choice &= !is_whole;
     m->was_commanded &= !is_whole || m->is_changing;
     if (is_whole && member_leg (m) != NULL && !has_requests ())
