@@ -57,15 +57,15 @@ find_log_on_machine (const struct source_image *image, const struct term_report 
 static void
 heed_damage (struct source_image *image, const struct membership *log, sector_t first)
 {
-  g_autofree struct damage_list *listed = g_new0 (struct damage_list, 1);
+  struct damage_list listed = { .n = 0 };
   const unsigned int kinds = 1U << DAMAGE_LOST | 1U << DAMAGE_SKIPPED;
   const sector_t end = first + image->region.count;
   struct damage_range d;
 
   if (log == NULL)
     return;
-  damage_add_summary (listed, &log->log.super.damage, log->log.volume);
-  if (!damage_find (listed, first, end - first, kinds, &d))
+  damage_add_summary (&listed, &log->log.super.damage, log->log.volume);
+  if (!damage_find (&listed, first, end - first, kinds, &d))
     return;
   if (image->salvage) {
     image_report (image,
@@ -75,7 +75,7 @@ heed_damage (struct source_image *image, const struct membership *log, sector_t 
     return;
   }
   image->lost = image->lost ?: g_new0 (struct damage_list, 1);
-  for (sector_t at = first; at < end && damage_find (listed, at, end - at, kinds, &d);
+  for (sector_t at = first; at < end && damage_find (&listed, at, end - at, kinds, &d);
        at = d.sector + d.count) {
     if (!d.exact) {
       image_fail (image, "has lost blocks, and its log does not list them exactly; name a leg "

@@ -870,6 +870,7 @@ oracle_may_stay_refused (const char *error)
   FOR_EACH_MEMBER (m)
     if (m->is_moved && m->is_meddled &&
         (strstr (error, "are of different mirrors") != NULL ||
+         strstr (error, "is a copy of leg") != NULL ||
          strstr (error, "is not a leg of this mirror") != NULL))
       return true; /* the user names a stranger */
   if (limits_has_forked () && strstr (error, "contradict each other") != NULL) {
