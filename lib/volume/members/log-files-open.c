@@ -375,8 +375,10 @@ make_sidecar (struct log_files *f, struct copy *c)
   g_autofree char *why = NULL, *lost = NULL;
 
   c->mode = is_file ? sidecar_file_mode (leg) : 0;
-  if (find_permit (f, c, &why) && copy_open_or_create (f, c, &why) &&
-      overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
+  const bool is_open = find_permit (f, c, &why) && copy_open_or_create (f, c, &why);
+
+  c->is_owed |= is_file && !is_open && c->leg != NULL;
+  if (is_open && overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
     overwrite_report (f->owner, f->cmd, c->dev.spec, lost);
     copy_give_to_log (f, c);
     c->reported = 0;

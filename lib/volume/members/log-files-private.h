@@ -25,7 +25,7 @@ struct copy {
   enum planned_copy_kind kind;
   bool is_tried;         /* by log_files_open */
   bool is_closed_here;   /* not closed by the log, which would open it again */
-  bool is_owed;          /* a sidecar that the start could not create */
+  bool is_owed;          /* a sidecar that could not be created, and is tried again */
   bool is_superseded;    /* see struct planned_copy */
   bool has_cost_leg;     /* the start does without a sound leg, as this copy of it has failed */
   bool is_other;         /* it is not the file that the log has recorded there */

@@ -416,7 +416,11 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
                 failure ?: folder_strerror (successor->error));
       return false;
     }
-    if (old != NULL && !is_redundant (s, places, old, e, error))
+    if (!waits && e->state == CATALOG_DAMAGED &&
+        places_count (places, e) > (place_has (old, e) ? 1 : 0))
+      g_warning ("snapshot '%s' is damaged, and %s may have what it lacks; keep that disk", e->name,
+                 old->location);
+    else if (old != NULL && !is_redundant (s, places, old, e, error))
       return false;
   }
   return !waits || !is_making || old == NULL;
