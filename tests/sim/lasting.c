@@ -67,7 +67,7 @@ spoil_metadata (struct member *m, struct sim_medium *medium, uint64_t sector)
   if (world.bad_metadata != NULL || !spoil (medium, sector))
     return false;
   world.bad_metadata = medium;
-  world.has_bad_sums = false;
+  world.has_bad_log = false;
   world.bad_metadata_block = sector / BLOCK_SECTORS;
   begin_errors (m);
   return true;
@@ -76,8 +76,7 @@ spoil_metadata (struct member *m, struct sim_medium *medium, uint64_t sector)
 bool
 lasting_hides (const struct member *m)
 {
-  return world.bad_metadata != NULL && !world.has_bad_sums &&
-         world.bad_metadata->drive == m->drive &&
+  return world.bad_metadata != NULL && world.has_bad_log && world.bad_metadata->drive == m->drive &&
          medium_is_bad (world.bad_metadata, world.bad_metadata_block);
 }
 
@@ -98,6 +97,7 @@ spoil_log (struct member *m)
 
   if (log == NULL || !spoil_metadata (m, log, offset / SECTOR + block * BLOCK_SECTORS))
     return;
+  world.has_bad_log = true;
   act_strikes ("a sector of a log stays unreadable");
   if (choose_flag ("head", false)) /* without these blocks, nothing of the log can be used */
     for (uint64_t i = 0; i < 3; i++)
@@ -117,7 +117,6 @@ spoil_sums (struct member *m)
 
   if (!spoil_metadata (m, sums, offset / SECTOR + sector))
     return;
-  world.has_bad_sums = true;
   act_strikes ("a sector of the checksums stays unreadable");
   for (uint32_t i = 0; i < BLOCK_SECTORS; i++)
     fault_note_sums_damage (m, sector - sector % BLOCK_SECTORS + i);

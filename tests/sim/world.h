@@ -191,7 +191,7 @@ struct world {
 
   const struct sim_medium *bad_metadata; /* NULL, or a log or checksums with a bad sector */
   uint64_t bad_metadata_block;
-  bool has_bad_sums; /* it is in the checksums, and so hides no log */
+  bool has_bad_log; /* it is in a log; elsewhere it hides nothing (S8) */
 
   bool has_dead_claimant; /* a server has ended during its start on machines */
   bool omits_takeover;    /* as a refusal has said */

@@ -277,7 +277,7 @@ static void
 test_skipped_and_blank (struct volume *v, unsigned int unused)
 {
   resync_past_bad_sectors (v, false, 1);
-  leg_set (v, 1, 0, AT, BLOCK);
+  leg_set (v, 1, 0, AT, 1);
   g_assert_cmpint (dm_mirror_fail (v->mirror, 0), ==, 0);
   g_assert_true (volume_write_fua (v, 5, AT + BLOCK, BLOCK));
   volume_heal (v);

@@ -96,6 +96,17 @@ skip_block (struct dm_mirror *m, const struct finding *f, unsigned long bad, uns
   return mirror_damage_commit (m);
 }
 
+/* Sector by sector, since the resync may have copied those that could be read. */
+static bool
+would_zero (const struct finding *f, const unsigned char *data)
+{
+  for (uint64_t at = 0; at < BYTES (f->count); at += DM_IO_SECTOR_SIZE)
+    if ((f->data == NULL || memory_is_zero (f->data + at, DM_IO_SECTOR_SIZE)) &&
+        !memory_is_zero (data + at, DM_IO_SECTOR_SIZE))
+      return true;
+  return false;
+}
+
 /* The named leg may never have got the block.  So a leg that is known to have it goes first, and
  * zeroes, as on a new disk, overwrite no data.
  */
@@ -107,12 +118,11 @@ skip_take_named (const struct comparison *s, struct finding *f)
   unsigned char data[DM_SUM_BYTES];
 
   compare_overrule (s, f, FIRST (holders == 0 || holders & s->named ? s->named : holders));
-  FOR_EACH_LEG (i, holders == 0 && f->data == NULL ? s->lacking : 0)
-    if (leg_io_read (m, i, data, f->sector, f->count, NULL) == 0 &&
-        !memory_is_zero (data, BYTES (f->count))) {
+  FOR_EACH_LEG (i, holders == 0 ? s->lacking : 0)
+    if (leg_io_read (m, i, data, f->sector, f->count, NULL) == 0 && would_zero (f, data)) {
       members_notify (m, i, NOTICE_DATA_LOST,
                       ": it has data in the lost block at offset %" PRIu64
-                      ", and the region of --repair-from only zeroes; name this region instead, or "
+                      " where the region of --repair-from has zeroes; name this region instead, or "
                       "write the block",
                       BYTES (f->sector));
       return false;

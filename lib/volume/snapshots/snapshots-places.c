@@ -418,8 +418,9 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
     }
     if (!waits && e->state == CATALOG_DAMAGED &&
         places_count (places, e) > (place_has (old, e) ? 1 : 0))
-      g_warning ("snapshot '%s' is damaged, and %s may have what it lacks; keep that disk", e->name,
-                 old->location);
+      owner_error (&s->v->owner,
+                   "snapshot '%s' is damaged, and %s may have what it lacks; keep that disk",
+                   e->name, old->location);
     else if (old != NULL && !is_redundant (s, places, old, e, error))
       return false;
   }
