@@ -46,11 +46,16 @@ wait_for dmioctl start vol
 is_whole vol
 has_lost_nothing vol
 
-# A trim is the way out.  The warning is told once, and so is its end.
+# A trim is the way out.  The warning is told once, and so is its end.  Events follow the status.
+has_told_both ()
+{
+  [ "$(count_events vol space-low) $(count_events vol space-enough)" = "2 2" ]
+}
+
 wait_for warns vol
 load vol trim=0
 wait_for is_healthy vol
-warns vol || [ "$(count_events vol space-low) $(count_events vol space-enough)" = "2 2" ]
+warns vol || wait_for has_told_both
 relieve one two
 
 # A crash in a write that only one leg had room for.
