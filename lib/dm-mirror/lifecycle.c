@@ -111,7 +111,7 @@ free_parts (struct dm_mirror *m)
   reconcile_free (m->reconcile);
   scan_throttle_free (m->throttle);
   mirror_damage_fini (m);
-  g_free (m->leg_io);
+  leg_io_free (m->leg_io);
   slow_legs_free (m->slow_legs);
   outside_writes_free (m->outside_writes);
   members_fini (m);

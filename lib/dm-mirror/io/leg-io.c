@@ -19,10 +19,11 @@
 /* How much later than the others a part of a request may have begun. */
 #define SKEW_NSEC (NSEC_PER_SEC / 4)
 
-/* All fields are atomic. */
+/* All fields but the locks are atomic. */
 struct leg_io {
-  unsigned int in_flight[DM_IO_MAX_REGIONS]; /* requests of leg_io_run */
-  struct read_balance balance;               /* counts those of leg_io_read */
+  pthread_mutex_t marking[DM_IO_MAX_REGIONS]; /* see advance_generation; the log's lock follows */
+  unsigned int in_flight[DM_IO_MAX_REGIONS];  /* requests of leg_io_run */
+  struct read_balance balance;                /* counts those of leg_io_read */
   uint64_t copied;
   unsigned long untouchable; /* legs whose mtime cannot be set; a warning was logged */
   uint64_t touches_begun, touches_ended;
@@ -35,7 +36,17 @@ leg_io_new (void)
   struct leg_io *io = g_new0 (struct leg_io, 1);
 
   read_balance_init (&io->balance);
+  for (size_t i = 0; i < G_N_ELEMENTS (io->marking); i++)
+    pthread_mutex_init (&io->marking[i], NULL);
   return io;
+}
+
+void
+leg_io_free (struct leg_io *io)
+{
+  for (size_t i = 0; i < G_N_ELEMENTS (io->marking); i++)
+    pthread_mutex_destroy (&io->marking[i]);
+  g_free (io);
 }
 
 static struct io_region
@@ -263,24 +274,34 @@ leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
   return r;
 }
 
+/* One thread at a time, since a mark that a higher one has overtaken would pass for a lost cache.
+ */
+static int
+advance_generation (struct dm_mirror *m, unsigned int leg)
+{
+  struct block_device *bdev = members_bdev (m, leg);
+  struct dm_log_leg known;
+
+  pthread_mutex_lock (&m->leg_io->marking[leg]);
+  dm_log_get_leg (m->log, leg, &known);
+
+  const uint64_t generation = MAX (bdev_mark (bdev), known.label) + 1;
+  const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, generation);
+  if (r == 0)
+    dm_log_set_label (m->log, leg, generation);
+  pthread_mutex_unlock (&m->leg_io->marking[leg]);
+  return r;
+}
+
 bool
 leg_io_advance_generation (struct dm_mirror *m, unsigned long legs)
 {
-  struct dm_log_leg known;
   bool ok = true;
 
   FOR_EACH_LEG (i, legs) {
-    struct block_device *bdev = members_bdev (m, i);
+    const int r = bdev_mark (members_bdev (m, i)) != 0 ? advance_generation (m, i) : 0;
 
-    if (bdev_mark (bdev) == 0)
-      continue;
-    dm_log_get_leg (m->log, i, &known);
-
-    const uint64_t generation = MAX (bdev_mark (bdev), known.label) + 1;
-    const int r = bdev_is_away (bdev) ? -ESTALE : bdev_set_mark (bdev, generation);
-    if (r == 0)
-      dm_log_set_label (m->log, i, generation);
-    else if (r == -ESTALE || members_recovering (m) & 1UL << i)
+    if (r == -ESTALE || (r != 0 && members_recovering (m) & 1UL << i))
       members_drop_unflushed (m, i, r == -ESTALE ? ENOTCONN : -r);
     ok = ok && r == 0;
   }

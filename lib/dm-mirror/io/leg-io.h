@@ -13,6 +13,7 @@
 #include "dm-mirror/members/members.h"
 
 extern struct leg_io *leg_io_new (void);
+extern void leg_io_free (struct leg_io *io);
 
 /* A request of OP for COUNT sectors of DATA. */
 static inline struct dm_io_request
