@@ -400,7 +400,7 @@ recover_most (struct volume *v)
 {
   volume_again (v, 1, SECTORS, CHUNK, BIT (0), &volume_stamped);
   volume_fill (v, 1);
-  volume_fail (v, 0, MOCK_READ, EIO, 3 * CHUNK, 1);
+  volume_fail (v, 0, MOCK_READ, EPERM, 3 * CHUNK, 1);
   volume_start (v);
   volume_add_device (v, &volume_stamped);
   /* The leg's time is in the future, so it seems to have changed since it was added. */
