@@ -365,6 +365,14 @@ log_files_close_read_only (struct log_files *f)
       close_read_only (f, c);
 }
 
+static bool
+is_occupied (const struct copy *c)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+
+  return inspection_exists (inspect (all, c->dev.spec));
+}
+
 /* Nobody has named this file, so it is checked as at a start.  It gets its leg's permissions. */
 static void
 make_sidecar (struct log_files *f, struct copy *c)
@@ -377,7 +385,7 @@ make_sidecar (struct log_files *f, struct copy *c)
   c->mode = is_file ? sidecar_file_mode (leg) : 0;
   const bool is_open = find_permit (f, c, &why) && copy_open_or_create (f, c, &why);
 
-  c->is_owed |= is_file && !is_open && c->leg != NULL;
+  c->is_owed |= is_file && !is_open && c->leg != NULL && !is_occupied (c);
   if (is_open && overwrite_may_start_copy (&c->dev, false, &lost, &why)) {
     overwrite_report (f->owner, f->cmd, c->dev.spec, lost);
     copy_give_to_log (f, c);
