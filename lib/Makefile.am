@@ -299,6 +299,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/scan.h \
 	dm-mirror/repair/scrub.c \
 	dm-mirror/repair/scrub.h \
+	dm-mirror/repair/settle.c \
 	dm-mirror/repair/skip.c \
 	dm-mirror/repair/unverified.c \
 	dm-mirror/repair/unverified.h \
@@ -494,6 +495,7 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files-change.c \
 	volume/members/log-files-open.c \
 	volume/members/log-files-private.h \
+	volume/members/log-files-return.c \
 	volume/members/log-files-room.c \
 	volume/members/log-files-start.c \
 	volume/members/log-files.h \

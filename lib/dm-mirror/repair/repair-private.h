@@ -10,6 +10,29 @@
 
 #include "dm-mirror/mirror-private.h"
 #include "dm-mirror/repair/compare.h"
+#include "dm-mirror/repair/repair.h"
+
+static inline bool
+equalizes (const struct repair *r)
+{
+  return r->kind == REPAIR_RECONCILE || r->kind == REPAIR_REWRITE;
+}
+
+static inline bool
+scans (const struct repair *r)
+{
+  return r->kind == REPAIR_SCRUB || r->kind == REPAIR_FILL;
+}
+
+/* repair.c: compare these sectors of a locked piece, and settle each finding.  Returns 0 or a
+ * negative errno.
+ */
+extern int repair_part (struct repair *r, sector_t sector, sector_t count);
+/* Count F for repair_report_chosen. */
+extern void repair_count_chosen (struct dm_mirror *m, const struct finding *f);
+
+/* settle.c: act on F, which is a finding of R's comparison.  Returns as repair_part. */
+extern int settle_finding (struct repair *r, struct finding *f);
 
 /* record-findings.c, which has no state, keeps the findings of a comparison in the checksums (E3)
  * and the list of damage (H3).  It is called with the range still locked.
