@@ -288,6 +288,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/record-findings.c \
 	dm-mirror/repair/remote-compare.c \
 	dm-mirror/repair/remote-compare.h \
+	dm-mirror/repair/repair-counts.c \
 	dm-mirror/repair/repair-io.c \
 	dm-mirror/repair/repair-io.h \
 	dm-mirror/repair/repair-private.h \

@@ -24,14 +24,14 @@ scans (const struct repair *r)
   return r->kind == REPAIR_SCRUB || r->kind == REPAIR_FILL;
 }
 
-/* repair.c: compare these sectors of a locked piece, and settle each finding.  Returns 0 or a
- * negative errno.
- */
-extern int repair_part (struct repair *r, sector_t sector, sector_t count);
-/* Count F for repair_report_chosen. */
+/* repair-counts.c: count for repair_compared and repair_report_chosen. */
+extern void repair_count_compared (struct dm_mirror *m, sector_t count);
 extern void repair_count_chosen (struct dm_mirror *m, const struct finding *f);
 
-/* settle.c: act on F, which is a finding of R's comparison.  Returns as repair_part. */
+/* settle.c: act on F, which is a finding of R's comparison.  Returns 0 or a negative errno; or
+ * SETTLE_UNREAD if no leg has returned usable data, which the caller has to deal with.
+ */
+#define SETTLE_UNREAD 1
 extern int settle_finding (struct repair *r, struct finding *f);
 
 /* record-findings.c, which has no state, keeps the findings of a comparison in the checksums (E3)

@@ -19,7 +19,6 @@
 
 #include <config.h>
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "dm-mirror/io/io-private.h"
@@ -38,61 +37,52 @@
 /* With checksums, up to this many sectors of holes are skipped under one lock. */
 #define HOLE_SECTORS (UINT64_C (1) << 27)
 
-struct repair_counts {
-  uint64_t compared;             /* atomic: see repair_compared */
-  pthread_mutex_t lock;          /* owns the rest; a leaf */
-  sector_t chosen, first_chosen; /* see repair_report_chosen */
-};
+/*----------------------------------------------------------------------
+ * Blocks that no leg has returned
+ */
 
-struct repair_counts *
-repair_counts_new (void)
+static int repair_part (struct repair *r, sector_t sector, sector_t count);
+
+/* No leg has returned the data.  Each may have a different bad sector in the block. */
+static int
+settle_unread (struct repair *r, struct finding f)
 {
-  struct repair_counts *counts = g_new0 (struct repair_counts, 1);
+  const struct comparison *s = &r->comparison;
+  const bool is_bad = s->bad_sector && (s->away & s->legs) == 0;
+  const sector_t half = mirror_half (r->mirror, f.count);
 
-  pthread_mutex_init (&counts->lock, NULL);
-  return counts;
+  if (f.verdict == VERDICT_UNREAD && s->bad_sector && half > 0 && !scans (r)) {
+    const int result = repair_part (r, f.sector, half);
+    return worse_result (result, repair_part (r, f.sector + half, f.count - half));
+  }
+  findings_list (s, &f, false);
+  if (f.sector >= r->end || f.sector + f.count <= r->first)
+    return 0;
+  return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
 }
 
-void
-repair_counts_free (struct repair_counts *counts)
+/* A chunk is copied only after it has been reconciled. */
+static bool
+holds_up_a_leg (const struct repair *r, const struct finding *f)
 {
-  pthread_mutex_destroy (&counts->lock);
-  g_free (counts);
+  const unsigned long legs = members_recovering (r->mirror);
+
+  return r->kind == REPAIR_RESYNC ||
+         (r->kind == REPAIR_RECONCILE &&
+          dm_log_in_sync_for (r->mirror->log, legs, f->sector, f->count) != legs);
 }
 
-uint64_t
-repair_compared (const struct dm_mirror *m)
+static int
+settle_unread_block (struct repair *r, struct finding f)
 {
-  return LOAD (m->repair_counts->compared);
-}
+  const unsigned long bad = r->comparison.bad & r->comparison.legs;
+  const int result = settle_unread (r, f);
+  sector_t sector = f.sector, count = f.count;
 
-void
-repair_count_chosen (struct dm_mirror *m, const struct finding *f)
-{
-  struct repair_counts *counts = m->repair_counts;
-
-  pthread_mutex_lock (&counts->lock);
-  counts->first_chosen = counts->chosen == 0 ? f->sector : MIN (counts->first_chosen, f->sector);
-  counts->chosen += f->count;
-  pthread_mutex_unlock (&counts->lock);
-}
-
-void
-repair_report_chosen (struct dm_mirror *m)
-{
-  struct repair_counts *counts = m->repair_counts;
-
-  pthread_mutex_lock (&counts->lock);
-  const sector_t chosen = counts->chosen, first = counts->first_chosen;
-  counts->chosen = 0;
-  pthread_mutex_unlock (&counts->lock);
-  if (chosen > 0)
-    notice (&m->options.sink, NOTICE_DATA_CHOSEN, -1, NULL,
-            "%" PRIu64 " bytes, the first at offset %" PRIu64
-            ", differed between the regions where "
-            "writes may have been in flight; no checksum or majority decided, so one region's data "
-            "was written to the others",
-            BYTES (chosen), BYTES (first));
+  verify_whole_blocks (r->mirror, &sector, &count);
+  if (result != -ENODATA || count != f.count || !holds_up_a_leg (r, &f))
+    return result;
+  return skip_block (r->mirror, &f, bad, r->comparison.targets) ? 0 : result;
 }
 
 /*----------------------------------------------------------------------
@@ -175,7 +165,7 @@ blocks_the_quorum (const struct repair *r)
          mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror);
 }
 
-int
+static int
 repair_part (struct repair *r, sector_t sector, sector_t count)
 {
   struct comparison *s = &r->comparison;
@@ -198,7 +188,10 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
   /* A comparison of one block may be made again in this loop, but has no further finding. */
   for (unsigned int i = 0, n = s->n; i < n && (result == 0 || !scans (r)); i++) {
     r->failed_at = s->findings[i].sector;
-    result = worse_result (result, settle_finding (r, &s->findings[i]));
+    const int settled = settle_finding (r, &s->findings[i]);
+
+    result = worse_result (
+      result, settled == SETTLE_UNREAD ? settle_unread_block (r, s->findings[i]) : settled);
   }
   return result;
 }
@@ -437,7 +430,7 @@ repair_piece (struct repair *r, sector_t sector, sector_t count)
   const int result = (is_inherited ? repair_inherited : repair_exposed) (r, sector, count);
 
   if (r->kind >= REPAIR_RESYNC)
-    __atomic_add_fetch (&m->repair_counts->compared, BYTES (count), __ATOMIC_RELAXED);
+    repair_count_compared (m, count);
   return result;
 }
 

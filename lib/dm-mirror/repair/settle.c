@@ -122,48 +122,6 @@ write_stale (struct repair *r, const struct finding *f)
   return repair_io_gather (&r->piece, &r->comparison, f);
 }
 
-/* No leg has returned the data.  Each may have a different bad sector in the block. */
-static int
-settle_unread (struct repair *r, struct finding f)
-{
-  const struct comparison *s = &r->comparison;
-  const bool is_bad = s->bad_sector && (s->away & s->legs) == 0;
-  const sector_t half = mirror_half (r->mirror, f.count);
-
-  if (f.verdict == VERDICT_UNREAD && s->bad_sector && half > 0 && !scans (r)) {
-    const int result = repair_part (r, f.sector, half);
-    return worse_result (result, repair_part (r, f.sector + half, f.count - half));
-  }
-  findings_list (s, &f, false);
-  if (f.sector >= r->end || f.sector + f.count <= r->first)
-    return 0;
-  return r->kind == REPAIR_READ && f.wrong != 0 ? -EBADMSG : is_bad ? -ENODATA : -EIO;
-}
-
-/* A chunk is copied only after it has been reconciled. */
-static bool
-holds_up_a_leg (const struct repair *r, const struct finding *f)
-{
-  const unsigned long legs = members_recovering (r->mirror);
-
-  return r->kind == REPAIR_RESYNC ||
-         (r->kind == REPAIR_RECONCILE &&
-          dm_log_in_sync_for (r->mirror->log, legs, f->sector, f->count) != legs);
-}
-
-static int
-settle_unread_block (struct repair *r, struct finding f)
-{
-  const unsigned long bad = r->comparison.bad & r->comparison.legs;
-  const int result = settle_unread (r, f);
-  sector_t sector = f.sector, count = f.count;
-
-  verify_whole_blocks (r->mirror, &sector, &count);
-  if (result != -ENODATA || count != f.count || !holds_up_a_leg (r, &f))
-    return result;
-  return skip_block (r->mirror, &f, bad, r->comparison.targets) ? 0 : result;
-}
-
 static int
 settle_skipped (struct repair *r, struct finding *f)
 {
@@ -223,7 +181,7 @@ settle_finding (struct repair *r, struct finding *f)
     return 0;
   }
   if (f->verdict == VERDICT_UNREAD || f->verdict == VERDICT_UNPROVED)
-    return settle_unread_block (r, *f);
+    return SETTLE_UNREAD;
   if (f->unverified && (f->wrong | (f->stale & ~s->empty)) != 0)
     return scans (r) ? -EAGAIN : -EIO;
   findings_report_unverified (s, f, r->data != NULL || f->stale != 0);
