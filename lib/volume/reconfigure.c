@@ -195,8 +195,15 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   if (slot >= 0 && replaces == NULL)
     log_files_remove_left (v->files, dm_mirror_leg_id (v->mirror, slot), &c->cmd);
 
-  const bool ok = follow_leg (v, legs_add (v->legs, &addition, error), &c->cmd);
+  const int added = legs_add (v->legs, &addition, error);
+  const bool ok = follow_leg (v, added, &c->cmd);
+  g_autofree char *why = NULL;
 
+  if (ok && !registry_add_alias (v->registry, added, text, &why))
+    remark (
+      &v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,
+      "the name '%s' cannot be recorded, so start with the name that 'dmioctl status' shows: %s",
+      text, why);
   if (ok && c->recorded == NULL)
     spares_review (v->spares);
   return ok;

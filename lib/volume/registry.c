@@ -70,6 +70,22 @@ add_locations (const struct registry *r, char **record, const struct membership 
   }
 }
 
+bool
+registry_add_alias (struct registry *r, unsigned int slot, const char *text, char **error)
+{
+  AUTO_SPEC *spec = g_path_is_absolute (text) ? spec_parse_region (text, NULL) : NULL;
+  g_autofree char *id = spec != NULL ? spec_id (spec) : NULL;
+  g_autoptr (Membership) log = membership_of_log (r->log);
+
+  if (id == NULL || g_strcmp0 (id, log->log.legs[slot].names.id) == 0)
+    return true;
+
+  char *record = registry_begin (r);
+
+  add_location (&record, id, spec, &log->legs[slot].identity);
+  return registry_end (r, record, error);
+}
+
 /* If a file was renamed to where it is SEEN, forget its identity at the old location. */
 static void
 forget_former_location (char **record, const struct membership *log, struct inspections *all,

@@ -33,6 +33,12 @@ extern void registry_report_to (struct registry *r, struct dm_mirror *mirror);
 extern void registry_update (struct registry *r);
 extern void registry_wake (struct registry *r);
 
+/* The user has added the leg in SLOT as TEXT.  If that is another path than the one that the leg
+ * keeps, record it too, so that a start may name it while the leg is away.
+ */
+extern bool registry_add_alias (struct registry *r, unsigned int slot, const char *text,
+                                char **error);
+
 /* After legs_adopt: record the identities of the open members.  Returns the volume's sector size,
  * or 0.
  */
