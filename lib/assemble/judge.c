@@ -337,6 +337,13 @@ is_ahead (const struct facts *f)
          membership_is_ahead (f->own, inspection_mtime (f->seen), f->log);
 }
 
+static bool
+is_no_newer (const struct facts *f)
+{
+  return f->c->slot >= 0 && is_ours (f->log, f->own) && f->own->log.leg == f->c->slot &&
+         !is_ahead (f) && log_description_knows_no_more (&f->own->log, &f->log->log);
+}
+
 /* A copied file that has kept its mtime has the size and mtime that its own log copy records. */
 static bool
 is_copied_with_own_log (const struct facts *f)
@@ -545,6 +552,7 @@ judge_region (const struct membership *log, struct inspections *all, const struc
     .why = why_unverified (f, &j.is_log_unread),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_replaced_leg (f)),
     .is_twin = is_ambiguous (f),
+    .is_no_newer = is_no_newer (f),
     .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),
     .is_no_source = (is_set_back (f) && !may_be_torn (f->own, f->known.label)) ||
                     (has_other_identity (f) && !c->spec->is_uri && !is_file (f)) ||

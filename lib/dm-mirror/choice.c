@@ -357,7 +357,8 @@ has_unknown_age (const struct chooser *s, unsigned int leg)
 {
   const uint32_t facts = s->e->legs[leg].facts;
 
-  if (s->e->is_vouched || facts & (FACT_UNCHANGED | FACT_SET_BACK | FACT_FOREIGN))
+  if (s->e->is_vouched || s->e->legs[leg].verdict.is_no_newer ||
+      facts & (FACT_UNCHANGED | FACT_SET_BACK | FACT_FOREIGN))
     return false;
   if (facts & FACT_LOG_UNREAD)
     return facts & FACT_IN_SYNC || (facts & FACT_WRITTEN_OFF && !(facts & FACT_STAMPED));
@@ -366,8 +367,8 @@ has_unknown_age (const struct chooser *s, unsigned int leg)
          s->recorded & s->c->distrusted & 1UL << leg;
 }
 
-/* Such a leg is resynced only if that destroys nothing.  If the comparison does not come to an end,
- * the state file has to show that the sources are the newest.
+/* Such a leg is resynced only if that destroys nothing.  The state file cannot show that, since the
+ * leg may have served on another host.
  */
 static void
 protect_unknown_ages (struct chooser *s)
@@ -381,7 +382,7 @@ protect_unknown_ages (struct chooser *s)
       continue;
     if (is_equal == ANSWER_NOT_ASKED)
       ask (s, (struct question){ ASK_EQUAL, .leg = i, .source = given_first (s->e, c->in_sync) });
-    else if (is_equal == ANSWER_NO || (is_equal == ANSWER_UNKNOWN && !s->e->log_is_last))
+    else if (is_equal != ANSWER_YES)
       s->unknown_age |= 1UL << i;
   }
   c->foreign |= s->unknown_age;

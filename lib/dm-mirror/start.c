@@ -304,7 +304,7 @@ take_samples (struct dm_mirror *m, struct findings *f, const struct question *q,
 }
 
 /* Only the start can show that a leg is equal, since clients then change the source.  So it takes
- * the time, unless the leg joins anyway, or a read error has put the proof out of reach.  Samples
+ * the time, unless the state file shows that the source is what this host last served.  Samples
  * come first, since they reach all over the leg.
  */
 static enum answer
@@ -322,11 +322,11 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
 
   char *ours = g_malloc (2 * BYTES (COMPARE_SECTORS)), *theirs = ours + BYTES (COMPARE_SECTORS);
 
-  for (at = 0; at < size && is_equal != ANSWER_NO; at += COMPARE_SECTORS) {
+  for (at = 0; at < size && is_equal == ANSWER_YES; at += COMPARE_SECTORS) {
     const sector_t count = MIN (COMPARE_SECTORS, size - at);
 
     if (clock_now () >= until) {
-      if (m->options.log_is_last || m->options.read_only || is_equal == ANSWER_UNKNOWN)
+      if (m->options.log_is_last || m->options.read_only)
         break;
       if (!is_announced)
         g_warning (
