@@ -292,6 +292,7 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/repair-io.c \
 	dm-mirror/repair/repair-io.h \
 	dm-mirror/repair/repair-private.h \
+	dm-mirror/repair/repair-settle.c \
 	dm-mirror/repair/repair.c \
 	dm-mirror/repair/repair.h \
 	dm-mirror/repair/resync.c \
@@ -300,7 +301,6 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/scan.h \
 	dm-mirror/repair/scrub.c \
 	dm-mirror/repair/scrub.h \
-	dm-mirror/repair/settle.c \
 	dm-mirror/repair/skip.c \
 	dm-mirror/repair/unverified.c \
 	dm-mirror/repair/unverified.h \

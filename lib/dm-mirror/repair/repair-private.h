@@ -28,8 +28,8 @@ scans (const struct repair *r)
 extern void repair_count_compared (struct dm_mirror *m, sector_t count);
 extern void repair_count_chosen (struct dm_mirror *m, const struct finding *f);
 
-/* settle.c: act on F, which is a finding of R's comparison.  Returns 0 or a negative errno; or
- * SETTLE_UNREAD if no leg has returned usable data, which the caller has to deal with.
+/* repair-settle.c: act on F, which is a finding of R's comparison.  Returns 0 or a negative errno;
+ * or SETTLE_UNREAD if no leg has returned usable data, which the caller has to deal with.
  */
 #define SETTLE_UNREAD 1
 extern int settle_finding (struct repair *r, struct finding *f);
