@@ -418,6 +418,7 @@ scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
          b->point != NULL && (b->next == 0 || has_data (b->point, b->next)) ? b->folders->len : 0;
        i-- > 0;) {
     struct folder *f = b->folders->pdata[i];
+    const uint64_t repaired = step->repaired;
     const int err =
       (b->next == 0 ? repair_label (b, f, step) : 0) ?:
         repair_batch (s, b->point, f, catalog_files (&b->entry).image, b->next, false, step);
@@ -426,8 +427,10 @@ scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
       notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DEGRADED, -1, b->entry.name,
               "scrub: the copy of snapshot '%s' at %s cannot be verified or repaired: %s",
               b->entry.name, folder_location (f), folder_strerror (err));
-    if (err != 0)
+    if (err != 0) {
+      step->repaired = repaired; /* no write is known to be durable */
       g_ptr_array_remove_index (b->folders, i);
+    }
     else if (step->repaired + step->lost > 0)
       b->folders->pdata[i] = reopen (s, f);
   }
