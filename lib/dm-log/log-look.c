@@ -116,6 +116,16 @@ log_describe_loaded (struct dm_log *log, struct log_description *d)
     describe_leg (log, i, d);
 }
 
+/* A leg server's label outlasts a failed write that has spoilt the label block. */
+static bool
+is_our_export (struct dm_log *log, const struct block_device *bdev)
+{
+  g_autofree char *use = g_strconcat ("log=", dm_log_uuid (log), NULL);
+
+  return bdev->leg_server != NULL && bdev->leg_server->replica.id != 0 &&
+    strcmp (bdev->leg_server->replica.use, use) == 0;
+}
+
 enum dm_log_content
 dm_log_look_at (struct dm_log *log, const struct io_region *region,
                 char **whose)
@@ -134,7 +144,7 @@ dm_log_look_at (struct dm_log *log, const struct io_region *region,
                               find.version);
     return DM_LOG_OF_OTHER;
   case LOG_FIND_CORRUPT:
-    return log_is_unfinished (&find, log->uuid) ? DM_LOG_OLDER : DM_LOG_NO_LOG;
+    return log_is_unfinished (&find, log->uuid) || is_our_export (log, region->bdev) ? DM_LOG_OLDER : DM_LOG_NO_LOG;
   default:
     return DM_LOG_NO_LOG;
   }
