@@ -8,6 +8,7 @@
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/free-space.h"
+#include "dm-mirror/monitor/leg-probes.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/repair/mirror-damage.h"
@@ -119,7 +120,7 @@ check_files (struct dm_mirror *m)
   FOR_EACH_LEG (i, members_written (m)) {
     const enum bdev_place place = bdev_place (members_bdev (m, i));
 
-    if (place == BDEV_IN_PLACE || members_displace (m, i, place) || place == BDEV_PULLED)
+    if (place == BDEV_IN_PLACE || leg_probes_displace (m, i, place) || place == BDEV_PULLED)
       continue;
     m->checkpoint->displaced |= 1UL << i;
     if (!(warned & 1UL << i))

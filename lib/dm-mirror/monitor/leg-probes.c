@@ -136,3 +136,19 @@ leg_probes_run (struct dm_mirror *m, unsigned long legs, unsigned int needed)
     if (mirror_count (m, good & find_working (m) & ~members_suspect (m)) >= needed)
       return;
 }
+
+/* A read drops no leg, but it takes a dead server offline.  Then LEG is the last one, and stays. */
+bool
+leg_probes_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place)
+{
+  const unsigned long others = members_reachable (m) & ~(1UL << leg);
+  bool can_leave = !(members_in_sync (m) & 1UL << leg);
+  g_autofree void *block = g_malloc (m->block_size);
+
+  FOR_EACH_LEG (i, others)
+    can_leave |= !bdev_is_on_server (members_bdev (m, i));
+  FOR_EACH_LEG (i, others)
+    can_leave =
+      can_leave || leg_io_read (m, i, block, 0, m->block_size / DM_IO_SECTOR_SIZE, NULL) == 0;
+  return members_displace (m, leg, place);
+}

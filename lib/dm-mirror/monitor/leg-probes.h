@@ -21,4 +21,7 @@ extern void leg_probes_free (struct leg_probes *p);
  */
 extern void leg_probes_run (struct dm_mirror *m, unsigned long legs, unsigned int needed);
 
+/* As members_displace.  If only legs on servers would be left, first see that one answers. */
+extern bool leg_probes_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place);
+
 #endif /* DMIO_LEG_PROBES_H */

@@ -12,6 +12,7 @@
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
 #include "dm-mirror/members/lapse.h"
+#include "dm-mirror/monitor/leg-probes.h"
 #include "dm-mirror/monitor/monitor-private.h"
 #include "dm-mirror/monitor/outside-writes.h"
 #include "dm-mirror/monitor/slow-legs.h"
@@ -90,7 +91,7 @@ watch_legs (struct dm_mirror *m)
     if (!(members_written (m) & 1UL << i) || !members_device_has_failed (m, i))
       continue;
     else if (bdev_is_pulled (members_bdev (m, i)) && !members_is_outage (m))
-      members_displace (m, i, BDEV_PULLED);
+      leg_probes_displace (m, i, BDEV_PULLED);
     else if (members_recovering (m) & 1UL << i || !members_is_outage (m))
       members_drop_unflushed (m, i, ENOTCONN);
     /* A file that has replaced the leg's file has none of its data. */
@@ -534,7 +535,7 @@ dm_mirror_replaced (struct dm_mirror *m)
     const enum bdev_place place = bdev_place (members_bdev (m, i));
 
     if (place != BDEV_IN_PLACE && !(members_replaced (m) & 1UL << i))
-      members_displace (m, i, place);
+      leg_probes_displace (m, i, place);
   }
   return members_replaced (m);
 }
