@@ -43,6 +43,10 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
   AUTO_SPEC *part = is_disk ? labelling_add (&labels, v->devices, v->log, given, cmd, error) : NULL;
   g_autofree char *location = part != NULL ? spec_absolute_text (part) : g_strdup (to);
   const uint64_t named = registry_named_copies (v->registry);
+
+  if (part != NULL && labels.undo != NULL)
+    registry_expect_disk (v->registry, part);
+
   const bool ok = *error == NULL && log_files_change (v->files, from, location, cmd, error);
 
   if (ok) {

@@ -282,6 +282,8 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   if (former >= 0 && legs_find_slot (v->legs, location) < 0 &&
       !(dm_mirror_get_slots (v->mirror).used & 1UL << former))
     replaces = dm_mirror_leg_id (v->mirror, former);
+  if (leg != NULL && labels.undo != NULL)
+    registry_expect_disk (v->registry, leg);
   c->full |= labels.undo != NULL;
   c->cmd.ask &= labels.undo == NULL;
   const bool ok = leg != NULL && add_region (v, location, replaces, c, error);

@@ -32,7 +32,8 @@ struct registry {
   GPtrArray *named_logs; /* struct spec, as they were given */
 
   /* Either comes before the lock of the log; nobody holds both. */
-  pthread_mutex_t record_lock;    /* from registry_begin to registry_end */
+  pthread_mutex_t record_lock;    /* from registry_begin to registry_end; owns the next */
+  struct identity expected;       /* the last disk of registry_expect_disk */
   pthread_mutex_t file_lock;      /* owns the next; held while the file is written */
   char *written;                  /* its text, or NULL */
   uint64_t sequence, sequence_at; /* the sequence in the file; when it may change next */
@@ -116,6 +117,24 @@ keep_hardware (char **record, const char *old, const char *label)
 
   if (known != NULL)
     record_set_identity (record, RECORD_DISK, label, known);
+}
+
+void
+registry_expect_disk (struct registry *r, const struct spec *part)
+{
+  g_autoptr (Inspections) all = inspections_new ();
+  const struct inspection *seen = inspect (all, part);
+  g_autofree char *why = NULL;
+
+  if (seen->identity.kind != IDENTITY_LABEL)
+    return;
+
+  char *record = registry_begin (r);
+
+  r->expected = seen->identity;
+  record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
+  if (!registry_end (r, record, &why)) /* a new disk may be the remedy for that */
+    owner_debug (r->owner, "the hardware of %s: %s", part->text, why);
 }
 
 /* Record the hardware of labelled legs, and the sector size.  Absent legs keep their entries. */
@@ -249,6 +268,7 @@ add_members (const struct registry *r, char **record, const struct membership *l
 
     keep_hardware (record, old, label);
   }
+  keep_hardware (record, old, identity_text (&r->expected));
   add_copies (r, record, old);
   add_awaited_copies (r, record, old);
   add_hardware (r, record, old, log);

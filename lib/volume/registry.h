@@ -17,6 +17,7 @@
 struct application;
 struct dm_mirror;
 struct registry;
+struct spec;
 struct volume;
 
 /* Records the locations of the legs, and the settings if none were ever recorded.  To be called
@@ -38,6 +39,11 @@ extern void registry_wake (struct registry *r);
  */
 extern bool registry_add_alias (struct registry *r, unsigned int slot, const char *text,
                                 char **error);
+
+/* The disk of PART has got a new label, and is about to become a member.  Record its hardware
+ * first, so that no start knows the label and cannot tell the disk from a clone (L8).
+ */
+extern void registry_expect_disk (struct registry *r, const struct spec *part);
 
 /* After legs_adopt: record the identities of the open members.  Returns the volume's sector size,
  * or 0.
