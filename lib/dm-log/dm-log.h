@@ -423,6 +423,8 @@ extern unsigned int dm_log_quorum (struct dm_log *log);
  */
 extern void dm_log_count_only (struct dm_log *log, bool (*counts) (const char *identity));
 extern unsigned long dm_log_counted (struct dm_log *log, unsigned long legs);
+/* How many of LEGS count now.  A leg and the one that replaces it count as one. */
+extern unsigned int dm_log_count (struct dm_log *log, unsigned long legs);
 /* How many of LEGS count when all replacements have ended. */
 extern unsigned int dm_log_count_lasting (struct dm_log *log, unsigned long legs);
 

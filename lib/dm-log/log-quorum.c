@@ -169,6 +169,15 @@ dm_log_counted (struct dm_log *log, unsigned long legs)
 }
 
 unsigned int
+dm_log_count (struct dm_log *log, unsigned long legs)
+{
+  pthread_mutex_lock (&log->lock);
+  const unsigned int n = count (log, counted (log, legs & log_all_legs (log)));
+  pthread_mutex_unlock (&log->lock);
+  return n;
+}
+
+unsigned int
 dm_log_count_lasting (struct dm_log *log, unsigned long legs)
 {
   unsigned long replaced = 0;

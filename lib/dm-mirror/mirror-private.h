@@ -99,7 +99,7 @@ mirror_quorum (const struct dm_mirror *m)
 static inline unsigned int
 mirror_count (const struct dm_mirror *m, unsigned long legs)
 {
-  return COUNT (m->has_majority ? dm_log_counted (m->log, legs) : legs);
+  return m->has_majority ? dm_log_count (m->log, legs) : COUNT (legs);
 }
 
 static inline uint64_t
