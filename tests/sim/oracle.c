@@ -832,9 +832,8 @@ judge_refusal (const struct server *s, const char *error)
   FOR_EACH_SERVER (other)
     is_alone &= other == s || other->ended < s->begun;
   FOR_EACH_MEMBER (m) {
-    is_missing |=
-      m->belongs && (m->troubled_until > s->begun_at || !member_is_present (m) || m->is_meddled ||
-                     (m->kind == MEMBER_LOG && m->is_moved && !m->is_on_line));
+    is_missing |= m->belongs && (m->troubled_until > s->begun_at || !member_is_present (m) ||
+                                 m->is_meddled || server_line_misses (m));
     has_errors |= m->belongs && m->troubled_until > s->begun_at;
     is_misnamed |= (m->is_moved && (m->is_pulled || m->is_meddled)) ||
                    (m->kind == MEMBER_LOG && m->is_on_line && !m->belongs && m->is_pulled);

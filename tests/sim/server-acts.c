@@ -49,7 +49,8 @@ static bool
 is_any_absent (void)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && (!member_is_present (m) || m->is_meddled || lasting_hides (m)))
+    if (m->belongs &&
+        (!member_is_present (m) || m->is_meddled || lasting_hides (m) || server_line_misses (m)))
       return true;
   return false;
 }

@@ -173,6 +173,13 @@ server_update_line (void)
 }
 
 bool
+server_line_misses (const struct member *m)
+{
+  return m->kind == MEMBER_LOG && m->is_moved &&
+         (!m->is_on_line || (world.has_labels && !world.says_log));
+}
+
+bool
 server_line_has_log (void)
 {
   FOR_EACH_MEMBER (m)

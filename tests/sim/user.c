@@ -391,8 +391,9 @@ user_add_copy (struct server *s)
 static char *
 name_of_copy (struct server *s, const struct member *m)
 {
-  const bool is_dead_disk = world.is_ending && m->is_dead && m->kind == MEMBER_DISK && !m->has_leg;
-  char *listed = is_dead_disk ? status_find_unused_copy (s) : NULL;
+  const bool is_elsewhere = server_line_misses (m) || (world.is_ending && m->is_dead &&
+                                                       m->kind == MEMBER_DISK && !m->has_leg);
+  char *listed = is_elsewhere ? status_find_unused_copy (s) : NULL;
 
   return listed != NULL ? listed : member_spec (m, "/v/log");
 }
@@ -803,6 +804,9 @@ user_mend (struct server *s, void *is_done)
       take_legs_back (s, round > 0);
     if (round % 3 == 1)
       replace_dead_member (s);
+    FOR_EACH_MEMBER (m)
+      if (round == 2 && m->belongs && server_line_misses (m))
+        user_remove_copy (s, m);
     if (round > 1)
       choose_among_peers (s);
     if (round > 2)

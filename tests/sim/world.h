@@ -343,6 +343,8 @@ extern void server_update_line (void);
 
 /* Does it still lead to a copy of the log? */
 extern bool server_line_has_log (void);
+/* True if M is a log file that has moved, and no log= names its new place. */
+extern bool server_line_misses (const struct member *m);
 
 /* For a volume that is none of these. */
 extern const struct volume_owner quiet_owner;
