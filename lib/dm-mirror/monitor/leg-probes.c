@@ -143,12 +143,13 @@ leg_probes_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place plac
 {
   const unsigned long others = members_reachable (m) & ~(1UL << leg);
   bool can_leave = !(members_in_sync (m) & 1UL << leg);
-  g_autofree void *block = g_malloc (m->block_size);
+  void *block = g_malloc (m->block_size);
 
   FOR_EACH_LEG (i, others)
     can_leave |= !bdev_is_on_server (members_bdev (m, i));
   FOR_EACH_LEG (i, others)
     can_leave =
       can_leave || leg_io_read (m, i, block, 0, m->block_size / DM_IO_SECTOR_SIZE, NULL) == 0;
+  g_free (block);
   return members_displace (m, leg, place);
 }
