@@ -135,6 +135,17 @@ is_on_disk_of_leg (const struct planner *p, const struct spec *location)
          membership_slots_of (p->plan->log, &seen->identity) != 0;
 }
 
+/* A disk that was removed while it was away still has its own copy. */
+static bool
+is_on_disk_of_former_leg (const struct planner *p, const struct spec *location)
+{
+  const struct inspection *seen = plan_see (p, location);
+
+  return seen->identity.kind == IDENTITY_LABEL && seen->log != NULL && seen->log->log.leg >= 0 &&
+         log_description_knows_no_more (&seen->log->log, &p->plan->log->log) &&
+         membership_slots_of (p->plan->log, &seen->identity) == 0;
+}
+
 /* Where the copy with this NUMBER is, or NULL. */
 static struct spec *
 find_recorded (struct planner *p, unsigned int number)
@@ -144,7 +155,10 @@ find_recorded (struct planner *p, unsigned int number)
     log->log.copies & BIT (number) ? locate_log (p, log->copies[number]) : NULL;
 
   location = location != NULL ? follow_disk (p, location) : NULL;
-  return is_on_disk_of_leg (p, location) || history_is_wrong_disk (p, location) ? NULL : location;
+  return is_on_disk_of_leg (p, location) || is_on_disk_of_former_leg (p, location) ||
+             history_is_wrong_disk (p, location) ?
+           NULL :
+           location;
 }
 
 static bool
