@@ -141,6 +141,7 @@ plugin_tests = \
 	compat/test-stored.sh \
 	$(disk_tests) \
 	device/test-fuse.sh \
+	device/test-late-open.sh \
 	device/test-points.sh \
 	integrity/test-disks.sh \
 	integrity/test-files.sh \

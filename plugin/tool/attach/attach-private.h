@@ -206,6 +206,9 @@ extern const struct block_driver kernel_driver, loop_driver;
 /* The driver of the last device in A; NULL if that is a file, or has gone. */
 extern const struct block_driver *block_find (const char *name, const struct attachment *a);
 
+/* Enlarges that device to SIZE.  Returns an error number; or 0, also if the device has gone. */
+extern int block_grow (const char *name, const struct attachment *a, uint64_t size);
+
 /* These do nothing if block_find finds none.  The first does not wait. */
 extern void block_release (const char *name, const struct attachment *a);
 extern void block_disconnect (const char *name, const struct attachment *a);

@@ -12,13 +12,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/fs.h>
 #include <mntent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -136,28 +134,6 @@ is_in_fstab (const struct mirror *mirror)
  * A larger volume
  */
 
-/* Returns 0 or an error number. */
-static int
-resize (const struct block_driver *driver, const char *name, const char *device, uint64_t size)
-{
-  const int fd = open (device, O_RDONLY | O_CLOEXEC);
-  uint64_t now = 0;
-  int sector = 0;
-
-  if (fd == -1)
-    return errno;
-
-  const bool is_known = ioctl (fd, BLKGETSIZE64, &now) == 0 && ioctl (fd, BLKSSZGET, &sector) == 0;
-
-  close (fd);
-  if (!is_known)
-    return ENOTBLK;
-  size -= size % sector;
-  if (size <= now)
-    return 0;
-  return driver->resize (name, device, size);
-}
-
 bool
 attach_follow_size (const char *control, GVariant *status)
 {
@@ -176,8 +152,7 @@ attach_follow_size (const char *control, GVariant *status)
     return false;
   }
 
-  const struct block_driver *driver = block_find (name, &a);
-  const int error = driver != NULL ? resize (driver, name, a.device, size) : 0;
+  const int error = block_grow (name, &a, size);
 
   if (error != 0)
     die ("the volume has %" PRIu64 " bytes, but its device %s cannot grow: %s; try 'dmioctl attach "
@@ -186,7 +161,7 @@ attach_follow_size (const char *control, GVariant *status)
          error == EAGAIN ? "before Linux 5.19, a loop device has to be unmounted for that" :
                            g_strerror (error),
          name);
-  return driver != NULL;
+  return block_find (name, &a) != NULL;
 }
 
 /*----------------------------------------------------------------------

@@ -4,7 +4,8 @@
  */
 
 /* To open or close a device can wait for its requests, and no signal ends that wait.  So children
- * do it, which hold none of our locks and pipes.
+ * do it, which hold none of our locks and pipes; except for block_grow, whose server has just
+ * answered.
  */
 
 #include <config.h>
@@ -94,26 +95,60 @@ block_begin_scan (const char *path, bool is_writable)
   return begin_open (path, 0, is_writable);
 }
 
-/* In a child.  While the device is open, no other gets its number.  Returns 0 or an error number.
+/* Opens the last device in A, and then checks that it is still the mirror's: while it is open, no
+ * other gets its number.  Returns -1 and sets errno, to 0 if the device has gone or is going.
  */
 static int
-open_and_release (const char *name, const struct attachment *a)
+open_own_device (const char *name, const struct attachment *a)
 {
-  const int error = open (a->last_device, O_RDONLY | O_CLOEXEC) == -1 ? errno : 0;
-  const struct block_driver *driver = block_find (name, a);
+  const int fd = open (a->last_device, O_RDONLY | O_CLOEXEC);
+  const int error = fd == -1 && errno != ENXIO ? errno : 0;
+  const bool is_own = block_find (name, a) != NULL;
 
-  if (driver == NULL || error == ENXIO) /* it has gone, or is going */
+  if (fd != -1 && !is_own)
+    close (fd);
+  errno = is_own ? error : 0;
+  return is_own ? fd : -1;
+}
+
+int
+block_grow (const char *name, const struct attachment *a, uint64_t size)
+{
+  const struct block_driver *driver = block_find (name, a);
+  uint64_t now = 0;
+  int sector = 0, error = 0;
+
+  if (driver == NULL)
     return 0;
-  return error ?: driver->release (name, a->last_device);
+
+  const int fd = open_own_device (name, a);
+
+  if (fd == -1)
+    return errno;
+  if (ioctl (fd, BLKGETSIZE64, &now) == -1 || ioctl (fd, BLKSSZGET, &sector) == -1)
+    error = ENOTBLK;
+  else if (size - size % sector > now)
+    error = driver->resize (name, a->last_device, size - size % sector);
+  close (fd);
+  return error;
+}
+
+/* In a child, whose exit closes the device.  Returns 0 or an error number. */
+static int
+open_and_release (const struct block_driver *driver, const char *name, const struct attachment *a)
+{
+  return open_own_device (name, a) == -1 ? errno : driver->release (name, a->last_device);
 }
 
 void
 block_release (const char *name, const struct attachment *a)
 {
-  if (block_find (name, a) == NULL || fork_and_close (STDERR_FILENO + 1) != 0)
+  const struct block_driver *driver = block_find (name, a);
+
+  if (driver == NULL || fork_and_close (STDERR_FILENO + 1) != 0)
     return;
 
-  const int error = open_and_release (name, a);
+  const int error = open_and_release (driver, name, a);
 
   if (error != 0)
     note ("%s: %s; if the device stays, use 'dmioctl detach --force %s'", a->last_device,
@@ -144,7 +179,7 @@ disconnect (const struct block_driver *driver, const char *name, const struct at
   const pid_t child = fork_and_close (0);
 
   if (child == 0)
-    _exit (open_and_release (name, a));
+    _exit (open_and_release (driver, name, a));
   return await_child (child);
 }
 
