@@ -26,11 +26,25 @@ struct undo {
   char *ends[2];
 };
 
+static bool
+is_whole (const struct spec *spec)
+{
+  return !spec->has_sector && !(spec->is_log && spec->has_count);
+}
+
 bool
 labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec)
 {
-  return !spec->has_sector && !(spec->is_log && spec->has_count) &&
-         inspection_is (seen, LOCATION_DISK);
+  return is_whole (spec) && inspection_is (seen, LOCATION_DISK);
+}
+
+struct permit
+labelling_permit (const struct inspection *seen, const struct spec *spec, bool labels_disks)
+{
+  struct permit permit = permit_of_user (seen);
+
+  permit.is_no_disk |= labels_disks && is_whole (spec);
+  return permit;
 }
 
 /*----------------------------------------------------------------------

@@ -22,6 +22,12 @@ struct labelling {
 /* True if SPEC, which is SEEN, is all of a block device. */
 extern bool labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec);
 
+/* As permit_of_user, for a new member.  If the command LABELS_DISKS, this covers no whole disk:
+ * that has appeared since the command looked, and would have no disk label.
+ */
+extern struct permit labelling_permit (const struct inspection *seen, const struct spec *spec,
+                                       bool labels_disks);
+
 /* At a first start: label the whole disks among the N SPECS, which are legs or copies of the log.
  * Each such disk must be empty or labelled already.  The spec of a newly labelled disk is replaced
  * by that of the leg or copy on it.  VOLUME is the size of the volume, or 0.

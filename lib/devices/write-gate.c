@@ -18,6 +18,8 @@
 #include "block-device/file/timeout/timeout.h"
 #include "devices/write-gate.h"
 
+#define CHANGED "has changed since it was looked at, or cannot be read"
+
 struct disk_gate {
   struct bdev_gate gate; /* first */
   pthread_mutex_t lock;  /* owns the rest; a leaf */
@@ -140,9 +142,10 @@ write_gate_redirect (struct block_device *bdev, struct spec *spec, const struct 
   spec_ref (spec);
   spec_unref (g->spec);
   g->spec = spec;
-  g->admitted = (struct admitted){ seen->identity, .hardware = seen->medium->hardware };
   if (seen->identity.kind == IDENTITY_LABEL)
-    g->admitted.label = seen->medium->label;
+    g->admitted = (struct admitted){ seen->identity, seen->medium->hardware, seen->medium->label };
+  else if (!seen->medium->is_unreadable || g->admitted.identity.kind != IDENTITY_LABEL)
+    g->admitted = (struct admitted){ seen->identity, .hardware = seen->medium->hardware };
   pthread_mutex_unlock (&g->lock);
 }
 
@@ -183,7 +186,7 @@ is_as_seen (const struct permit *permit, const struct stat *st)
 static const char *
 check (struct block_device *bdev, const struct spec *spec, const struct permit *permit)
 {
-  static const char changed[] = "has changed since it was looked at, or cannot be read";
+  const char *const changed = permit->is_named ? CHANGED "; try again when it answers" : CHANGED;
 
   if (!is_as_seen (permit, &bdev->file->st))
     return changed;

@@ -55,7 +55,7 @@ struct admitted {
 extern struct admitted write_gate_admitted (const struct block_device *bdev);
 
 /* The disk BDEV is closed (bdev_release).  From now on it is reopened as SPEC, and must be the disk
- * that was SEEN.
+ * that was SEEN; or, if that could not be read, have the disk label that it had.
  */
 extern void write_gate_redirect (struct block_device *bdev, struct spec *spec,
                                  const struct inspection *seen);

@@ -615,8 +615,9 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
     return -1;
   }
   if (!s.was_open)
-    row->dev.permit =
-      a->recorded != NULL ? permit_of_log (a->recorded, seen) : permit_of_user (seen);
+    row->dev.permit = a->recorded != NULL ?
+                        permit_of_log (a->recorded, seen) :
+                        labelling_permit (seen, spec, s.slot < 0 && legs->params->label_disks);
 
   g_autofree char *record = dm_log_record (legs->log);
   /* A leg's number is no consent to overwrite another device at that leg's location (L8). */
@@ -626,9 +627,6 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
   if ((a->recorded != NULL && identity_differs (a->recorded, &seen->identity)) ||
       (!is_named && judge_is_clone (record, seen)))
     spec_refuse (error, spec, "something else is in its place");
-  else if (s.slot < 0 && a->recorded == NULL && legs->params->label_disks &&
-           labelling_is_whole_disk (seen, spec)) /* else it would have a disk label */
-    spec_refuse (error, spec, "has only just appeared; try again");
   if (*error != NULL || !legs_open_row (legs, row, NULL, error))
     return -1;
   s.target = (struct device){ .spec = row->dev.spec, .region = row->dev.region };

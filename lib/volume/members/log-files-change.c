@@ -24,6 +24,7 @@
 #include "block-device/file/timeout/timeout.h"
 #include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
+#include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
@@ -106,7 +107,8 @@ prepare (struct log_files *f, struct copy *c, char **error)
   const struct spec *spec = c->dev.spec;
   g_autofree char *lost = NULL;
 
-  c->dev.permit = permit_of_user (NULL);
+  c->dev.permit = labelling_permit (
+    NULL, spec, f->params->label_disks && dm_log_features (f->log) & DM_LOG_DISK_LABELS);
   if (!copy_open_or_create (f, c, error) ||
       !overwrite_may_add_copy (&c->dev, f->log, f->cmd, &lost, error) ||
       !claim_device (f->claim, spec, c->dev.region.bdev, false, f->cmd != NULL && f->cmd->overwrite,

@@ -12,6 +12,7 @@
 #include "assemble/judge.h"
 #include "base/clock.h"
 #include "config/record.h"
+#include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "volume/members/cluster.h"
 #include "volume/members/spares.h"
@@ -291,7 +292,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
   pthread_mutex_lock (&s->opening);
-  is_fit (s, spec, permit_of_user (seen), &id, error);
+  is_fit (s, spec, labelling_permit (seen, spec, s->v->params.label_disks), &id, error);
   pthread_mutex_unlock (&s->opening);
   if (*error != NULL)
     return false;
