@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "base/memory.h"
 #include "dm-mirror/io/io-private.h"
 #include "dm-mirror/io/verify.h"
 #include "dm-mirror/repair/mirror-damage.h"
@@ -46,6 +47,32 @@ find_faulty (const struct repair *r, const struct finding *f, unsigned long over
   return overruled;
 }
 
+static bool
+has_data (struct dm_mirror *m, unsigned int leg, const struct finding *f)
+{
+  const size_t length = BYTES (f->count);
+  g_autofree char *data = g_malloc (length);
+
+  return leg_io_read (m, leg, data, f->sector, f->count, NULL) == 0 &&
+         (f->data != NULL ? memcmp (data, f->data, length) == 0 : memory_is_zero (data, length));
+}
+
+/* The legs that may have been copied from overruled legs: they are recovering, or have joined since
+ * the comparison.  One that has joined was flushed, so a read shows what it has.
+ */
+static unsigned long
+find_copied (const struct comparison *s, const struct finding *f)
+{
+  struct dm_mirror *m = s->mirror;
+  unsigned long legs =
+    (members_recovering (m) | (members_written (m) & ~s->legs)) & ~s->targets & ~(1UL << f->source);
+
+  FOR_EACH_LEG (i, legs & members_in_sync (m) & ~members_unflushed (m))
+    if (has_data (m, i, f))
+      legs &= ~(1UL << i);
+  return legs;
+}
+
 /* Give the legs in sync the data.  Returns true if any needed it, and all have it now. */
 static bool
 make_right (struct repair *r, const struct finding *f, int *result)
@@ -66,11 +93,10 @@ make_right (struct repair *r, const struct finding *f, int *result)
     repair_io_touch_others (r->mirror, later);
     ok = repair_io_write (s, f, later) == 0 && ok;
   }
-  /* A leg that is recovering, or has joined since, may have been copied from overruled legs. */
-  const unsigned long copied =
-    (members_recovering (r->mirror) | (members_written (r->mirror) & ~s->legs)) & ~s->targets &
-    ~(1UL << f->source);
-  if (overruled != 0 && copied != 0)
+
+  const unsigned long copied = overruled != 0 ? find_copied (s, f) : 0;
+
+  if (copied != 0)
     repair_io_write_durably (s, f, copied, 0);
   if (!ok && (equalizes (r) || (r->kind == REPAIR_READ && overruled & ~faulty)))
     *result = -EIO;
