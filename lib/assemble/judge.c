@@ -404,12 +404,14 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
   const char *kind = is_file (f) ? "file" : f->c->spec->is_uri ? "export" : "disk";
 
   j->is_ahead = claim == NULL && (is_ahead (f) || was_written_without_own_log (f));
-  if (j->is_ahead ||
-      (claim == NULL && f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign))
-    claim = g_strdup ("was written while a copy of the log was missing, so it may have writes that "
-                      "this mirror has not");
-  if (claim == NULL && has_unknown_age (f))
-    claim = g_strdup (JUDGE_LOG_UNREAD ", so it may have writes that this mirror has not");
+
+  const bool may_be_ahead =
+    j->is_ahead || (f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign);
+
+  if (claim == NULL && (may_be_ahead || has_unknown_age (f)))
+    claim = g_strconcat (is_own_log_unread (f) ? JUDGE_LOG_UNREAD :
+                                                 "was written while a copy of the log was missing",
+                         ", so it may have writes that this mirror has not", NULL);
   j->is_claimed = claim != NULL;
   if (claim != NULL) {
     spec_refuse (&j->foreign, f->c->spec,

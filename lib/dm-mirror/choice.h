@@ -45,7 +45,7 @@ enum leg_fact {
   FACT_KNOWS_RECENT = 1 << 23, /* its server has supplied the recent set (E7) */
 };
 
-enum answer { ANSWER_NOT_ASKED, ANSWER_NO, ANSWER_YES, ANSWER_UNKNOWN };
+enum answer { ANSWER_NOT_ASKED, ANSWER_NO, ANSWER_YES, ANSWER_UNKNOWN, ANSWER_UNREADABLE };
 
 /* What the samples of a leg and a source have shown. */
 enum sampling {

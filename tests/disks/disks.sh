@@ -226,3 +226,19 @@ has_warned ()
 {
   [ "$(events 'map(select(.warning).event) | sort | join(" ")')" = "$*" ]
 }
+
+# new_weak_disk NAME: its bytes are in the file 'medium', and its bad sectors in 'map' (bad-sectors.c).
+new_weak_disk ()
+{
+  requires nbdfuse libnbd-bin
+  [ -w /dev/fuse ] || skip "this machine has no FUSE"
+  ${DMIO_CC:-cc} -shared -fPIC -o bad-sectors.so "$srcdir/disks/bad-sectors.c"
+  make_regions "$disk_size" medium map
+  touch "$1.disk"
+  nbdfuse -P fuse.pid "$1.disk" --command \
+    nbdkit -s --exit-with-parent ./bad-sectors.so file=medium map=map 2> fuse.text 9>&- &
+  exit_commands+=("umount -l $tmp/$1.disk")
+  wait_for test -s fuse.pid
+  plug "$1"
+  losetup --direct-io=on "${dev[$1]}"
+}

@@ -10,8 +10,6 @@
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=disks/disks.sh
 . "$srcdir/disks/disks.sh"
-requires nbdfuse libnbd-bin
-[ -w /dev/fuse ] || skip "this machine has no FUSE"
 set -x
 
 uri="nbd+unix:///?socket=$DMIO_ROOT/run/dmio/m.sock"
@@ -47,15 +45,7 @@ crash_and_start ()
   dmioctl start m
 }
 
-${DMIO_CC:-cc} -shared -fPIC -o bad-sectors.so "$srcdir/disks/bad-sectors.c"
-make_regions "$disk_size" medium map
-touch a.disk
-nbdfuse -P fuse.pid a.disk --command \
-  nbdkit -s --exit-with-parent ./bad-sectors.so file=medium map=map 2> fuse.text 9>&- &
-exit_commands+=("umount -l $tmp/a.disk")
-wait_for test -s fuse.pid
-plug a
-losetup --direct-io=on "${dev[a]}"
+new_weak_disk a
 new_disks b c
 create_on a b
 data_offset=$(dmioctl examine --json "${dev[a]}" | jq .leg.data_offset)
