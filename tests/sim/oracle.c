@@ -187,7 +187,7 @@ oracle_notice (struct server *s, const struct notice *notice)
   case NOTICE_DATA_LOST:
   case NOTICE_SCRUB_DIFFERENCE:
     if (!oracle_has_lies () && limits_rollback () == LIMIT_NONE &&
-        !snapshot_oracle_has_rot (notice->name) &&
+        !snapshot_oracle_has_damage (notice->name) &&
         !(notice->kind == NOTICE_LEG_WRONG && oracle.has_void_write))
       sim_fail ("false alarm: %s", notice->message);
     if (notice->kind == NOTICE_DATA_LOST)

@@ -657,6 +657,18 @@ take_legs_back (struct server *s, bool insists)
       add_again (s, m, true, true);
 }
 
+/* A crash has interrupted the 'add' of a new disk in the place of a dead one.  The user has had no
+ * answer, and gives the command again.
+ */
+static void
+finish_interrupted_add (struct server *s)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->kind == MEMBER_DISK && m->belongs && m->has_leg && m->is_added && m->last_command == 0 &&
+        !m->was_in_use && !m->is_dead && lasting_dead_member () != NULL)
+      add_again (s, m, true, false);
+}
+
 /* Without checksums nothing shows which of two legs is right that were away at the same time. */
 static void
 choose_among_peers (struct server *s)
@@ -809,10 +821,12 @@ user_mend (struct server *s, void *is_done)
         user_remove_copy (s, m);
     if (round > 1)
       choose_among_peers (s);
-    if (round > 2)
+    if (round > 2) {
       give_up_forked_logs (s);
-    if (round > 2)
       snapshot_give_up_rollback (s);
+      snapshot_give_up_dead (s);
+      finish_interrupted_add (s);
+    }
     if (round > 0)
       write_unreadable_blocks (s, damage);
   }

@@ -318,6 +318,31 @@ snapshot_give_up_rollback (struct server *s)
   }
 }
 
+static bool
+has_died (const struct catalog_entry *e, const struct member *dead)
+{
+  for (unsigned int place = 0; place < PLACES; place++)
+    if ((copies_image (place, e) != NULL) != (place == (unsigned int)(dead - world.members)))
+      return false;
+  return true;
+}
+
+void
+snapshot_give_up_dead (struct server *s)
+{
+  const struct member *dead = lasting_dead_member ();
+
+  for (unsigned int i = 0; dead != NULL && i < snapshot_oracle_count_listed (); i++) {
+    struct sim_snapshot *p = snapshot_oracle_pick (i);
+    const struct catalog_entry *e = snapshot_oracle_entry (p);
+    g_autofree char *health = status_describe (s);
+    g_autofree char *advice = g_strdup_printf ("snapshot '%s'; delete that", e->name);
+
+    if (strstr (health, advice) != NULL && has_died (e, dead))
+      delete_snapshot (s, p, false);
+  }
+}
+
 void
 snapshot_await_copies (struct server *s)
 {

@@ -38,4 +38,8 @@ extern void snapshot_give_up_rollback (struct server *s);
 extern void snapshot_await_copies (struct server *s);
 extern void snapshot_read_all (struct server *s);
 
+/* The user deletes the snapshots whose only copies have died with a member, if the status says so.
+ */
+extern void snapshot_give_up_dead (struct server *s);
+
 #endif /* DMIO_SIM_SNAPSHOTS_COMMANDS_H */

@@ -12,12 +12,14 @@
 
 static struct sim_drive *directory;
 static uint64_t troubled_until;
+static bool has_failed_reads;
 
 void
 copies_reset (void)
 {
   directory = NULL;
   troubled_until = 0;
+  has_failed_reads = false;
 }
 
 const char *
@@ -38,7 +40,14 @@ copies_disturb_directory (struct sim_fault fault)
   sim_count ("snapshots: their directory fails or hangs");
   fault.has_failed = fault.has_hung = act_mark ();
   directory->fault = fault;
+  has_failed_reads |= (fault.kinds & SIM_READS) != 0;
   troubled_until = MAX (troubled_until, MAX (fault.until, fault.hangs_until));
+}
+
+bool
+copies_was_unreadable (const struct catalog_entry *e)
+{
+  return has_failed_reads && copies_image (DIRECTORY_PLACE, e) != NULL;
 }
 
 bool

@@ -24,6 +24,9 @@ extern const char *copies_directory (void);
 /* That file system has the fault, if it exists. */
 extern void copies_disturb_directory (struct sim_fault fault);
 
+/* The snapshot has a copy there, and reads there have been made to fail. */
+extern bool copies_was_unreadable (const struct catalog_entry *e);
+
 /* The place is beside a leg of the mirror that is a whole file, or on a machine. */
 extern bool copies_is_beside_leg (unsigned int place);
 

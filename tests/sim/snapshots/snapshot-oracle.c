@@ -366,11 +366,11 @@ snapshot_oracle_rot (struct sim_snapshot *p, uint32_t block)
 }
 
 bool
-snapshot_oracle_has_rot (const char *name)
+snapshot_oracle_has_damage (const char *name)
 {
   FOR_EACH_KNOWN (p)
     if (g_strcmp0 (p->entry.name, name) == 0)
-      return p->has_rot;
+      return p->has_rot || copies_was_unreadable (&p->entry);
   return false;
 }
 

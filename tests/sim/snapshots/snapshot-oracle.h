@@ -78,9 +78,11 @@ extern void snapshot_oracle_unreadable (const struct sim_snapshot *p, struct att
 /* The product is about to remove or empty this file. */
 extern void snapshot_oracle_removal (const struct sim_medium *file);
 
-/* The block has rotted in a copy.  So a scrub may tell of the snapshot with that NAME. */
+/* The block has rotted in a copy. */
 extern void snapshot_oracle_rot (struct sim_snapshot *p, uint32_t block);
-extern bool snapshot_oracle_has_rot (const char *name);
+
+/* A copy of the snapshot with that NAME has rotted or failed a read, so a scrub may tell of it. */
+extern bool snapshot_oracle_has_damage (const char *name);
 
 /* The mirror is whole, and has been scrubbed. */
 extern void snapshot_oracle_scrubbed (void);
