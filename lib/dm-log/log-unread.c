@@ -21,10 +21,9 @@ log_is_own_copy_unread (struct dm_log *log, unsigned int leg)
 }
 
 bool
-log_is_written_off (const struct dm_log *log, unsigned int leg)
+log_was_in_sync (const struct dm_log *log, unsigned int leg)
 {
-  return log->legs[leg].info.state != DM_LOG_IN_SYNC && !log->legs[leg].info.is_new &&
-         log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) == log->g.chunks;
+  return !log->legs[leg].info.is_new;
 }
 
 static void

@@ -17,8 +17,8 @@
  */
 extern bool log_is_own_copy_unread (struct dm_log *log, unsigned int leg);
 
-/* Before dm_log_start: true if LEG has been in sync, and all chunks are out of sync on it. */
-extern bool log_is_written_off (const struct dm_log *log, unsigned int leg);
+/* Before dm_log_start: true if LEG has ever been in sync. */
+extern bool log_was_in_sync (const struct dm_log *log, unsigned int leg);
 
 /* The user has given up what the leg with this ID holds.  If its own copy cannot be read, erase
  * that, so that dm_log_restore can bring it into use.  Waits for I/O, and reports a failure.

@@ -349,8 +349,8 @@ choose_doubtful (const struct evidence *e, struct choice *c)
  * Legs of unknown age (L8)
  */
 
-/* A stale leg is older than the sources if the log knows what it lacks.  But an earlier start may
- * have written it off without seeing it.
+/* A leg that the log has as stale may have served elsewhere since it was last seen.  A file shows
+ * that by its mtime, but a disk only by its own log copy.
  */
 static bool
 has_unknown_age (const struct chooser *s, unsigned int leg)
@@ -361,7 +361,7 @@ has_unknown_age (const struct chooser *s, unsigned int leg)
       facts & (FACT_UNCHANGED | FACT_SET_BACK | FACT_FOREIGN))
     return false;
   if (facts & FACT_LOG_UNREAD)
-    return facts & FACT_IN_SYNC || (facts & FACT_WRITTEN_OFF && !(facts & FACT_STAMPED));
+    return facts & FACT_IN_SYNC || (facts & FACT_WAS_IN_SYNC && !(facts & FACT_STAMPED));
   /* Its own log copy may also have been destroyed. */
   return facts & FACT_LABELLED && !(facts & FACT_OWN_LOG) && !s->e->log_is_last &&
          s->recorded & s->c->distrusted & 1UL << leg;

@@ -31,7 +31,6 @@ struct findings {
   struct evidence evidence;
   struct choice choice;
   const char *why_missing[DM_IO_MAX_REGIONS]; /* see struct dm_mirror_leg */
-  unsigned long unreadable;                   /* see find_equal */
   bool sums_loaded;
   uint64_t late; /* how long after the start writes of the last server may land (S5) */
   struct {
@@ -127,15 +126,8 @@ facts_of_log (struct dm_mirror *m, unsigned int leg, const struct dm_log_leg *kn
   facts |= dm_log_has_own_copy (m->log, leg) ? FACT_OWN_LOG : 0;
   facts |= has_own_sums (m, leg) ? FACT_OWN_SUMS : 0;
   facts |= log_is_own_copy_unread (m->log, leg) ? FACT_LOG_UNREAD : 0;
-  facts |= log_is_written_off (m->log, leg) ? FACT_WRITTEN_OFF : 0;
+  facts |= log_was_in_sync (m->log, leg) ? FACT_WAS_IN_SYNC : 0;
   return facts;
-}
-
-static void
-count_as_missing (struct dm_mirror *m, struct evidence *e, unsigned int leg)
-{
-  members_give (m, leg, &(struct dm_mirror_leg){ .name = members_leg (m, leg)->name });
-  e->legs[leg].facts &= ~(uint32_t)FACT_OPEN;
 }
 
 /* An unfit leg fails the start, so that the user sees it before anything is recorded.  But one that
@@ -154,7 +146,8 @@ do_without (struct dm_mirror *m, struct evidence *e, unsigned int leg, const cha
   if (!e->degraded && !e->is_vouched && !(e->legs[leg].facts & FACT_FAILED))
     return REFUSE (error, "%s", why);
   g_warning ("%s", why);
-  count_as_missing (m, e, leg);
+  members_give (m, leg, &(struct dm_mirror_leg){ .name = members_leg (m, leg)->name });
+  e->legs[leg].facts &= ~(uint32_t)FACT_OPEN;
   return true;
 }
 
@@ -342,33 +335,14 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
           members_leg (m, leg)->name, members_leg (m, source)->name, BYTES (size - at));
       is_announced = true;
     }
-    if (leg_io_read (m, leg, theirs, at, count, NULL) != 0)
-      is_equal = ANSWER_UNREADABLE;
-    else if (leg_io_read (m, source, ours, at, count, NULL) != 0)
+    if (leg_io_read (m, leg, theirs, at, count, NULL) != 0 ||
+        leg_io_read (m, source, ours, at, count, NULL) != 0)
       is_equal = ANSWER_UNKNOWN;
     else if (memcmp (ours, theirs, BYTES (count)) != 0)
       is_equal = ANSWER_NO;
   }
   g_free (ours);
   return at < size && is_equal == ANSWER_YES ? ANSWER_UNKNOWN : is_equal;
-}
-
-/* A file or disk that gives neither its log copy nor its data is as good as absent.  So it is
- * judged when it answers again, by that copy, which is not written meanwhile.  It is distrusted, so
- * that a later start does not take it for stale (L8).
- */
-static void
-find_equal (struct dm_mirror *m, struct findings *f, const struct question *q)
-{
-  struct leg_evidence *l = &f->evidence.legs[q->leg];
-
-  l->is_equal = compare_in_full (m, q->source, q->leg);
-  if (l->is_equal == ANSWER_UNREADABLE && f->evidence.degraded && l->facts & FACT_LOG_UNREAD &&
-      !bdev_is_on_server (members_bdev (m, q->leg))) {
-    f->why_missing[q->leg] = "neither it nor its copy of the log can be read";
-    f->unreadable |= 1UL << q->leg;
-    count_as_missing (m, &f->evidence, q->leg);
-  }
 }
 
 /* After a crash, ask the leg servers which blocks were written last (E7).  That is of no use while
@@ -408,7 +382,7 @@ answer (struct dm_mirror *m, struct findings *f, const struct question *q, char 
   case ASK_SAMPLES:
     return take_samples (m, f, q, error);
   case ASK_EQUAL:
-    find_equal (m, f, q);
+    e->legs[q->leg].is_equal = compare_in_full (m, q->source, q->leg);
     break;
   }
   return true;
@@ -629,11 +603,10 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
     dm_log_set_unproven (m->log);
   FOR_EACH_LEG (i, f->choice.foreign)
     dm_log_disown (m->log, i);
-  FOR_EACH_LEG (i, f->choice.foreign | f->unreadable | evidence_legs (&f->evidence, FACT_FOREIGN))
+  FOR_EACH_LEG (i, f->choice.foreign | evidence_legs (&f->evidence, FACT_FOREIGN))
     if (f->evidence.legs[i].facts & FACT_LOG_UNREAD) /* a rescue needs its log and checksums */
       dm_log_set_away (m->log, i, true);
-  dm_log_distrust (m->log, f->unreadable |
-                             (f->choice.distrusted & ~evidence_legs (&f->evidence, FACT_OPEN)));
+  dm_log_distrust (m->log, f->choice.distrusted & ~evidence_legs (&f->evidence, FACT_OPEN));
   const int r = dm_log_start (m->log, ~f->choice.in_sync,
                               f->choice.lost |
                                 (f->choice.distrusted & evidence_legs (&f->evidence, FACT_OPEN)));

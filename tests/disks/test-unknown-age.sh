@@ -3,16 +3,14 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# At a start, neither the log nor the data of a disk can be read.  It returns when its log shows it
-# to be no newer, and is not written before that (L8).
+# A disk is absent at a start, so the log has it as stale.  But it has served on another host.  When
+# its own log cannot be read, it is not written without the user's word (L8).
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=disks/disks.sh
 . "$srcdir/disks/disks.sh"
 set -x
-
-uri="nbd+unix:///?socket=$DMIO_ROOT/run/dmio/m.sock"
 
 # mark BYTE FIRST COUNT: in the map of bad sectors.
 mark ()
@@ -21,54 +19,38 @@ mark ()
   blockdev --flushbufs "${dev[a]}"
 }
 
-mark_log ()
-{
-  mark "$1" 2056 $(( data_sector - 2056 ))
-}
-
-mark_data ()
-{
-  mark "$1" "$data_sector" 2048
-}
-
-leaves_it_alone ()
-{
-  dmioctl start m
-  client 'read 0 4096 0x22' 'write 8192 4096 0x44' flush
-  exits 1 " --overwrite" add "${dev[a]}"
-  dmioctl stop m
-  cmp medium newer
-}
-
 new_weak_disk a
 new_disks b
 create_on a b
 data_sector=$(dmioctl examine --json "${dev[a]}" | jq '.leg.data_offset / 512')
-client 'write 0 65536 0x11' flush
 dmioctl stop m
 
-mark_log 1
-mark_data 1
-dmioctl start m
-shows '.legs[0].state' missing
-client 'write 0 4096 0x22' flush
-mark_data 0
-mark_log 0
-dmioctl wait --timeout "$patience"
-dmioctl stop m
-
-# The disk is served alone on another host, which the state file of this one cannot know.
+# The state file of this host cannot know of that.
 unplug b
 start_nbdkit "$DMIO_PLUGIN" "${dev[a]}" degraded=yes
 client 'write 0 4096 0x33' flush
 stop_server
-uri="nbd+unix:///?socket=$DMIO_ROOT/run/dmio/m.sock"
 plug b
 cp medium newer
 
-mark_log 1
-mark_data 1
-leaves_it_alone
-leaves_it_alone
-mark_data 0
-leaves_it_alone
+mark 1 0 $(( $(stat -c %s medium) / 512 ))
+dmioctl start m
+shows '.legs[0].state' missing
+dmioctl stop m
+
+mark 0 0 $(( $(stat -c %s medium) / 512 ))
+mark 1 2056 $(( data_sector - 2056 ))
+for _ in first second; do
+  dmioctl start m
+  shows '.legs[0].state' failed
+  write_new data
+  exits 1 'log cannot be read.* --overwrite' add "${dev[a]}"
+  dmioctl stop m
+  cmp medium newer
+done
+
+dmioctl start m
+dmioctl add --overwrite "${dev[a]}"
+dmioctl wait --legs --timeout "$patience"
+dmioctl stop m
+disks_hold data a b
