@@ -15,6 +15,7 @@
 #include <linux/fs.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -23,6 +24,7 @@
 #include "tool/die.h"
 
 #define CHILD_USEC (10 * G_USEC_PER_SEC)
+#define LOCK_USEC (CHILD_USEC / 2)
 #define POLL_USEC 1000
 
 static const struct block_driver *
@@ -111,6 +113,27 @@ open_own_device (const char *name, const struct attachment *a)
   return is_own ? fd : -1;
 }
 
+/* A resize writes back the size and flags that it has read, so changes of the open device at PATH
+ * take turns.  The lock is on its file in sysfs, since udev and others lock the device itself.
+ * Returns a descriptor that holds the lock, or -1.
+ */
+static int
+lock_device (const struct block_driver *driver, const char *path)
+{
+  g_autofree char *file = sysfs_path (path, driver->attribute);
+  const int64_t end = g_get_monotonic_time () + LOCK_USEC;
+  const int fd = open (file, O_RDONLY | O_CLOEXEC);
+
+  while (fd != -1 && flock (fd, LOCK_EX | LOCK_NB) == -1) {
+    if (g_get_monotonic_time () > end) {
+      close (fd);
+      return -1;
+    }
+    g_usleep (POLL_USEC);
+  }
+  return fd;
+}
+
 int
 block_grow (const char *name, const struct attachment *a, uint64_t size)
 {
@@ -125,19 +148,27 @@ block_grow (const char *name, const struct attachment *a, uint64_t size)
 
   if (fd == -1)
     return errno;
+
+  const int lock = lock_device (driver, a->last_device);
+
   if (ioctl (fd, BLKGETSIZE64, &now) == -1 || ioctl (fd, BLKSSZGET, &sector) == -1)
     error = ENOTBLK;
   else if (size - size % sector > now)
-    error = driver->resize (name, a->last_device, size - size % sector);
+    error = lock != -1 ? driver->resize (name, a->last_device, size - size % sector) : EBUSY;
+  if (lock != -1)
+    close (lock);
   close (fd);
   return error;
 }
 
-/* In a child, whose exit closes the device.  Returns 0 or an error number. */
+/* In a child, whose exit closes and unlocks the device.  Returns 0 or an error number. */
 static int
 open_and_release (const struct block_driver *driver, const char *name, const struct attachment *a)
 {
-  return open_own_device (name, a) == -1 ? errno : driver->release (name, a->last_device);
+  if (open_own_device (name, a) == -1)
+    return errno;
+  lock_device (driver, a->last_device); /* a resize that hangs must not keep the device */
+  return driver->release (name, a->last_device);
 }
 
 void
