@@ -41,6 +41,7 @@ struct command_context {
   bool asked;         /* set if it has stopped for that: then the error says what is there */
   GPtrArray *remarks; /* NULL, or gets what the user has to hear: strings that g_free frees */
   bool needs_empty;   /* --overwrite is no remedy, as for a spare */
+  char label[37];     /* set by labelling_add: the id of the named disk; or empty */
 };
 
 /* Log a line, and append it to the remarks of CMD, which may be NULL. */

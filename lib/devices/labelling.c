@@ -38,13 +38,28 @@ labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec)
   return is_whole (spec) && inspection_is (seen, LOCATION_DISK);
 }
 
+static bool
+has_disk (const struct command_context *cmd)
+{
+  return cmd != NULL && cmd->label[0] != '\0';
+}
+
 struct permit
-labelling_permit (const struct inspection *seen, const struct spec *spec, bool labels_disks)
+labelling_permit (const struct inspection *seen, const struct spec *spec, bool labels_disks,
+                  const struct command_context *cmd)
 {
   struct permit permit = permit_of_user (seen);
 
   permit.is_no_disk |= labels_disks && is_whole (spec);
+  if (has_disk (cmd))
+    permit.seen = identity_of_label (cmd->label);
   return permit;
+}
+
+bool
+labelling_is_other_disk (const struct inspection *seen, const struct command_context *cmd)
+{
+  return has_disk (cmd) && strcmp (seen->medium->label.id, cmd->label) != 0;
 }
 
 /*----------------------------------------------------------------------
@@ -336,23 +351,20 @@ keeps_label (struct inspections *all, struct dm_log *log, const struct spec *par
   const struct inspection *seen = inspect (all, part);
   const struct membership *own = (part->is_log ? seen : inspect (all, seen->own_log))->log;
   g_autoptr (Membership) membership = membership_of_log (log);
+  const int slot = g_bit_nth_lsf (membership_slots_of (membership, &seen->identity), -1);
+  const struct inspection *leg = inspect (all, slot >= 0 ? membership->legs[slot].place : NULL);
+  const bool is_at_leg = inspections_share_medium (leg, seen);
+  const enum record_hardware hardware = record_hardware (
+    membership->log.record, seen->identity.text, identity_text (&seen->medium->hardware));
 
+  /* With a current log, a clone would pass for the member whose label it has. */
   if (part->is_log)
-    return seen->medium->overlay == NULL &&
+    return seen->medium->overlay == NULL && hardware != HARDWARE_OTHER &&
+           (slot < 0 || is_at_leg || hardware == HARDWARE_SAME) &&
            (seen->medium->label.flags & DISK_LABEL_NO_LEG || own != NULL);
-  FOR_EACH_SLOT (i, membership) {
-    if (!identity_is_same (&membership->legs[i].identity, &seen->identity))
-      continue;
-
-    const struct inspection *leg = inspect (all, membership->legs[i].place);
-
-    /* Else it is a clone of a leg that is there. */
-    return membership->log.legs[i].state != DM_LOG_IN_SYNC ||
-           inspections_share_medium (leg, seen) ||
-           record_hardware (membership->log.record, seen->identity.text,
-                            identity_text (&seen->medium->hardware)) == HARDWARE_SAME ||
-           !identity_is_same (&leg->identity, &seen->identity);
-  }
+  if (slot >= 0) /* unless it is a clone of a leg that is there */
+    return membership->log.legs[slot].state != DM_LOG_IN_SYNC || is_at_leg ||
+           hardware == HARDWARE_SAME || !identity_is_same (&leg->identity, &seen->identity);
   return (own == NULL && seen->medium->overlay == NULL &&
           disk_label_leg_sectors (&seen->medium->label, seen->medium->sectors) >=
             membership->log.volume &&
@@ -370,8 +382,10 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
   AUTO_SPEC *part = inspection_expand (seen, spec);
 
   if (part != NULL && (seen->medium->overlay == NULL || !cmd->overwrite) &&
-      keeps_label (all, log, part))
+      keeps_label (all, log, part)) {
+    g_strlcpy (cmd->label, seen->medium->label.id, sizeof cmd->label);
     return g_steal_pointer (&part);
+  }
 
   g_autoptr (Membership) membership = membership_of_log (log);
   const struct inspection *leg = inspect (all, part);
@@ -396,6 +410,7 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
   struct spec *made = ok ? write_label (l, d, &label, is_complete, error) : NULL;
 
   devices_drop (devices, d);
+  g_strlcpy (cmd->label, label.id, sizeof cmd->label);
   if (ok)
     l->lost = g_steal_pointer (&lost);
   return made;

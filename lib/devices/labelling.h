@@ -23,10 +23,15 @@ struct labelling {
 extern bool labelling_is_whole_disk (const struct inspection *seen, const struct spec *spec);
 
 /* As permit_of_user, for a new member.  If the command LABELS_DISKS, this covers no whole disk:
- * that has appeared since the command looked, and would have no disk label.
+ * that has appeared since the command looked, and would have no disk label.  After labelling_add it
+ * covers only the disk of CMD, which may be NULL.
  */
 extern struct permit labelling_permit (const struct inspection *seen, const struct spec *spec,
-                                       bool labels_disks);
+                                       bool labels_disks, const struct command_context *cmd);
+
+/* True if what is SEEN is not the disk for which labelling_add was called with CMD. */
+extern bool labelling_is_other_disk (const struct inspection *seen,
+                                     const struct command_context *cmd);
 
 /* At a first start: label the whole disks among the N SPECS, which are legs or copies of the log.
  * Each such disk must be empty or labelled already.  The spec of a newly labelled disk is replaced

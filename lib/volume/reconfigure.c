@@ -252,8 +252,8 @@ find_disk (struct volume *v, const char *text, const struct volume_change *c)
  * the whole disk, so add_region does not ask again.
  */
 static bool
-add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
-     char **error)
+label_and_add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
+               char **error)
 {
   const int slot = dm_mirror_find_leg (v->mirror, text);
   AUTO_SPEC *disk = find_disk (v, text, c);
@@ -290,6 +290,18 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   if (ok)
     overwrite_report (&v->owner, &c->cmd, disk, labels.lost);
   labelling_end (&labels, ok, &v->owner);
+  return ok;
+}
+
+static bool
+add (struct volume *v, const char *text, const char *replaces, struct volume_change *c,
+     char **error)
+{
+  const bool is_spare = c->recorded == NULL && spares_suspend_for (v->spares, text);
+  const bool ok = label_and_add (v, text, replaces, c, error);
+
+  if (is_spare)
+    spares_resume (v->spares);
   return ok;
 }
 
@@ -645,7 +657,7 @@ volume_spare_add (struct volume *v, struct volume_change *c, char **error)
     refuse (error, "%s; name another, or say --overwrite if that may be lost", *error);
 
   const bool ok =
-    spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, error);
+    spec != NULL && spec_is_absolute (spec, error) && spares_add (v->spares, spec, &cmd, error);
   if (ok)
     overwrite_report (&v->owner, &c->cmd, spec, labels.lost);
   labelling_end (&labels, ok, &v->owner);

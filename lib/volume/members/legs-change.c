@@ -615,9 +615,10 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
     return -1;
   }
   if (!s.was_open)
-    row->dev.permit = a->recorded != NULL ?
-                        permit_of_log (a->recorded, seen) :
-                        labelling_permit (seen, spec, s.slot < 0 && legs->params->label_disks);
+    row->dev.permit =
+      a->recorded != NULL ?
+        permit_of_log (a->recorded, seen) :
+        labelling_permit (seen, spec, s.slot < 0 && legs->params->label_disks, a->cmd);
 
   g_autofree char *record = dm_log_record (legs->log);
   /* A leg's number is no consent to overwrite another device at that leg's location (L8). */
@@ -625,7 +626,7 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
     a->recorded == NULL && (g_path_is_absolute (a->text) || a->add != DM_MIRROR_ADD);
 
   if ((a->recorded != NULL && identity_differs (a->recorded, &seen->identity)) ||
-      (!is_named && judge_is_clone (record, seen)))
+      (!is_named && judge_is_clone (record, seen)) || labelling_is_other_disk (seen, a->cmd))
     spec_refuse (error, spec, "something else is in its place");
   if (*error != NULL || !legs_open_row (legs, row, NULL, error))
     return -1;

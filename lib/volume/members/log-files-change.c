@@ -108,7 +108,7 @@ prepare (struct log_files *f, struct copy *c, char **error)
   g_autofree char *lost = NULL;
 
   c->dev.permit = labelling_permit (
-    NULL, spec, f->params->label_disks && dm_log_features (f->log) & DM_LOG_DISK_LABELS);
+    NULL, spec, f->params->label_disks && dm_log_features (f->log) & DM_LOG_DISK_LABELS, f->cmd);
   if (!copy_open_or_create (f, c, error) ||
       !overwrite_may_add_copy (&c->dev, f->log, f->cmd, &lost, error) ||
       !claim_device (f->claim, spec, c->dev.region.bdev, false, f->cmd != NULL && f->cmd->overwrite,

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "assemble/judge.h"
+#include "base/path.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "config/record.h"
@@ -163,6 +164,8 @@ copy_create (struct copy *c, sector_t sectors, char **error)
   const struct spec *spec = c->dev.spec;
   const uint64_t size = (spec->sector + MAX (sectors, spec->count)) * DM_IO_SECTOR_SIZE;
 
+  if (c->leg == NULL && c->dev.remains == REMAINS_NONE && path_is_among_devices (spec->absolute))
+    return spec_refuse (error, spec, "there is no such disk; plug it in, or name another place");
   c->cut_at = -1;
   const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :
                                                  write_gate_create (spec->absolute, size, &like);

@@ -282,7 +282,7 @@ trade_addresses (char **record, const char *displaced, const char *id)
 }
 
 bool
-spares_add (struct spares *s, struct spec *spec, char **error)
+spares_add (struct spares *s, struct spec *spec, const struct command_context *cmd, char **error)
 {
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, spec);
@@ -292,7 +292,7 @@ spares_add (struct spares *s, struct spec *spec, char **error)
   if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
   pthread_mutex_lock (&s->opening);
-  is_fit (s, spec, labelling_permit (seen, spec, s->v->params.label_disks), &id, error);
+  is_fit (s, spec, labelling_permit (seen, spec, s->v->params.label_disks, cmd), &id, error);
   pthread_mutex_unlock (&s->opening);
   if (*error != NULL)
     return false;
@@ -331,6 +331,24 @@ spares_remove (struct spares *s, const char *text, char **error)
     return false;
   spares_check (s, NULL);
   return true;
+}
+
+bool
+spares_suspend_for (struct spares *s, const char *text)
+{
+  g_autofree char *record = dm_log_record (s->v->log);
+  AUTO_SPEC *spec = g_path_is_absolute (text) ? spec_parse_region (text, NULL) : NULL;
+  g_autofree char *spare = spec != NULL ? find (record, spec) : NULL;
+
+  if (spare != NULL)
+    pthread_mutex_lock (&s->opening);
+  return spare != NULL;
+}
+
+void
+spares_resume (struct spares *s)
+{
+  pthread_mutex_unlock (&s->opening);
 }
 
 bool

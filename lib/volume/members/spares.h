@@ -28,7 +28,8 @@ extern struct spares *spares_new (struct volume *v, spares_replace *replace);
 extern void spares_wake (struct spares *s);
 
 /* Adding and removing are durable on success.  A spare must hold no recognisable data. */
-extern bool spares_add (struct spares *s, struct spec *spec, char **error);
+extern bool spares_add (struct spares *s, struct spec *spec, const struct command_context *cmd,
+                        char **error);
 /* Check that all spares are usable, as a job does once a day.  Unless CMD is NULL, it gets a remark
  * about any that is not.
  */
@@ -37,6 +38,12 @@ extern void spares_check (struct spares *s, struct command_context *cmd);
 /* False if TEXT, the SPEC of a copy of the log, is on a spare. */
 extern bool spares_allow_log (struct spares *s, const char *text, char **error);
 extern bool spares_remove (struct spares *s, const char *text, char **error);
+
+/* If the region TEXT is a spare, no job opens a spare until spares_resume, and true is returned.
+ * For a command that adds it, which holds no lock yet.
+ */
+extern bool spares_suspend_for (struct spares *s, const char *text);
+extern void spares_resume (struct spares *s);
 
 /* spares_stop accepts NULL. */
 extern void spares_stop (struct spares *s);

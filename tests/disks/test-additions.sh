@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# The disk that a command names is absent, a clone, swapped half way, or a spare that is being checked.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=disks/disks.sh
+. "$srcdir/disks/disks.sh"
+requires strace strace
+set -x
+
+# slow_down CALL TIME PATH: in the server, until stop_tracer.
+slow_down ()
+{
+  rm -f tracer.text
+  strace -f -o calls -P "$3" -e "inject=$1:delay_enter=$2" -p "$(< "$DMIO_ROOT/run/dmio/m/pid")" 2> tracer.text 9>&- &
+  tracer=$!
+  wait_for grep -s attached tracer.text
+}
+
+stop_tracer ()
+{
+  kill -KILL $tracer
+  wait_for has_ended $tracer
+}
+
+is_labelled ()
+{
+  cmp -s -n 4 "$1.disk" <(echo DMIO)
+}
+
+# A file in /dev would be gone after a reboot.
+absent_disk ()
+{
+  local name=/dev/${tmp##*/}
+
+  at_exit "rm -f $name $name.dmsum"
+  exits 1 'no such disk' log add "$name"
+  [ ! -e "$name" ]
+}
+
+# With the label of a leg and a current log, the clone would pass for that leg in sync.
+clone ()
+{
+  copy_disk b c
+  plug c
+  seal c
+  exits 1 ' --overwrite' log add "${dev[c]}"
+  are_untouched c
+  dmioctl log add --overwrite "${dev[c]}"
+  [ "$(label_of b)" != "$(label_of c)" ]
+  dmioctl restart m
+  is_whole
+  shows .log.copies 3
+}
+
+# swapped COMMAND...: the name leads to another disk as soon as the first has its label.
+swapped ()
+{
+  local command
+
+  new_disks c
+  new_stranger x
+  plug x
+  seal x
+  ln -sfn "${dev[c]}" link
+  slow_down close 100ms "${dev[c]}"
+  dmioctl "$@" "$tmp/link" &
+  command=$!
+  wait_for is_labelled c
+  ln -sfn "${dev[x]}" link
+  stop_tracer
+  wait $command || true         # it succeeds if it has had the first disk open in time
+  dmioctl stop m
+  are_untouched x
+}
+
+# An 'add' has the spares checked.
+busy_spare ()
+{
+  new_disks c d
+  dmioctl spare add "${dev[c]}"
+  slow_down close 300ms "${dev[c]}"
+  dmioctl add "${dev[d]}"
+  wait_for grep O_RDWR calls
+  dmioctl add "${dev[c]}"
+  stop_tracer
+  is_whole
+  disks_hold data c d
+}
+
+for part in absent_disk clone 'swapped add' 'swapped log add --overwrite' busy_spare; do
+  start_over
+  new_disks a b
+  create_on a b
+  $part
+done
