@@ -23,8 +23,8 @@ slow_down ()
 
 stop_tracer ()
 {
-  kill -KILL $tracer
-  wait_for has_ended $tracer
+  kill -KILL "$tracer"
+  wait_for has_ended "$tracer"
 }
 
 is_labelled ()
