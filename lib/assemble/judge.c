@@ -241,7 +241,7 @@ judge_copy (const struct membership *log, const struct spec *location, const str
     spec_refuse (
       &why, location,
       "is another disk than it was, and is left as it is; if what that holds may be lost, "
-      "use 'dmioctl log remove' and 'dmioctl log add'");
+      "use 'dmioctl log remove' and 'dmioctl log add --overwrite'");
   return why;
 }
 

@@ -262,7 +262,7 @@ static bool
 undo (const struct undo *u, char **error)
 {
   const struct identity identity = identity_of_label (u->label.id);
-  const struct permit permit = permit_of_log (&identity, NULL);
+  const struct permit permit = { .recorded = identity, .seen = identity };
   AUTO_SPEC *part = spec_log_on (u->disk, DISK_LABEL_LOG_SECTOR, MIB);
   struct block_device *bdev =
     write_gate_open (part, &permit, &(struct dm_bdev_options){ 0 }, error);
@@ -342,6 +342,53 @@ labelling_first (struct labelling *l, struct devices *devices, struct spec **spe
   return *error == NULL;
 }
 
+/* What the log knows of a labelled disk. */
+struct known_disk {
+  int slot;                     /* of the leg that has its label, or -1 */
+  const struct inspection *leg; /* what is at the location of that leg */
+  bool is_at_leg;
+  enum record_hardware hardware;
+};
+
+static struct known_disk
+look_up (struct inspections *all, const struct membership *log, const struct inspection *seen)
+{
+  const int slot = g_bit_nth_lsf (membership_slots_of (log, &seen->identity), -1);
+  const struct inspection *leg = inspect (all, slot >= 0 ? log->legs[slot].place : NULL);
+
+  return (struct known_disk){ slot, leg, inspections_share_medium (leg, seen),
+                              record_hardware (log->log.record, seen->identity.text,
+                                               identity_text (&seen->medium->hardware)) };
+}
+
+/* With a current log, a disk passes for the member whose label it has.  So it must be that member,
+ * or else have a label that no leg can have.
+ */
+static bool
+may_hold_log (const struct known_disk *k, const struct inspection *seen)
+{
+  if (k->hardware == HARDWARE_OTHER)
+    return false;
+  return k->slot >= 0 ? k->is_at_leg || k->hardware == HARDWARE_SAME :
+                        (seen->medium->label.flags & DISK_LABEL_NO_LEG) != 0;
+}
+
+bool
+labelling_allows_log (struct dm_log *log, const struct spec *spec, char **error)
+{
+  if (spec == NULL || spec->is_uri || spec->sector != DISK_LABEL_LOG_SECTOR)
+    return true;
+
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autoptr (Membership) membership = membership_of_log (log);
+  const struct inspection *seen = inspect (all, spec);
+  const struct known_disk k = look_up (all, membership, seen);
+
+  return seen->identity.kind != IDENTITY_LABEL || may_hold_log (&k, seen) ||
+         spec_refuse (error, spec,
+                      "would pass for the disk whose label it has; name the whole disk");
+}
+
 /* True if the disk of PART can keep its disk label: PART is a leg of LOG, or it is large enough and
  * has no log that could belong to another mirror.
  */
@@ -351,20 +398,14 @@ keeps_label (struct inspections *all, struct dm_log *log, const struct spec *par
   const struct inspection *seen = inspect (all, part);
   const struct membership *own = (part->is_log ? seen : inspect (all, seen->own_log))->log;
   g_autoptr (Membership) membership = membership_of_log (log);
-  const int slot = g_bit_nth_lsf (membership_slots_of (membership, &seen->identity), -1);
-  const struct inspection *leg = inspect (all, slot >= 0 ? membership->legs[slot].place : NULL);
-  const bool is_at_leg = inspections_share_medium (leg, seen);
-  const enum record_hardware hardware = record_hardware (
-    membership->log.record, seen->identity.text, identity_text (&seen->medium->hardware));
+  const struct known_disk k = look_up (all, membership, seen);
 
-  /* With a current log, a clone would pass for the member whose label it has. */
   if (part->is_log)
-    return seen->medium->overlay == NULL && hardware != HARDWARE_OTHER &&
-           (slot < 0 || is_at_leg || hardware == HARDWARE_SAME) &&
+    return seen->medium->overlay == NULL && may_hold_log (&k, seen) &&
            (seen->medium->label.flags & DISK_LABEL_NO_LEG || own != NULL);
-  if (slot >= 0) /* unless it is a clone of a leg that is there */
-    return membership->log.legs[slot].state != DM_LOG_IN_SYNC || is_at_leg ||
-           hardware == HARDWARE_SAME || !identity_is_same (&leg->identity, &seen->identity);
+  if (k.slot >= 0) /* unless it is a clone of a leg that is there */
+    return membership->log.legs[k.slot].state != DM_LOG_IN_SYNC || k.is_at_leg ||
+           k.hardware == HARDWARE_SAME || !identity_is_same (&k.leg->identity, &seen->identity);
   return (own == NULL && seen->medium->overlay == NULL &&
           disk_label_leg_sectors (&seen->medium->label, seen->medium->sectors) >=
             membership->log.volume &&

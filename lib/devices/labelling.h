@@ -46,6 +46,11 @@ extern bool labelling_first (struct labelling *l, struct devices *devices, struc
 extern struct spec *labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
                                    struct spec *spec, struct command_context *cmd, char **error);
 
+/* False, with a message, if SPEC is the log's part of a disk whose label is not fit for a new copy
+ * of LOG.  SPEC may be NULL.
+ */
+extern bool labelling_allows_log (struct dm_log *log, const struct spec *spec, char **error);
+
 /* Unless the disk labels are KEPT, restore the old contents.  The disks must be closed. */
 extern void labelling_end (struct labelling *l, bool kept, const struct volume_owner *owner);
 

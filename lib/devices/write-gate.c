@@ -191,7 +191,7 @@ check (struct block_device *bdev, const struct spec *spec, const struct permit *
   if (!is_as_seen (permit, &bdev->file->st))
     return changed;
   if (!S_ISBLK (bdev->file->st.st_mode))
-    return NULL;
+    return permit->seen.kind == IDENTITY_LABEL && permit->kind != LOCATION_FILE ? changed : NULL;
 
   const struct admitted now = identify (bdev, spec);
 

@@ -26,7 +26,10 @@ may_be_log (struct volume *v, const char *text, char **error)
       error,
       "log copy '%s': other hosts could not reach it; 'dmioctl add ADDRESS,witness' adds a voter",
       text);
-  return spares_allow_log (v->spares, text, error);
+
+  AUTO_SPEC *spec = spec_parse_log (text, NULL);
+
+  return spares_allow_log (v->spares, text, error) && labelling_allows_log (v->log, spec, error);
 }
 
 /* As log_files_change.  A whole disk gets a disk label only if the volume has that feature, since

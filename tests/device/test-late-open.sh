@@ -62,5 +62,13 @@ exits 1 "cannot grow.*try 'dmioctl attach m'" grow m --size 16M
 let_go
 dmioctl attach m
 [ "$(blockdev --getsize64 "$dev")" -eq $(( 16 << 20 )) ]
+
+# The resize of a loop device writes its flags back, after a release that has not waited for it.
+if [[ $dev == /dev/loop* ]]; then
+  hold_at ioctl 4 LOOP_SET_STATUS64 grow m --size 20M
+  kill -TERM "$("$builddir/device/device-user" holder "$DMIO_ROOT/run/dmio/m@attach/lock")"
+  wait_for grep 1 "/sys/block/${dev##*/}/loop/autoclear"
+  let_go
+fi
 dmioctl detach m
 dmioctl stop m

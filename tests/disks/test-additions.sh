@@ -39,6 +39,8 @@ absent_disk ()
 
   at_exit "rm -f $name $name.dmsum"
   exits 1 'no such disk' log add "$name"
+  ln -s /dev devices
+  exits 1 'no such disk' log add "$tmp/devices/${name##*/}"
   [ ! -e "$name" ]
 }
 
@@ -49,6 +51,10 @@ clone ()
   plug c
   seal c
   exits 1 ' --overwrite' log add "${dev[c]}"
+  exits 1 'name the whole disk' log add "${dev[c]},sector=2056,count=153592"
+  dmioctl fail 1
+  exits 1 'label clear' spare add "${dev[c]}"
+  dmioctl add 1
   are_untouched c
   dmioctl log add --overwrite "${dev[c]}"
   [ "$(label_of b)" != "$(label_of c)" ]
@@ -57,21 +63,31 @@ clone ()
   shows .log.copies 3
 }
 
-# swapped COMMAND...: the name leads to another disk as soon as the first has its label.
+# The leg could be added again.
+clone_of_removed_leg ()
+{
+  copy_disk b c
+  dmioctl remove 1
+  dmioctl restart m
+  plug c
+  exits 1 ' --overwrite' log add "${dev[c]}"
+}
+
+# swapped disk|file COMMAND...: the name leads to another one as soon as the first has its label.
 swapped ()
 {
-  local command
+  local command other=$tmp/x.disk
 
   new_disks c
   new_stranger x
-  plug x
+  [ "$1" = file ] || { plug x; other=${dev[x]}; }
   seal x
   ln -sfn "${dev[c]}" link
   slow_down close 100ms "${dev[c]}"
-  dmioctl "$@" "$tmp/link" &
+  dmioctl "${@:2}" "$tmp/link" &
   command=$!
   wait_for is_labelled c
-  ln -sfn "${dev[x]}" link
+  ln -sfn "$other" link
   stop_tracer
   wait $command || true         # it succeeds if it has had the first disk open in time
   dmioctl stop m
@@ -86,13 +102,16 @@ busy_spare ()
   slow_down close 300ms "${dev[c]}"
   dmioctl add "${dev[d]}"
   wait_for grep O_RDWR calls
-  dmioctl add "${dev[c]}"
+  ln -sfn "${dev[c]}" link
+  dmioctl add "$tmp/link"
   stop_tracer
+  wait_for shows '.spares | length' 0
   is_whole
   disks_hold data c d
 }
 
-for part in absent_disk clone 'swapped add' 'swapped log add --overwrite' busy_spare; do
+for part in absent_disk clone clone_of_removed_leg 'swapped disk add' 'swapped '{disk,file}' log add --overwrite' \
+  busy_spare; do
   start_over
   new_disks a b
   create_on a b

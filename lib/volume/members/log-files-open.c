@@ -157,6 +157,15 @@ extend_remains (struct copy *c, uint64_t size)
   return err;
 }
 
+static bool
+is_absent_disk (const struct copy *c)
+{
+  g_autofree char *path =
+    c->leg == NULL && c->dev.remains == REMAINS_NONE ? spec_canonical_path (c->dev.spec) : NULL;
+
+  return path != NULL && path_is_among_devices (path);
+}
+
 bool
 copy_create (struct copy *c, sector_t sectors, char **error)
 {
@@ -164,7 +173,7 @@ copy_create (struct copy *c, sector_t sectors, char **error)
   const struct spec *spec = c->dev.spec;
   const uint64_t size = (spec->sector + MAX (sectors, spec->count)) * DM_IO_SECTOR_SIZE;
 
-  if (c->leg == NULL && c->dev.remains == REMAINS_NONE && path_is_among_devices (spec->absolute))
+  if (is_absent_disk (c))
     return spec_refuse (error, spec, "there is no such disk; plug it in, or name another place");
   c->cut_at = -1;
   const int r = c->dev.remains != REMAINS_NONE ? extend_remains (c, size) :

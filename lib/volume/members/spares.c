@@ -84,19 +84,44 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
  * Commands
  */
 
+/* The recorded spare that has the name or the disk label of SPEC; to be freed with g_free.  No
+ * other spare is read, as it may hang.
+ */
+static char *
+find_named (struct inspections *all, const char *record, const struct spec *spec)
+{
+  g_auto (GStrv) spares = record_spares (record);
+
+  for (char **spare = spares; *spare != NULL; spare++) {
+    AUTO_SPEC *was = spec_parse_region (*spare, NULL);
+
+    if (was != NULL && strcmp (was->absolute, spec->absolute) == 0)
+      return g_strdup (*spare);
+  }
+  for (char **spare = spares; *spare != NULL; spare++) {
+    const struct identity known = recorded_identity (record, *spare);
+
+    if (known.kind != IDENTITY_LABEL)
+      continue;
+
+    const struct identity label = identity_of_label (inspect (all, spec)->medium->label.id);
+
+    if (identity_is_same (&known, &label))
+      return g_strdup (*spare);
+  }
+  return NULL;
+}
+
 /* The recorded spare that is or was at SPEC, or on its hardware; to be freed with g_free. */
 static char *
 find (const char *record, const struct spec *spec)
 {
   g_auto (GStrv) spares = record_spares (record);
   g_autoptr (Inspections) all = inspections_new ();
+  char *named = find_named (all, record, spec);
 
-  for (char **spare = spares; *spare != NULL; spare++) { /* no I/O yet, as a spare may hang */
-    AUTO_SPEC *was = spec_parse_region (*spare, NULL);
-
-    if (was != NULL && strcmp (was->absolute, spec->absolute) == 0)
-      return g_strdup (*spare);
-  }
+  if (named != NULL)
+    return named;
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
     AUTO_SPEC *is = locate (all, record, *spare, NULL);
@@ -170,12 +195,23 @@ is_leg (const struct spares *s, const struct spec *spec)
 }
 
 static bool
-is_member (const struct spares *s, const struct spec *spec)
+has_label_of_leg (const struct spares *s, const struct identity *identity)
+{
+  g_autoptr (Membership) log =
+    identity->kind == IDENTITY_LABEL ? membership_of_log (s->v->log) : NULL;
+
+  return log != NULL && membership_slots_of (log, identity) != 0;
+}
+
+/* KNOWN is the recorded identity of the spare at SPEC. */
+static bool
+is_member (const struct spares *s, const struct spec *spec, const struct identity *known)
 {
   AUTO_MEMBER machine;
 
   cluster_parse (s->v->cluster, spec->text, &machine);
-  return is_leg (s, spec) || (machine.log != NULL && cluster_has_vote (s->v->cluster, machine.log));
+  return is_leg (s, spec) || has_label_of_leg (s, known) ||
+         (machine.log != NULL && cluster_has_vote (s->v->cluster, machine.log));
 }
 
 static void
@@ -215,7 +251,7 @@ check (struct spares *s, struct command_context *cmd)
     g_autofree char *why = NULL;
     AUTO_SPEC *spec = locate (all, record, *spare, &why);
 
-    if (spec != NULL && is_member (s, spec) ?
+    if (spec != NULL && is_member (s, spec, &known) ?
           !forget (s, *spare, &why) :
           spec == NULL ||
             !is_fit (s, spec, permit_of_log (&known, inspect (all, spec)), NULL, &why))
@@ -291,6 +327,10 @@ spares_add (struct spares *s, struct spec *spec, const struct command_context *c
 
   if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
+  if (has_label_of_leg (s, &seen->identity))
+    return spec_refuse (error, spec,
+                        "has the label of a leg; if it is a clone whose data may be lost, use "
+                        "'dmioctl label clear' first");
   pthread_mutex_lock (&s->opening);
   is_fit (s, spec, labelling_permit (seen, spec, s->v->params.label_disks, cmd), &id, error);
   pthread_mutex_unlock (&s->opening);
@@ -338,7 +378,8 @@ spares_suspend_for (struct spares *s, const char *text)
 {
   g_autofree char *record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = g_path_is_absolute (text) ? spec_parse_region (text, NULL) : NULL;
-  g_autofree char *spare = spec != NULL ? find (record, spec) : NULL;
+  g_autoptr (Inspections) all = inspections_new ();
+  g_autofree char *spare = spec != NULL ? find_named (all, record, spec) : NULL;
 
   if (spare != NULL)
     pthread_mutex_lock (&s->opening);
@@ -415,7 +456,7 @@ use_spare (struct spares *s, const char *record, const char *spare, const struct
   if (due->leg < 0 && (spec == NULL || !is_machine (s, spec)))
     return false;
 
-  const bool was_member = spec != NULL && is_member (s, spec);
+  const bool was_member = spec != NULL && is_member (s, spec, &known);
   g_autofree char *whom = due->leg < 0 ? g_strdup_printf ("the witness %s", due->witness) :
                                          g_strdup_printf ("region %d", due->leg);
 

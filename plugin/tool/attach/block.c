@@ -25,6 +25,7 @@
 
 #define CHILD_USEC (10 * G_USEC_PER_SEC)
 #define LOCK_USEC (CHILD_USEC / 2)
+#define RESIZE_USEC (INT64_C (600) * G_USEC_PER_SEC)
 #define POLL_USEC 1000
 
 static const struct block_driver *
@@ -118,10 +119,10 @@ open_own_device (const char *name, const struct attachment *a)
  * Returns a descriptor that holds the lock, or -1.
  */
 static int
-lock_device (const struct block_driver *driver, const char *path)
+lock_device (const struct block_driver *driver, const char *path, int64_t usec)
 {
   g_autofree char *file = sysfs_path (path, driver->attribute);
-  const int64_t end = g_get_monotonic_time () + LOCK_USEC;
+  const int64_t end = g_get_monotonic_time () + usec;
   const int fd = open (file, O_RDONLY | O_CLOEXEC);
 
   while (fd != -1 && flock (fd, LOCK_EX | LOCK_NB) == -1) {
@@ -149,7 +150,7 @@ block_grow (const char *name, const struct attachment *a, uint64_t size)
   if (fd == -1)
     return errno;
 
-  const int lock = lock_device (driver, a->last_device);
+  const int lock = lock_device (driver, a->last_device, LOCK_USEC);
 
   if (ioctl (fd, BLKGETSIZE64, &now) == -1 || ioctl (fd, BLKSSZGET, &sector) == -1)
     error = ENOTBLK;
@@ -167,7 +168,9 @@ open_and_release (const struct block_driver *driver, const char *name, const str
 {
   if (open_own_device (name, a) == -1)
     return errno;
-  lock_device (driver, a->last_device); /* a resize that hangs must not keep the device */
+  /* A resize under way may hang, or may undo the release.  So that comes before and after it. */
+  if (lock_device (driver, a->last_device, 0) == -1 && driver->release (name, a->last_device) == 0)
+    lock_device (driver, a->last_device, RESIZE_USEC);
   return driver->release (name, a->last_device);
 }
 
