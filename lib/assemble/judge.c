@@ -554,6 +554,7 @@ judge_region (const struct membership *log, struct inspections *all, const struc
     .why = why_unverified (f, &j.is_log_unread),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_replaced_leg (f)),
     .is_twin = is_ambiguous (f),
+    .is_unreadable = f->seen->medium->is_unreadable,
     .is_no_newer = is_no_newer (f),
     .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),
     .is_no_source = (is_set_back (f) && !may_be_torn (f->own, f->known.label)) ||

@@ -21,9 +21,25 @@ log_is_own_copy_unread (struct dm_log *log, unsigned int leg)
 }
 
 bool
-log_was_in_sync (const struct dm_log *log, unsigned int leg)
+log_is_written_off (const struct dm_log *log, unsigned int leg)
 {
-  return !log->legs[leg].info.is_new;
+  return log->legs[leg].info.state != DM_LOG_IN_SYNC && !log->legs[leg].info.is_new &&
+         log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) == log->g.chunks;
+}
+
+void
+log_write_off (struct dm_log *log, unsigned int leg)
+{
+  const struct log_super_leg *info = &log->legs[leg].info;
+
+  pthread_mutex_lock (&log->lock);
+  const bool is_needed = log->voters == 0 && info->state != DM_LOG_IN_SYNC && !info->stamp.valid &&
+                         !info->is_new && !log_is_written_off (log, leg);
+  pthread_mutex_unlock (&log->lock);
+  if (is_needed) {
+    dm_log_set_all_out_of_sync (log, leg);
+    dm_log_commit (log);
+  }
 }
 
 static void

@@ -17,8 +17,14 @@
  */
 extern bool log_is_own_copy_unread (struct dm_log *log, unsigned int leg);
 
-/* Before dm_log_start: true if LEG has ever been in sync. */
-extern bool log_was_in_sync (const struct dm_log *log, unsigned int leg);
+/* Before dm_log_start: true if LEG has been in sync, and all chunks are out of sync on it. */
+extern bool log_is_written_off (const struct dm_log *log, unsigned int leg);
+
+/* The disk of LEG, which is not used, has shown a history of its own.  Make all its chunks out of
+ * sync, so that no start takes it for stale if its copy becomes unreadable.  Waits for a commit; if
+ * that fails, the next one has the change.  A file's stamp or a majority makes this needless.
+ */
+extern void log_write_off (struct dm_log *log, unsigned int leg);
 
 /* The user has given up what the leg with this ID holds.  If its own copy cannot be read, erase
  * that, so that dm_log_restore can bring it into use.  Waits for I/O, and reports a failure.

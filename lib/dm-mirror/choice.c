@@ -224,7 +224,8 @@ trust_one (const struct chooser *s)
 
   c->distrusted = e->all & ~source & ~(source & with_copies ? with_copies : 0);
   if (e->log_is_last && e->ended_in_order)
-    c->distrusted &= s->there | ~evidence_legs (e, FACT_LABELLED);
+    c->distrusted &= s->there | ~evidence_legs (e, FACT_LABELLED) |
+                     evidence_legs (e, FACT_IN_SYNC | FACT_UNREADABLE);
   c->past.lapsed = !((s->unchanged | with_copies) & source);
   if (s->stamped & source)
     c->distrusted &= ~s->unchanged;
@@ -349,8 +350,8 @@ choose_doubtful (const struct evidence *e, struct choice *c)
  * Legs of unknown age (L8)
  */
 
-/* A leg that the log has as stale may have served elsewhere since it was last seen.  A file shows
- * that by its mtime, but a disk only by its own log copy.
+/* A stale leg is older than the sources if the log knows what it lacks.  But an earlier start may
+ * have written it off without seeing it, and it may have been resynced from a leg that is missing.
  */
 static bool
 has_unknown_age (const struct chooser *s, unsigned int leg)
@@ -361,7 +362,8 @@ has_unknown_age (const struct chooser *s, unsigned int leg)
       facts & (FACT_UNCHANGED | FACT_SET_BACK | FACT_FOREIGN))
     return false;
   if (facts & FACT_LOG_UNREAD)
-    return facts & FACT_IN_SYNC || (facts & FACT_WAS_IN_SYNC && !(facts & FACT_STAMPED));
+    return facts & FACT_IN_SYNC || (!(facts & FACT_STAMPED) &&
+                                    (facts & FACT_WRITTEN_OFF || (s->recorded & ~s->there) != 0));
   /* Its own log copy may also have been destroyed. */
   return facts & FACT_LABELLED && !(facts & FACT_OWN_LOG) && !s->e->log_is_last &&
          s->recorded & s->c->distrusted & 1UL << leg;
@@ -433,7 +435,7 @@ why_out_of_sync (const struct chooser *s, unsigned int i)
 static const char *
 why_failed (const struct chooser *s, unsigned int i)
 {
-  if (s->unknown_age & 1UL << i)
+  if ((s->unknown_age | evidence_legs (s->e, FACT_FOREIGN | FACT_LOG_UNREAD)) & 1UL << i)
     return "its copy of the log cannot be read, and it may have newer data than the other legs; "
            "'dmioctl add --overwrite' gives that up";
   if (s->c->foreign & 1UL << i || s->e->legs[i].facts & FACT_FOREIGN)

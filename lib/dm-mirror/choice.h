@@ -23,7 +23,7 @@ enum leg_fact {
   FACT_IN_SYNC = 1 << 3,
   FACT_FAILED = 1 << 4,      /* until the user adds it */
   FACT_FOREIGN = 1 << 5,     /* until the user has it overwritten */
-  FACT_WAS_IN_SYNC = 1 << 6, /* at any time, so it could have served alone */
+  FACT_WRITTEN_OFF = 1 << 6, /* it has been in sync, and may differ anywhere now */
   FACT_OWN_LOG = 1 << 7,     /* its own log copy is current */
   FACT_OWN_SUMS = 1 << 8,    /* it cannot have been written without that and its checksums (E6) */
   FACT_LOG_UNREAD = 1 << 9,  /* its own log copy cannot be read */
@@ -43,6 +43,7 @@ enum leg_fact {
   FACT_LOST_CACHE = 1 << 21,
   FACT_LATE = 1 << 22,         /* writes of the last server may still land there (S5) */
   FACT_KNOWS_RECENT = 1 << 23, /* its server has supplied the recent set (E7) */
+  FACT_UNREADABLE = 1 << 24,   /* a disk is at its location, but no label can be read there */
 };
 
 enum answer { ANSWER_NOT_ASKED, ANSWER_NO, ANSWER_YES, ANSWER_UNKNOWN };

@@ -88,7 +88,8 @@ take_given (struct dm_mirror *m, const struct dm_mirror_leg *leg, struct finding
   f->why_missing[i] = is_open ? "it cannot be flushed" : leg->why_missing; /* see do_without */
   l->verdict = leg->verdict;
   l->rank = COUNT (evidence_legs (&f->evidence, FACT_GIVEN));
-  l->facts = FACT_GIVEN | (is_open ? FACT_OPEN : 0) | (leg->is_new ? FACT_NEW : 0);
+  l->facts = FACT_GIVEN | (is_open ? FACT_OPEN : 0) | (leg->is_new ? FACT_NEW : 0) |
+             (leg->verdict.is_unreadable ? FACT_UNREADABLE : 0);
   return true;
 }
 
@@ -126,7 +127,7 @@ facts_of_log (struct dm_mirror *m, unsigned int leg, const struct dm_log_leg *kn
   facts |= dm_log_has_own_copy (m->log, leg) ? FACT_OWN_LOG : 0;
   facts |= has_own_sums (m, leg) ? FACT_OWN_SUMS : 0;
   facts |= log_is_own_copy_unread (m->log, leg) ? FACT_LOG_UNREAD : 0;
-  facts |= log_was_in_sync (m->log, leg) ? FACT_WAS_IN_SYNC : 0;
+  facts |= log_is_written_off (m->log, leg) ? FACT_WRITTEN_OFF : 0;
   return facts;
 }
 

@@ -3,8 +3,8 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# A disk is absent at a start, so the log has it as stale.  But it has served on another host.  When
-# its own log cannot be read, it is not written without the user's word (L8).
+# A disk has served on another host, and this one has found it unreadable, or has seen the split
+# brain.  When its own log cannot be read later, it is not written without the user's word (L8).
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -19,38 +19,96 @@ mark ()
   blockdev --flushbufs "${dev[a]}"
 }
 
+mark_log ()
+{
+  mark "$1" 2056 $(( data_sector - 2056 ))
+}
+
+# The state file of this host cannot know of that.
+serve_elsewhere ()
+{
+  unplug b
+  start_nbdkit "$DMIO_PLUGIN" "${dev[a]}" degraded=yes
+  client 'write 0 4096 0x33' flush
+  stop_server
+  plug b
+  cp medium newer
+}
+
+start_without_it ()
+{
+  unplug a
+  dmioctl start m
+  write_new data
+  dmioctl stop m
+  plug a
+  losetup --direct-io=on "${dev[a]}"
+}
+
+find_it_unreadable ()
+{
+  mark 1 0 $(( $(stat -c %s medium) / 512 ))
+  dmioctl start m
+  shows '.legs[0].state' missing
+  dmioctl stop m
+  mark 0 0 $(( $(stat -c %s medium) / 512 ))
+}
+
+see_split_brain ()
+{
+  start_without_it
+  dmioctl start m
+  wait_for shows '.legs[0].reason' 'split brain'
+  dmioctl stop m
+}
+
+becomes_whole ()
+{
+  dmioctl wait --legs --timeout "$patience"
+  dmioctl stop m
+  disks_hold data a b
+  mark_log 0
+  dmioctl start m
+  dmioctl wait --timeout "$patience"
+  dmioctl stop m
+}
+
 new_weak_disk a
 new_disks b
 create_on a b
 data_sector=$(dmioctl examine --json "${dev[a]}" | jq '.leg.data_offset / 512')
 dmioctl stop m
 
-# The state file of this host cannot know of that.
-unplug b
-start_nbdkit "$DMIO_PLUGIN" "${dev[a]}" degraded=yes
-client 'write 0 4096 0x33' flush
-stop_server
-plug b
-cp medium newer
-
-mark 1 0 $(( $(stat -c %s medium) / 512 ))
-dmioctl start m
-shows '.legs[0].state' missing
-dmioctl stop m
-
-mark 0 0 $(( $(stat -c %s medium) / 512 ))
-mark 1 2056 $(( data_sector - 2056 ))
-for _ in first second; do
+for step in find_it_unreadable see_split_brain; do
+  serve_elsewhere
+  $step
+  mark_log 1
+  for _ in first second; do
+    dmioctl start m
+    shows '.legs[0].reason | test("log cannot be read")' true
+    write_new data
+    exits 1 'log cannot be read.* --overwrite' add "${dev[a]}"
+    dmioctl stop m
+    cmp medium newer
+  done
   dmioctl start m
-  shows '.legs[0].state' failed
-  write_new data
-  exits 1 'log cannot be read.* --overwrite' add "${dev[a]}"
-  dmioctl stop m
-  cmp medium newer
+  dmioctl add --overwrite "${dev[a]}"
+  becomes_whole
 done
 
+# A disk that is only stale needs no command.
+start_without_it
+mark_log 1
 dmioctl start m
-dmioctl add --overwrite "${dev[a]}"
-dmioctl wait --legs --timeout "$patience"
+becomes_whole
+
+# The end of a replace does not erase a log that it cannot read.
+new_disks c
+dmioctl start m
+dmioctl fail 0
+mark_log 1
+cp medium before
+dmioctl replace 0 "${dev[c]}"
+dmioctl wait --timeout "$patience"
 dmioctl stop m
-disks_hold data a b
+cmp medium before

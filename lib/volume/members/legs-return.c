@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
 #include "devices/overwrite.h"
+#include "dm-log/log-unread.h"
 #include "volume/members/legs-private.h"
 
 /* The back-off after the mirror has refused a leg that was missing. */
@@ -186,8 +187,10 @@ is_foreign (struct legs *legs, struct leg_row *row, unsigned int slot, struct in
 
   if (j.foreign != NULL)
     legs_report_foreign (legs, row, dm_mirror_leg_number (legs->mirror, slot), j.foreign);
-  if (j.is_ahead && inspect (all, row->dev.spec)->identity.kind == IDENTITY_LABEL)
+  if (j.is_ahead && inspect (all, row->dev.spec)->identity.kind == IDENTITY_LABEL) {
+    log_write_off (legs->log, slot);
     dm_mirror_note_left (legs->mirror, slot, j.foreign, true);
+  }
   return j.verdict.kind == DM_MIRROR_FOREIGN;
 }
 

@@ -224,6 +224,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   const bool is_open = row->dev.region.bdev != NULL;
   const bool is_file = inspection_is (inspect (a->seen, leg->spec), LOCATION_FILE);
 
+  row->verdict.is_unreadable = inspect (a->seen, leg->spec)->medium->is_unreadable;
   if (leg->slot < 0 || (!is_open && (source != NULL || !leg->is_left)))
     return;
 

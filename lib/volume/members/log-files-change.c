@@ -238,6 +238,8 @@ find_occupant (const struct log_files *f, const struct copy *c)
   if (inspection_is (seen, LOCATION_DISK) && !status_of (f, c).in_use &&
       (seen->medium->overlay != NULL || (seen->uuid[0] == '\0' && !seen->is_unreadable)))
     return OCCUPANT_OTHER;
+  if (seen->is_unreadable && f->cmd == NULL && !status_of (f, c).in_use)
+    return OCCUPANT_OTHER; /* it may have a history of its own (L8) */
   if (seen->log == NULL)
     return !IS_OPEN (c) || c->dev.region.bdev->file->st.st_ino == seen->medium->st.st_ino ||
                strcmp (seen->uuid, dm_log_uuid (f->log)) == 0 ?
