@@ -467,7 +467,7 @@ after_loss ()
   start_mirror v/a degraded=yes >&2
   status '"quorum \(.quorum)"'
   dmioctl add v/c >&2
-  wait_for eval 'status .in_sync | grep -qx 2'
+  wait_for eval 'status ".legs | length" | grep -qx 2' # a job removes the replaced leg
   status '"\(.legs | length) legs, \(.in_sync) in sync"'
   stop_server >&2
 }

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dm-log/log-unread.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
@@ -444,8 +443,6 @@ ask_log_copies (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_ad
     *since = 0;
   if (error == NULL)
     return 0;
-  if (is_split)
-    log_write_off (m->log, leg);
   members_hold (m, leg, is_split ? "split brain" : "its copy of the log cannot be looked at");
   if (is_split || is_news (m, leg, error))
     notice (&m->options.sink, is_split ? NOTICE_SPLIT_BRAIN : NOTICE_LEG_STUCK,
