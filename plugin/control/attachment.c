@@ -53,6 +53,7 @@ attachment_read (const char *control, struct attachment *a)
   struct flock lock = { .l_type = F_RDLCK };
 
   *a = (struct attachment){ .device = NULL };
+  a->change_lock = path != NULL ? g_strconcat (path, ".lock", NULL) : NULL;
   if (fd == -1)
     return;
 
@@ -79,6 +80,7 @@ attachment_read (const char *control, struct attachment *a)
 void
 attachment_clear (struct attachment *a)
 {
+  g_clear_pointer (&a->change_lock, g_free);
   g_clear_pointer (&a->device, g_free);
   g_clear_pointer (&a->last_device, g_free);
   g_clear_pointer (&a->run_id, g_free);

@@ -36,6 +36,7 @@ struct attachment {
 
   /* For whoever takes the device away.  These are also set after an end that was asked for. */
   char *last_device;
+  char *change_lock; /* the file to lock while that device is changed */
   uint64_t instance; /* tells it from later devices with its number; 0: an earlier release's */
   bool is_served;    /* the relay lives */
   bool is_ending;    /* its end was asked for */

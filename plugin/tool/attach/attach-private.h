@@ -206,6 +206,11 @@ extern const struct block_driver kernel_driver, loop_driver;
 /* The driver of the last device in A; NULL if that is a file, or has gone. */
 extern const struct block_driver *block_find (const char *name, const struct attachment *a);
 
+/* A change of a loop device writes back the size and flags that it has read, so changes take turns.
+ * Returns a descriptor that holds the lock, or -1 after USEC.
+ */
+extern int block_lock (const struct attachment *a, int64_t usec);
+
 /* Enlarges that device to SIZE.  Returns an error number; or 0, also if the device has gone. */
 extern int block_grow (const char *name, const struct attachment *a, uint64_t size);
 

@@ -114,16 +114,11 @@ open_own_device (const char *name, const struct attachment *a)
   return is_own ? fd : -1;
 }
 
-/* A resize writes back the size and flags that it has read, so changes of the open device at PATH
- * take turns.  The lock is on its file in sysfs, since udev and others lock the device itself.
- * Returns a descriptor that holds the lock, or -1.
- */
-static int
-lock_device (const struct block_driver *driver, const char *path, int64_t usec)
+int
+block_lock (const struct attachment *a, int64_t usec)
 {
-  g_autofree char *file = sysfs_path (path, driver->attribute);
   const int64_t end = g_get_monotonic_time () + usec;
-  const int fd = open (file, O_RDONLY | O_CLOEXEC);
+  const int fd = open (a->change_lock, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 
   while (fd != -1 && flock (fd, LOCK_EX | LOCK_NB) == -1) {
     if (g_get_monotonic_time () > end) {
@@ -150,7 +145,7 @@ block_grow (const char *name, const struct attachment *a, uint64_t size)
   if (fd == -1)
     return errno;
 
-  const int lock = lock_device (driver, a->last_device, LOCK_USEC);
+  const int lock = block_lock (a, LOCK_USEC);
 
   if (ioctl (fd, BLKGETSIZE64, &now) == -1 || ioctl (fd, BLKSSZGET, &sector) == -1)
     error = ENOTBLK;
@@ -169,8 +164,8 @@ open_and_release (const struct block_driver *driver, const char *name, const str
   if (open_own_device (name, a) == -1)
     return errno;
   /* A resize under way may hang, or may undo the release.  So that comes before and after it. */
-  if (lock_device (driver, a->last_device, 0) == -1 && driver->release (name, a->last_device) == 0)
-    lock_device (driver, a->last_device, RESIZE_USEC);
+  if (block_lock (a, 0) == -1 && driver->release (name, a->last_device) == 0)
+    block_lock (a, RESIZE_USEC);
   return driver->release (name, a->last_device);
 }
 

@@ -112,10 +112,18 @@ loop_make_device (const struct mirror *mirror, int file, const char *former,
   if (fd == -1)
     die ("the kernel has neither an NBD client nor a loop device: %m; the first needs Linux 5.14, "
          "and the second 5.8");
+
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+
+  const int lock = block_lock (&a, G_USEC_PER_SEC);
+
   sysfs_record (&loop_driver, mirror, path);
 
   const int error = keep_after_close (fd);
 
+  close_quietly (lock);
   if (error != 0)
     die ("%s: %s", path, g_strerror (error));
   close (fd);
