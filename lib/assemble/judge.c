@@ -241,7 +241,7 @@ judge_copy (const struct membership *log, const struct spec *location, const str
     spec_refuse (
       &why, location,
       "is another disk than it was, and is left as it is; if what that holds may be lost, "
-      "use 'dmioctl log remove' and 'dmioctl log add --overwrite'");
+      "use 'dmioctl log remove' and 'dmioctl log add'");
   return why;
 }
 
@@ -554,7 +554,6 @@ judge_region (const struct membership *log, struct inspections *all, const struc
     .why = why_unverified (f, &j.is_log_unread),
     .is_ambiguous = c->slot >= 0 && (is_ambiguous (f) || has_replaced_leg (f)),
     .is_twin = is_ambiguous (f),
-    .is_unreadable = f->seen->medium->is_unreadable,
     .is_no_newer = is_no_newer (f),
     .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),
     .is_no_source = (is_set_back (f) && !may_be_torn (f->own, f->known.label)) ||

@@ -30,11 +30,15 @@ log_is_written_off (const struct dm_log *log, unsigned int leg)
 void
 log_write_off (struct dm_log *log, unsigned int leg)
 {
-  const struct log_super_leg *info = &log->legs[leg].info;
+  struct log_super_leg *info = &log->legs[leg].info;
 
   pthread_mutex_lock (&log->lock);
   const bool is_needed = log->voters == 0 && info->state != DM_LOG_IN_SYNC && !info->stamp.valid &&
-                         !info->is_new && !log_is_written_off (log, leg);
+                         !log_is_written_off (log, leg);
+  if (is_needed) {
+    info->is_new = false; /* it may have got in sync elsewhere */
+    log->super_wanted++;
+  }
   pthread_mutex_unlock (&log->lock);
   if (is_needed) {
     dm_log_set_all_out_of_sync (log, leg);

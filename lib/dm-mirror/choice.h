@@ -43,7 +43,7 @@ enum leg_fact {
   FACT_LOST_CACHE = 1 << 21,
   FACT_LATE = 1 << 22,         /* writes of the last server may still land there (S5) */
   FACT_KNOWS_RECENT = 1 << 23, /* its server has supplied the recent set (E7) */
-  FACT_UNREADABLE = 1 << 24,   /* a disk is at its location, but no label can be read there */
+  FACT_UNREADABLE = 1 << 24,   /* see struct dm_mirror_verdict */
 };
 
 enum answer { ANSWER_NOT_ASKED, ANSWER_NO, ANSWER_YES, ANSWER_UNKNOWN };

@@ -66,7 +66,7 @@ struct dm_mirror_verdict {
   bool is_same;                 /* it has the identity that the log has recorded */
   bool is_no_source;            /* not even if no leg is vouched: it is old, or another disk */
   bool is_no_newer;             /* its own log copy has been read, and has no change that the log lacks (L8) */
-  bool is_unreadable;           /* a disk whose labels cannot be read */
+  bool is_unreadable;           /* it is not open; its disk is there, but its log cannot be read */
   bool is_suspect;              /* another program has written to it, which no stamp shows */
 };
 

@@ -47,6 +47,9 @@ start_without_it ()
 
 find_it_unreadable ()
 {
+  unplug a                      # it gets another name
+  plug a
+  losetup --direct-io=on "${dev[a]}"
   mark 1 0 $(( $(stat -c %s medium) / 512 ))
   dmioctl start m
   shows '.legs[0].state' missing

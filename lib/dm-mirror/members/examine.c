@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "dm-io/samples.h"
+#include "dm-log/log-unread.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/io/verify.h"
 #include "dm-mirror/members/examine.h"
@@ -200,6 +201,8 @@ examine_log_copies (struct dm_mirror *m, unsigned int leg, const struct block_de
   /* The leg must not be kept in sync (Q2), and is compared in full even if that copy is removed. */
   if (m->has_majority)
     members_write_off (m, leg);
+  else
+    log_write_off (m->log, leg);
   g_autofree char *keep =
     m->has_majority ?
       g_strdup_printf (

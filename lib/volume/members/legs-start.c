@@ -212,6 +212,30 @@ has_log_too (const struct adoption *a, const struct leg_row *row)
   return false;
 }
 
+/* True if the plan has met the labelled disk of LEG, under any name, and could not read its log. */
+static bool
+has_unreadable_disk (const struct adoption *a, const struct planned_leg *leg)
+{
+  const struct identity *known = &a->log->legs[leg->slot].identity;
+  const struct inspection *seen = inspect (a->seen, leg->spec);
+
+  if (known->kind != IDENTITY_LABEL)
+    return false;
+  if (seen->medium->is_unreadable || inspect (a->seen, seen->own_log)->is_unreadable)
+    return true;
+
+  const GPtrArray *disks = inspected_disks (a->seen);
+
+  for (guint i = 0; disks != NULL && i < disks->len; i++) {
+    const struct medium *disk = inspected (a->seen, disks->pdata[i])->medium;
+
+    if (disk->is_unreadable && record_hardware (a->log->log.record, known->text,
+                                                identity_text (&disk->hardware)) == HARDWARE_SAME)
+      return true;
+  }
+  return false;
+}
+
 /* A file at a leg's location is sampled later, before the mirror writes there.  A disk is sampled
  * at once, as somebody else may want it.  A leg that the log has marked as foreign stays foreign.
  */
@@ -223,8 +247,9 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   struct leg_row *row = row_at (legs, i);
   const bool is_open = row->dev.region.bdev != NULL;
   const bool is_file = inspection_is (inspect (a->seen, leg->spec), LOCATION_FILE);
+  const bool is_unreadable = leg->slot >= 0 && !is_open && has_unreadable_disk (a, leg);
 
-  row->verdict.is_unreadable = inspect (a->seen, leg->spec)->medium->is_unreadable;
+  row->verdict.is_unreadable = is_unreadable;
   if (leg->slot < 0 || (!is_open && (source != NULL || !leg->is_left)))
     return;
 
@@ -243,6 +268,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   AUTO_JUDGEMENT j = judge_region (a->log, a->seen, &c, "add");
 
   row->verdict = j.verdict;
+  row->verdict.is_unreadable = is_unreadable;
   row->is_copy = j.is_copy;
   if (j.foreign != NULL && has_log_too (a, row))
     refuse_also (legs->owner, a->error, "%s (start without it, and without the log= on it, first)",
