@@ -373,6 +373,18 @@ may_hold_log (const struct known_disk *k, const struct inspection *seen)
                         (seen->medium->label.flags & DISK_LABEL_NO_LEG) != 0;
 }
 
+static bool
+is_image_of_disk (const struct inspection *seen)
+{
+  struct block_device *bdev =
+    inspection_is (seen, LOCATION_FILE) ? inspect_open (seen->medium->path, NULL).bdev : NULL;
+  struct disk_label label;
+  const bool is = bdev != NULL && inspect_label (bdev, &label);
+
+  dm_bdev_close (bdev);
+  return is;
+}
+
 bool
 labelling_allows_log (struct dm_log *log, const struct spec *spec, char **error)
 {
@@ -384,9 +396,11 @@ labelling_allows_log (struct dm_log *log, const struct spec *spec, char **error)
   const struct inspection *seen = inspect (all, spec);
   const struct known_disk k = look_up (all, membership, seen);
 
-  return seen->identity.kind != IDENTITY_LABEL || may_hold_log (&k, seen) ||
-         spec_refuse (error, spec,
-                      "would pass for the disk whose label it has; name the whole disk");
+  return (seen->identity.kind == IDENTITY_LABEL ? may_hold_log (&k, seen) :
+                                                  !is_image_of_disk (seen)) ||
+         spec_refuse (
+           error, spec,
+           "would pass for the disk whose label it has; name the whole disk, or a new file");
 }
 
 /* True if the disk of PART can keep its disk label: PART is a leg of LOG, or it is large enough and
@@ -444,10 +458,17 @@ labelling_add (struct labelling *l, struct devices *devices, struct dm_log *log,
     return NULL;
 
   const struct disk_label label = choose_label (d, dm_log_volume (log), is_complete);
+  /* On a former member, the log that is there decides whether the user is asked. */
+  const bool has_old_log = part != NULL && leg->log != NULL && seen->medium->overlay == NULL &&
+                           membership_slots_of (membership, &leg->identity) == 0;
+  const struct device old_log = {
+    .spec = part, .region = { d->region.bdev, DISK_LABEL_LOG_SECTOR, has_old_log ? part->count : 0 }
+  };
   g_autofree char *lost = NULL;
-  const bool ok = fits (d, &label, dm_log_volume (log), error) &&
-                  (spec->is_log ? overwrite_may_add_copy (d, log, cmd, &lost, error) :
-                                  overwrite_may_add_leg (d, NULL, log, cmd, &lost, error));
+  const bool ok =
+    fits (d, &label, dm_log_volume (log), error) &&
+    (spec->is_log ? overwrite_may_add_copy (has_old_log ? &old_log : d, log, cmd, &lost, error) :
+                    overwrite_may_add_leg (d, NULL, log, cmd, &lost, error));
   struct spec *made = ok ? write_label (l, d, &label, is_complete, error) : NULL;
 
   devices_drop (devices, d);

@@ -41,6 +41,7 @@ absent_disk ()
   exits 1 'no such disk' log add "$name"
   ln -s /dev devices
   exits 1 'no such disk' log add "$tmp/devices/${name##*/}"
+  exits 1 'only whole files' add --create "$tmp/devices/${name##*/}"
   [ ! -e "$name" ]
 }
 
@@ -48,6 +49,7 @@ absent_disk ()
 clone ()
 {
   copy_disk b c
+  exits 1 'would pass for' log add "$tmp/c.disk,sector=2056,count=153592"
   plug c
   seal c
   exits 1 ' --overwrite' log add "${dev[c]}"
@@ -70,7 +72,8 @@ clone_of_removed_leg ()
   dmioctl remove 1
   dmioctl restart m
   plug c
-  exits 1 ' --overwrite' log add "${dev[c]}"
+  dmioctl log add "${dev[c]}"
+  [ "$(label_of b)" != "$(label_of c)" ]
 }
 
 # swapped disk|file COMMAND...: the name leads to another one as soon as the first has its label.
@@ -99,6 +102,9 @@ busy_spare ()
 {
   new_disks c d
   dmioctl spare add "${dev[c]}"
+  copy_disk c e
+  plug e
+  exits 1 'is no spare' spare remove "${dev[e]}"
   slow_down close 300ms "${dev[c]}"
   dmioctl add "${dev[d]}"
   wait_for grep O_RDWR calls

@@ -11,6 +11,7 @@
 
 #include "assemble/judge.h"
 #include "base/clock.h"
+#include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
@@ -85,10 +86,10 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
  */
 
 /* The recorded spare that has the name or the disk label of SPEC; to be freed with g_free.  No
- * other spare is read, as it may hang.
+ * other spare is read, as it may hang.  On other hardware the label counts only if IS_ACCEPTED.
  */
 static char *
-find_named (struct inspections *all, const char *record, const struct spec *spec)
+find_named (struct inspections *all, const char *record, const struct spec *spec, bool is_accepted)
 {
   g_auto (GStrv) spares = record_spares (record);
 
@@ -106,7 +107,8 @@ find_named (struct inspections *all, const char *record, const struct spec *spec
 
     const struct identity label = identity_of_label (inspect (all, spec)->medium->label.id);
 
-    if (identity_is_same (&known, &label))
+    if (identity_is_same (&known, &label) &&
+        (is_accepted || !judge_is_clone (record, inspect (all, spec))))
       return g_strdup (*spare);
   }
   return NULL;
@@ -114,11 +116,11 @@ find_named (struct inspections *all, const char *record, const struct spec *spec
 
 /* The recorded spare that is or was at SPEC, or on its hardware; to be freed with g_free. */
 static char *
-find (const char *record, const struct spec *spec)
+find (const char *record, const struct spec *spec, bool is_accepted)
 {
   g_auto (GStrv) spares = record_spares (record);
   g_autoptr (Inspections) all = inspections_new ();
-  char *named = find_named (all, record, spec);
+  char *named = find_named (all, record, spec, is_accepted);
 
   if (named != NULL)
     return named;
@@ -232,6 +234,23 @@ forget (struct spares *s, const char *spare, char **error)
   return registry_end (s->v->registry, record, error);
 }
 
+/* A path that has once been found to hang is not waited for again, so this keeps the wait out of
+ * s->opening.
+ */
+static void
+probe_all (const struct spares *s)
+{
+  g_autofree char *record = dm_log_record (s->v->log);
+  g_auto (GStrv) spares = record_spares (record);
+
+  for (char **spare = spares; *spare != NULL; spare++) {
+    AUTO_SPEC *spec = spec_parse_region (*spare, NULL);
+
+    if (spec != NULL && !spec->is_uri)
+      timeout_path_hangs (spec->absolute, NULL);
+  }
+}
+
 /* Check all spares, and forget any that the user has made a member.  Returns when the next check is
  * due: soon if a spare is unfit, as its disk may be plugged in again.
  */
@@ -241,6 +260,7 @@ check (struct spares *s, struct command_context *cmd)
   g_autoptr (Inspections) all = inspections_new ();
   g_autoptr (GString) text = g_string_new (NULL);
 
+  probe_all (s);
   pthread_mutex_lock (&s->opening);
 
   g_autofree char *record = dm_log_record (s->v->log);
@@ -338,7 +358,7 @@ spares_add (struct spares *s, struct spec *spec, const struct command_context *c
     return false;
 
   record = registry_begin (s->v->registry);
-  same = find (record, spec);
+  same = find (record, spec, true);
   if (same != NULL) {
     trade_addresses (&record, same, id);
     remove_from (&record, same);
@@ -363,7 +383,7 @@ spares_remove (struct spares *s, const char *text, char **error)
 {
   g_autofree char *record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = spec_parse_region (text, error);
-  g_autofree char *spare = spec != NULL ? find (record, spec) : NULL;
+  g_autofree char *spare = spec != NULL ? find (record, spec, false) : NULL;
 
   if (spec != NULL && spare == NULL)
     return refuse (error, "'%s' is no spare; 'dmioctl status' shows those that there are", text);
@@ -379,7 +399,7 @@ spares_suspend_for (struct spares *s, const char *text)
   g_autofree char *record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = g_path_is_absolute (text) ? spec_parse_region (text, NULL) : NULL;
   g_autoptr (Inspections) all = inspections_new ();
-  g_autofree char *spare = spec != NULL ? find_named (all, record, spec) : NULL;
+  g_autofree char *spare = spec != NULL ? find_named (all, record, spec, false) : NULL;
 
   if (spare != NULL)
     pthread_mutex_lock (&s->opening);
@@ -397,7 +417,7 @@ spares_allow_log (struct spares *s, const char *text, char **error)
 {
   g_autofree char *record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = spec_parse_log (text, NULL);
-  g_autofree char *spare = spec != NULL && !spec->has_count ? find (record, spec) : NULL;
+  g_autofree char *spare = spec != NULL && !spec->has_count ? find (record, spec, false) : NULL;
 
   return spare == NULL ||
          spec_refuse (error, spec, "is a spare; name another place, or 'dmioctl spare remove' it");

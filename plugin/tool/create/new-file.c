@@ -84,8 +84,11 @@ new_file_make (GIOStream *stream, const char *text)
     die ("%s", error);
   if (lstat (spec->absolute, &made.st) == 0)
     return;
-  if (spec->is_uri || spec->has_sector || spec->has_count ||
-      path_is_among_devices (spec->absolute) || text[strspn (text, "0123456789")] == '\0')
+
+  g_autofree char *path = spec_canonical_path (spec);
+
+  if (spec->is_uri || spec->has_sector || spec->has_count || path_is_among_devices (path) ||
+      text[strspn (text, "0123456789")] == '\0')
     die ("'%s': --create and --size make only whole files; name one, or leave them out", text);
 
   const int r = write_gate_create (spec->absolute, size, &like);
