@@ -36,6 +36,11 @@ extern void attach_lock (const struct mirror *mirror);
 /* Returns a descriptor that keeps a supervisor from starting; -1 if one or its relay runs, or none
  * ever has. */
 extern int attach_lock_out (const struct mirror *mirror);
+
+/* A change of a loop device writes back the size and flags that it has read, so changes take turns.
+ * Returns a descriptor that holds the lock, or -1 after USEC.
+ */
+extern int attach_lock_changes (const struct attachment *a, int64_t usec);
 /* 0 if there is none, or it is in another PID namespace.  *RUNS, unless NULL, tells these apart. */
 extern pid_t attach_find_supervisor (const struct mirror *mirror, bool *runs);
 
@@ -205,11 +210,6 @@ extern const struct block_driver kernel_driver, loop_driver;
 
 /* The driver of the last device in A; NULL if that is a file, or has gone. */
 extern const struct block_driver *block_find (const char *name, const struct attachment *a);
-
-/* A change of a loop device writes back the size and flags that it has read, so changes take turns.
- * Returns a descriptor that holds the lock, or -1 after USEC.
- */
-extern int block_lock (const struct attachment *a, int64_t usec);
 
 /* Enlarges that device to SIZE.  Returns an error number; or 0, also if the device has gone. */
 extern int block_grow (const char *name, const struct attachment *a, uint64_t size);

@@ -15,7 +15,6 @@
 #include <linux/fs.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -115,22 +114,6 @@ open_own_device (const char *name, const struct attachment *a)
 }
 
 int
-block_lock (const struct attachment *a, int64_t usec)
-{
-  const int64_t end = g_get_monotonic_time () + usec;
-  const int fd = open (a->change_lock, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
-
-  while (fd != -1 && flock (fd, LOCK_EX | LOCK_NB) == -1) {
-    if (g_get_monotonic_time () > end) {
-      close (fd);
-      return -1;
-    }
-    g_usleep (POLL_USEC);
-  }
-  return fd;
-}
-
-int
 block_grow (const char *name, const struct attachment *a, uint64_t size)
 {
   const struct block_driver *driver = block_find (name, a);
@@ -145,7 +128,7 @@ block_grow (const char *name, const struct attachment *a, uint64_t size)
   if (fd == -1)
     return errno;
 
-  const int lock = block_lock (a, LOCK_USEC);
+  const int lock = attach_lock_changes (a, LOCK_USEC);
 
   if (ioctl (fd, BLKGETSIZE64, &now) == -1 || ioctl (fd, BLKSSZGET, &sector) == -1)
     error = ENOTBLK;
@@ -164,8 +147,8 @@ open_and_release (const struct block_driver *driver, const char *name, const str
   if (open_own_device (name, a) == -1)
     return errno;
   /* A resize under way may hang, or may undo the release.  So that comes before and after it. */
-  if (block_lock (a, 0) == -1 && driver->release (name, a->last_device) == 0)
-    block_lock (a, RESIZE_USEC);
+  if (attach_lock_changes (a, 0) == -1 && driver->release (name, a->last_device) == 0)
+    attach_lock_changes (a, RESIZE_USEC);
   return driver->release (name, a->last_device);
 }
 

@@ -21,6 +21,7 @@
 #include "tool/die.h"
 
 #define LOCK_ATTEMPTS 50
+#define POLL_USEC 1000
 
 char *
 attach_own_file (const struct mirror *mirror, const char *name)
@@ -178,4 +179,20 @@ attach_remove_files (const struct mirror *mirror)
   attach_remove_link (mirror);
   if (!(access (directory, F_OK) == -1 && errno == ENOENT))
     fuse_unmount_volume (directory);
+}
+
+int
+attach_lock_changes (const struct attachment *a, int64_t usec)
+{
+  const int64_t end = g_get_monotonic_time () + usec;
+  const int fd = open (a->change_lock, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+
+  while (fd != -1 && flock (fd, LOCK_EX | LOCK_NB) == -1) {
+    if (g_get_monotonic_time () > end) {
+      close (fd);
+      return -1;
+    }
+    g_usleep (POLL_USEC);
+  }
+  return fd;
 }

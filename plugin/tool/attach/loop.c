@@ -117,7 +117,7 @@ loop_make_device (const struct mirror *mirror, int file, const char *former,
 
   attachment_read (mirror->control, &a);
 
-  const int lock = block_lock (&a, G_USEC_PER_SEC);
+  const int lock = attach_lock_changes (&a, G_USEC_PER_SEC);
 
   sysfs_record (&loop_driver, mirror, path);
 
