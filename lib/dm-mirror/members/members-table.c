@@ -752,6 +752,11 @@ members_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
       members_mark_changed (ms, i);
     jobs_wake (m, JOB_RESYNC);
   }
+  else if (dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) < mirror_chunks (m)) {
+    /* A growth that has failed leaves the last chunk unreconciled. */
+    STORE (ms->may_differ, true);
+    jobs_wake (m, JOB_RESYNC);
+  }
   members_end_admit (m);
   if (r == 0 && volume > before)
     notice (&m->options.sink, NOTICE_VOLUME_GROWN, -1, NULL,
