@@ -39,6 +39,11 @@ let_go ()
   wait $command
 }
 
+has_no_loop_device ()
+{
+  [ "$(cat "/sys/block/${dev##*/}/diskseq")" != "$instance" ]
+}
+
 dmioctl create m --size 8M legs/a legs/b
 truncate -s 16M legs/other
 at_exit "losetup -nO NAME -j $tmp/legs/other | xargs -r losetup --detach"
@@ -69,6 +74,15 @@ if [[ $dev == /dev/loop* ]]; then
   kill -TERM "$("$builddir/device/device-user" holder "$DMIO_ROOT/run/dmio/m@attach/lock")"
   wait_for grep 1 "/sys/block/${dev##*/}/loop/autoclear"
   let_go
+  dmioctl detach m
+
+  dev=$(realpath "$(dmioctl attach m)")
+  instance=$(< "/sys/block/${dev##*/}/diskseq")
+  hold_at ioctl 4 LOOP_SET_STATUS64 grow m --size 24M
+  dmioctl detach --force m 2> said
+  ! grep 'cannot be ended' said || die "the device was given up"
+  let_go
+  wait_for has_no_loop_device
 fi
 dmioctl detach m
 dmioctl stop m

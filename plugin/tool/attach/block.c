@@ -146,9 +146,14 @@ open_and_release (const struct block_driver *driver, const char *name, const str
 {
   if (open_own_device (name, a) == -1)
     return errno;
-  /* A resize under way may hang, or may undo the release.  So that comes before and after it. */
-  if (attach_lock_changes (a, 0) == -1 && driver->release (name, a->last_device) == 0)
+  /* A resize under way may hang, or may undo the release.  So that comes before and after it, the
+   * second time in a process that nobody waits for.
+   */
+  if (attach_lock_changes (a, 0) == -1 && driver->release (name, a->last_device) == 0) {
+    if (fork () > 0)
+      return 0;
     attach_lock_changes (a, RESIZE_USEC);
+  }
   return driver->release (name, a->last_device);
 }
 
