@@ -403,6 +403,23 @@ labelling_allows_log (struct dm_log *log, const struct spec *spec, char **error)
            "would pass for the disk whose label it has; name the whole disk, or a new file");
 }
 
+/* True if the disk that SEEN is a clone of is there, too. */
+static bool
+has_original (struct inspections *all, const struct membership *log, const struct inspection *seen)
+{
+  const GPtrArray *disks = inspect_disks (all);
+
+  for (guint i = 0; i < disks->len; i++) {
+    const struct medium *m = inspect (all, disks->pdata[i])->medium;
+
+    if (strcmp (m->label.id, seen->medium->label.id) == 0 &&
+        record_hardware (log->log.record, seen->identity.text, identity_text (&m->hardware)) ==
+          HARDWARE_SAME)
+      return true;
+  }
+  return false;
+}
+
 /* True if the disk of PART can keep its disk label: PART is a leg of LOG, or it is large enough and
  * has no log that could belong to another mirror.
  */
@@ -420,6 +437,8 @@ keeps_label (struct inspections *all, struct dm_log *log, const struct spec *par
   if (k.slot >= 0) /* unless it is a clone of a leg that is there */
     return membership->log.legs[k.slot].state != DM_LOG_IN_SYNC || k.is_at_leg ||
            k.hardware == HARDWARE_SAME || !identity_is_same (&k.leg->identity, &seen->identity);
+  if (k.hardware == HARDWARE_OTHER && has_original (all, membership, seen))
+    return false;
   return (own == NULL && seen->medium->overlay == NULL &&
           disk_label_leg_sectors (&seen->medium->label, seen->medium->sectors) >=
             membership->log.volume &&

@@ -85,11 +85,9 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
  * Commands
  */
 
-/* The recorded spare that has the name or the disk label of SPEC; to be freed with g_free.  No
- * other spare is read, as it may hang.  On other hardware the label counts only if IS_ACCEPTED.
- */
+/* The spare that is recorded under the name of SPEC; to be freed with g_free. */
 static char *
-find_named (struct inspections *all, const char *record, const struct spec *spec, bool is_accepted)
+find_by_name (const char *record, const struct spec *spec)
 {
   g_auto (GStrv) spares = record_spares (record);
 
@@ -99,6 +97,17 @@ find_named (struct inspections *all, const char *record, const struct spec *spec
     if (was != NULL && strcmp (was->absolute, spec->absolute) == 0)
       return g_strdup (*spare);
   }
+  return NULL;
+}
+
+/* The recorded spare that has the disk label of SPEC, or else its name; to be freed with g_free. No
+ * other spare is read, as it may hang.  On other hardware the label counts only if IS_ACCEPTED.
+ */
+static char *
+find_named (struct inspections *all, const char *record, const struct spec *spec, bool is_accepted)
+{
+  g_auto (GStrv) spares = record_spares (record);
+
   for (char **spare = spares; *spare != NULL; spare++) {
     const struct identity known = recorded_identity (record, *spare);
 
@@ -111,7 +120,7 @@ find_named (struct inspections *all, const char *record, const struct spec *spec
         (is_accepted || !judge_is_clone (record, inspect (all, spec))))
       return g_strdup (*spare);
   }
-  return NULL;
+  return find_by_name (record, spec);
 }
 
 /* The recorded spare that is or was at SPEC, or on its hardware; to be freed with g_free. */
@@ -337,6 +346,56 @@ trade_addresses (char **record, const char *displaced, const char *id)
   }
 }
 
+static void
+add_to (char **record, const struct spec *spec, const struct identity *identity)
+{
+  g_autofree char *text = spec_absolute_text (spec);
+
+  record_add (record, RECORD_SPARE, text);
+  record_set_identity (record, RECORD_SPARE, text,
+                       identity != NULL ? identity_text (identity) : NULL);
+}
+
+/* True if SPARE is a labelled disk, and has only its name in common with SPEC. */
+static bool
+is_other_disk (struct inspections *all, const char *record, const char *spare,
+               const struct spec *spec)
+{
+  const struct identity known = recorded_identity (record, spare);
+  const struct inspection *seen = inspect (all, spec);
+
+  return known.kind == IDENTITY_LABEL && !identity_is_same (&known, &seen->identity) &&
+         record_hardware (record, known.text, identity_text (&seen->medium->hardware)) !=
+           HARDWARE_SAME;
+}
+
+/* Spares are recorded by name.  One that has had the name of SPEC gets the name that its disk has
+ * now, which may in turn displace another.
+ */
+static void
+/* NOLINTNEXTLINE(misc-no-recursion) */
+vacate_name (struct inspections *all, char **record, const struct spec *spec,
+             const struct command_context *cmd)
+{
+  g_autofree char *spare = find_by_name (*record, spec);
+
+  if (spare == NULL)
+    return;
+
+  const struct identity known = recorded_identity (*record, spare);
+  AUTO_SPEC *now = known.kind == IDENTITY_LABEL ? locate (all, *record, spare, NULL) : NULL;
+
+  remove_from (record, spare);
+  if (now != NULL) {
+    vacate_name (all, record, now, cmd);
+    add_to (record, now, &known);
+  }
+  else if (cmd->remarks != NULL)
+    g_ptr_array_add (
+      cmd->remarks,
+      g_strdup_printf ("what was the spare '%s' is not there, and is no spare any more", spare));
+}
+
 bool
 spares_add (struct spares *s, struct spec *spec, const struct command_context *cmd, char **error)
 {
@@ -359,13 +418,13 @@ spares_add (struct spares *s, struct spec *spec, const struct command_context *c
 
   record = registry_begin (s->v->registry);
   same = find (record, spec, true);
-  if (same != NULL) {
+  if (same != NULL && !is_other_disk (all, record, same, spec)) {
     trade_addresses (&record, same, id);
     remove_from (&record, same);
   }
-  record_add (&record, RECORD_SPARE, text);
-  if (!is_machine (s, spec)) /* its replica is made when it is used, so none is overwritten (L7) */
-    record_set_identity (&record, RECORD_SPARE, text, identity_text (&seen->identity));
+  vacate_name (all, &record, spec, cmd);
+  /* The replica on a machine is made when it is used, so none is overwritten (L7). */
+  add_to (&record, spec, is_machine (s, spec) ? NULL : &seen->identity);
   record_set_identity (&record, RECORD_MACHINE, text, id);
   if (seen->identity.kind == IDENTITY_LABEL)
     record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
