@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/path.h"
 #include "block-device/file/open-file.h"
+#include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
 #include "inspect/contents.h"
@@ -26,6 +27,7 @@ struct known_medium {
   struct medium medium; /* first */
   GSList *logs;         /* struct known_log */
   struct identity assumed;
+  sector_t log_sector; /* for read_wanted_log */
 };
 
 struct known_log {
@@ -308,8 +310,9 @@ find_overlay (const struct io_region *disk, const struct medium *m, bool has_log
 
 /* A disk that has been reused for something else may still have parts of its disk label. */
 static void
-look_at_disk (struct known_medium *m)
+read_disk (void *medium)
 {
+  struct known_medium *m = medium;
   const struct io_region disk = inspect_open (m->medium.path, NULL);
 
   m->medium.hardware = identity_of_path (m->medium.path, &m->medium.st, 0);
@@ -321,6 +324,36 @@ look_at_disk (struct known_medium *m)
     m->medium.is_suspect = inspect_has_text (disk.bdev, DISK_LABEL_SUSPECT);
   }
   dm_bdev_close (disk.bdev);
+}
+
+static void
+read_wanted_log (void *medium)
+{
+  struct known_medium *m = medium;
+  struct block_device *bdev = inspect_open (m->medium.path, NULL).bdev;
+
+  read_log (m, bdev, m->log_sector);
+  dm_bdev_close (bdev);
+}
+
+/* READER works on a copy of M, which is left to it if the medium hangs (P2). */
+static bool
+read_in_time (struct known_medium *m, void (*reader) (void *medium))
+{
+  struct known_medium *copy = g_memdup2 (m, sizeof *m);
+  char *const path = m->medium.path, *const overlay = m->medium.overlay;
+
+  copy->medium.path = g_strdup (path);
+  copy->medium.overlay = NULL;
+  copy->logs = NULL;
+  if (!probe_read (path, &(struct probe_reader){ reader, free_medium, copy }))
+    return false;
+  m->medium = copy->medium;
+  m->medium.path = path;
+  m->medium.overlay = overlay ?: g_steal_pointer (&copy->medium.overlay);
+  m->logs = g_slist_concat (g_steal_pointer (&copy->logs), m->logs);
+  free_medium (copy);
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -368,8 +401,8 @@ find_medium (struct inspections *all, const struct spec *spec)
     m = add_medium (all, path);
     if (spec->is_uri || !all->is_assumed)
       m->medium.kind = kind_of (spec, &m->medium.st);
-    if (m->medium.kind == LOCATION_DISK)
-      look_at_disk (m);
+    if (m->medium.kind == LOCATION_DISK && !read_in_time (m, read_disk))
+      m->medium.kind = LOCATION_SILENT;
   }
   g_hash_table_insert (all->media, g_strdup (spec->absolute), m);
   return m;
@@ -392,11 +425,10 @@ look_at_log (struct known_medium *m, struct inspection *seen)
       take_log (seen, l->data);
       return;
     }
-
-  struct block_device *bdev = inspect_open (m->medium.path, NULL).bdev;
-
-  take_log (seen, read_log (m, bdev, seen->sector));
-  dm_bdev_close (bdev);
+  m->log_sector = seen->sector;
+  if (!read_in_time (m, read_wanted_log))
+    add_log (m, seen->sector, NULL)->is_unreadable = true;
+  take_log (seen, m->logs->data);
 }
 
 static struct spec *

@@ -4,11 +4,12 @@
  */
 
 /* An nbdkit plugin that serves file= as a disk with bad sectors.  The file map= has a byte for each
- * sector.  While that is not zero the sector cannot be read, and a write makes it zero.
+ * sector.  While that is not zero the sector cannot be read, and a write makes it zero.  While it
+ * is HANGS, a read waits.
  */
 
 #define NBDKIT_API_VERSION 2
-#define THREAD_MODEL NBDKIT_THREAD_MODEL_SERIALIZE_ALL_REQUESTS
+#define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
 
 #include <fcntl.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 #include <nbdkit-plugin.h>
 
 #define SECTOR 512
+#define HANGS 2
 
 static int file;
 static char *map;
@@ -52,9 +54,12 @@ get_size (void *handle)
 static int
 read_disk (void *handle, void *data, uint32_t count, uint64_t offset, uint32_t flags)
 {
-  for (uint64_t at = offset; at < offset + count; at += SECTOR)
+  for (uint64_t at = offset; at < offset + count; at += SECTOR) {
+    while (map[at / SECTOR] == HANGS)
+      usleep (10000);
     if (map[at / SECTOR] != 0)
       return -1;
+  }
   return pread (file, data, count, (off_t)offset) == count ? 0 : -1;
 }
 

@@ -21,6 +21,7 @@
 #include "block-device/file/file-bdev.h"
 #include "block-device/file/file-lock.h"
 #include "block-device/file/uring.h"
+#include "block-device/file/timeout/probe.h"
 
 /* The calls without vectors are cheaper, for small requests noticeably. */
 ssize_t
@@ -28,9 +29,11 @@ fd_readv (struct block_device *bdev, const struct iovec *iov, int iovcnt,
           uint64_t offset)
 {
   struct file_bdev *f = (struct file_bdev *) bdev;
+  const ssize_t r = fd_result (iovcnt == 1 ? pread (f->fd, iov->iov_base, iov->iov_len, offset) :
+                               preadv (f->fd, iov, iovcnt, offset));
 
-  return fd_result (iovcnt == 1 ? pread (f->fd, iov->iov_base, iov->iov_len, offset) :
-                    preadv (f->fd, iov, iovcnt, offset));
+  probe_note_answer ();
+  return r;
 }
 
 /* FUA is done by a flush afterwards (fua_by_flush).  A write with RWF_DSYNC could be given the

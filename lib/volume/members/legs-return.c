@@ -81,8 +81,9 @@ judge (struct legs *legs, struct inspections *all, const char *id, const struct 
     legs, id,
     j.foreign != NULL && !j.is_claimed && identity->kind != IDENTITY_LABEL ? identity : NULL);
 
-  /* No leg in sync can be read now; or what is open is not what has been judged. */
-  if (bdev != NULL && (j.needs_samples || bdev_place (bdev) != BDEV_IN_PLACE))
+  /* It, or each leg in sync, cannot be read now; or what is open is not what has been judged. */
+  if (bdev != NULL && (j.needs_samples || bdev_place (bdev) != BDEV_IN_PLACE ||
+                       inspection_is (inspect (all, spec), LOCATION_SILENT)))
     j.verdict.kind = DM_MIRROR_FOREIGN;
   return j;
 }

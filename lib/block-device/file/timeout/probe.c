@@ -42,9 +42,10 @@ struct probe {
   struct probe_lookup lookup; /* find is NULL unless it is one; the thread's until it has ended */
   pid_t process;              /* that has the thread; a forked child does not */
   pid_t task;                 /* atomic: the id of the thread, once that runs; or 0 */
+  struct probe_reader reader; /* run is NULL unless it is one */
   pthread_t thread;
-  uint64_t since;
-  uint64_t ended_at; /* atomic; or 0 */
+  _Atomic uint64_t since; /* its start, or its last answer */
+  uint64_t ended_at;      /* atomic; or 0 */
   sem_t ended;
   bool is_abandoned;    /* atomic */
   unsigned int waiters; /* it is not freed while it has any */
@@ -56,6 +57,7 @@ static struct settings last_settings; /* atomic; for threads that have none of t
 static bool shuns_paths;              /* atomic */
 static __thread struct settings own_settings;
 static __thread unsigned int hangs;
+static __thread struct probe *own_probe; /* that this thread is running, or NULL */
 
 /*----------------------------------------------------------------------
  * What a probe does.  It only matters that these calls return, not what they return.
@@ -132,18 +134,46 @@ probe_main (void *probe)
   struct blocking_call *call = closer_call_begin (0);
 
   __atomic_store_n (&p->task, gettid (), __ATOMIC_RELAXED);
-  if (p->lookup.find != NULL)
+  own_probe = p;
+  if (p->reader.run != NULL)
+    p->reader.run (p->reader.data);
+  else if (p->lookup.find != NULL)
     p->lookup.is_found = p->lookup.find (p->path, &p->lookup.storage);
   else
     ask_path (p);
+  own_probe = NULL;
   closer_call_end (call);
   sem_post (&p->ended);
   __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   return NULL;
 }
 
+static bool
+is_abandoned_reader (const struct probe *p)
+{
+  return p->reader.run != NULL && __atomic_load_n (&p->is_abandoned, __ATOMIC_RELAXED);
+}
+
+static void
+free_probe (struct probe *p)
+{
+  if (is_abandoned_reader (p) && has_ended (p))
+    p->reader.free (p->reader.data);
+  sem_destroy (&p->ended);
+  g_free (p->path);
+  g_free (p);
+}
+
+/* A reader speaks for its path only once it is abandoned. */
+static bool
+is_like (const struct probe *p, const struct probe *like)
+{
+  return p->lookup.find == like->lookup.find && strcmp (p->path, like->path) == 0 &&
+         (is_abandoned_reader (p) || (p->reader.run == NULL && like->reader.run == NULL));
+}
+
 /* With the lock.  Returns the probe of the same kind and path, or NULL.  Frees outdated probes; the
- * result of a lookup is outdated at once.
+ * result of a lookup or a reader is outdated at once.
  */
 static struct probe *
 find (const struct probe *like)
@@ -153,18 +183,15 @@ find (const struct probe *like)
   for (GSList *l = probes, *next; l != NULL; l = next) {
     struct probe *p = l->data;
     const uint64_t ended_at = __atomic_load_n (&p->ended_at, __ATOMIC_ACQUIRE);
-    const bool is_outdated =
-      ended_at != 0 && (p->lookup.find != NULL || clock_now () >= ended_at + FRESH_NSEC);
+    const bool is_outdated = ended_at != 0 && (p->lookup.find != NULL || p->reader.run != NULL ||
+                                               clock_now () >= ended_at + FRESH_NSEC);
 
     next = l->next;
     if (p->process != getpid () || (is_outdated && p->waiters == 0)) {
       probes = g_slist_delete_link (probes, l);
-      sem_destroy (&p->ended);
-      g_free (p->path);
-      g_free (p);
+      free_probe (p);
     }
-    else if (!is_outdated && p->lookup.find == like->lookup.find &&
-             strcmp (p->path, like->path) == 0)
+    else if (!is_outdated && is_like (p, like) && (found == NULL || !has_ended (p)))
       found = p;
   }
   return found;
@@ -176,8 +203,8 @@ add (const struct probe *like)
 {
   struct probe *p = g_new (struct probe, 1);
 
-  *p = (struct probe){ g_strdup (like->path), like->will_write, like->lookup, getpid (),
-                       .since = clock_now (), .waiters = 1 };
+  *p = (struct probe){ g_strdup (like->path),  like->will_write,      like->lookup, getpid (),
+                       .reader = like->reader, .since = clock_now (), .waiters = 1 };
   sem_init (&p->ended, 0, 0);
   probes = g_slist_prepend (probes, p);
   return p;
@@ -190,23 +217,38 @@ abandon (struct probe *p)
   pthread_detach (p->thread);
 }
 
-/* With the lock, which it releases meanwhile.  If no thread can be started, the path counts as
- * answering.
+/* Joins or abandons its thread. */
+static bool
+await_end (struct probe *p, uint64_t timeout)
+{
+  for (uint64_t since = p->since; !semaphore_wait (&p->ended, since + timeout); since = p->since)
+    if (p->since == since) {
+      abandon (p);
+      return false;
+    }
+  pthread_join (p->thread, NULL);
+  return true;
+}
+
+/* With the lock, which it releases meanwhile.  False if the probe is abandoned.  If no thread can
+ * be started, the path counts as answering.
  */
-static void
+static bool
 run (const struct probe *like, uint64_t timeout)
 {
   struct probe *p = add (like);
+  bool is_back = true;
 
   pthread_mutex_unlock (&lock);
-  if (create_thread (&p->thread, probe_main, p) != 0)
-    __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
-  else if (semaphore_wait (&p->ended, p->since + timeout))
-    pthread_join (p->thread, NULL);
+  if (create_thread (&p->thread, probe_main, p) == 0)
+    is_back = await_end (p, timeout);
+  else if (p->reader.run != NULL)
+    probe_main (p);
   else
-    abandon (p);
+    __atomic_store_n (&p->ended_at, clock_now (), __ATOMIC_RELEASE);
   pthread_mutex_lock (&lock);
   p->waiters--;
+  return is_back;
 }
 
 static bool
@@ -215,7 +257,7 @@ is_overdue (const struct probe *like, uint64_t timeout)
   bool is_stalled;
 
   pthread_mutex_lock (&lock);
-  if (find (like) == NULL)
+  if (like->reader.run == NULL && find (like) == NULL)
     run (like, timeout);
   for (;;) {
     const struct probe *p = find (like);
@@ -245,23 +287,68 @@ probe_shun_paths (void)
   __atomic_store_n (&shuns_paths, true, __ATOMIC_RELAXED);
 }
 
-bool
-probe_path_hangs (const char *path)
+/* A probe starts no others. */
+static struct settings
+get_settings (void)
 {
   struct settings s = own_settings;
 
-  if (__atomic_load_n (&shuns_paths, __ATOMIC_RELAXED))
-    return strstr (path, "://") == NULL;
-  if (s.seconds == 0)
+  if (s.seconds == 0 && own_probe == NULL)
     __atomic_load (&last_settings, &s, __ATOMIC_RELAXED);
-  if (s.seconds == 0 || strstr (path, "://") != NULL)
-    return false;
+  return s;
+}
+
+static char *
+absolute_stem (const char *path)
+{
   g_autofree char *given = g_strndup (path, path_stem_length (path));
   g_autofree char *here = g_path_is_absolute (given) ? NULL : g_get_current_dir ();
-  g_autofree char *stem = g_build_filename (here != NULL ? here : "/", given, NULL);
+
+  return g_build_filename (here != NULL ? here : "/", given, NULL);
+}
+
+bool
+probe_path_hangs (const char *path)
+{
+  const struct settings s = get_settings ();
+
+  if (__atomic_load_n (&shuns_paths, __ATOMIC_RELAXED))
+    return strstr (path, "://") == NULL;
+  if (s.seconds == 0 || strstr (path, "://") != NULL)
+    return false;
+  g_autofree char *stem = absolute_stem (path);
 
   return is_overdue (&(struct probe){ .path = stem, .will_write = s.will_write },
                      s.seconds * NSEC_PER_SEC);
+}
+
+bool
+probe_read (const char *path, const struct probe_reader *reader)
+{
+  const uint64_t timeout = get_settings ().seconds * NSEC_PER_SEC;
+  g_autofree char *stem = absolute_stem (path);
+  const struct probe like = { .path = stem, .reader = *reader };
+
+  if (timeout == 0) {
+    reader->run (reader->data);
+    return true;
+  }
+  if (is_overdue (&like, timeout)) {
+    reader->free (reader->data);
+    return false;
+  }
+  pthread_mutex_lock (&lock);
+  const bool is_back = run (&like, timeout);
+  pthread_mutex_unlock (&lock);
+  hangs += !is_back;
+  return is_back;
+}
+
+void
+probe_note_answer (void)
+{
+  if (own_probe != NULL)
+    own_probe->since = clock_now ();
 }
 
 bool

@@ -32,6 +32,20 @@ extern bool probe_path_hangs (const char *path);
 /* How often that has returned true in this thread. */
 extern unsigned int probe_count_hangs (void);
 
+/* A path that answers a probe may still hang in other sectors.  So what reads it runs as a probe,
+ * too.  RUN may use only DATA.
+ */
+struct probe_reader {
+  void (*run) (void *data);
+  void (*free) (void *data);
+  void *data;
+};
+
+/* False if one read has taken longer than the timeout; the probe then owns the data. */
+extern bool probe_read (const char *path, const struct probe_reader *reader);
+/* A read of this thread has returned. */
+extern void probe_note_answer (void);
+
 /* Where a path leads.  FIND may hang, and returns false if it leads nowhere. */
 struct probe_lookup {
   bool (*find) (const char *path, struct storage *storage);

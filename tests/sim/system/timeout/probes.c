@@ -32,4 +32,5 @@ name_statics (void)
   SIM_PER_PROCESS (shuns_paths);
   SIM_PER_FIBER (own_settings);
   SIM_PER_FIBER (hangs);
+  SIM_PER_FIBER (own_probe);
 }
