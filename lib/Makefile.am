@@ -8,7 +8,8 @@ AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) \
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
-noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-offline.la libdmio-volume.la
+noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-offline.la libdmio-volume.la \
+	libdmio-host.la
 
 # All up to the mirror; the plugins and the tests are linked with it.
 libdmio_core_la_SOURCES = \
@@ -382,6 +383,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/inventory-volume.c \
 	cluster/inventory.c \
 	cluster/inventory.h \
+	cluster/known-machines.c \
+	cluster/known-machines.h \
 	cluster/leftovers.c \
 	cluster/leftovers.h \
 	cluster/machine.c \
@@ -392,6 +395,7 @@ libdmio_volume_la_SOURCES = \
 	cluster/predecessor.h \
 	cluster/placement.c \
 	cluster/placement.h \
+	cluster/room.c \
 	cluster/survey.c \
 	cluster/survey.h \
 	cluster/switch-off.c \
@@ -400,6 +404,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/tombstone.h \
 	config/account.c \
 	config/account.h \
+	config/dictionary.c \
+	config/dictionary.h \
 	config/disk-list.c \
 	config/disk-list.h \
 	config/owner.c \
@@ -541,6 +547,39 @@ libdmio_offline_la_SOURCES = \
 	offline/member.c \
 	offline/offline.h \
 	offline/own-volume.c
+
+# The files of a host, and its commands for machines.  To be linked before libdmio-volume.la.
+libdmio_host_la_SOURCES = \
+	host/call.c \
+	host/call.h \
+	host/commands/delete.c \
+	host/commands/delete.h \
+	host/commands/destroy.c \
+	host/commands/destroy.h \
+	host/commands/drain.c \
+	host/commands/drain.h \
+	host/commands/heal.c \
+	host/commands/heal.h \
+	host/commands/prune.c \
+	host/commands/prune.h \
+	host/commands/resync.c \
+	host/commands/resync.h \
+	host/files.c \
+	host/files.h \
+	host/follow.c \
+	host/follow.h \
+	host/host.c \
+	host/host.h \
+	host/machines.c \
+	host/machines.h \
+	host/mirrors.c \
+	host/mirrors.h \
+	host/parameters.c \
+	host/parameters.h \
+	host/places.c \
+	host/places.h
+libdmio_host_la_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
+libdmio_host_la_LIBADD = $(JSON_GLIB_LIBS)
 
 # What of libdmio-core.la other programs can use.
 lib_LTLIBRARIES = libdmio.la

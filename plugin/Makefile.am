@@ -196,26 +196,23 @@ dmioctl_SOURCES = \
 	tool/create/rescue.h \
 	tool/machines/delete.c \
 	tool/machines/delete.h \
-	tool/machines/call.c \
-	tool/machines/call.h \
 	tool/machines/drain.c \
 	tool/machines/heal.c \
-	tool/machines/resync.c \
-	tool/machines/resync.h \
 	tool/machines/own-server.c \
 	tool/machines/own-server.h \
 	tool/machines/check.c \
-	tool/machines/follow.c \
-	tool/machines/follow.h \
 	tool/machines/grow.c \
 	tool/machines/grow.h \
 	tool/machines/import.c \
 	tool/machines/import.h \
 	tool/machines/known.c \
 	tool/machines/known.h \
-	tool/machines/room.c \
-	tool/machines/room.h \
+	tool/machines/outcome.c \
+	tool/machines/outcome.h \
+	tool/machines/prune.c \
 	tool/machines/roster.c \
+	tool/machines/this-host.c \
+	tool/machines/this-host.h \
 	tool/disks/examine.c \
 	tool/disks/member.c \
 	tool/disks/member.h \
@@ -249,8 +246,8 @@ dmioctl_SOURCES = \
 	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
 dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
-dmioctl_LDADD = ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) $(LIBNBD_LIBS) \
-	$(MICROHTTPD_LIBS)
+dmioctl_LDADD = ../lib/libdmio-host.la ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) \
+	$(LIBNBD_LIBS) $(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 if CSI
@@ -293,7 +290,7 @@ dmio_csi_SOURCES = \
 	tool/dmioctl-value.c
 nodist_dmio_csi_SOURCES = csi/csi.pb-c.c csi/registration.pb-c.c
 dmio_csi_CFLAGS = $(AM_CFLAGS) $(CSI_CFLAGS)
-dmio_csi_LDADD = $(volume_libs) $(JSON_GLIB_LIBS) $(CSI_LIBS)
+dmio_csi_LDADD = ../lib/libdmio-host.la $(volume_libs) $(JSON_GLIB_LIBS) $(CSI_LIBS)
 dmio_csi_LDFLAGS = $(SANITIZER_CFLAGS)
 
 protoc = $(AM_V_GEN)$(MKDIR_P) csi && $(PROTOC_C) --proto_path=$(srcdir)/csi --c_out=csi

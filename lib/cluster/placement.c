@@ -7,8 +7,12 @@
 
 #include <string.h>
 
+#include "cluster/leftovers.h"
 #include "cluster/placement.h"
 #include "cluster/room.h"
+#include "config/record.h"
+
+#define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
 const char *
 placement_obstacle (const struct inventory_machine *m, const struct placement_wish *wish)
@@ -44,7 +48,7 @@ is_candidate (const struct inventory_machine *m, const struct placement_wish *wi
 }
 
 static double
-room_of (const struct survey *s)
+unpromised_room (const struct survey *s)
 {
   struct room room = { .promised = 0 };
 
@@ -61,7 +65,7 @@ by_room (const void *a, const void *b)
 {
   const struct inventory_machine *m = *(struct inventory_machine *const *)a,
                                  *n = *(struct inventory_machine *const *)b;
-  const double more = room_of (m->survey) - room_of (n->survey);
+  const double more = unpromised_room (m->survey) - unpromised_room (n->survey);
 
   if (more < 0 || more > 0)
     return more > 0 ? -1 : 1;
@@ -96,4 +100,90 @@ placement_explain (const struct inventory *all, const struct placement_wish *wis
       g_string_append_printf (text, "; %s: %s", m->address, why);
   }
   return g_string_free (text, FALSE);
+}
+
+/*----------------------------------------------------------------------
+ * A new member of a volume
+ */
+
+const struct inventory_member *
+placement_member_on (const GArray *members, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; m != NULL && i < members->len; i++)
+    if (MEMBER (members, i)->place.machine == m)
+      return MEMBER (members, i);
+  return NULL;
+}
+
+/* True if M has only empty files of the volume NAME, as an interrupted replace leaves them. */
+static bool
+has_begun (const struct inventory_machine *m, const char *name)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+
+  return r != NULL && m->survey->version != NULL && !m->survey->is_drained && !r->hangs &&
+         survey_uuid (r) == NULL && r->leg.used == 0 && r->log.used == 0;
+}
+
+/* A machine with a retired replica of V that fits; or NULL.  No prune frees that machine while V is
+ * not whole.
+ */
+static const struct inventory_machine *
+find_retired (const struct inventory *all, const struct inventory_volume *v,
+              const struct placement_wish *wish)
+{
+  for (unsigned int i = 0; i < all->strays->len; i++) {
+    const struct inventory_place at = g_array_index (all->strays, struct inventory_place, i);
+    const struct survey *s = at.machine->survey;
+
+    if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
+        !s->is_drained && !s->is_read_only && (at.replica->leg.size > 0) == (wish->size > 0) &&
+        leftover_may_rejoin (all, v, at))
+      return at.machine;
+  }
+  return NULL;
+}
+
+static struct placement_wish
+wish_for_member (const struct inventory_volume *v, bool is_leg, const GPtrArray *without)
+{
+  struct placement_wish wish = { v->name, .without = without };
+
+  for (unsigned int i = 0; is_leg && i < v->legs->len; i++) {
+    const struct inventory_member *leg = MEMBER (v->legs, i);
+
+    wish.size = v->log->volume * DM_IO_SECTOR_SIZE;
+    if (leg->works && (wish.needed == 0 || leg->place.replica->leg.used < wish.needed))
+      wish.needed = leg->place.replica->leg.used;
+  }
+  if (record_has (v->log->record, RECORD_THICK, NULL)) {
+    wish.needed = wish.size;
+    wish.is_thick = is_leg;
+  }
+  return wish;
+}
+
+const struct inventory_machine *
+placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
+                         const GPtrArray *excluded, char **obstacles)
+{
+  g_autoptr (GPtrArray) without = g_ptr_array_new ();
+  const struct placement_wish wish = wish_for_member (v, is_leg, without);
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    struct inventory_machine *m = all->machines->pdata[i];
+
+    if ((excluded != NULL && g_ptr_array_find ((GPtrArray *)excluded, m, NULL)) ||
+        placement_member_on (v->legs, m) != NULL || placement_member_on (v->voters, m) != NULL)
+      g_ptr_array_add (without, m);
+    else if (has_begun (m, wish.name))
+      return m;
+  }
+
+  g_autoptr (GPtrArray) chosen = placement_choose (all, &wish, 1);
+  const struct inventory_machine *target =
+    chosen->len > 0 ? chosen->pdata[0] : find_retired (all, v, &wish);
+  if (target == NULL)
+    *obstacles = placement_explain (all, &wish);
+  return target;
 }

@@ -33,4 +33,16 @@ extern GPtrArray *placement_choose (const struct inventory *all, const struct pl
  */
 extern char *placement_explain (const struct inventory *all, const struct placement_wish *wish);
 
+/* The one of MEMBERS, the legs or voters of a volume, whose place is on M; or NULL. */
+extern const struct inventory_member *placement_member_on (const GArray *members,
+                                                           const struct inventory_machine *m);
+
+/* The machine for a new leg or witness of V, among those that V does not use and that are not in
+ * EXCLUDED, which may be NULL.  One with the empty files of an interrupted replace comes first, and
+ * one with a retired replica last.  If there is none, *OBSTACLES is set as by placement_explain.
+ */
+extern const struct inventory_machine *
+placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
+                         const GPtrArray *excluded, char **obstacles);
+
 #endif /* DMIO_CLUSTER_PLACEMENT_H */

@@ -29,4 +29,13 @@ room_add_replica (struct room *room, const struct survey_export *leg,
   room->hanging += hangs;
 }
 
+struct inventory;
+struct inventory_machine;
+
+/* M must have answered. */
+extern struct room room_of (const struct inventory *all, const struct inventory_machine *m);
+
+/* By the rule for the health problem space-low. */
+extern bool room_is_low (const struct room *room);
+
 #endif /* DMIO_CLUSTER_ROOM_H */

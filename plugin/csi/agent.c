@@ -122,7 +122,7 @@ start_server (struct call *c, const char *name)
   g_autoptr (Volumes) seen = volumes_take ();
   const struct inventory_volume *v = volumes_need (c, seen, name);
 
-  if (v == NULL || !volumes_configure (c, v))
+  if (v == NULL || !volumes_configure (c, seen, v))
     return false;
 
   AUTO_RESULT r = process_run (ARGV ("dmioctl", "start", "--takeover-if-dead", name));
@@ -214,7 +214,7 @@ restart (struct call *c, const char *name)
 
   g_autofree char *run = v != NULL ? record_get (v->log->record, RECORD_RUN) : NULL;
   if (run != NULL && g_str_has_prefix (run, a.run_id ?: ""))
-    return volumes_configure (c, v) &&
+    return volumes_configure (c, seen, v) &&
            process_must (
              c, CALL_UNAVAILABLE,
              ARGV ("dmioctl", "start", v->server != NULL ? "--takeover-if-dead" : "--", name));

@@ -13,6 +13,7 @@
 #include "config/record.h"
 #include "csi/host.h"
 #include "csi/volumes.h"
+#include "host/parameters.h"
 #include "offline/offline.h"
 #include "volume/run.h"
 
@@ -209,36 +210,14 @@ volumes_need (struct call *c, const struct volumes *seen, const char *id)
   return v;
 }
 
-/* A member that was found is named by the address that its machine has now (Q8). */
-static void
-add_members (GString *text, const struct inventory_volume *v, const GArray *members)
-{
-  for (guint i = 0; i < members->len; i++) {
-    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
-    const struct machine at = { m->is_found ? m->place.machine->address : m->address,
-                                .options = (char *)"" };
-    g_autofree char *spec =
-      at.address != NULL ? machine_spec (&at, v->name, m->slot >= 0 ? REPLICA_LEG : REPLICA_LOG) :
-                           NULL;
-    g_autofree char *quoted = spec != NULL ? config_file_quote (spec) : NULL;
-
-    if (quoted != NULL)
-      g_string_append_printf (text, "%s=%s\n", m->slot >= 0 ? "region" : "log", quoted);
-  }
-}
-
 bool
-volumes_configure (struct call *c, const struct inventory_volume *v)
+volumes_configure (struct call *c, const struct volumes *seen, const struct inventory_volume *v)
 {
   g_autofree char *path = host_config (v->name);
-  g_autoptr (GString) text = g_string_new (NULL);
+  g_autofree char *text = parameters_format_remote (seen->all, v);
   g_autoptr (GError) error = NULL;
 
-  g_string_printf (text, "name=%s\nvolume=%s\nlog-quorum=majority\nretry=yes\ntimeout=%d\n",
-                   v->name, v->uuid, SHARED_TIMEOUT);
-  add_members (text, v, v->legs);
-  add_members (text, v, v->voters);
-  return g_file_set_contents (path, text->str, -1, &error) ||
+  return g_file_set_contents (path, text, -1, &error) ||
          call_fail (c, CALL_INTERNAL, "%s", error->message);
 }
 

@@ -45,7 +45,8 @@ extern const struct inventory_volume *volumes_need (struct call *c, const struct
                                                     const char *id);
 
 /* Make V known to dmioctl on this host.  'dmioctl import' would wait for a dead machine again. */
-extern bool volumes_configure (struct call *c, const struct inventory_volume *v);
+extern bool volumes_configure (struct call *c, const struct volumes *seen,
+                               const struct inventory_volume *v);
 
 /* What speaks against ending the leg server M, apart from what no waiting can change; or NULL. */
 extern char *volumes_objection (const struct volumes *seen, const struct inventory_machine *m);

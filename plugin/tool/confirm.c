@@ -18,6 +18,7 @@
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "tool/options.h"
 
 /* Where a person would see a question that can be answered; NULL in a script.  A job in the
  * background, as under timeout(1), would be stopped when it reads the terminal.
@@ -58,6 +59,13 @@ confirm (const char *warning, const char *question)
   if (terminal != NULL && !agrees (terminal, warning, question))
     die ("nothing was changed");
   return terminal != NULL;
+}
+
+void
+confirm_deletion (const char *warning)
+{
+  if (!options.yes && !confirm (warning, "Delete?"))
+    die ("%s; say --yes to go ahead", warning);
 }
 
 void

@@ -17,6 +17,9 @@
  */
 extern bool confirm (const char *warning, const char *question);
 
+/* Exit unless --yes was given, or a person agrees to the deletion that WARNING describes. */
+extern void confirm_deletion (const char *warning);
+
 /* Like call, and prints the server's remarks on stderr.  If a person is at the terminal and the
  * server finds something that METHOD would overwrite, it asks, and exits unless the answer is yes.
  * Then the parameter YES_MEANS, unless that is NULL, is set to true.  PARAMS may be floating.

@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "control/control-socket.h"
-#include "control/exchange.h"
 #include "control/frame.h"
+#include "host/call.h"
 #include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
 
@@ -155,17 +155,6 @@ collect (struct request *requests, unsigned int n, int64_t end)
   }
 }
 
-char *
-rpc_client_refusal (GVariant *error)
-{
-  gint64 code;
-
-  if (error != NULL && g_variant_lookup (error, "code", "x", &code) && code == RPC_NO_SUCH_METHOD)
-    return g_strdup ("the server is of an earlier release, which cannot do that; use 'dmioctl "
-                     "restart' on its host first");
-  return g_strdup (value_get_string (error, "message"));
-}
-
 /* Returns the result, or NULL; *REFUSAL is the message of the server's error, or NULL. */
 static GVariant *
 get_result (const struct request *request, char **refusal)
@@ -174,7 +163,7 @@ get_result (const struct request *request, char **refusal)
   const bool is_object = message != NULL && g_variant_is_of_type (message, G_VARIANT_TYPE_VARDICT);
   g_autoptr (GVariant) error = is_object ? value_get_object (message, "error") : NULL;
 
-  *refusal = rpc_client_refusal (error);
+  *refusal = callee_refusal (error);
   return is_object ? value_get_object (message, "result") : NULL;
 }
 

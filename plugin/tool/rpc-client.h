@@ -24,11 +24,6 @@ extern int rpc_client_connect (const char *control, bool *is_denied);
 extern GVariant *rpc_client_call (int fd, const char *control, unsigned int seconds,
                                   const char *method, GVariant *params, char **error);
 
-/* What the user is told of the ERROR object of an answer, to be freed with g_free.  NULL if ERROR
- * is NULL, or has no message.
- */
-extern char *rpc_client_refusal (GVariant *error);
-
 struct answer {
   const struct mirror *mirror;
   GVariant *result; /* an object; NULL if there is none */

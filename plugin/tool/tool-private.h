@@ -57,7 +57,7 @@ extern void command_destroy (char **arguments);
 extern void command_import (char **arguments);
 extern void command_uri (char **arguments);
 
-/* machines/delete.c */
+/* machines/prune.c */
 extern void command_machine_prune (char **arguments);
 
 /* service/dry-run.c: --dry-run of 'dmioctl start' and 'import': assemble the volume read-only, and

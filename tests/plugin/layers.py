@@ -33,7 +33,7 @@ LAYERS = [
     "lib", "lib/base", "lib/block-device", "lib/block-device/file", "lib/block-device/nbd",
     "lib/dm-io", "lib/dm-log", "lib/dm-sum", "lib/dm-mirror", "lib/config", "lib/inspect",
     "lib/cluster", "lib/devices", "lib/assemble", "lib/backup", "lib/volume",
-    "lib/offline", "lib/backup/target", "lib/create",
+    "lib/offline", "lib/backup/target", "lib/create", "lib/host",
     "plugin/text", "plugin/control", "plugin/tool", "plugin/csi", "plugin/request",
     "plugin/leg", "plugin",
 ]
@@ -41,6 +41,7 @@ FOLDERS = {
     "plugin/csi": "controller",
     "lib/block-device/file": "timeout",
     "lib/dm-mirror": "members io repair monitor",
+    "lib/host": "commands",
     "lib/volume": "members scrub snapshots",
     "plugin/tool": "attach backup create disks machines service status",
 }
@@ -59,7 +60,7 @@ FORBIDDEN = {
     "lib/dm-mirror": re.compile(f"{EXITS}|{PRINTS}|{OPENS_OR_CLOSES}"),
     **{f"lib/{layer}": re.compile(f"{EXITS}|{PRINTS}|{ASKS}|g_logv?|g_log_structured.*")
        for layer in ["config", "inspect", "cluster", "devices", "assemble", "backup", "volume",
-                     "offline", "backup/target", "create"]},
+                     "offline", "backup/target", "create", "host"]},
 }
 # From this layer up, only these files may make these calls.  None of those below the gate's own is
 # for a member of a volume.
@@ -84,6 +85,8 @@ MAY_CALL = {
     "plugin/tool/probe.c": "open",
     # Sockets, locks, keys, configuration, temporary files and the attached device.
     "lib/cluster/machine-keys.c": "dm_bdev_open",
+    "lib/host/files.c": "open rename unlink",
+    "lib/host/machines.c": "open",
     "plugin/control/attachment.c": "open",
     "plugin/control/control-socket.c": "unlink",
     "plugin/csi/filesystem.c": "open",
@@ -105,10 +108,8 @@ MAY_CALL = {
     "plugin/tool/service/daemon.c": "open rename unlink",
     "plugin/tool/machines/keys.c": "open",
     "plugin/tool/machines/own-server.c": "unlink",
-    "plugin/tool/machines/known.c": "open",
     "plugin/tool/create/machines.c": "open unlink",
-    "plugin/tool/machines/known.c": "open",
-    "plugin/tool/names.c": "open rename unlink",
+    "plugin/tool/names.c": "open unlink",
     "plugin/tool/service/register.c": "open unlink",
     "plugin/tool/service/service.c": "g_file_set_contents unlink",
 }

@@ -13,12 +13,13 @@
 #include <errno.h>
 #include <string.h>
 
-#include "inside.h"
-#include "logs.h"
-#include "oracle.h"
 #include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
+#include "dmioctl.h"
+#include "inside.h"
+#include "logs.h"
+#include "oracle.h"
 #include "volume/events.h"
 #include "volume/run.h"
 
@@ -2620,7 +2621,7 @@ expect_exit (int status)
 {
   const char *said;
 
-  if (dmioctl_await (&said) != status)
+  if (dmioctl_await (NULL, &said) != status)
     sim_fail ("dmioctl does not exit with %d: %s", status, said);
 }
 

@@ -3,319 +3,59 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* dmioctl on a host that knows all machines and has no configuration.  The commands themselves are
- * the product's; here is what they need of the rest of the program, of the host, and of the control
- * socket of a server.  One command runs at a time.
- */
+/* See dmioctl.h.  This supplies struct host_ops: the start of a server, and its control socket. */
 
 #include <config.h>
 
-#include <stdarg.h>
-#include <stdio.h>
+#include <json-glib/json-glib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 
 #include "cluster/predecessor.h"
-#include "control/control-private.h"
+#include "config/dictionary.h"
 #include "control/clients.h"
+#include "control/control-private.h"
 #include "control/device.h"
 #include "control/message.h"
-#include "tool/attach/attach.h"
-#include "tool/confirm.h"
-#include "tool/dmioctl-server.h"
-#include "tool/dmioctl-text.h"
-#include "tool/dmioctl-value.h"
-#include "tool/machines/follow.h"
-#include "tool/machines/known.h"
-#include "tool/machines/own-server.h"
-#include "tool/options.h"
-#include "tool/progress.h"
-#include "tool/rpc-client.h"
-#include "tool/service/delete-files.h"
-#include "tool/service/register.h"
-#include "tool/service/service.h"
-#include "tool/status/clients.h"
+#include "dmioctl.h"
+#include "hosts.h"
 #include "volume/members/cluster.h"
-#include "world.h"
 
-struct dmioctl_options options;
-char *mirror_option;
-
-static struct dmioctl {
-  struct sim_process *process; /* of the last command, or NULL */
-  void (*command) (char **arguments);
-  char *arguments[2], *to[2];
+struct dmioctl {
+  struct sim_process *process;
+  struct host *host;
+  dmioctl_command *command;
+  void *arg;
   int status;
   unsigned int calls; /* to its own server */
   const char *said;   /* its last message */
   struct server *own; /* the last that it has started, or NULL */
-} dmioctl;
+};
 
-/*----------------------------------------------------------------------
- * The process
- */
-
-void
-dmioctl_reset (void)
-{
-  dmioctl = (struct dmioctl){ .process = NULL };
-}
-
-bool
-dmioctl_runs (void)
-{
-  return dmioctl.process != NULL && dmioctl.process->is_alive;
-}
-
-static void *
-stop_once_started (void *server)
-{
-  if (server_await_start (server))
-    server_stop (server);
-  return NULL;
-}
-
-static void
-end (int status)
-{
-  sim_trace ("**** dmioctl ends: %d", status);
-  dmioctl.status = status;
-  if (dmioctl.own != NULL)
-    sim_detach (sim_spawn (NULL, stop_once_started, dmioctl.own, "nbdkit"));
-  sim_kill (dmioctl.process);
-  sim_wake (&dmioctl, true);
-}
-
-void
-dmioctl_kill (const struct sim_machine *machine)
-{
-  if (dmioctl_runs () && (machine == NULL || machine == dmioctl.process->machine))
-    end (DMIOCTL_KILLED);
-}
-
-static void *
-run (void *unused)
-{
-  dmioctl.command (dmioctl.arguments);
-  end (options.exit_status);
-  return NULL;
-}
-
-void
-dmioctl_start (struct sim_machine *host, void (*command) (char **arguments),
-               const struct member *argument, const struct member *to)
-{
-  g_assert (!dmioctl_runs ());
-  dmioctl = (struct dmioctl){ sim_process_new ("dmioctl", host), command, .said = "" };
-  dmioctl.arguments[0] = argument != NULL ? member_spec (argument, "") : NULL;
-  dmioctl.to[0] = to != NULL ? member_spec (to, "") : NULL;
-  options = (struct dmioctl_options){ .yes = true, .to = dmioctl.to };
-  sim_detach (sim_spawn (dmioctl.process, run, NULL, "dmioctl"));
-}
-
-int
-dmioctl_await (const char **said)
-{
-  for (const uint64_t until = sim_now + 1500 * SECOND; dmioctl_runs ();)
-    if (!sim_block (&dmioctl, until, "dmioctl"))
-      sim_fail ("hang: dmioctl does not end");
-  *said = dmioctl.said;
-  return dmioctl.status;
-}
-
-/*----------------------------------------------------------------------
- * Its output
- */
-
-static void G_GNUC_PRINTF (1, 0) say (const char *fmt, va_list args)
-{
-  g_autofree char *line = g_strdup_vprintf (fmt, args);
-
-  dmioctl.said = g_strdup (line);
-  sim_trace ("dmioctl: %s", line);
-}
-
-void
-note (const char *fmt, ...)
-{
-  va_list args;
-
-  va_start (args, fmt);
-  say (fmt, args);
-  va_end (args);
-}
-
-void
-die (const char *fmt, ...)
-{
-  va_list args;
-
-  va_start (args, fmt);
-  say (fmt, args);
-  va_end (args);
-  end (1);
-  sim_yield ();
-  g_assert_not_reached ();
-}
-
-WRAP (printf);
-WRAP (puts);
-extern int __wrap___printf_chk (int flag, const char *fmt, ...) G_GNUC_PRINTF (2, 3);
-
-/* What a fiber prints goes into the trace. */
-static int G_GNUC_PRINTF (1, 0) print (const char *fmt, va_list args)
-{
-  if (sim_self () == NULL)
-    return vprintf (fmt, args);
-
-  g_autofree char *line = g_strdup_vprintf (fmt, args);
-
-  sim_trace ("dmioctl: %s", g_strchomp (line));
-  return 0;
-}
-
-int
-__wrap_printf (const char *fmt, ...)
-{
-  va_list args;
-
-  va_start (args, fmt);
-  const int n = print (fmt, args);
-  va_end (args);
-  return n;
-}
-
-/* What printf becomes with _FORTIFY_SOURCE. */
-int
-__wrap___printf_chk (int flag, const char *fmt, ...)
-{
-  va_list args;
-
-  va_start (args, fmt);
-  const int n = print (fmt, args);
-  va_end (args);
-  return n;
-}
-
-int
-__wrap_puts (const char *line)
-{
-  return __wrap_printf ("%s\n", line);
-}
-
-void
-progress_show (struct progress *p, uint64_t done, uint64_t all, uint64_t rate)
-{
-}
-
-void
-progress_clear (struct progress *p)
-{
-}
-
-/*----------------------------------------------------------------------
- * The machines that the host knows
- */
-
-char **
-known_addresses (void)
-{
-  char **addresses = g_new0 (char *, MAX_MEMBERS + 1);
-
-  FOR_EACH_MEMBER (m)
-    addresses[m - world.members] = member_spec (m, "");
-  return addresses;
-}
-
-struct inventory *
-known_inventory (const char *const *more, unsigned int timeout)
-{
-  g_auto (GStrv) addresses = known_addresses ();
-
-  return inventory_take ((const char *const *)addresses, timeout);
-}
-
-const struct inventory_machine *
-known_find (const struct inventory *all, const char *text)
-{
-  return inventory_machine (all, text);
-}
-
-const struct inventory_volume *
-known_volume (const struct inventory *all, const struct mirror *mirror)
-{
-  return inventory_volume (all, world.uuid);
-}
-
-void
-known_refuse_clones (const struct inventory *all, const char *uuid)
-{
-  if (g_hash_table_size (all->clones) > 0)
-    sim_fail ("false alarm: a machine is taken for a clone");
-}
-
-int
-known_lock (void)
-{
-  return -1;
-}
-
-GPtrArray *
-known_read (void)
-{
-  return g_ptr_array_new ();
-}
-
-void
-known_append (GPtrArray *list, const char *address, const char *id)
-{
-}
-
-void
-known_write (const GPtrArray *list)
-{
-}
-
-void
-follow_all (const struct inventory *all)
-{
-}
-
-static void
-say_members (GPtrArray *line, const struct inventory_volume *v, const GArray *members)
-{
-  for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
-
-    if (m->spec != NULL)
-      g_ptr_array_add (line, g_strconcat (m->slot >= 0 ? "region=" : "log=", m->spec,
-                                          m->slot >= 0 ? v->log->legs[m->slot].names.options : NULL,
-                                          NULL));
-  }
-}
-
-GPtrArray *
-dmioctl_import (const struct inventory_volume *v)
-{
-  GPtrArray *line = g_ptr_array_new ();
-
-  say_members (line, v, v->legs);
-  say_members (line, v, v->voters);
-  return line;
-}
+/* The last command of each machine, and of all; or NULL. */
+static struct dmioctl *commands[SIM_MAX_MACHINES], *latest;
 
 /*----------------------------------------------------------------------
  * Its own server
  */
 
-struct own_server *
-own_server_start (const struct inventory_volume *v, bool *is_for_now, char **error)
+/* Only the members are passed on, since server.c gives each server the settings of the history. */
+static struct own_server *
+start_server (void *context, const GPtrArray *parameters, bool *is_for_now, char **error)
 {
+  struct dmioctl *d = context;
+  GPtrArray *line = g_ptr_array_new ();
+
+  for (unsigned int i = 0; i < parameters->len; i++) {
+    const char *parameter = parameters->pdata[i];
+
+    if (g_str_has_prefix (parameter, "region=") || g_str_has_prefix (parameter, "log="))
+      g_ptr_array_add (line, g_strdup (parameter));
+  }
+
   struct server *s =
     server_start ((struct start){ sim_process ()->machine, .takeover = true, .if_dead = true,
-                                  .is_maintenance = true, .line = dmioctl_import (v) });
-
-  dmioctl.own = s;
+                                  .is_maintenance = true, .line = line });
+  d->own = s;
   if (s != NULL && server_await_start (s)) {
     sim_count ("dmioctl starts a server of its own");
     return (struct own_server *)s;
@@ -325,31 +65,23 @@ own_server_start (const struct inventory_volume *v, bool *is_for_now, char **err
   return NULL;
 }
 
-void
-own_server_stop (struct own_server *s)
+static void
+stop_server (struct own_server *s)
 {
-  if (s == NULL)
-    return;
-  server_stop (dmioctl.own);
-  server_await_end (dmioctl.own);
+  server_stop ((struct server *)s);
+  server_await_end ((struct server *)s);
 }
 
-const char *
-own_server_control (const struct own_server *s)
+static const char *
+control_of (const struct own_server *s)
 {
   return "/run/control";
 }
 
-const char *
-own_server_address (const struct inventory_member *m)
+static char *
+failure_of (struct own_server *s)
 {
-  return m->address;
-}
-
-char *
-own_server_failure (struct own_server *s)
-{
-  return dmioctl.own->process->is_alive ? NULL : g_strdup ("its server has ended");
+  return ((struct server *)s)->process->is_alive ? NULL : g_strdup ("its server has ended");
 }
 
 /*----------------------------------------------------------------------
@@ -361,12 +93,6 @@ struct call {
   GVariant *params, *result;
   char *error;
 };
-
-GVariant *
-no_params (void)
-{
-  return g_variant_new ("a{sv}", NULL);
-}
 
 GVariant *
 clients_as_variant (pid_t except)
@@ -408,30 +134,27 @@ call_server (struct server *s, const char *method, GVariant *params, char **erro
   return call->result;
 }
 
-int
-rpc_client_connect (const char *control, bool *is_denied)
+/* Only a command's own server has a control socket.  Others are called through their voters. */
+static bool
+is_stopped (const struct mirror *mirror)
 {
-  return eventfd (0, 0);
+  return true;
 }
 
-GVariant *
-rpc_client_call (int fd, const char *control, unsigned int seconds, const char *method,
-                 GVariant *params, char **error)
+static GVariant *
+call_socket (void *context, const char *control, const char *method, GVariant *params,
+             bool *is_sent, char **error)
 {
-  sim_sleep (dmioctl.calls++ * 100 *
-             MSEC); /* else a minute of polling costs as much as a history */
+  struct dmioctl *d = context;
 
-  g_autoptr (GVariant) result = call_server (dmioctl.own, method, params, error);
+  *is_sent = true;
+  sim_sleep (d->calls++ * 100 * MSEC); /* else a minute of polling costs as much as a history */
+
+  g_autoptr (GVariant) result = call_server (d->own, method, params, error);
   g_autoptr (JsonNode) json = result != NULL ? json_gvariant_serialize (result) : NULL;
 
   /* Numbers change their type on the way. */
   return json != NULL ? g_variant_take_ref (json_gvariant_deserialize (json, NULL, NULL)) : NULL;
-}
-
-char *
-rpc_client_refusal (GVariant *error)
-{
-  return g_strdup (value_get_string (error, "message"));
 }
 
 static char *
@@ -458,83 +181,126 @@ dmioctl_listen (struct server *s)
 }
 
 /*----------------------------------------------------------------------
- * No mirror is configured on the host, and nobody is asked
+ * The process
  */
 
-struct mirror *
-register_find (const char *uuid, const char *location, const struct inspection *seen)
+static void
+trace_note (void *context, const char *text, bool is_failure)
 {
+  struct dmioctl *d = context;
+
+  d->said = g_strdup (text);
+  if (is_failure)
+    d->status = 1;
+  sim_trace ("dmioctl: %s", text);
+}
+
+static void
+ignore_progress (void *context, uint64_t done, uint64_t all)
+{
+}
+
+static const struct host_ops ops = {
+  .note = trace_note,
+  .progress = ignore_progress,
+  .start_server = start_server,
+  .stop_server = stop_server,
+  .server_control = control_of,
+  .server_failure = failure_of,
+  .is_stopped = is_stopped,
+  .call = call_socket,
+};
+
+void
+dmioctl_reset (void)
+{
+  memset ((void *)commands, 0, sizeof commands);
+  latest = NULL;
+}
+
+static bool
+runs_on (const struct dmioctl *d, const struct sim_machine *machine)
+{
+  return d != NULL && d->process->is_alive && (machine == NULL || machine == d->process->machine);
+}
+
+bool
+dmioctl_runs (const struct sim_machine *machine)
+{
+  for (unsigned int i = 0; i < SIM_MAX_MACHINES; i++)
+    if (runs_on (commands[i], machine))
+      return true;
+  return false;
+}
+
+bool
+dmioctl_has_failed (const struct host *host)
+{
+  return ((const struct dmioctl *)host->context)->status != 0;
+}
+
+static void *
+stop_once_started (void *server)
+{
+  if (server_await_start (server))
+    server_stop (server);
+  return NULL;
+}
+
+static void
+end (struct dmioctl *d, int status)
+{
+  sim_trace ("**** dmioctl ends: %d", status);
+  d->status = status;
+  if (d->own != NULL)
+    sim_detach (sim_spawn (NULL, stop_once_started, d->own, "nbdkit"));
+  sim_kill (d->process);
+  sim_wake (d, true);
+}
+
+void
+dmioctl_kill (const struct sim_machine *machine)
+{
+  for (unsigned int i = 0; i < SIM_MAX_MACHINES; i++)
+    if (runs_on (commands[i], machine))
+      end (commands[i], DMIOCTL_KILLED);
+}
+
+static void *
+run (void *context)
+{
+  struct dmioctl *d = context;
+  g_autofree char *error = NULL;
+
+  if (!d->command (d->host, d->arg, &error))
+    host_fail (d->host, "%s", error);
+  g_clear_pointer (&d->host, host_free);
+  end (d, d->status);
   return NULL;
 }
 
 void
-mirror_free (struct mirror *mirror)
+dmioctl_start (struct sim_machine *machine, dmioctl_command *command, void *arg)
 {
-  g_assert (mirror == NULL);
+  struct dmioctl *d = g_new (struct dmioctl, 1);
+
+  g_assert (!dmioctl_runs (machine));
+  *d = (struct dmioctl){ sim_process_new ("dmioctl", machine), hosts_prepare (machine), command,
+                         arg, .said = "" };
+  d->host->ops = &ops;
+  d->host->context = d;
+  latest = commands[machine->number] = d;
+  sim_detach (sim_spawn (d->process, run, d, "dmioctl"));
 }
 
-bool
-rpc_client_is_stopped (const struct mirror *mirror)
+int
+dmioctl_await (const struct sim_machine *machine, const char **said)
 {
-  g_assert_not_reached ();
-}
+  const struct dmioctl *d = machine != NULL ? commands[machine->number] : latest;
 
-bool
-mirror_is_shared (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-void
-register_forget (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-bool
-service_stop (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-void
-attach_detach (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-void
-attach_refuse_if_in_use (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-void
-clients_confirm_cut (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-void
-delete_files_check (const struct mirror *mirror)
-{
-  g_assert_not_reached ();
-}
-
-bool
-delete_files (const struct mirror *mirror, const char *uuid)
-{
-  g_assert_not_reached ();
-}
-
-bool
-confirm (const char *warning, const char *question)
-{
-  g_assert_not_reached ();
-}
-
-char *
-text_size (uint64_t bytes)
-{
-  g_assert_not_reached ();
+  for (const uint64_t until = sim_now + 1500 * SECOND; runs_on (d, NULL);)
+    if (!sim_block (d, until, "dmioctl"))
+      sim_fail ("hang: dmioctl does not end");
+  *said = d != NULL ? d->said : "";
+  return d != NULL ? d->status : 0;
 }

@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "dmioctl.h"
 #include "oracle.h"
 
 static struct ending {

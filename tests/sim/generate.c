@@ -9,6 +9,7 @@
 
 #include <config.h>
 
+#include "dmioctl.h"
 #include "oracle.h"
 #include "snapshots/snapshot-oracle.h"
 
@@ -195,10 +196,10 @@ enter (struct lottery *lottery, const struct act_kind *list)
 static void
 perform_command (const char *name)
 {
-  const bool has_run = dmioctl_runs ();
+  const bool has_run = dmioctl_runs (NULL);
 
   perform ("%s", name);
-  if (!has_run && dmioctl_runs () && ROLL (chance (57))) {
+  if (!has_run && dmioctl_runs (NULL) && ROLL (chance (57))) {
     wait_for_events (1U << ROLL (pick (6, 11)), 10000);
     perform ("kill-dmioctl");
   }

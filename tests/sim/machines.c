@@ -12,16 +12,16 @@
 #include <string.h>
 
 #include "cluster/switch-off.h"
-#include "control/message.h"
+#include "dmioctl.h"
+#include "host/commands/destroy.h"
+#include "host/commands/drain.h"
+#include "host/commands/heal.h"
+#include "host/commands/prune.h"
+#include "host/machines.h"
+#include "host/parameters.h"
+#include "hosts.h"
 #include "oracle.h"
 #include "snapshots/snapshot-oracle.h"
-#include "tool/die.h"
-#include "tool/machines/call.h"
-#include "tool/machines/delete.h"
-#include "tool/machines/known.h"
-#include "tool/names.h"
-#include "tool/options.h"
-#include "tool/tool-private.h"
 
 static const char *const replica_files[] = { "/v/leg.img", "/v/log.img" };
 
@@ -39,6 +39,7 @@ machines_reset (void)
 {
   jobs = (struct jobs){ .drained = NULL };
   dmioctl_reset ();
+  hosts_reset ();
 }
 
 /* One that is on, and is not WITHOUT. */
@@ -96,12 +97,17 @@ static void *
 run_look (void *arg)
 {
   struct view *view = arg;
-  g_autoptr (Inventory) all = known_inventory (NULL, world.timeout);
+  g_auto (GStrv) addresses = g_new0 (char *, MAX_MEMBERS + 1);
+
+  FOR_EACH_MEMBER (m)
+    addresses[m - world.members] = member_spec (m, "");
+
+  g_autoptr (Inventory) all = inventory_take ((const char *const *)addresses, world.timeout);
   const struct inventory_volume *v = inventory_volume (all, world.uuid);
 
   if (v != NULL)
     *view = (struct view){ inventory_can_serve (v, NULL), v->server != NULL,
-                           inventory_damage (v) != 0, .line = dmioctl_import (v) };
+                           inventory_damage (v) != 0, .line = parameters_of_members (all, v) };
   FOR_EACH_MEMBER (m) {
     g_autofree char *address = member_spec (m, "");
     g_autoptr (GPtrArray) against =
@@ -149,7 +155,7 @@ await_calm (void)
       else if (!s->process->is_alive && server_current () != NULL &&
                server_current ()->is_contested)
         until = MAX (until, s->ended_at + 3 * world.timeout * SECOND); /* it may be fenced */
-    if (dmioctl_runs () || limits_rollback () != LIMIT_NONE || world.is_over)
+    if (dmioctl_runs (NULL) || limits_rollback () != LIMIT_NONE || world.is_over)
       return false;
     if (until < sim_now)
       return pick_host (NULL) != NULL;
@@ -336,17 +342,34 @@ expect_yes (const struct server *s)
  */
 
 static void
-run_drain (char **arguments)
+note_outcome (void *host, const struct resync_outcome *outcome)
 {
-  command_machine_drain (arguments);
-  if (options.exit_status != 0)
-    return;
+  if (outcome->error != NULL)
+    host_fail (host, "volume '%s': %s", outcome->volume->name, outcome->error);
+  else
+    sim_trace ("dmioctl: volume %s is done", outcome->volume->name);
+}
+
+/* ARG is the member.  Another host may finish the same drain first. */
+static bool
+run_drain (const struct host *host, void *arg, char **error)
+{
+  struct member *m = arg;
+  const uint32_t begun = jobs.drain_begun;
+  g_autofree char *machine = member_spec (m, ""), *target = member_spec (jobs.target, "");
+  char *to[] = { target, NULL };
+  const struct drain_request request = { machine, to, note_outcome, (void *)host };
+  g_autofree char *address = drain_machine (host, &request, error);
+
+  if (address == NULL || dmioctl_has_failed (host))
+    return address != NULL;
   sim_count ("dmioctl machine drain");
   /* Unless the user is adding it at the same time. */
-  if (jobs.drained->was_in_use && !jobs.drained->is_changing &&
-      jobs.drained->last_command < jobs.drain_begun)
-    jobs.drained->is_out = "it was drained";
-  jobs.drained = NULL;
+  if (m->was_in_use && !m->is_changing && m->last_command < begun)
+    m->is_out = "it was drained";
+  if (jobs.drained == m)
+    jobs.drained = NULL;
+  return true;
 }
 
 /* One that has not succeeded is given again.  A target that has become a member cannot take more.
@@ -371,7 +394,7 @@ machines_begin_drain (struct sim_machine *host, struct member *m)
     sim_count ("a drain is given again");
   sim_trace ("$ dmioctl machine drain %s --to %s", jobs.drained->machine->name,
              jobs.target->machine->name);
-  dmioctl_start (host, run_drain, jobs.drained, jobs.target);
+  dmioctl_start (host, run_drain, jobs.drained);
   return true;
 }
 
@@ -381,37 +404,42 @@ begin_drain (struct sim_machine *host)
   machines_begin_drain (host, choose_member ("member"));
 }
 
-static void
-run_heal (char **arguments)
+static bool
+run_heal (const struct host *host, void *arg, char **error)
 {
-  command_heal (arguments);
-  if (options.exit_status == 0)
+  struct heal_result result;
+
+  if (!heal_volumes (host, &(struct heal_request){ NULL, note_outcome, (void *)host }, &result,
+                     error))
+    return false;
+  if (!dmioctl_has_failed (host))
     sim_count ("dmioctl heal");
+  return true;
 }
 
 static void
 begin_heal (struct sim_machine *host)
 {
   sim_trace ("$ dmioctl heal");
-  dmioctl_start (host, run_heal, NULL, NULL);
+  dmioctl_start (host, run_heal, NULL);
 }
 
 /* The server is told the size by user_obey. */
-static void
-run_grow (char **arguments)
+static bool
+run_grow (const struct host *host, void *arg, char **error)
 {
-  g_autoptr (Inventory) all = known_inventory (NULL, world.timeout);
-  const struct inventory_volume *v = inventory_volume (all, world.uuid);
-  g_autofree char *why = NULL;
-  g_autoptr (Callee) callee = v != NULL ? callee_open (v, &why) : NULL;
+  g_autoptr (Inventory) all = host_inventory (host, NULL, world.timeout, error);
+  const struct inventory_volume *v = all != NULL ? inventory_volume (all, world.uuid) : NULL;
+  g_autoptr (Callee) callee = v != NULL ? callee_open (host, v, error) : NULL;
   g_autoptr (GVariant) status =
-    callee != NULL ? callee_call (callee, "enlarge", g_variant_new ("a{sv}", NULL), &why) : NULL;
+    callee != NULL ? callee_call (callee, "enlarge", NULL, error) : NULL;
 
   if (status == NULL)
-    die ("%s", why != NULL ? why : "there is no such volume");
+    return refuse (error, "%s", *error ?: "there is no such volume");
   sim_count ("dmioctl grow --size");
   world.has_grown = true;
   jobs.is_growing = false;
+  return true;
 }
 
 void
@@ -419,7 +447,25 @@ machines_begin_grow (struct sim_machine *host)
 {
   sim_trace ("$ dmioctl grow --size");
   jobs.is_growing = true;
-  dmioctl_start (host, run_grow, NULL, NULL);
+  dmioctl_start (host, run_grow, NULL);
+}
+
+static void
+trace_deleted (void *unused, struct inventory_place at, enum leftover_kind kind)
+{
+  sim_trace ("dmioctl: the %s replica on %s is deleted", leftover_kind_name (kind),
+             at.machine->address);
+}
+
+static bool
+run_prune (const struct host *host, void *arg, char **error)
+{
+  g_auto (PrunePlan) plan = { .all = NULL };
+
+  if (!prune_prepare (host, NULL, &plan, error))
+    return false;
+  prune_run (host, &plan, trace_deleted, NULL);
+  return true;
 }
 
 static void
@@ -427,23 +473,30 @@ begin_prune (struct sim_machine *host)
 {
   sim_trace ("$ dmioctl machine prune");
   jobs.has_pruned = true;
-  dmioctl_start (host, command_machine_prune, NULL, NULL);
+  dmioctl_start (host, run_prune, NULL);
 }
 
-static void
-run_destroy (char **arguments)
+static bool
+run_destroy (const struct host *host, void *arg, char **error)
 {
-  delete_volume (&(struct mirror){ .name = (char *)"v", .config = (char *)"/etc/dmio/v.conf" });
+  g_autoptr (Mirror) mirror = host_mirror (host, "v");
+  g_auto (DestroyPlan) plan = { .all = NULL };
+  bool is_complete;
+
+  if (!destroy_prepare (host, mirror, NULL, &plan, error) ||
+      !destroy_run (host, &plan, &is_complete, error))
+    return false;
   sim_count ("dmioctl destroy --data");
   if (jobs.destroyed == 0)
     jobs.destroyed = tick ();
+  return true;
 }
 
 static void
 begin_destroy (struct sim_machine *host)
 {
   sim_trace ("$ dmioctl destroy --data");
-  dmioctl_start (host, run_destroy, NULL, NULL);
+  dmioctl_start (host, run_destroy, NULL);
 }
 
 void
@@ -481,19 +534,23 @@ give (void (*begin) (struct sim_machine *host))
 {
   const char *said;
 
-  if (dmioctl_runs () || pick_host (NULL) == NULL)
+  if ((dmioctl_runs (NULL) && !choose_flag ("alongside", false)) || pick_host (NULL) == NULL)
     return;
-  begin (choose_host ("on", NULL));
-  if (dmioctl_runs ())
+
+  struct sim_machine *host = choose_host ("on", NULL);
+  if (dmioctl_runs (host))
+    return;
+  begin (host);
+  if (dmioctl_runs (host))
     act_strikes ("a command is given for machines");
   if (!choose_flag ("background", chance (70)))
-    dmioctl_await (&said);
+    dmioctl_await (host, &said);
 }
 
 static void
 kill_dmioctl (void)
 {
-  if (dmioctl_runs ())
+  if (dmioctl_runs (NULL))
     act_strikes ("dmioctl is killed");
   dmioctl_kill (NULL);
 }
@@ -503,7 +560,7 @@ give_perhaps_stopped (void (*begin) (struct sim_machine *host), unsigned int per
 {
   struct server *s = server_current ();
 
-  if (s != NULL && !dmioctl_runs () && choose_flag ("stop-first", chance (percent))) {
+  if (s != NULL && !dmioctl_runs (NULL) && choose_flag ("stop-first", chance (percent))) {
     server_stop (s);
     server_await_end (s);
   }
@@ -554,7 +611,7 @@ expect_success (const char *command)
 {
   const char *said;
 
-  if (dmioctl_await (&said) != 0)
+  if (dmioctl_await (NULL, &said) != 0)
     sim_fail ("nothing goes wrong any more, and '%s' fails: %s", command, said);
 }
 
@@ -698,7 +755,7 @@ machines_finish_destroy (void)
   faults_end ();
   sim_sleep (100 * SECOND); /* hangs end, and so do the connections of hosts that have died */
   begin_destroy (world.host);
-  dmioctl_await (&said);
+  dmioctl_await (NULL, &said);
   sim_count ("judged: nothing is left over after a destruction");
   FOR_EACH_MEMBER (m)
     if (is_member (m) && has_undeleted_file (m))

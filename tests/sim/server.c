@@ -9,11 +9,12 @@
 
 #include <string.h>
 
+#include "block-device/file/timeout/timeout.h"
+#include "cluster/machine.h"
+#include "dmioctl.h"
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
-#include "block-device/file/timeout/timeout.h"
-#include "cluster/machine.h"
 #include "volume/run.h"
 
 struct user {

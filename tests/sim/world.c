@@ -9,10 +9,11 @@
 
 #include <string.h>
 
-#include "oracle.h"
 #include "base/path.h"
+#include "dmioctl.h"
 #include "inspect/disk-label.h"
 #include "inspect/sidecar.h"
+#include "oracle.h"
 #include "snapshots/commands.h"
 
 struct world world;
@@ -61,7 +62,7 @@ sim_on_name (struct sim_medium *m)
 bool
 world_can_have_drives (unsigned int n)
 {
-  return sim_num_drives + n + MAX_MEMBERS < SIM_MAX_DRIVES + world.num_members;
+  return sim_num_drives + n + MAX_MEMBERS + SIM_MAX_MACHINES < SIM_MAX_DRIVES + world.num_members;
 }
 
 void

@@ -497,32 +497,6 @@ extern bool operator_has_ended_whole (void);
 extern void operator_end (void);
 
 /*----------------------------------------------------------------------
- * dmioctl.c
- */
-
-#define DMIOCTL_KILLED (-1)
-
-extern void dmioctl_reset (void);
-
-/* Returns at once.  ARGUMENT and TO, for --to, are machines, or NULL. */
-extern void dmioctl_start (struct sim_machine *host, void (*command) (char **arguments),
-                           const struct member *argument, const struct member *to);
-extern bool dmioctl_runs (void);
-
-/* Only if it runs on that MACHINE, unless that is NULL. */
-extern void dmioctl_kill (const struct sim_machine *machine);
-
-/* Returns its exit status, and sets *SAID to its last message. */
-extern int dmioctl_await (const char **said);
-
-/* The members of V, for a command line. */
-struct inventory_volume;
-extern GPtrArray *dmioctl_import (const struct inventory_volume *v);
-
-/* In a fiber of the server: take calls from other hosts (Q14). */
-extern void dmioctl_listen (struct server *s);
-
-/*----------------------------------------------------------------------
  * machines.c
  */
 

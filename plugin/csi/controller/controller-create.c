@@ -198,7 +198,7 @@ add_witness (struct call *c, const struct creation *n)
 
   g_autofree char *witness = g_strconcat (
     ((const struct inventory_machine *)chosen->pdata[0])->address, MACHINE_WITNESS, NULL);
-  return volumes_configure (c, v) &&
+  return volumes_configure (c, seen, v) &&
          process_must (c, CALL_UNAVAILABLE,
                        ARGV ("dmioctl", "start", "--takeover-if-dead", n->name)) &&
          process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "-m", n->name, "add", witness));

@@ -61,12 +61,12 @@ may_heal (void *healing)
 /* The configuration binds the deletion to the UUID: a repeated call may have made another volume.
  */
 static void
-tend_volume (struct call *c, const struct inventory_volume *v)
+tend_volume (struct call *c, const struct volumes *seen, const struct inventory_volume *v)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
 
   if (inventory_is_abandoned (v) && call_claim (c, v->name) && controller_forget (c, v->name) &&
-      volumes_configure (c, v)) {
+      volumes_configure (c, seen, v)) {
     process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "destroy", "--data", "--yes", v->name));
     controller_forget (c, v->name);
   }
@@ -103,7 +103,7 @@ controller_tend (void *unused)
       if (now != NULL && (v = inventory_volume (now->all, v->uuid)) == NULL)
         continue;
       if (volumes_is_name (v->name) && inventory_is_certain (v))
-        tend_volume (&c, v);
+        tend_volume (&c, seen, v);
       if (c.code != CALL_OK && c.code != CALL_ABORTED)
         g_printerr ("dmio-csi: volume '%s': %s\n", v->name, c.message);
     }

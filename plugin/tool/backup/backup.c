@@ -117,7 +117,7 @@ check_not_volume (const struct run *r)
       g_file_test (spec->absolute, G_FILE_TEST_EXISTS) ? spec->absolute : directory, below);
   if ((g_strcmp0 (export, own) == 0 ||
        g_ptr_array_find_with_equal_func (below, mirror->socket, g_str_equal, NULL)) &&
-      register_is_of (mirror, value_get_string (r->status, "uuid")))
+      mirror_is_of (mirror, value_get_string (r->status, "uuid")))
     die ("backup '%s': is this mirror itself, or lies on it; name the place for its image",
          r->name);
 }

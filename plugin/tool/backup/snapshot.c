@@ -14,14 +14,15 @@
 #include "backup/replicas.h"
 #include "base/escape.h"
 #include "control/message.h"
+#include "host/call.h"
 #include "inspect/mounted.h"
 #include "tool/backup/backup.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/machines/call.h"
 #include "tool/machines/known.h"
+#include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/rpc-client.h"
@@ -56,7 +57,7 @@ find_server (void)
   if (mirror == NULL)
     return s;
   s.all = known_inventory (NULL, SHARED_TIMEOUT);
-  s.callee = callee_open (known_volume_or_die (s.all, mirror), &why);
+  s.callee = callee_open (this_host (), known_volume_or_die (s.all, mirror), &why);
   if (s.callee == NULL)
     die ("%s", why);
   return s;

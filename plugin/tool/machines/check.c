@@ -28,7 +28,7 @@ static unsigned int
 configured_quorum (const struct inventory_volume *v)
 {
   g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
-  g_auto (GStrv) values = mirror != NULL && register_is_of (mirror, v->uuid) ?
+  g_auto (GStrv) values = mirror != NULL && mirror_is_of (mirror, v->uuid) ?
                             config_file_values (mirror->config, "quorum") :
                             NULL;
   uint64_t most = 0;

@@ -6,14 +6,15 @@
 #include <config.h>
 
 #include "control/message.h"
+#include "host/call.h"
+#include "host/commands/resync.h"
 #include "tool/confirm.h"
 #include "tool/create/create.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
-#include "tool/machines/call.h"
 #include "tool/machines/grow.h"
 #include "tool/machines/known.h"
-#include "tool/machines/resync.h"
+#include "tool/machines/this-host.h"
 #include "tool/rpc-client.h"
 #include "tool/task.h"
 
@@ -43,7 +44,7 @@ grow_elsewhere (const struct mirror *mirror, GVariant *params)
   const struct inventory_volume *v = known_volume_or_die (all, mirror);
   g_autofree char *why = NULL;
 
-  g_autoptr (Callee) callee = callee_open (v, &why);
+  g_autoptr (Callee) callee = callee_open (this_host (), v, &why);
   GVariant *status = callee != NULL ? callee_call (callee, "enlarge", params, &why) : NULL;
   report (status, why);
   if (callee_is_own (callee)) { /* no other server would finish the new part */

@@ -3,233 +3,34 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'dmioctl heal'.  Any server resyncs its volume by itself, so a stopped volume only needs one. */
+/* 'dmioctl heal'. */
 
 #include <config.h>
 
 #include <stdio.h>
-#include <string.h>
 
-#include "backup/replicas.h"
-#include "config/record.h"
-#include "config/refuse.h"
 #include "control/message.h"
-#include "offline/offline.h"
+#include "host/commands/heal.h"
 #include "tool/die.h"
-#include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
-#include "tool/machines/known.h"
-#include "tool/machines/resync.h"
+#include "tool/machines/outcome.h"
+#include "tool/machines/this-host.h"
 #include "tool/names.h"
 #include "tool/options.h"
 #include "tool/tool-private.h"
 
-struct lack {
-  const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
-  bool can_resync;   /* such a member is on a machine that answers, and has room */
-  const char *other; /* the SPEC of a member that is not on a machine; or NULL */
-  /* Of struct inventory_member.  A server waits for that room, so nothing there is awaited. */
-  const GPtrArray *without_room;
-};
-
-/* The legs of V for which their machines have no room. */
-static GPtrArray *
-find_without_room (const struct inventory_volume *v)
-{
-  const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
-  GPtrArray *without_room = g_ptr_array_new ();
-
-  for (unsigned int i = 0; record_has (v->log->record, RECORD_THICK, NULL) && i < v->legs->len;
-       i++) {
-    struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
-    const struct inventory_place *p = &leg->place;
-    const struct survey *s = p->machine != NULL ? p->machine->survey : NULL;
-    const uint64_t has = p->replica != NULL ? p->replica->leg.size : 0;
-
-    if (s != NULL && s->capacity != 0 && has + s->free < size &&
-        (p->replica == NULL || !p->replica->hangs))
-      g_ptr_array_add (without_room, leg);
-  }
-  return without_room;
-}
-
-static bool
-lacks_room (const struct lack *lack, const char *address)
-{
-  for (unsigned int i = 0; address != NULL && i < lack->without_room->len; i++) {
-    const struct inventory_member *leg = lack->without_room->pdata[i];
-
-    if (g_strcmp0 (leg->address, address) == 0)
-      return true;
-  }
-  return false;
-}
-
-static void
-find_lack (const GArray *members, struct lack *lack)
-{
-  for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
-
-    if (m->spec != NULL && m->address == NULL)
-      lack->other = m->spec;
-    else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
-      lack->silent = m->place.machine;
-    else if (!m->works && !lacks_room (lack, m->address))
-      lack->can_resync = true;
-  }
-}
-
-static bool
-is_complete (GVariant *status, const void *unused)
-{
-  g_autoptr (GVariant) health = value_get_object (status, "health");
-
-  return value_get_bool (health, "complete");
-}
-
-static bool
-is_awaited (const struct lack *lack, GVariant *member, const char *key, const char *role)
-{
-  const char *spec = value_get_string (member, key);
-  g_autofree char *address = spec != NULL ? machine_address_of (spec, role) : NULL;
-
-  return address != NULL && !lacks_room (lack, address);
-}
-
-static bool
-is_complete_on_machines (GVariant *status, const void *lack)
-{
-  g_autoptr (GVariant) log = value_get_object (status, "log");
-  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
-  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
-
-  for (unsigned int i = 0; i < legs->len; i++)
-    if (is_awaited (lack, legs->pdata[i], "spec", REPLICA_LEG) &&
-        g_strcmp0 (value_get_string (legs->pdata[i], "state"), "in sync") != 0)
-      return false;
-  for (unsigned int i = 0; i < copies->len; i++)
-    if (is_awaited (lack, copies->pdata[i], "place", REPLICA_LOG) &&
-        !value_get_bool (copies->pdata[i], "in_use"))
-      return false;
-  return true;
-}
-
-static bool
-refuse_other (const struct lack *lack, char **error)
-{
-  return refuse (error,
-                 "%s is not on a machine, and is left alone; to check or resync it, start the "
-                 "volume on the host that has it",
-                 lack->other);
-}
-
-static bool
-refuse_full (const struct lack *lack, char **error)
-{
-  const struct inventory_member *leg = lack->without_room->pdata[0];
-
-  return refuse (error,
-                 "it is thick, and %s has too little free space for its leg; make room there, or "
-                 "use 'dmioctl machine drain'",
-                 leg->place.machine->address);
-}
-
-static bool
-is_whole (const struct inventory_volume *v)
-{
-  return inventory_is_whole (v) && !replicas_lack_snapshot (v);
-}
-
-/* A server that runs may not have noticed what its snapshots lack. */
-static struct callee *
-open_server (const struct inventory_volume *v, char **error)
-{
-  g_autoptr (Callee) c = callee_open (v, error);
-  g_autoptr (GVariant) status = c != NULL && replicas_lack_snapshot (v) ?
-                                  callee_call (c, "snapshot_list", no_params (), error) :
-                                  NULL;
-
-  return *error == NULL ? g_steal_pointer (&c) : NULL;
-}
-
-static bool
-heal (const struct inventory_volume *v, char **error)
-{
-  g_autoptr (GPtrArray) without_room = find_without_room (v);
-  struct lack lack = { .without_room = without_room };
-
-  find_lack (v->legs, &lack);
-  find_lack (v->voters, &lack);
-  if (!resync_is_possible (v, error))
-    return false;
-  if (without_room->len > 0 && !lack.can_resync)
-    return refuse_full (&lack, error);
-  if (lack.silent != NULL && !lack.can_resync)
-    return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",
-                   lack.silent->error.text);
-  if (lack.other != NULL && !lack.can_resync && v->server == NULL)
-    return refuse_other (&lack, error);
-
-  g_autoptr (Callee) c = open_server (v, error);
-  if (c != NULL && without_room->len > 0)
-    return resync_await (c, is_complete_on_machines, &lack, error) && refuse_full (&lack, error);
-  if (c != NULL && lack.other != NULL && callee_is_own (c))
-    return resync_await (c, is_complete_on_machines, &lack, error) && refuse_other (&lack, error);
-  return c != NULL && resync_await (c, is_complete, NULL, error);
-}
-
-/* A volume may have been started or stopped while the one before it was healed. */
-static void
-heal_if_needed (const struct inventory *all, const struct inventory_volume *was, bool is_stale,
-                GVariantBuilder *list)
-{
-  g_autoptr (Inventory) now = is_stale ? known_inventory (NULL, SHARED_TIMEOUT) : NULL;
-  const struct inventory_volume *v = now != NULL ? inventory_volume (now, was->uuid) : was;
-  g_autofree char *why = NULL;
-
-  if (v == NULL)
-    refuse (&why, "it is not found any more; see 'dmioctl machine list'");
-  else if (!is_whole (v) && heal (v, &why) && replicas_lack_snapshot (v))
-    refuse (&why, "a leg lacks a snapshot; see whether its machine has room, and this release");
-
-  /* The resync may have lost blocks, or found some. */
-  g_autoptr (Inventory) after =
-    why == NULL && !is_whole (v) ? inventory_take_again (now ?: all, SHARED_TIMEOUT) : NULL;
-
-  if (after != NULL)
-    v = inventory_volume (after, was->uuid) ?: v;
-  resync_report (list, was, resync_note_lost_blocks (v) ? "has all its copies" : "is whole", NULL,
-                 why);
-}
-
 void
 command_heal (char **arguments)
 {
-  const char *name = arguments[0] != NULL ? arguments[0] : mirror_option;
-  g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
-  unsigned int n = 0;
-  bool any_lost = false;
+  const struct heal_request request = { arguments[0] ?: mirror_option, outcome_print, &list };
+  g_autofree char *error = NULL;
+  struct heal_result result;
 
-  if (all->machines->len == 0)
-    die ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
-  for (unsigned int i = 0; i < all->volumes->len; i++) {
-    const struct inventory_volume *v = all->volumes->pdata[i];
-
-    if (name != NULL ?
-          strcmp (v->name, name) == 0 :
-          !is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
-      heal_if_needed (all, v, n++ > 0, &list);
-    else if (name == NULL)
-      any_lost |= resync_note_lost_blocks (v);
-  }
-  if (name != NULL && n == 0)
-    die ("no machine that answers has a volume '%s'; see 'dmioctl list'", name);
-  if (name == NULL)
-    resync_check_silent (all);
+  if (!heal_volumes (this_host (), &request, &result, &error))
+    die ("%s", error);
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
-  else if (n == 0 && options.exit_status == 0)
-    printf ("all volumes %s\n", any_lost ? "have all their copies" : "are whole");
+  else if (result.volumes == 0 && options.exit_status == 0)
+    printf ("all volumes %s\n", result.others_have_lost ? "have all their copies" : "are whole");
 }

@@ -11,9 +11,10 @@
 
 #include "cluster/tombstone.h"
 #include "config/record.h"
+#include "host/follow.h"
+#include "host/parameters.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/machines/follow.h"
 #include "tool/machines/import.h"
 #include "tool/machines/known.h"
 #include "tool/options.h"
@@ -101,9 +102,9 @@ import_volume (const struct inventory *all, const struct inventory_volume *v)
   g_auto (Registration) r = registration_new ();
   struct stat st;
 
-  if (register_is_of (mirror, v->uuid) && !inventory_is_certain (v))
+  if (mirror_is_of (mirror, v->uuid) && !inventory_is_certain (v))
     return "was known, but most of its machines are not found";
-  if (register_is_of (mirror, v->uuid))
+  if (mirror_is_of (mirror, v->uuid))
     return options.dry_run ? "is known, and would get its present machines" :
                              "was known, and has its present machines now";
   if (lstat (mirror->config, &st) == 0)
@@ -114,7 +115,7 @@ import_volume (const struct inventory *all, const struct inventory_volume *v)
     return "would be made known here";
   r.uuid = g_strdup (v->uuid);
   r.is_shared = true;
-  follow_members (all, v, &r);
+  parameters_add_specs (all, v, r.legs, r.logs);
   register_write (mirror, &r);
   return "is known here now";
 }
@@ -168,7 +169,7 @@ machines_import (const char *text, const char *name)
   inventory_ask_recorded (all, SHARED_TIMEOUT);
   if (!options.dry_run) {
     known_lock ();
-    follow_all (all);
+    known_follow (all);
   }
   import_replicas (all, &m, name, list);
   if (json_array_get_length (list) == 0)

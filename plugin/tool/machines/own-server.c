@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #include "config/refuse.h"
-#include "offline/offline.h"
 #include "tool/die.h"
 #include "tool/machines/own-server.h"
 #include "tool/service/daemon.h"
@@ -34,64 +33,18 @@ struct own_server {
   char *control;
 };
 
-static void
-add_parameter (GPtrArray *argv, const char *key, const char *value, const char *more)
-{
-  if (value != NULL)
-    g_ptr_array_add (argv, g_strconcat (key, "=", value, more, NULL));
-}
-
-const char *
-own_server_address (const struct inventory_member *m)
-{
-  if (!m->is_found || m->address == NULL || strcmp (m->address, m->place.machine->address) == 0)
-    return m->address;
-
-  AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_autoptr (Survey) there = survey_take (m->address, SHARED_TIMEOUT, &why);
-  return there != NULL && g_strcmp0 (there->id, m->place.machine->survey->id) == 0 ?
-           m->address :
-           m->place.machine->address;
-}
-
-static void
-add_members (GPtrArray *argv, const struct inventory_volume *v, const GArray *members)
-{
-  for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
-    const bool is_leg = m->slot >= 0;
-    const struct machine now = { (char *)own_server_address (m), .options = (char *)"" };
-    g_autofree char *moved = now.address != m->address ?
-                               machine_spec (&now, v->name, is_leg ? REPLICA_LEG : REPLICA_LOG) :
-                               NULL;
-
-    add_parameter (argv, is_leg ? "region" : "log", moved != NULL ? moved : m->spec,
-                   is_leg ? v->log->legs[m->slot].names.options : NULL);
-  }
-}
-
 static GPtrArray *
-command_line (const struct inventory_volume *v, const char *control)
+command_line (const GPtrArray *parameters, const char *control)
 {
-  static const char *const always[] = {
-    "maintenance=yes",
-    "takeover=if-dead",
-    "retry=yes",
-    "log-quorum=majority",
-  };
   GPtrArray *argv = g_ptr_array_new_null_terminated (16, g_free, TRUE);
 
   g_ptr_array_add (argv, daemon_find_nbdkit ());
   g_ptr_array_add (argv, g_strdup ("--single"));
   g_ptr_array_add (argv, g_strdup ("--log=stderr"));
   g_ptr_array_add (argv, daemon_find_plugin ());
-  for (size_t i = 0; i < G_N_ELEMENTS (always); i++)
-    g_ptr_array_add (argv, g_strdup (always[i]));
-  add_parameter (argv, "timeout", G_STRINGIFY (SHARED_TIMEOUT), NULL);
-  add_parameter (argv, "volume", v->uuid, NULL);
-  add_parameter (argv, "control", control, NULL);
-  add_members (argv, v, v->legs);
-  add_members (argv, v, v->voters);
+  for (unsigned int i = 0; i < parameters->len; i++)
+    g_ptr_array_add (argv, g_strdup (parameters->pdata[i]));
+  g_ptr_array_add (argv, g_strconcat ("control=", control, NULL));
   return argv;
 }
 
@@ -127,9 +80,9 @@ own_server_failure (struct own_server *s)
 }
 
 static void
-spawn (struct own_server *s, const struct inventory_volume *v)
+spawn (struct own_server *s, const GPtrArray *parameters)
 {
-  g_autoptr (GPtrArray) argv = command_line (v, s->control);
+  g_autoptr (GPtrArray) argv = command_line (parameters, s->control);
   g_autoptr (GError) error = NULL;
   int pair[2];
 
@@ -159,16 +112,15 @@ end_within (struct own_server *s, int64_t usec)
 
 /* The greeting of NBD shows that the server is ready. */
 struct own_server *
-own_server_start (const struct inventory_volume *v, bool *is_for_now, char **error)
+own_server_start (void *unused, const GPtrArray *parameters, bool *is_for_now, char **error)
 {
-  g_autoptr (Mirror) any = mirror_new ("any");
-  g_autofree char *runtime = g_path_get_dirname (any->runtime);
+  g_autoptr (Host) host = mirrors_new_host ();
   struct own_server *s = g_new0 (struct own_server, 1);
   char byte;
 
-  s->control = g_strdup_printf ("%s/.%08x", runtime, g_random_int ());
+  s->control = g_strdup_printf ("%s/.%08x", host->runtime, g_random_int ());
   mirror_make_directory_of (s->control);
-  spawn (s, v);
+  spawn (s, parameters);
 
   struct pollfd greeting = { s->connection, .events = POLLIN };
   const bool is_late = TEMP_FAILURE_RETRY (poll (&greeting, 1, START_SECONDS * 1000)) == 0;
@@ -194,8 +146,6 @@ own_server_start (const struct inventory_volume *v, bool *is_for_now, char **err
 void
 own_server_stop (struct own_server *s)
 {
-  if (s == NULL)
-    return;
   close (s->connection);
   end_within (s, END_USEC);
   unlink (s->control);

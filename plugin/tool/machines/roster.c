@@ -12,13 +12,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/room.h"
 #include "control/message.h"
+#include "host/follow.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/machines/follow.h"
 #include "tool/machines/keys.h"
 #include "tool/machines/known.h"
-#include "tool/machines/room.h"
+#include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/task.h"
 #include "tool/tool-private.h"
@@ -204,7 +205,7 @@ add_one (const struct inventory *all, const char *address, GPtrArray *list)
           "clone of the other, remove the file .machine from its directory",
           address, m->address);
   if (entry < 0)
-    known_append (list, m->address, m->survey->id);
+    known_machines_append (list, m->address, m->survey->id);
   return true;
 }
 
@@ -218,7 +219,7 @@ command_machine_add (char **arguments)
   inventory_ask_recorded (all, SHARED_TIMEOUT);
 
   const int lock = known_lock ();
-  follow_all (all);
+  known_follow (all);
 
   g_autoptr (GPtrArray) list = known_read ();
   for (char **address = addresses; *address != NULL; address++)
@@ -231,7 +232,7 @@ command_machine_add (char **arguments)
   close (lock);
   for (unsigned int i = 0; i < added->len; i++)
     keys_note_older (((const struct inventory_machine *)added->pdata[i])->address);
-  if (!follow_spares (all))
+  if (!follow_spares (this_host (), all))
     options.exit_status = EXIT_FAILURE;
   if (options.as_json)
     print_array (all, added);
@@ -264,7 +265,7 @@ command_machine_remove (char **arguments)
     refuse_if_needed (all, m);
   inventory_ask_recorded (all, SHARED_TIMEOUT);
   known_lock ();
-  follow_all (all);
+  known_follow (all);
 
   g_autoptr (GPtrArray) list = known_read ();
   const int entry = m != NULL ? find_entry (all, list, m) : -1;

@@ -3,9 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* NAME.places tells dmio-generator which file systems a mirror needs.  The generator runs before
- * they are mounted, so it may be unable to reach the state file or to see where a link leads.
- */
+/* The file systems that a mirror needs at a boot: see host/places.h. */
 
 #ifndef DMIO_TOOL_SERVICE_BOOT_MOUNTS_H
 #define DMIO_TOOL_SERVICE_BOOT_MOUNTS_H
@@ -16,8 +14,5 @@
  * only reported.
  */
 extern void boot_mounts_record (const struct mirror *mirror, GVariant *status);
-/* The same without a server: replace the recorded URIs by those among the SPECs LEGS and LOGS. */
-extern void boot_mounts_follow (const struct mirror *mirror, const GPtrArray *legs,
-                                const GPtrArray *logs);
 
 #endif /* DMIO_TOOL_SERVICE_BOOT_MOUNTS_H */

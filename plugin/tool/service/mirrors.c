@@ -17,14 +17,13 @@
 #include "offline/offline.h"
 #include "tool/attach/attach.h"
 #include "tool/backup/backup.h"
-#include "tool/machines/import.h"
 #include "tool/create/rescue.h"
 #include "tool/die.h"
 #include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/delete.h"
-#include "tool/machines/follow.h"
+#include "tool/machines/import.h"
 #include "tool/machines/known.h"
 #include "tool/options.h"
 #include "tool/probe.h"
@@ -89,7 +88,7 @@ follow_machines (void)
   inventory_ask_recorded (all, SHARED_TIMEOUT);
 
   const int lock = known_lock ();
-  follow_all (all);
+  known_follow (all);
   close (lock); /* the other starts of --all need it, too */
 }
 

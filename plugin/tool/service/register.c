@@ -11,10 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/config-file.h"
 #include "config/record.h"
+#include "host/files.h"
+#include "host/parameters.h"
 #include "inspect/state-file.h"
-#include "offline/offline.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
@@ -99,16 +99,6 @@ register_check_path (const struct spec *spec)
 }
 
 static void
-append_values (GString *text, const char *key, char *const *values, unsigned int n)
-{
-  for (unsigned int i = 0; i < n; i++) {
-    g_autofree char *quoted = config_file_quote (values[i]);
-
-    g_string_append_printf (text, "%s=%s\n", key, quoted);
-  }
-}
-
-static void
 sync_directory_of (const char *path)
 {
   g_autofree char *directory = g_path_get_dirname (path);
@@ -122,25 +112,17 @@ sync_directory_of (const char *path)
 void
 register_write (const struct mirror *mirror, const struct registration *what)
 {
-  g_autoptr (GString) text = g_string_new (NULL);
-  g_autoptr (GError) error = NULL;
+  g_autofree char *lines = parameters_format (
+    mirror->name, what->uuid, what->is_shared ? NULL : mirror->state, what->legs, what->logs);
+  g_autofree char *text = g_strdup_printf (
+    "# Parameters of nbdkit-dmio-plugin(1).  They need no change when legs do: the\n# %s.\n%s",
+    what->is_shared ? "log has the present ones" :
+                      "server keeps the present ones in the file of state=",
+    lines);
+  g_autofree char *error = NULL;
 
-  g_string_printf (text,
-                   "# Parameters of nbdkit-dmio-plugin(1).  They need no change when legs do: the\n"
-                   "# %s.\nname=%s\nvolume=%s\n",
-                   what->is_shared ? "log has the present ones" :
-                                     "server keeps the present ones in the file of state=",
-                   mirror->name, what->uuid);
-  if (what->is_shared)
-    g_string_append_printf (text, "log-quorum=majority\nretry=yes\ntimeout=%d\n", SHARED_TIMEOUT);
-  else {
-    g_string_append (text, "degraded=auto\n");
-    append_values (text, "state", &mirror->state, 1);
-  }
-  append_values (text, "region", (char **)what->legs->pdata, what->legs->len);
-  append_values (text, "log", (char **)what->logs->pdata, what->logs->len);
-  if (!mirror_write_file (mirror->config, text->str, &error))
-    die ("%s", error->message);
+  if (!host_write_file (mirror->config, text, &error))
+    die ("%s", error);
 }
 
 static void
@@ -232,34 +214,10 @@ register_finish (const struct mirror *mirror)
   register_print_uri (mirror);
 }
 
-/* True if the SPEC TEXT is LOCATION, with or without options. */
-static bool
-is_at (const char *text, const char *location)
-{
-  return g_str_has_prefix (text, location) && strchr (",", text[strlen (location)]) != NULL;
-}
-
-static bool
-config_names (const struct mirror *mirror, const char *key, const char *value)
-{
-  g_auto (GStrv) values = config_file_values (mirror->config, key);
-
-  for (char **each = values; *each != NULL; each++)
-    if (is_at (*each, value))
-      return true;
-  return false;
-}
-
-bool
-register_is_of (const struct mirror *mirror, const char *uuid)
-{
-  return config_names (mirror, "volume", uuid);
-}
-
 static gboolean
 spec_is_at (const void *spec, const void *location)
 {
-  return is_at (((const struct spec *)spec)->text, location);
+  return mirror_spec_is_at (((const struct spec *)spec)->text, location);
 }
 
 /* Recorded hardware decides, since the name of a disk may be another's, or a clone's, by now. */
@@ -273,7 +231,7 @@ has_member (const struct mirror *mirror, const char *location, const struct insp
   const enum record_hardware hardware = record_hardware (
     state.hardware->str, identity_text (&seen->identity), identity_text (&seen->medium->hardware));
   const bool is_named =
-    config_names (mirror, "region", location) || config_names (mirror, "log", location) ||
+    mirror_names (mirror, "region", location) || mirror_names (mirror, "log", location) ||
     g_ptr_array_find_with_equal_func (state.regions, location, spec_is_at, NULL) ||
     g_ptr_array_find_with_equal_func (state.logs, location, spec_is_at, NULL);
 
@@ -288,7 +246,7 @@ register_find (const char *uuid, const char *location, const struct inspection *
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
 
   for (unsigned int i = 0; mirrors != NULL && i < mirrors->len; i++)
-    if (register_is_of (mirrors->pdata[i], uuid) &&
+    if (mirror_is_of (mirrors->pdata[i], uuid) &&
         (location == NULL || has_member (mirrors->pdata[i], location, seen)))
       return g_ptr_array_steal_index (mirrors, i);
   return NULL;

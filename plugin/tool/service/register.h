@@ -58,9 +58,6 @@ extern void register_print_uri (const struct mirror *mirror);
 /* Stop and disable the mirror, and remove its files except for the log. */
 extern void register_forget (const struct mirror *mirror);
 
-/* True if the mirror has a configuration, and that is for the volume UUID. */
-extern bool register_is_of (const struct mirror *mirror, const char *uuid);
-
 /* Returns the known mirror with that UUID whose configuration or state names LOCATION, or whose
  * state has the disk that is SEEN there; or NULL.  Without LOCATION, any with that UUID.
  */

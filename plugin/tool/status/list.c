@@ -10,16 +10,17 @@
 #include <string.h>
 
 #include "control/message.h"
-#include "tool/options.h"
+#include "host/commands/resync.h"
 #include "tool/die.h"
+#include "tool/dmioctl-text.h"
+#include "tool/dmioctl-value.h"
+#include "tool/machines/import.h"
+#include "tool/machines/known.h"
+#include "tool/machines/this-host.h"
+#include "tool/options.h"
 #include "tool/status/overview.h"
 #include "tool/status/status-private.h"
 #include "tool/tool-private.h"
-#include "tool/machines/import.h"
-#include "tool/machines/known.h"
-#include "tool/machines/resync.h"
-#include "tool/dmioctl-text.h"
-#include "tool/dmioctl-value.h"
 
 /* The default timeout, so that the mirrors of this host are listed within a second. */
 #define LIST_SECONDS 0.7
@@ -203,7 +204,7 @@ list_mirrors (void)
     note ("there is no mirror in %s; 'dmioctl create' makes one", directory);
   note_silent_machines (o);
   for (unsigned int i = 0; i < o->rows->len; i++)
-    resync_note_lost_blocks (OVERVIEW_ROW (o, i)->volume);
+    resync_note_lost_blocks (this_host (), OVERVIEW_ROW (o, i)->volume);
 }
 
 void

@@ -15,11 +15,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/room.h"
 #include "text/exporter.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
-#include "tool/machines/room.h"
 #include "tool/options.h"
 #include "tool/status/overview.h"
 #include "tool/status/status-private.h"

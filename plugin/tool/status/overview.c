@@ -131,7 +131,7 @@ overview_take (GPtrArray *mirrors, const struct overview_wish *wish, char **erro
   if (added == NULL)
     return NULL;
 
-  g_auto (GStrv) addresses = asks ? known_addresses_of (added, mirrors) : NULL;
+  g_auto (GStrv) addresses = asks ? host_addresses_of (added, mirrors) : NULL;
   struct asking asking = { addresses, wish->machine_seconds, NULL };
   const bool has_machines = asks && addresses[0] != NULL;
   pthread_t thread;

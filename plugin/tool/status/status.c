@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "cluster/room.h"
 #include "control/message.h"
 #include "tool/attach/attach.h"
 #include "tool/dmioctl-scrub.h"
@@ -18,7 +19,6 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
-#include "tool/machines/room.h"
 #include "tool/options.h"
 #include "tool/status/clients.h"
 #include "tool/status/overview.h"

@@ -57,6 +57,7 @@ WRAP (g_file_read_link);
 WRAP (g_file_set_contents_full);
 WRAP (g_file_test);
 WRAP (g_key_file_load_from_file);
+WRAP (g_mkdir_with_parents);
 extern ssize_t __wrap___read_chk (int fd, void *data, size_t size, size_t room);
 
 static gboolean
@@ -284,6 +285,21 @@ __wrap_mkdir (const char *path, mode_t mode)
 }
 
 int
+__wrap_g_mkdir_with_parents (const char *path, int mode)
+{
+  if (sim_self () == NULL)
+    return __real_g_mkdir_with_parents (path, mode);
+  for (const char *end = path; *end != '\0';) {
+    end = strchrnul (end + 1, '/');
+
+    g_autofree char *part = g_strndup (path, end - path);
+    if (names_find (part).type != NODE_DIRECTORY && __wrap_mkdir (part, mode) == -1)
+      return -1;
+  }
+  return 0;
+}
+
+int
 __wrap_mknod (const char *path, mode_t mode, dev_t device)
 {
   return sim_result (make (path, (struct sim_node){ .type = NODE_MEDIUM }));
@@ -379,7 +395,7 @@ __wrap_open (const char *path, int flags, ...)
   return node.type == NODE_NONE ? sim_result (ENOENT) : sim_fd_open (node);
 }
 
-/* The directory of a leg server has no other user. */
+/* The directory of a leg server has no other user, and a host runs one command at a time. */
 int
 __wrap_flock (int fd, int operation)
 {

@@ -18,8 +18,8 @@
 #define SECTOR 512
 #define BLOCK 4096
 #define BLOCK_SECTORS (BLOCK / SECTOR)
-#define SIM_MAX_DRIVES 48
-#define SIM_ROOMY (INT64_C (1) << 24) /* free blocks */
+#define SIM_MAX_DRIVES (48 + SIM_MAX_MACHINES) /* each machine can have one for dmioctl */
+#define SIM_ROOMY (INT64_C (1) << 24)          /* free blocks */
 
 /* Kinds of operations, a set. */
 enum { SIM_READS = 1, SIM_WRITES = 2, SIM_FLUSHES = 4 };

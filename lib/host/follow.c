@@ -9,14 +9,13 @@
 
 #include "config/config-file.h"
 #include "config/record.h"
-#include "control/message.h"
+#include "host/call.h"
+#include "host/files.h"
+#include "host/follow.h"
+#include "host/machines.h"
+#include "host/parameters.h"
+#include "host/places.h"
 #include "offline/offline.h"
-#include "tool/die.h"
-#include "tool/machines/call.h"
-#include "tool/machines/follow.h"
-#include "tool/machines/known.h"
-#include "tool/rpc-client.h"
-#include "tool/service/boot-mounts.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
@@ -30,31 +29,6 @@ follow_obstacle (const struct inventory_volume *v)
   for (unsigned int i = 0; i < v->voters->len; i++)
     has_all &= MEMBER (v->voters, i)->spec != NULL;
   return has_all ? NULL : "has voters whose addresses none of its machines knows";
-}
-
-/* The recorded address stays while it leads to the member, as other hosts may know no other. */
-static char *
-present_spec (const struct inventory *all, const struct inventory_volume *v,
-              const struct inventory_member *m)
-{
-  const char *options = m->slot >= 0 ? v->log->legs[m->slot].names.options : NULL;
-
-  if (!m->is_found || m->address == NULL || inventory_machine (all, m->address) == m->place.machine)
-    return g_strconcat (m->spec, options, NULL);
-  return machine_spec (&(struct machine){ .address = m->place.machine->address,
-                                          .options = (char *)(options != NULL ? options : "") },
-                       v->name, m->slot >= 0 ? REPLICA_LEG : REPLICA_LOG);
-}
-
-void
-follow_members (const struct inventory *all, const struct inventory_volume *v,
-                struct registration *r)
-{
-  for (unsigned int i = 0; i < v->legs->len; i++)
-    if (MEMBER (v->legs, i)->spec != NULL)
-      g_ptr_array_add (r->legs, present_spec (all, v, MEMBER (v->legs, i)));
-  for (unsigned int i = 0; i < v->voters->len; i++)
-    g_ptr_array_add (r->logs, present_spec (all, v, MEMBER (v->voters, i)));
 }
 
 /*----------------------------------------------------------------------
@@ -131,7 +105,7 @@ static void
 name_member (struct edit *e, const struct config_entry *entry, const char *key,
              const struct inventory_member *m)
 {
-  g_autofree char *spec = present_spec (e->all, e->v, m), *quoted = config_file_quote (spec);
+  g_autofree char *spec = parameters_spec (e->all, e->v, m), *quoted = config_file_quote (spec);
 
   set_line (e, entry, g_strconcat (key, "=", quoted, NULL));
 }
@@ -177,33 +151,33 @@ edit_lines (struct edit *e, const char *key, const char *role, const GArray *all
     set_line (e, entries->pdata[i], NULL);
 }
 
-static void
-write_lines (const struct mirror *mirror, const GPtrArray *lines)
+static bool
+write_lines (const struct mirror *mirror, const GPtrArray *lines, char **error)
 {
   g_autoptr (GString) text = g_string_new (NULL);
-  g_autoptr (GError) error = NULL;
 
   for (unsigned int i = 0; i < lines->len; i++)
     if (lines->pdata[i] != NULL)
       g_string_append_printf (text, "%s\n", (const char *)lines->pdata[i]);
-  if (!mirror_write_file (mirror->config, text->str, &error))
-    die ("%s", error->message);
+  return host_write_file (mirror->config, text->str, error);
 }
 
 static void
-follow_places (const struct inventory *all, const struct inventory_volume *v,
-               const struct mirror *mirror)
+follow_places (const struct host *host, const struct inventory *all,
+               const struct inventory_volume *v, const struct mirror *mirror)
 {
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
   g_autoptr (GPtrArray) logs = g_ptr_array_new_with_free_func (g_free);
+  g_autofree char *why = NULL;
 
-  follow_members (all, v, &(struct registration){ .legs = legs, .logs = logs });
-  boot_mounts_follow (mirror, legs, logs);
+  parameters_add_specs (all, v, legs, logs);
+  if (!places_follow (mirror, legs, logs, &why))
+    host_note (host, "%s", why);
 }
 
-static void
-follow_volume (const struct inventory *all, const struct inventory_volume *v,
-               const struct mirror *mirror)
+static bool
+follow_volume (const struct host *host, const struct inventory *all,
+               const struct inventory_volume *v, const struct mirror *mirror, char **error)
 {
   g_autofree char *why = NULL;
   g_autoptr (GPtrArray) entries = config_file_read (mirror->config, &why);
@@ -212,8 +186,8 @@ follow_volume (const struct inventory *all, const struct inventory_volume *v,
   struct edit e = { .all = all, .v = v, .entries = entries, .lines = lines };
 
   if (old == NULL) {
-    note ("%s; so it stays as it is: correct it, and run this again", why);
-    return;
+    host_note (host, "%s; so it stays as it is: correct it, and run this again", why);
+    return true;
   }
   for (char **line = old; *line != NULL; line++)
     if (**line != '\0' || line[1] != NULL)
@@ -221,12 +195,15 @@ follow_volume (const struct inventory *all, const struct inventory_volume *v,
   edit_lines (&e, "region", REPLICA_LEG, v->legs);
   edit_lines (&e, "log", REPLICA_LOG, v->voters);
   if (inventory_is_certain (v))
-    follow_places (all, v, mirror);
+    follow_places (host, all, v, mirror);
   if (!e.has_changed)
-    return;
-  write_lines (mirror, lines);
-  note ("%s names the present machines now%s", mirror->config,
-        rpc_client_is_stopped (mirror) ? "" : "; if its server misses one, use 'dmioctl restart'");
+    return true;
+  if (!write_lines (mirror, lines, error))
+    return false;
+  host_note (host, "%s names the present machines now%s", mirror->config,
+             host->ops->is_stopped (mirror) ? "" :
+                                              "; if its server misses one, use 'dmioctl restart'");
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -234,14 +211,16 @@ follow_volume (const struct inventory *all, const struct inventory_volume *v,
  */
 
 /* An id that has not turned up elsewhere has gone with a disk, if another answers in its place. */
-static void
-follow_list (const struct inventory *all)
+static bool
+follow_list (const struct host *host, const struct inventory *all, char **error)
 {
-  g_autoptr (GPtrArray) old = known_read (), list = known_read ();
+  g_autoptr (GPtrArray) old = known_machines_read (host->config, error);
+  g_autoptr (GPtrArray) list = known_machines_new ();
   g_autoptr (GHashTable) seen = g_hash_table_new (NULL, NULL);
   bool has_changed = false;
 
-  g_ptr_array_set_size (list, 0);
+  if (old == NULL)
+    return false;
   for (unsigned int i = 0; i < old->len; i++) {
     const struct known_machine *k = old->pdata[i];
     const struct inventory_machine *there = inventory_machine (all, k->address);
@@ -251,29 +230,27 @@ follow_list (const struct inventory *all)
     const char *id = m != NULL && m->survey != NULL ? m->survey->id : k->id;
 
     if (m == NULL || g_hash_table_add (seen, (void *)m))
-      known_append (list, address, id);
+      known_machines_append (list, address, id);
     has_changed |= m != there || g_strcmp0 (id, k->id) != 0;
   }
-  if (has_changed || list->len != old->len)
-    known_write (list);
+  return (!has_changed && list->len == old->len) || host_write_machines (host, list, error);
 }
 
-void
-follow_all (const struct inventory *all)
+bool
+follow_all (const struct host *host, const struct inventory *all, char **error)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
-    g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
+    g_autoptr (Mirror) mirror = host_mirror (host, v->name);
 
     if (v->clones != NULL)
-      note ("'%s' %s", v->name, v->clones);
-    if (mirror != NULL && register_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL &&
-        !v->log->lacks_names)
-      follow_volume (all, v, mirror);
+      host_note (host, "'%s' %s", v->name, v->clones);
+    if (mirror != NULL && mirror_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL &&
+        !v->log->lacks_names && !follow_volume (host, all, v, mirror, error))
+      return false;
   }
   /* The id of a clone that is down would lead to its original. */
-  if (g_hash_table_size (all->clones) == 0)
-    follow_list (all);
+  return g_hash_table_size (all->clones) > 0 || follow_list (host, all, error);
 }
 
 /*----------------------------------------------------------------------
@@ -295,17 +272,6 @@ id_at (const struct inventory *all, GHashTable *ids, const char *address)
     g_hash_table_insert (ids, g_strdup (address), s != NULL ? g_strdup (s->id) : NULL);
   }
   return g_hash_table_lookup (ids, address);
-}
-
-static bool
-change_spare (struct callee *c, const char *method, const char *spec, char **error)
-{
-  GVariantBuilder params = MESSAGE_OBJECT;
-
-  message_put (&params, "spec", message_name (spec));
-
-  g_autoptr (GVariant) result = callee_call (c, method, g_variant_builder_end (&params), error);
-  return result != NULL;
 }
 
 /* The address that the machine of SPARE has moved to, a part of ALL; or NULL. */
@@ -341,7 +307,8 @@ has_arrived (const char *record, const char *spare, const char *address)
 
 /* Add the new entry; or if there is one, remove the old one. */
 static bool
-follow_spare (const struct inventory_volume *v, const char *spare, const char *address)
+follow_spare (const struct host *host, const struct inventory_volume *v, const char *spare,
+              const char *address)
 {
   const bool is_there = has_arrived (v->log->record, spare, address);
   g_autofree char *why = NULL;
@@ -350,13 +317,13 @@ follow_spare (const struct inventory_volume *v, const char *spare, const char *a
   machine_parse (&was, spare);
 
   g_autofree char *spec = spec_quote (address, was.options);
-  g_autoptr (Callee) c = callee_open (v, &why);
-  if (c == NULL ||
-      !change_spare (c, is_there ? "spare_remove" : "spare_add", is_there ? spare : spec, &why))
-    note ("the spare of volume '%s' has not moved from %s to %s: %s", v->name, was.address, address,
-          why);
+  g_autoptr (Callee) c = callee_open (host, v, &why);
+  if (c == NULL || !callee_change (c, is_there ? "spare_remove" : "spare_add", "spec",
+                                   is_there ? spare : spec, NULL, &why))
+    host_note (host, "the spare of volume '%s' has not moved from %s to %s: %s", v->name,
+               was.address, address, why);
   else if (!is_there)
-    note ("the spare of volume '%s' is at %s now", v->name, address);
+    host_note (host, "the spare of volume '%s' is at %s now", v->name, address);
   return why == NULL;
 }
 
@@ -364,7 +331,7 @@ follow_spare (const struct inventory_volume *v, const char *spare, const char *a
  * from the log as it is then, and no spare is without an entry when the command is killed.
  */
 static bool
-follow_spares_of (const struct inventory *all, GHashTable *ids,
+follow_spares_of (const struct host *host, const struct inventory *all, GHashTable *ids,
                   const struct inventory_volume *first)
 {
   g_auto (GStrv) at_first = record_spares (first->log->record);
@@ -382,24 +349,25 @@ follow_spares_of (const struct inventory *all, GHashTable *ids,
       return true;
     if (calls == 2 * g_strv_length (at_first))
       break;
-    if (!follow_spare (v, *spare, address))
+    if (!follow_spare (host, v, *spare, address))
       return false;
     g_clear_pointer (&now, inventory_free);
     now = inventory_take_again (all, SHARED_TIMEOUT);
     v = inventory_volume (now, first->uuid);
   }
-  note ("the spares of volume '%s' may not all have moved; run this command again", first->name);
+  host_note (host, "the spares of volume '%s' may not all have moved; run this command again",
+             first->name);
   return false;
 }
 
 bool
-follow_spares (const struct inventory *all)
+follow_spares (const struct host *host, const struct inventory *all)
 {
   g_autoptr (GHashTable) ids = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
   bool ok = true;
 
   for (unsigned int i = 0; i < all->volumes->len; i++)
     if (inventory_is_certain (all->volumes->pdata[i]))
-      ok &= follow_spares_of (all, ids, all->volumes->pdata[i]);
+      ok &= follow_spares_of (host, all, ids, all->volumes->pdata[i]);
   return ok;
 }

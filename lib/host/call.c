@@ -5,23 +5,20 @@
 
 #include <config.h>
 
+#include <json-glib/json-glib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/escape.h"
 #include "cluster/calls.h"
+#include "config/dictionary.h"
 #include "config/refuse.h"
+#include "host/call.h"
+#include "host/machines.h"
+#include "host/parameters.h"
 #include "offline/offline.h"
-#include "tool/die.h"
-#include "tool/dmioctl-server.h"
-#include "tool/dmioctl-value.h"
-#include "tool/machines/call.h"
-#include "tool/machines/known.h"
-#include "tool/machines/own-server.h"
-#include "tool/rpc-client.h"
-#include "tool/service/register.h"
 
-#define REPLY_SECONDS 120
+/* The code of JSON-RPC. */
+#define METHOD_NOT_FOUND (-32601)
 
 /* Twice the default of dead-after=.  The voters go on counting, so a later run waits less. */
 #define DEAD_USEC (INT64_C (60) * G_USEC_PER_SEC)
@@ -35,6 +32,7 @@
 
 /* If it has neither a mirror nor a server, the volume is served on another host. */
 struct callee {
+  const struct host *host;
   const struct inventory_volume *v;
   struct inventory *later; /* has V, unless that is the caller's */
   struct mirror *mirror;
@@ -46,16 +44,16 @@ struct callee {
 static bool
 find_server (struct callee *c)
 {
-  g_autoptr (Mirror) mirror = register_find (c->v->uuid, NULL, NULL);
+  g_autoptr (Mirror) mirror = host_mirror_of (c->host, c->v->uuid);
 
-  if (mirror != NULL && !rpc_client_is_stopped (mirror))
+  if (mirror != NULL && !c->host->ops->is_stopped (mirror))
     c->mirror = g_steal_pointer (&mirror);
   return c->mirror != NULL || c->v->server != NULL;
 }
 
-/* The same, by a new inventory. */
+/* The same, by a new inventory.  *ERROR is set only if none can be taken. */
 static bool
-find_server_again (struct callee *c)
+find_server_again (struct callee *c, char **error)
 {
   g_autoptr (GPtrArray) addresses = g_ptr_array_new_null_terminated (0, NULL, TRUE);
 
@@ -67,8 +65,8 @@ find_server_again (struct callee *c)
   }
 
   g_autoptr (Inventory) all =
-    known_inventory ((const char *const *)addresses->pdata, SHARED_TIMEOUT);
-  const struct inventory_volume *v = inventory_volume (all, c->v->uuid);
+    host_inventory (c->host, (const char *const *)addresses->pdata, SHARED_TIMEOUT, error);
+  const struct inventory_volume *v = all != NULL ? inventory_volume (all, c->v->uuid) : NULL;
   if (v == NULL || v->clones != NULL)
     return false;
   g_clear_pointer (&c->later, inventory_free);
@@ -102,19 +100,24 @@ start_or_find_server (struct callee *c, char **error)
   const int64_t end = g_get_monotonic_time () + DEAD_USEC;
 
   for (bool is_first = true;; is_first = false) {
-    g_autofree char *why = NULL;
+    g_autofree char *why = NULL, *unreadable = NULL;
+    g_autoptr (GPtrArray) parameters = parameters_for_maintenance (c->v);
     bool is_for_now;
 
-    if ((c->own = own_server_start (c->v, &is_for_now, &why)) != NULL)
+    c->own = c->host->ops->start_server (c->host->context, parameters, &is_for_now, &why);
+    if (c->own != NULL)
       return true;
 
     const bool may_live = is_for_now && !has_old_voters (c->v);
     if (may_live && is_first)
-      note ("volume '%s': waiting until its last server returns, or counts as dead", c->v->name);
+      host_note (c->host, "volume '%s': waiting until its last server returns, or counts as dead",
+                 c->v->name);
     if (may_live)
       g_usleep (RETRY_USEC);
-    if (find_server_again (c))
+    if (find_server_again (c, &unreadable))
       return true;
+    if (unreadable != NULL)
+      return refuse (error, "%s", unreadable);
     if (!may_live)
       return refuse (error, "%s%s", why,
                      is_for_now ? "; or start the volume, and run this command again" : "");
@@ -125,7 +128,7 @@ start_or_find_server (struct callee *c, char **error)
 }
 
 struct callee *
-callee_open (const struct inventory_volume *v, char **error)
+callee_open (const struct host *host, const struct inventory_volume *v, char **error)
 {
   if (v->clones != NULL) {
     refuse (error, "the volume %s", v->clones);
@@ -133,6 +136,7 @@ callee_open (const struct inventory_volume *v, char **error)
   }
 
   struct callee *c = g_new0 (struct callee, 1);
+  c->host = host;
   c->v = v;
   if (find_server (c) || start_or_find_server (c, error))
     return c;
@@ -145,10 +149,17 @@ callee_close (struct callee *c)
 {
   if (c == NULL)
     return;
-  own_server_stop (c->own);
+  if (c->own != NULL)
+    c->host->ops->stop_server (c->own);
   mirror_free (c->mirror);
   g_clear_pointer (&c->later, inventory_free);
   g_free (c);
+}
+
+const struct host *
+callee_host (const struct callee *c)
+{
+  return c->host;
 }
 
 bool
@@ -169,23 +180,16 @@ changes_nothing (const char *method)
 static GVariant *
 call_here (struct callee *c, const char *method, GVariant *params, bool *is_gone, char **error)
 {
-  const char *control = c->own != NULL ? own_server_control (c->own) : c->mirror->control;
-  bool is_denied;
-  const int fd = rpc_client_connect (control, &is_denied);
-  GVariant *result = NULL;
+  const struct host_ops *ops = c->host->ops;
+  const char *control = c->own != NULL ? ops->server_control (c->own) : c->mirror->control;
+  bool is_sent;
+  GVariant *result = ops->call (c->host->context, control, method, params, &is_sent, error);
+  g_autofree char *failure = result == NULL && c->own != NULL ? ops->server_failure (c->own) : NULL;
 
-  if (fd == -1)
-    refuse (error, "its server does not answer at %s: %m; try again", control);
-  else {
-    result = rpc_client_call (fd, control, REPLY_SECONDS, method, params, error);
-    close (fd);
-  }
-
-  g_autofree char *failure = result == NULL && c->own != NULL ? own_server_failure (c->own) : NULL;
   if (failure != NULL)
     refuse (error, "%s", failure);
-  *is_gone = result == NULL && c->mirror != NULL && (fd == -1 || changes_nothing (method)) &&
-             rpc_client_is_stopped (c->mirror);
+  *is_gone = result == NULL && c->mirror != NULL && (!is_sent || changes_nothing (method)) &&
+             ops->is_stopped (c->mirror);
   if (*is_gone)
     g_clear_pointer (&c->mirror, mirror_free);
   return result;
@@ -195,6 +199,17 @@ call_here (struct callee *c, const char *method, GVariant *params, bool *is_gone
  * A server on another host
  */
 
+char *
+callee_refusal (GVariant *error)
+{
+  gint64 code;
+
+  if (error != NULL && g_variant_lookup (error, "code", "x", &code) && code == METHOD_NOT_FOUND)
+    return g_strdup ("the server is of an earlier release, which cannot do that; use 'dmioctl "
+                     "restart' on its host first");
+  return g_strdup (value_get_string (error, "message"));
+}
+
 static GVariant *
 parse_reply (const char *text, char **error)
 {
@@ -202,7 +217,7 @@ parse_reply (const char *text, char **error)
   g_autoptr (GVariant) reply = parsed != NULL ? g_variant_take_ref (parsed) : NULL;
   const bool is_object = reply != NULL && g_variant_is_of_type (reply, G_VARIANT_TYPE_VARDICT);
   g_autoptr (GVariant) refusal = is_object ? value_get_object (reply, "error") : NULL;
-  g_autofree char *said = rpc_client_refusal (refusal);
+  g_autofree char *said = callee_refusal (refusal);
   g_autofree char *message = escape_line (said ?: "its server has given a wrong answer");
   GVariant *result = is_object ? value_get_object (reply, "result") : NULL;
 
@@ -286,17 +301,17 @@ call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is
 
 /* True if another server has taken the volume from that of this process, which is ended anyway. */
 static bool
-follow_successor (struct callee *c)
+follow_successor (struct callee *c, char **error)
 {
-  g_clear_pointer (&c->own, own_server_stop);
-  return find_server_again (c) && (c->mirror != NULL || !term_is_maintenance (c->v->server));
+  c->host->ops->stop_server (g_steal_pointer (&c->own));
+  return find_server_again (c, error) && (c->mirror != NULL || !term_is_maintenance (c->v->server));
 }
 
 /* A call goes to another server only if it has not run, or changes nothing (Q14). */
 GVariant *
 callee_call (struct callee *c, const char *method, GVariant *params, char **error)
 {
-  g_autoptr (GVariant) owned = g_variant_ref_sink (params);
+  g_autoptr (GVariant) owned = g_variant_ref_sink (params ?: g_variant_new ("a{sv}", NULL));
 
   for (unsigned int servers = 1;; servers++) {
     g_autofree char *why = NULL;
@@ -308,11 +323,26 @@ callee_call (struct callee *c, const char *method, GVariant *params, char **erro
     if (result != NULL)
       return result;
     if (servers == MAX_SERVERS ||
-        !(is_gone || (c->own != NULL && changes_nothing (method) && follow_successor (c)))) {
+        !(is_gone || (c->own != NULL && changes_nothing (method) && follow_successor (c, &why)))) {
       refuse (error, "%s", why);
       return NULL;
     }
     if (is_gone && !start_or_find_server (c, error))
       return NULL;
   }
+}
+
+bool
+callee_change (struct callee *c, const char *method, const char *key, const char *value,
+               const char *to, char **error)
+{
+  GVariantBuilder params = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE_VARDICT);
+  g_autofree char *first = escape_name (value), *second = to != NULL ? escape_name (to) : NULL;
+
+  g_variant_builder_add (&params, "{sv}", key, g_variant_new_string (first));
+  if (second != NULL)
+    g_variant_builder_add (&params, "{sv}", "to", g_variant_new_string (second));
+
+  g_autoptr (GVariant) result = callee_call (c, method, g_variant_builder_end (&params), error);
+  return result != NULL;
 }

@@ -5,17 +5,10 @@
 
 #include <config.h>
 
-#include <stdio.h>
-#include <stdlib.h>
-
+#include "config/dictionary.h"
 #include "config/record.h"
 #include "config/refuse.h"
-#include "control/message.h"
-#include "tool/dmioctl-server.h"
-#include "tool/dmioctl-value.h"
-#include "tool/machines/resync.h"
-#include "tool/options.h"
-#include "tool/progress.h"
+#include "host/commands/resync.h"
 
 #define POLL_USEC 200000
 
@@ -90,12 +83,12 @@ refuse_stall (GVariant *status, char **error)
 bool
 resync_await (struct callee *c, resync_test *is_done, const void *context, char **error)
 {
-  struct progress bar = { stderr, .what = "resync" };
+  const struct host *host = callee_host (c);
   int64_t moved_at = g_get_monotonic_time ();
   uint64_t before = 0, most = 0;
 
   for (;;) {
-    g_autoptr (GVariant) status = callee_call (c, "status", no_params (), error);
+    g_autoptr (GVariant) status = callee_call (c, "status", NULL, error);
     bool is_copying;
     const uint64_t left = count_left (status, &is_copying);
 
@@ -103,13 +96,13 @@ resync_await (struct callee *c, resync_test *is_done, const void *context, char 
       moved_at = g_get_monotonic_time ();
     if (status == NULL || is_done (status, context) ||
         g_get_monotonic_time () - moved_at > patience (status)) {
-      progress_clear (&bar);
+      host->ops->progress (host->context, 0, 0);
       return status != NULL && (is_done (status, context) || refuse_stall (status, error));
     }
     before = left;
     most = MAX (most, left);
     if (most > 0)
-      progress_show (&bar, most - left, most, 0);
+      host->ops->progress (host->context, most - left, most);
     g_usleep (POLL_USEC);
   }
 }
@@ -128,29 +121,7 @@ resync_is_possible (const struct inventory_volume *v, char **error)
 }
 
 void
-resync_report (GVariantBuilder *list, const struct inventory_volume *v, const char *done,
-               const char *to, const char *error)
-{
-  GVariantBuilder object = MESSAGE_OBJECT;
-
-  message_put (&object, "name", message_string (v->name));
-  message_put (&object, "uuid", message_string (v->uuid));
-  if (to != NULL)
-    message_put (&object, "to", message_name (to));
-  message_put (&object, "error", message_string (error));
-  g_variant_builder_add_value (list, g_variant_builder_end (&object));
-  if (error != NULL) {
-    note ("volume '%s': %s", v->name, error);
-    options.exit_status = EXIT_FAILURE;
-  }
-  else if (!options.as_json) {
-    printf ("volume %s %s%s%s\n", v->name, done, to != NULL ? " to " : "", to != NULL ? to : "");
-    fflush (stdout);
-  }
-}
-
-void
-resync_check_silent (const struct inventory *all)
+resync_check_silent (const struct host *host, const struct inventory *all)
 {
   unsigned int silent = 0;
 
@@ -158,10 +129,11 @@ resync_check_silent (const struct inventory *all)
     silent += ((const struct inventory_machine *)all->machines->pdata[i])->survey == NULL;
   if (silent < (all->volumes->len > 0 ? DM_LOG_LEAST_VOTERS : 1))
     return;
-  note ("%u %s not answer, so whole volumes may have been missed; see 'dmioctl machine list', name "
-        "other machines with 'dmioctl machine add ADDRESS', and run this command again",
-        silent, silent == 1 ? "machine does" : "machines do");
-  options.exit_status = EXIT_FAILURE;
+  host_fail (
+    host,
+    "%u %s not answer, so whole volumes may have been missed; see 'dmioctl machine list', name "
+    "other machines with 'dmioctl machine add ADDRESS', and run this command again",
+    silent, silent == 1 ? "machine does" : "machines do");
 }
 
 bool
@@ -171,12 +143,13 @@ resync_has_lost_blocks (const struct inventory_volume *v)
 }
 
 bool
-resync_note_lost_blocks (const struct inventory_volume *v)
+resync_note_lost_blocks (const struct host *host, const struct inventory_volume *v)
 {
   if (!resync_has_lost_blocks (v))
     return false;
-  note ("volume '%s' has lost blocks, whose reads fail; while it runs, 'dmioctl status -v %s' "
-        "lists them; write them again from a backup",
-        v->name, v->name);
+  host_note (host,
+             "volume '%s' has lost blocks, whose reads fail; while it runs, 'dmioctl status -v %s' "
+             "lists them; write them again from a backup",
+             v->name, v->name);
   return true;
 }

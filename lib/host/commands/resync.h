@@ -5,10 +5,10 @@
 
 /* What 'machine drain' and 'heal' share: waiting for a volume, and telling what became of it. */
 
-#ifndef DMIO_TOOL_MACHINES_RESYNC_H
-#define DMIO_TOOL_MACHINES_RESYNC_H
+#ifndef DMIO_HOST_COMMANDS_RESYNC_H
+#define DMIO_HOST_COMMANDS_RESYNC_H
 
-#include "tool/machines/call.h"
+#include "host/call.h"
 
 /* Longer than a machine that is back needs to get a new replica, and to be opened. */
 #define RESYNC_STALL_USEC (INT64_C (60) * G_USEC_PER_SEC)
@@ -27,20 +27,23 @@ extern bool resync_lacks_sums (GVariant *status);
 /* False with *ERROR if no job can be done on V. */
 extern bool resync_is_possible (const struct inventory_volume *v, char **error);
 
-/* Print the outcome for a volume: that it is DONE, or the ERROR, which also sets the exit status.
- * With --json it is added to LIST instead, with the machine TO, which may be NULL.
- */
-extern void resync_report (GVariantBuilder *list, const struct inventory_volume *v,
-                           const char *done, const char *to, const char *error);
+/* What has become of one volume.  It is valid only while the listener is called. */
+struct resync_outcome {
+  const struct inventory_volume *volume;
+  enum { OUTCOME_MOVED, OUTCOME_LEFT, OUTCOME_WHOLE, OUTCOME_ALL_COPIES } kind;
+  const char *to;    /* the address to which its replica has moved; or NULL */
+  const char *error; /* NULL, or why the command has failed for it; then KIND means nothing */
+};
+typedef void resync_listener (void *context, const struct resync_outcome *outcome);
 
-/* Set the exit status if a machine is silent and the others show no volume, or if so many are
+/* Call host_fail if a machine is silent and the others show no volume, or if so many are
  * silent that they could hold one.
  */
-extern void resync_check_silent (const struct inventory *all);
+extern void resync_check_silent (const struct host *host, const struct inventory *all);
 
 /* True if the log of V, which may be NULL, lists blocks whose reads fail. */
 extern bool resync_has_lost_blocks (const struct inventory_volume *v);
-/* The same, and then it says so on stderr. */
-extern bool resync_note_lost_blocks (const struct inventory_volume *v);
+/* The same, and then it says so in a note. */
+extern bool resync_note_lost_blocks (const struct host *host, const struct inventory_volume *v);
 
-#endif /* DMIO_TOOL_MACHINES_RESYNC_H */
+#endif /* DMIO_HOST_COMMANDS_RESYNC_H */

@@ -6,8 +6,8 @@
 #include <config.h>
 
 #include "cluster/leftovers.h"
+#include "cluster/room.h"
 #include "dm-mirror/monitor/low-space.h"
-#include "tool/machines/room.h"
 
 struct room
 room_of (const struct inventory *all, const struct inventory_machine *m)

@@ -1,0 +1,392 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* A destruction deletes the votes of a volume (see tombstone.h), and so turns its replicas into
+ * leftovers.  Then it deletes those.
+ */
+
+#include <config.h>
+
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/leftovers.h"
+#include "cluster/tombstone.h"
+#include "config/config-file.h"
+#include "config/record.h"
+#include "config/refuse.h"
+#include "host/commands/delete.h"
+#include "host/commands/destroy.h"
+#include "host/machines.h"
+#include "offline/offline.h"
+
+#define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
+#define PLACE(array, i) g_array_index (array, struct inventory_place, i)
+
+/* True if M has a replica of the volume UUID under that NAME. */
+static bool
+has_replica (const struct inventory_machine *m, const char *name, const char *uuid)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+
+  return r != NULL && g_strcmp0 (survey_uuid (r), uuid) == 0;
+}
+
+/* The machines that have such a replica, as the end of a sentence. */
+static char *
+list_machines (const struct inventory *all, const char *name, const char *uuid)
+{
+  GString *text = g_string_new (NULL);
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (has_replica (m, name, uuid))
+      g_string_append_printf (text, "%s %s", text->len == 0 ? " on" : " and", m->address);
+  }
+  return g_string_free (text, FALSE);
+}
+
+/* The UUID of the volume with that name; or of a destroyed one that has leftovers. */
+static char *
+find_uuid (const struct inventory *all, const struct mirror *mirror, char **error)
+{
+  g_autoptr (GArray) leftovers = leftovers_find (all, NULL);
+  const struct inventory_volume *v;
+
+  if (!host_find_volume (all, mirror, &v, error))
+    return NULL;
+
+  const char *name = mirror->name, *uuid = v != NULL ? v->uuid : NULL;
+  for (unsigned int i = 0; i < leftovers->len && uuid == NULL; i++)
+    if (strcmp (PLACE (leftovers, i).replica->name, name) == 0)
+      uuid = survey_uuid (PLACE (leftovers, i).replica);
+  if (uuid == NULL)
+    refuse (error,
+            "there is no mirror '%s', here or on the known machines; 'dmioctl list' shows them",
+            name);
+  return g_strdup (uuid);
+}
+
+static bool
+can_delete_vote (const struct inventory_member *voter)
+{
+  return voter->is_found && voter->place.machine->survey->version != NULL &&
+         !voter->place.machine->survey->is_read_only;
+}
+
+/* Voters at other addresses than the recorded ones may be clones of machines that are down.  What
+ * only their log names would then be an original (L8).
+ */
+static bool
+check_named (const struct inventory *all, const struct inventory_volume *v, char **error)
+{
+  bool has_moved = false;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+    const char *place = has_replica (m, v->name, v->uuid) ?
+                          survey_own_place (survey_find (m->survey, v->name)) :
+                          NULL;
+    g_autofree char *address = place != NULL ? machine_address_of (place, REPLICA_LOG) : NULL;
+
+    has_moved |= address != NULL && inventory_machine (all, address) != m;
+  }
+  for (unsigned int i = 0; i < all->machines->len && has_moved; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (!m->is_given && has_replica (m, v->name, v->uuid))
+      return refuse (
+        error,
+        "the known machines of '%s' have moved or are clones, and only its log names %s; if its "
+        "data is to be deleted there, too, first use 'dmioctl machine add' for that",
+        v->name, m->address);
+  }
+  return true;
+}
+
+/* A tombstone with the note shows that an earlier command has found the rescue complete. */
+static bool
+check_rescue_finished (const struct inventory *all, const struct inventory_volume *v, char **error)
+{
+  g_autofree char *done = tombstone_rescued (all->surveys, v->uuid);
+
+  for (unsigned int i = 0; i < v->voters->len && done == NULL; i++)
+    if (MEMBER (v->voters, i)->is_found)
+      done = rescue_name (
+        g_hash_table_lookup (MEMBER (v->voters, i)->place.replica->notes, NOTE_RESCUE_DONE),
+        v->uuid);
+  if (done == NULL)
+    return refuse (error,
+                   "the rescue of '%s' as '%s' has not finished; run that 'dmioctl create' again",
+                   v->name, v->rescued_as);
+  return true;
+}
+
+/* Check that the volume UUID can be destroyed, and set *LEFT to it; to NULL if it is destroyed
+ * already.  With IS_HERE, this host may still be serving it.
+ */
+static bool
+check_volume (const struct inventory *all, const char *name, const char *uuid, bool is_here,
+              const struct inventory_volume **left, char **error)
+{
+  g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+
+  *left = NULL;
+  if (!host_check_clones (all, uuid, error) || (v != NULL && !check_named (all, v, error)))
+    return false;
+
+  g_autofree char *rescued = v == NULL ? tombstone_rescued (all->surveys, uuid) : NULL;
+  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  if ((destroyed != NULL && !is_rescued) || rescued != NULL)
+    return true;
+  *left = v;
+  if (v != NULL && v->server != NULL &&
+      !(is_here && term_is_of_host (v->server, g_get_host_name ())))
+    return refuse (error, "host %s is serving '%s'; stop it there first", term_host (v->server),
+                   name);
+  if (is_rescued)
+    return check_rescue_finished (all, v, error);
+
+  uint64_t votes = v != NULL ? tombstone_votes (all->surveys, uuid, v->log->super.seats) : 0;
+  for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
+    if (can_delete_vote (MEMBER (v->voters, i)))
+      votes |= v->log->super.seats & UINT64_C (1)
+                                       << MEMBER (v->voters, i)->place.replica->description->copy;
+  if (v == NULL || (unsigned int)__builtin_popcountll (votes) <= v->log->voters / 2)
+    return refuse (
+      error,
+      "no majority of the machines of '%s' can record that it is destroyed; bring them back, "
+      "and upgrade leg servers of 0.4.0 or earlier: see 'dmioctl machine list'",
+      name);
+  return true;
+}
+
+/* Returns the vote as a set, or 0 after a message. */
+static uint64_t
+delete_vote (const struct host *host, const struct inventory_volume *v,
+             const struct inventory_member *voter)
+{
+  const int number = voter->place.replica->description->copy;
+  g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, number), *why = NULL;
+  struct term_report seen;
+
+  /* Only the log shows whose connection the leg has. */
+  if (!delete_end_lingering (voter->place, false, &seen, &why)) {
+    host_fail (host, "%s", why);
+    return 0;
+  }
+  return delete_export (host, voter->place, true, tombstone) ? UINT64_C (1) << number : 0;
+}
+
+/* The newest copy goes last, and only to complete a majority, so that a command that is repeated
+ * sees the same voters.
+ */
+static void
+delete_votes (const struct host *host, const struct inventory *all,
+              const struct inventory_volume *v)
+{
+  uint64_t votes = tombstone_votes (all->surveys, v->uuid, v->log->super.seats);
+  const struct inventory_member *newest = NULL;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *voter = MEMBER (v->voters, i);
+
+    if (can_delete_vote (voter) && voter->place.replica->description == v->log)
+      newest = voter;
+    else if (can_delete_vote (voter))
+      votes |= delete_vote (host, v, voter);
+  }
+  if (newest != NULL && (unsigned int)__builtin_popcountll (votes) >= v->log->voters / 2)
+    delete_vote (host, v, newest);
+}
+
+/* A rescued volume has no majority to wait for.  The log goes last, as it has the note; and that
+ * stays in its tombstone, in case the other machines come back.
+ */
+static bool
+delete_rescued (const struct host *host, const struct inventory_volume *v, char **error)
+{
+  g_autofree char *rescue = rescue_note (v->uuid, v->rescued_as);
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *voter = MEMBER (v->voters, i);
+
+    if (!voter->is_found)
+      continue;
+
+    const struct inventory_place at = voter->place;
+    g_autofree char *vote = tombstone_of_voter (v->name, v->log, at.replica->description->copy);
+    g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
+    char use[REPLICA_USE];
+
+    replica_set_use (use, false, v->uuid);
+    if (!can_delete_vote (voter))
+      return refuse (
+        error,
+        "%s is read-only, or has a leg server of 0.4.0 or earlier; mend that, and give this "
+        "command again",
+        at.machine->address);
+    if ((strcmp (at.replica->leg.report.replica.use, use) == 0 &&
+         !delete_export (host, at, false, "")) ||
+        !delete_export (host, at, true, tombstone))
+      return refuse (error, "'%s' stays on %s; give this command again", v->name,
+                     at.machine->address);
+  }
+  return true;
+}
+
+/* The configuration may have been all that named the machines, and a prune will need them. */
+static bool
+remember_machines (const struct host *host, const struct inventory_volume *v, char **error)
+{
+  const int lock = host_lock_machines (host, error);
+
+  if (lock == -1)
+    return false;
+
+  g_autoptr (GPtrArray) list = known_machines_read (host->config, error);
+  for (unsigned int i = 0; list != NULL && i < v->voters->len; i++) {
+    const struct inventory_machine *m = MEMBER (v->voters, i)->place.machine;
+    bool is_listed = m == NULL;
+
+    for (unsigned int k = 0; k < list->len && !is_listed; k++) {
+      const struct known_machine *known = list->pdata[k];
+
+      is_listed =
+        strcmp (known->address, m->address) == 0 ||
+        (m->survey != NULL && known->id != NULL && g_strcmp0 (known->id, m->survey->id) == 0);
+    }
+    if (!is_listed)
+      known_machines_append (list, m->address, m->survey != NULL ? m->survey->id : NULL);
+  }
+
+  const bool ok = list != NULL && host_write_machines (host, list, error);
+  close (lock);
+  return ok;
+}
+
+/* True if all machines of V answer. */
+static bool
+report_absent (const struct host *host, const struct inventory_volume *v)
+{
+  bool is_all = true;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_place at = MEMBER (v->voters, i)->place;
+
+    if (at.machine != NULL && (at.machine->survey == NULL || (at.replica && at.replica->hangs))) {
+      host_note (host,
+                 "%s does not answer; 'dmioctl machine prune' deletes its replica when it is back",
+                 at.machine->address);
+      is_all = false;
+    }
+  }
+  return is_all;
+}
+
+/* False if any stays. */
+static bool
+delete_replicas (const struct host *host, const struct inventory *all, const char *name,
+                 const char *uuid)
+{
+  bool is_all = true;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+    const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+    const struct inventory_place at = { m, r };
+
+    if (r == NULL || r->hangs || (survey_uuid (r) != NULL && strcmp (survey_uuid (r), uuid) != 0))
+      continue;
+    if (leftover_kind (all, at) != LEFTOVER_DESTROYED)
+      host_note (host, "'%s' stays on %s, as it is in use, has no label, or has changes of its own",
+                 name, m->address);
+    else if (delete_leftover (host, all, at))
+      continue;
+    is_all = false;
+  }
+  return is_all;
+}
+
+/* The name of the replicas of the volume UUID.  A configuration may have another. */
+static char *
+name_on_machines (const struct inventory *all, const struct mirror *mirror, const char *uuid)
+{
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+  g_auto (GStrv) logs =
+    mirror_is_known (mirror) ? config_file_values (mirror->config, "log") : NULL;
+  char *name = v != NULL ? g_strdup (v->name) : NULL;
+
+  for (char **log = logs; name == NULL && log != NULL && *log != NULL; log++)
+    name = machine_volume_of (*log, REPLICA_LOG);
+  return name != NULL ? name : g_strdup (mirror->name);
+}
+
+void
+destroy_plan_clear (struct destroy_plan *plan)
+{
+  g_clear_pointer (&plan->all, inventory_free);
+  g_clear_pointer (&plan->uuid, g_free);
+  g_clear_pointer (&plan->name, g_free);
+  g_clear_pointer (&plan->where, g_free);
+}
+
+bool
+destroy_prepare (const struct host *host, const struct mirror *mirror, const char *configured,
+                 struct destroy_plan *plan, char **error)
+{
+  g_auto (GStrv) addresses = host_addresses (host, NULL, error);
+  const struct inventory_volume *v;
+
+  *plan = (struct destroy_plan){ .all = NULL };
+  if (addresses == NULL)
+    return false;
+  plan->all = inventory_seek ((const char *const *)addresses, configured, SHARED_TIMEOUT);
+  plan->uuid = configured != NULL ? g_strdup (configured) : find_uuid (plan->all, mirror, error);
+  if (plan->uuid == NULL)
+    return false;
+  plan->name = name_on_machines (plan->all, mirror, plan->uuid);
+  inventory_ask_recorded (plan->all, SHARED_TIMEOUT);
+  plan->where = list_machines (plan->all, plan->name, plan->uuid);
+  return check_volume (plan->all, plan->name, plan->uuid,
+                       configured != NULL && !host->ops->is_stopped (mirror), &v, error);
+}
+
+bool
+destroy_run (const struct host *host, const struct destroy_plan *plan, bool *is_complete,
+             char **error)
+{
+  const char *name = plan->name, *uuid = plan->uuid;
+  g_autoptr (Inventory) stopped = inventory_take_again (plan->all, SHARED_TIMEOUT);
+  const struct inventory_volume *v;
+
+  if (!check_volume (stopped, name, uuid, false, &v, error))
+    return false;
+
+  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  const bool answer = v == NULL || is_rescued || report_absent (host, v);
+  if (!answer && !remember_machines (host, v, error))
+    return false;
+  if (is_rescued && !delete_rescued (host, v, error))
+    return false;
+  if (!is_rescued && v != NULL)
+    delete_votes (host, stopped, v);
+
+  g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
+  g_autofree char *destroyed = tombstone_destroyed (last->surveys, uuid, NULL);
+  g_autofree char *rescued =
+    v == NULL || is_rescued ? tombstone_rescued (last->surveys, uuid) : NULL;
+  if (!host_check_clones (last, uuid, error))
+    return false;
+  if (destroyed == NULL && rescued == NULL)
+    return refuse (
+      error,
+      "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",
+      name);
+  *is_complete = delete_replicas (host, last, name, uuid) && answer && destroyed != NULL;
+  return true;
+}

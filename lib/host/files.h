@@ -1,0 +1,18 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Writes the files of a host.  Any user can read what root makes, whatever the umask. */
+
+#ifndef DMIO_HOST_FILES_H
+#define DMIO_HOST_FILES_H
+
+#include <stdbool.h>
+
+extern bool host_make_directory_of (const char *path, char **error);
+
+/* Replace the file at PATH, atomically and durably. */
+extern bool host_write_file (const char *path, const char *text, char **error);
+
+#endif /* DMIO_HOST_FILES_H */
