@@ -152,6 +152,12 @@ static const struct {
     "962377e9eba7492da99b968329fada35" },
   [NOTICE_ROLLED_BACK] = { "rolled-back", G_LOG_LEVEL_MESSAGE,
     "3964204cf3fb4435814109687b34955e" },
+  [NOTICE_REBUILD_STARTED] = { "rebuild-started", G_LOG_LEVEL_WARNING,
+    "d0eaa29c691343969f66448395f60146" },
+  [NOTICE_REBUILD_BLOCKED] = { "rebuild-blocked", G_LOG_LEVEL_WARNING,
+    "d359e9042d574c85b8d23e0273eae935" },
+  [NOTICE_MACHINE_MOVED] = { "machine-moved", G_LOG_LEVEL_MESSAGE,
+    "660e16467c834d728d18ad159e87b8dd" },
 };
 
 const char *

@@ -22,7 +22,8 @@ struct dmioctl_options {
   gint64 since;   /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
-  char *copies;
+  char *copies, *rebuild_after;
+  gboolean scheduled;
   char *keep, *exec_timeout, *result, *directory;
   gboolean thick, data, ignore_rescue;
   char *method;    /* the command as the server calls it: "log_add" for 'log add' */
