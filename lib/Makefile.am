@@ -391,6 +391,11 @@ libdmio_volume_la_SOURCES = \
 	cluster/machine.h \
 	cluster/machine-keys.c \
 	cluster/machine-keys.h \
+	cluster/machines/away-format.h \
+	cluster/machines/away.c \
+	cluster/machines/away.h \
+	cluster/machines/zones.c \
+	cluster/machines/zones.h \
 	cluster/predecessor.c \
 	cluster/predecessor.h \
 	cluster/placement.c \
@@ -552,6 +557,8 @@ libdmio_offline_la_SOURCES = \
 libdmio_host_la_SOURCES = \
 	host/call.c \
 	host/call.h \
+	host/commands/announce.c \
+	host/commands/announce.h \
 	host/commands/delete.c \
 	host/commands/delete.h \
 	host/commands/destroy.c \

@@ -71,6 +71,8 @@ EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
 nbdkit_dmio_leg_plugin_la_SOURCES = \
 	$(in_both_plugins) \
+	leg/announcements.c \
+	leg/announcements.h \
 	leg/digests.c \
 	leg/directory.c \
 	leg/directory.h \
@@ -200,6 +202,7 @@ dmioctl_SOURCES = \
 	tool/machines/heal.c \
 	tool/machines/own-server.c \
 	tool/machines/own-server.h \
+	tool/machines/away.c \
 	tool/machines/check.c \
 	tool/machines/grow.c \
 	tool/machines/grow.h \

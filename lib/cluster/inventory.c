@@ -331,7 +331,7 @@ is_held_up (const struct inventory_volume *v, const struct inventory_member *leg
 static void
 judge (const struct inventory_volume *v, struct inventory_member *m)
 {
-  if (!m->is_found || m->place.machine->survey->is_read_only)
+  if (!m->is_found || m->place.replica->cannot_store)
     return;
 
   const struct survey_export *e = inventory_export (m, m->place.replica);

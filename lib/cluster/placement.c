@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "cluster/leftovers.h"
+#include "cluster/machines/away.h"
+#include "cluster/machines/zones.h"
 #include "cluster/placement.h"
 #include "cluster/room.h"
 #include "config/record.h"
@@ -25,6 +27,8 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
     return "is a second address of another machine";
   if (s->is_read_only)
     return "is read-only";
+  if (s->cannot_store)
+    return "cannot write to its disk";
   if (s->is_drained)
     return "is drained, until 'dmioctl machine add'";
   if (survey_find (s, wish->name) != NULL)
@@ -38,6 +42,14 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
   if (s->capacity != 0 && s->free < MAX (wish->needed, 1))
     return "has too little free space";
   return NULL;
+}
+
+static const char *
+find_obstacle (const struct inventory *all, const struct inventory_machine *m,
+               const struct placement_wish *wish)
+{
+  return inventory_is_away (all, m, NULL) ? "is away, until 'dmioctl machine back'" :
+                                            placement_obstacle (m, wish);
 }
 
 static bool
@@ -73,17 +85,56 @@ by_room (const void *a, const void *b)
            strcmp (m->address, n->address);
 }
 
+/* MACHINES may be NULL. */
+static uint32_t
+count_near (const GPtrArray *machines, const struct inventory_machine *m,
+            bool (*is_near) (const struct survey *a, const struct survey *b))
+{
+  uint32_t n = 0;
+
+  for (unsigned int i = 0; machines != NULL && i < machines->len; i++) {
+    const struct inventory_machine *other = machines->pdata[i];
+
+    n += other != NULL && is_near (m->survey, other->survey);
+  }
+  return n;
+}
+
+/* What would fail together with M, as one number.  Legs in its zone weigh most, then votes there,
+ * then votes on its computer.
+ */
+static uint64_t
+shared_risk (const struct inventory_machine *m, const struct placement_wish *wish,
+             const GPtrArray *chosen)
+{
+  const uint64_t added = count_near (chosen, m, zones_same_zone);
+  const uint64_t legs = wish->size > 0 ? added + count_near (wish->legs, m, zones_same_zone) : 0;
+  const uint64_t votes = added + count_near (wish->voters, m, zones_same_zone);
+
+  return (legs << 32) + (votes << 16) + count_near (chosen, m, zones_same_computer) +
+         count_near (wish->voters, m, zones_same_computer);
+}
+
 GPtrArray *
 placement_choose (const struct inventory *all, const struct placement_wish *wish, unsigned int n)
 {
+  g_autoptr (GPtrArray) able = g_ptr_array_new ();
   GPtrArray *chosen = g_ptr_array_new ();
 
   for (unsigned int i = 0; i < all->machines->len; i++)
     if (is_candidate (all->machines->pdata[i], wish) &&
-        placement_obstacle (all->machines->pdata[i], wish) == NULL)
-      g_ptr_array_add (chosen, all->machines->pdata[i]);
-  g_ptr_array_sort (chosen, by_room);
-  g_ptr_array_set_size (chosen, (int)MIN (n, chosen->len));
+        find_obstacle (all, all->machines->pdata[i], wish) == NULL)
+      g_ptr_array_add (able, all->machines->pdata[i]);
+  g_ptr_array_sort (able, by_room);
+  while (chosen->len < n && able->len > 0) {
+    unsigned int best = 0;
+
+    for (unsigned int i = 1; i < able->len; i++)
+      if (shared_risk (able->pdata[i], wish, chosen) <
+          shared_risk (able->pdata[best], wish, chosen))
+        best = i;
+    g_ptr_array_add (chosen, g_ptr_array_steal_index (able, best));
+  }
   return chosen;
 }
 
@@ -94,7 +145,7 @@ placement_explain (const struct inventory *all, const struct placement_wish *wis
 
   for (unsigned int i = 0; i < all->machines->len; i++) {
     const struct inventory_machine *m = all->machines->pdata[i];
-    const char *why = is_candidate (m, wish) ? placement_obstacle (m, wish) : NULL;
+    const char *why = is_candidate (m, wish) ? find_obstacle (all, m, wish) : NULL;
 
     if (why != NULL)
       g_string_append_printf (text, "; %s: %s", m->address, why);
@@ -115,14 +166,20 @@ placement_member_on (const GArray *members, const struct inventory_machine *m)
   return NULL;
 }
 
+static bool
+takes_members (const struct inventory *all, const struct inventory_machine *m)
+{
+  return !m->survey->is_drained && !m->survey->cannot_store && !inventory_is_away (all, m, NULL);
+}
+
 /* True if M has only empty files of the volume NAME, as an interrupted replace leaves them. */
 static bool
 has_begun (const struct inventory_machine *m, const char *name)
 {
   const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
 
-  return r != NULL && m->survey->version != NULL && !m->survey->is_drained && !r->hangs &&
-         survey_uuid (r) == NULL && r->leg.used == 0 && r->log.used == 0;
+  return r != NULL && m->survey->version != NULL && !r->hangs && survey_uuid (r) == NULL &&
+         r->leg.used == 0 && r->log.used == 0;
 }
 
 /* A machine with a retired replica of V that fits; or NULL.  No prune frees that machine while V is
@@ -134,10 +191,9 @@ find_retired (const struct inventory *all, const struct inventory_volume *v,
 {
   for (unsigned int i = 0; i < all->strays->len; i++) {
     const struct inventory_place at = g_array_index (all->strays, struct inventory_place, i);
-    const struct survey *s = at.machine->survey;
 
     if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
-        !s->is_drained && !s->is_read_only && (at.replica->leg.size > 0) == (wish->size > 0) &&
+        takes_members (all, at.machine) && (at.replica->leg.size > 0) == (wish->size > 0) &&
         leftover_may_rejoin (all, v, at))
       return at.machine;
   }
@@ -163,20 +219,36 @@ wish_for_member (const struct inventory_volume *v, bool is_leg, const GPtrArray 
   return wish;
 }
 
+static GPtrArray *
+machines_that_stay (const GArray *members, const struct inventory_machine *leaving)
+{
+  GPtrArray *machines = g_ptr_array_new ();
+
+  for (unsigned int i = 0; i < members->len; i++)
+    if (MEMBER (members, i)->place.machine != leaving)
+      g_ptr_array_add (machines, (void *)MEMBER (members, i)->place.machine);
+  return machines;
+}
+
 const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
-                         const GPtrArray *excluded, char **obstacles)
+                         const struct inventory_machine *leaving, const GPtrArray *excluded,
+                         char **obstacles)
 {
   g_autoptr (GPtrArray) without = g_ptr_array_new ();
-  const struct placement_wish wish = wish_for_member (v, is_leg, without);
+  g_autoptr (GPtrArray) legs = machines_that_stay (v->legs, leaving);
+  g_autoptr (GPtrArray) voters = machines_that_stay (v->voters, leaving);
+  struct placement_wish wish = wish_for_member (v, is_leg, without);
 
+  wish.legs = legs;
+  wish.voters = voters;
   for (unsigned int i = 0; i < all->machines->len; i++) {
     struct inventory_machine *m = all->machines->pdata[i];
 
     if ((excluded != NULL && g_ptr_array_find ((GPtrArray *)excluded, m, NULL)) ||
         placement_member_on (v->legs, m) != NULL || placement_member_on (v->voters, m) != NULL)
       g_ptr_array_add (without, m);
-    else if (has_begun (m, wish.name))
+    else if (has_begun (m, wish.name) && takes_members (all, m))
       return m;
   }
 

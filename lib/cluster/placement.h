@@ -16,14 +16,17 @@ struct placement_wish {
   uint64_t needed;  /* bytes that must be free now; beyond that, a machine may promise too much */
   const GPtrArray *without; /* struct inventory_machine that are left out; or NULL */
   bool is_thick;            /* the leg is to be allocated */
+  /* The machines where the volume has legs and votes, whose zones are avoided; or NULL. */
+  const GPtrArray *legs, *voters;
 };
 
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */
 extern const char *placement_obstacle (const struct inventory_machine *m,
                                        const struct placement_wish *wish);
 
-/* Up to N of the given machines (struct inventory_machine) that can each take such a replica.  The
- * one with the most free space that is not promised comes first; those that do not tell, last.
+/* Up to N of the given machines (struct inventory_machine) that can each take such a replica, and
+ * are not announced as away.  They are spread over zones, and then over computers (Q18).  Apart
+ * from that, the most free space that is not promised comes first; those that do not tell, last.
  */
 extern GPtrArray *placement_choose (const struct inventory *all, const struct placement_wish *wish,
                                     unsigned int n);
@@ -37,12 +40,14 @@ extern char *placement_explain (const struct inventory *all, const struct placem
 extern const struct inventory_member *placement_member_on (const GArray *members,
                                                            const struct inventory_machine *m);
 
-/* The machine for a new leg or witness of V, among those that V does not use and that are not in
- * EXCLUDED, which may be NULL.  One with the empty files of an interrupted replace comes first, and
- * one with a retired replica last.  If there is none, *OBSTACLES is set as by placement_explain.
+/* The machine for a new leg or witness of V in place of that on LEAVING, among those that V does
+ * not use and that are not in EXCLUDED; both may be NULL.  One with the empty files of an
+ * interrupted replace comes first, and one with a retired replica last.  If there is none,
+ * *OBSTACLES is set as by placement_explain.
  */
 extern const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
-                         const GPtrArray *excluded, char **obstacles);
+                         const struct inventory_machine *leaving, const GPtrArray *excluded,
+                         char **obstacles);
 
 #endif /* DMIO_CLUSTER_PLACEMENT_H */

@@ -29,6 +29,10 @@
 #define SURVEY_HOST "host"
 #define SURVEY_BOOT "boot"       /* the boot id of its kernel */
 #define SURVEY_PROCESS "process" /* a random id, which tells a clone from a second address */
+#define SURVEY_ZONE "zone"
+#define SURVEY_AWAY "away"                   /* a list: see machines/away-format.h */
+#define SURVEY_WRITE_ERROR "write-error"     /* why a test write has failed; also of a replica */
+#define SURVEY_WRITE_PENDING "write-pending" /* it has not ended yet, so ask again */
 #define SURVEY_READ_ONLY "read-only"
 #define SURVEY_DRAINED "drained"
 #define SURVEY_CAPACITY "capacity"

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/escape.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/survey.h"
 #include "config/refuse.h"
@@ -18,6 +19,9 @@
 /* The text is read in such steps. */
 #define STEP_SECTORS 128
 #define STRIDE_SECTORS (SURVEY_STRIDE / DM_IO_SECTOR_SIZE)
+
+/* Between two surveys, while a test write is pending. */
+#define PAUSE_USEC (G_USEC_PER_SEC / 4)
 
 static void
 free_replica (void *data)
@@ -54,6 +58,9 @@ survey_free (struct survey *s)
   g_free (s->host);
   g_free (s->boot);
   g_free (s->process);
+  g_free (s->zone);
+  g_strfreev (s->announcements);
+  g_free (s->write_error);
   g_free (s);
 }
 
@@ -149,6 +156,25 @@ get_word (GKeyFile *keys, const char *key)
                         NULL;
 }
 
+static bool
+is_write_pending (GKeyFile *keys)
+{
+  return keys != NULL && g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_WRITE_PENDING, NULL);
+}
+
+/* An earlier leg server makes no test write, and so tells no error. */
+static char *
+parse_write_error (const struct survey *s, GKeyFile *keys)
+{
+  g_autofree char *text = g_key_file_get_string (keys, SURVEY_MACHINE, SURVEY_WRITE_ERROR, NULL);
+
+  if (s->is_read_only)
+    return g_strdup ("its leg server is read-only");
+  if (is_write_pending (keys))
+    return g_strdup ("a write has not ended in time");
+  return text != NULL ? escape_line (text) : NULL;
+}
+
 /* A log that cannot be read counts as a hang.  False if the machine itself has fallen silent. */
 static bool
 read_log (struct survey_replica *r, struct block_device *bdev, sector_t at, unsigned int timeout)
@@ -178,6 +204,10 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
   s->boot = get_word (keys, SURVEY_BOOT);
   s->process = get_word (keys, SURVEY_PROCESS);
   s->is_read_only = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, NULL);
+  s->write_error = parse_write_error (s, keys);
+  s->cannot_store = s->write_error != NULL;
+  s->zone = get_word (keys, SURVEY_ZONE);
+  s->announcements = g_key_file_get_string_list (keys, SURVEY_MACHINE, SURVEY_AWAY, NULL, NULL);
   s->is_drained = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, NULL);
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);
   s->free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL);
@@ -191,6 +221,8 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
     struct survey_replica *r = add_replica (s, *group);
     at += STRIDE_SECTORS;
     parse_replica (r, keys);
+    r->cannot_store =
+      s->cannot_store || g_key_file_has_key (keys, *group, SURVEY_WRITE_ERROR, NULL);
     if (!read_log (r, bdev, at, timeout)) {
       survey_free (s);
       return NULL;
@@ -251,14 +283,30 @@ ask_each_export (const char *address, unsigned int timeout, struct machine_error
   return s;
 }
 
+/* A busy disk gets up to TIMEOUT for its test write.  *BDEV is to be closed. */
+static GKeyFile *
+open_survey (const char *address, unsigned int timeout, struct block_device **bdev, bool *is_silent)
+{
+  g_autofree char *uri = nbdev_uri_with_suffix (address, SURVEY_EXPORT);
+  const uint64_t last_try = clock_now () + (MAX (timeout, 1) - 1) * NSEC_PER_SEC;
+
+  for (;; g_usleep (PAUSE_USEC)) {
+    *bdev = inspect_open_with (uri, (struct dm_bdev_options){ .timeout = timeout }, NULL);
+    *is_silent = *bdev == NULL && errno == ETIMEDOUT;
+
+    g_autoptr (GKeyFile) keys = *bdev != NULL ? read_keys (*bdev) : NULL;
+    if (!is_write_pending (keys) || clock_now () >= last_try)
+      return g_steal_pointer (&keys);
+    dm_bdev_close (*bdev);
+  }
+}
+
 struct survey *
 survey_take (const char *address, unsigned int timeout, struct machine_error *error)
 {
-  g_autofree char *uri = nbdev_uri_with_suffix (address, SURVEY_EXPORT);
-  struct block_device *bdev =
-    inspect_open_with (uri, (struct dm_bdev_options){ .timeout = timeout }, NULL);
-  const bool is_silent = bdev == NULL && errno == ETIMEDOUT;
-  g_autoptr (GKeyFile) keys = bdev != NULL ? read_keys (bdev) : NULL;
+  struct block_device *bdev;
+  bool is_silent;
+  g_autoptr (GKeyFile) keys = open_survey (address, timeout, &bdev, &is_silent);
   struct survey *s = keys != NULL ? parse (keys, bdev, timeout) : NULL;
 
   dm_bdev_close (bdev);
@@ -279,6 +327,12 @@ survey_set_drained (const char *address, bool is_drained, unsigned int timeout,
     address, is_drained ? SURVEY_SET_DRAINED "yes" : SURVEY_SET_DRAINED "no", timeout, error);
 
   return answer != NULL;
+}
+
+const char *
+survey_zone (const struct survey *s)
+{
+  return s->zone ?: s->host;
 }
 
 const struct survey_replica *

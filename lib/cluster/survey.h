@@ -16,7 +16,8 @@
 
 struct survey_replica {
   char *name;
-  bool hangs; /* then nothing else is known */
+  bool hangs;        /* then nothing else is known */
+  bool cannot_store; /* its machine cannot, or the disk that is mounted for it */
   struct survey_export leg, log;
   struct log_description *description; /* without bitmaps; NULL if there is no valid log */
   GHashTable *notes;                   /* the texts by their keys: see machine_note */
@@ -24,10 +25,14 @@ struct survey_replica {
 
 struct survey {
   /* A leg server of 0.4.0 or earlier has no VERSION, and tells only of its replicas. */
-  char *id, *version; /* or NULL */
-  char *host, *boot;  /* its host name, and the boot id of its kernel; or NULL */
-  char *process;      /* differs for each leg server that is started; or NULL */
-  bool is_read_only;
+  char *id, *version;      /* or NULL */
+  char *host, *boot;       /* its host name, and the boot id of its kernel; or NULL */
+  char *process;           /* differs for each leg server that is started; or NULL */
+  char *zone;              /* its zone=, or NULL */
+  char **announcements;    /* see machines/away.h; NULL if it is too old to store any */
+  bool is_read_only;       /* it was started so */
+  bool cannot_store;       /* that, or its test write has not succeeded (Q16) */
+  char *write_error;       /* then why; else NULL */
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
   uint64_t max_replicas, max_size;
@@ -47,6 +52,9 @@ extern bool survey_set_drained (const char *address, bool is_drained, unsigned i
 
 typedef struct survey Survey;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Survey, survey_free)
+
+/* Its zone=, or else its host name; or NULL.  This is for people: machines/zones.h compares. */
+extern const char *survey_zone (const struct survey *s);
 
 /* The replica NAME, or NULL. */
 extern const struct survey_replica *survey_find (const struct survey *s, const char *name);

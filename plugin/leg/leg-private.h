@@ -107,12 +107,15 @@ extern int export_condemn_new (struct export *e);
 extern void export_report_closed (const char *path, const struct stat *st,
                                   struct term_report *report);
 
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+
 /* The parameters of directory.h. */
 #define DIRECTORY_MAX_REPLICAS 1000
 #define DIRECTORY_MAX_SIZE (UINT64_C (64) << 40)
 
 struct directory_options {
   char *path; /* absolute */
+  char *zone; /* or NULL */
   unsigned int direct, max_replicas;
   uint64_t max_size; /* of a leg, in bytes */
 };
@@ -130,6 +133,7 @@ struct directory_options {
   "key-file=FILE  With dir=: let 'dmioctl key' change the file of --tls-psk.\n"                    \
   "metrics=[IP:]PORT\n"                                                                            \
   "               With dir=: serve metrics for Prometheus over HTTP.\n"                            \
+  "zone=NAME      With dir=: what fails with it, such as a rack.\n"                                \
   "max-replicas=N With dir=: make no more replicas (default 1000),\n"                              \
   "max-size=SIZE  and no larger ones (default 64T)."
 

@@ -304,6 +304,8 @@ answer_question (struct client *client, const char *name, bool readonly)
   if (strcmp (name, SURVEY_EXPORT) != 0)
     return questions_answer (leg.directory, leg.surveyor, name, !readonly);
   keys = surveyor_survey (leg.surveyor);
+  if (!readonly)
+    surveyor_test_writes (leg.surveyor, keys);
   g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_READ_ONLY, readonly);
   text = g_key_file_to_data (keys, NULL, NULL);
   g_key_file_remove_group (keys, SURVEY_MACHINE, NULL);

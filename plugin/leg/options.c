@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
@@ -16,6 +17,7 @@
 #include "text/log.h"
 
 #define MOST_REPLICAS 1000000
+#define LONGEST_ZONE 63
 
 #define CLOSED                                                                                     \
   "with dir=, whoever reaches the port could read and overwrite all volumes; make a key with "     \
@@ -97,6 +99,19 @@ set_metrics (struct options *o, const char *value)
   return NULL;
 }
 
+static const char *
+set_zone (struct options *o, const char *value)
+{
+  const size_t n = strspn (value, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS ".-_");
+
+  if (o->dir.zone != NULL)
+    return "give only one zone";
+  if (n == 0 || n > LONGEST_ZONE || value[n] != '\0')
+    return "give a name of up to " G_STRINGIFY (LONGEST_ZONE) " letters, digits, '.', '-' and '_'";
+  o->dir.zone = g_strdup (value);
+  return NULL;
+}
+
 bool
 options_set (struct options *o, const char *key, const char *value)
 {
@@ -117,6 +132,8 @@ options_set (struct options *o, const char *key, const char *value)
     why = set_key_file (o, value);
   else if (value_is (key, "metrics"))
     why = set_metrics (o, value);
+  else if (value_is (key, "zone"))
+    why = set_zone (o, value);
   else if (value_is (key, "max-replicas"))
     why = set_max_replicas (o, value);
   else if (value_is (key, "max-size"))
@@ -124,7 +141,7 @@ options_set (struct options *o, const char *key, const char *value)
   else {
     report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
                   "dir=DIRECTORY, key-file=FILE, trusted-network=yes, metrics=[IP:]PORT, "
-                  "max-replicas=N and max-size=SIZE",
+                  "zone=NAME, max-replicas=N and max-size=SIZE",
                   key);
     return false;
   }
@@ -168,6 +185,7 @@ options_clear (struct options *o)
   g_free (o->metrics);
   g_free (o->key_file);
   g_free (o->dir.path);
+  g_free (o->dir.zone);
   g_free (o->only_for_dir);
 }
 

@@ -17,6 +17,7 @@
 #include "cluster/machine.h"
 #include "cluster/survey-format.h"
 #include "config/refuse.h"
+#include "leg/announcements.h"
 #include "leg/notes.h"
 #include "leg/questions.h"
 #include "text/log.h"
@@ -398,6 +399,19 @@ set_drained (const struct question *q)
   return ANSWER (REPLICA_DONE, "%s\n", q->argument);
 }
 
+static char *
+announce (const struct question *q)
+{
+  g_autofree char *why = NULL;
+  struct announcement a;
+
+  if (!announcement_parse (q->argument, &a))
+    return ANSWER (REPLICA_REFUSED, "%s\n", "an announcement is a key and three numbers");
+  if (!announcements_store (q->directory, &a, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  return ANSWER (REPLICA_DONE, "%s\n", a.key);
+}
+
 /*----------------------------------------------------------------------
  * Calls
  */
@@ -501,6 +515,7 @@ static const struct kind {
   { REPLICA_ALLOCATE, allocate, true, true },
   { REPLICA_READ_NOTE, read_note, true, false },
   { SURVEY_SET_DRAINED, set_drained, false, true },
+  { AWAY_QUESTION, announce, false, true },
   { REPLICA_CALL, post_call, true, true },
   { REPLICA_AWAIT, await_call, true, true },
   { REPLICA_CANCEL, cancel_call, true, true },

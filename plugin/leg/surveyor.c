@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/io-thread.h"
 #include "cluster/survey-format.h"
+#include "leg/announcements.h"
 #include "leg/notes.h"
 #include "leg/surveyor.h"
 
@@ -23,7 +24,9 @@
 /* So many looks of one caller run at a time. */
 #define WIDTH 8
 
-#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+/* A test write that has hung answers the surveys for so long after its end. */
+#define LATE_NSEC (5 * NSEC_PER_SEC)
+#define TEST_FILE ".write-test"
 
 struct surveyor {
   struct directory *directory;
@@ -32,6 +35,10 @@ struct surveyor {
   pthread_mutex_t lock;   /* owns the queue, and what struct look and struct batch say; a leaf */
   pthread_cond_t ended;
   GQueue running;
+
+  /* Under the lock: the result of the last test write that its caller has given up. */
+  int late_error;
+  uint64_t late_until;
 };
 
 /* The looks of one caller.  Both counts are under the lock. */
@@ -316,6 +323,9 @@ surveyor_survey (struct surveyor *s)
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_BOOT, g_strchomp (boot));
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, o->max_replicas);
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_SIZE, o->max_size);
+  if (o->zone != NULL)
+    g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_ZONE, o->zone);
+  announcements_list (s->directory, keys);
   notes_list_tombstones (o->path, keys);
   if (statfs (o->path, &fs) == 0) {
     g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY,
@@ -357,4 +367,118 @@ surveyor_read_log (struct surveyor *s, const char *name, void *data, uint32_t co
     memcpy (data, l->data, count);
   free_look (l);
   return error;
+}
+
+/*----------------------------------------------------------------------
+ * Test writes
+ */
+
+/* Some file systems have no files without a name. */
+static int
+open_test_file (const char *directory)
+{
+  g_autofree char *path = g_build_filename (directory, TEST_FILE, NULL);
+  int fd = open (directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+
+  if (fd == -1 && errno == EOPNOTSUPP) {
+    fd = open (path, O_CREAT | O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
+    if (fd != -1)
+      unlink (path);
+  }
+  return fd;
+}
+
+/* Returns 0 or an errno.  A full file system still stores votes (E10), and tells its room. */
+static int
+test_write (const char *directory, bool with_flush)
+{
+  const int fd = open_test_file (directory);
+  const int err =
+    fd == -1 || pwrite (fd, "\n", 1, 0) == -1 || (with_flush && fsync (fd) == -1) ? errno : 0;
+
+  if (fd != -1)
+    close (fd);
+  return err == ENOSPC || err == EDQUOT ? 0 : err;
+}
+
+static void
+test_directory (struct look *l)
+{
+  struct surveyor *s = l->surveyor;
+
+  l->error = test_write (directory_options (s->directory)->path, true);
+  if (l->error == 0)
+    announcements_expire (s->directory);
+  pthread_mutex_lock (&s->lock);
+  if (l->batch == NULL) {
+    s->late_error = l->error;
+    s->late_until = clock_now () + LATE_NSEC;
+  }
+  pthread_mutex_unlock (&s->lock);
+}
+
+/* Returns 0 or an errno; EINPROGRESS if the write has not ended. */
+static int
+test_machine (struct surveyor *s)
+{
+  pthread_mutex_lock (&s->lock);
+  int error = clock_now () < s->late_until ? s->late_error : EINPROGRESS;
+  pthread_mutex_unlock (&s->lock);
+
+  if (error == EINPROGRESS) {
+    struct look *l = new_look (s, SURVEY_MACHINE, test_directory);
+
+    run_looks (s, &l, 1);
+    error = l != NULL ? l->error : EINPROGRESS;
+    free_look (l);
+  }
+  return error;
+}
+
+/* A replica may have a disk of its own.  A flush would make a busy one seem to hang. */
+static void
+test_replica (struct look *l)
+{
+  const char *directory = directory_options (l->surveyor->directory)->path;
+  g_autofree char *path = g_build_filename (directory, l->name, NULL);
+  struct stat own, st;
+
+  if (stat (directory, &st) == 0 && lstat (path, &own) == 0 && own.st_dev != st.st_dev)
+    l->error = test_write (path, false);
+}
+
+static void
+test_replicas (struct surveyor *s, GKeyFile *keys)
+{
+  g_auto (GStrv) groups = g_key_file_get_groups (keys, NULL);
+  g_autoptr (GPtrArray) looks = g_ptr_array_new (), names = g_ptr_array_new ();
+
+  for (char **name = groups; *name != NULL; name++)
+    if (strcmp (*name, SURVEY_MACHINE) != 0 &&
+        !g_key_file_has_key (keys, *name, SURVEY_HANGS, NULL)) {
+      g_ptr_array_add (looks, new_look (s, *name, test_replica));
+      g_ptr_array_add (names, *name);
+    }
+  run_looks (s, (struct look **)looks->pdata, looks->len);
+  for (unsigned int i = 0; i < looks->len; i++) {
+    struct look *l = looks->pdata[i];
+
+    if (l == NULL || l->error != 0)
+      g_key_file_set_string (keys, names->pdata[i], SURVEY_WRITE_ERROR,
+                             g_strerror (l != NULL ? l->error : ETIMEDOUT));
+    free_look (l);
+  }
+}
+
+void
+surveyor_test_writes (struct surveyor *s, GKeyFile *keys)
+{
+  const int error = test_machine (s);
+
+  if (error == EINPROGRESS)
+    g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_WRITE_PENDING, true);
+  else if (error != 0)
+    g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_WRITE_ERROR, g_strerror (error));
+  else
+    test_replicas (s, keys);
 }

@@ -319,6 +319,12 @@ static const GOptionEntry machine_check_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry machine_away_options[] = {
+  { "for", 0, 0, G_OPTION_ARG_STRING, &options.away_for,
+    "End that by itself after this time, such as 2h", "TIME" },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry machine_remove_options[] = {
   { "force", 0, 0, G_OPTION_ARG_NONE, &options.force,
     "Also if volumes have members on it", NULL },
@@ -433,6 +439,13 @@ static const struct command {
     "whether it can be switched off now",
     "Exit with 0 if every volume, served or stopped, can do without this machine now.  Otherwise say\n"
     "why not, and exit with 2.  MACHINE is an address or an id." },
+  { "machine away", "MACHINE", command_machine_away, machine_away_options,
+    "announce its maintenance to all hosts",
+    "Announce that a machine is away for maintenance; it may be off already.  Its replicas are not\n"
+    "rebuilt elsewhere, and it is not chosen for new ones, until 'machine back' or the end of --for." },
+  { "machine back", "MACHINE", command_machine_back, NULL,
+    "end what 'machine away' has announced",
+    "End the announcement of 'machine away', for all hosts.  The machine need not answer." },
   { "machine remove", "MACHINE", command_machine_remove, machine_remove_options,
     "forget a machine",
     "Take a machine off this host's list, by its address or id.  Nothing on it is changed." },

@@ -16,13 +16,13 @@ struct dmioctl_options {
   gboolean as_json, takeover, full, overwrite, cancel, repair;
   gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
   gboolean verbose, legs, force, create;
-  gboolean takeover_if_dead, start_all, if_dead, announce;
+  gboolean takeover_if_dead, start_all, import, if_dead, announce;
   double timeout; /* seconds */
   char **to;      /* addresses */
   gint64 since;   /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
-  char *copies, *rebuild_after;
+  char *copies, *rebuild_after, *away_for;
   gboolean scheduled;
   char *keep, *exec_timeout, *result, *directory;
   gboolean thick, data, ignore_rescue;

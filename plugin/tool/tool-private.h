@@ -39,6 +39,10 @@ extern void command_examine (char **arguments);
 extern void command_label_repair (char **arguments);
 extern void command_label_clear (char **arguments);
 
+/* machines/away.c */
+extern void command_machine_away (char **arguments);
+extern void command_machine_back (char **arguments);
+
 /* machines/check.c: 'dmioctl machine check'. */
 extern void command_machine_check (char **arguments);
 

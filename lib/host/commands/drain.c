@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cluster/leftovers.h"
+#include "cluster/machines/zones.h"
 #include "cluster/placement.h"
 #include "config/dictionary.h"
 #include "config/record.h"
@@ -126,7 +127,7 @@ choose (const struct step *s, bool is_leg, char **error)
       g_ptr_array_add (excluded, all->machines->pdata[i]);
 
   const struct inventory_machine *target =
-    placement_choose_member (all, s->v, is_leg, excluded, &obstacles);
+    placement_choose_member (all, s->v, is_leg, s->drain->machine, excluded, &obstacles);
   if (target != NULL)
     return target;
   refuse (error,
@@ -350,6 +351,15 @@ try_step (struct drain *d, const struct inventory_volume *was, char **to, char *
   return true;
 }
 
+static void
+warn_of_zones (const struct drain *d, const char *uuid)
+{
+  g_autofree char *warning = zones_volume_warning (inventory_volume (d->all, uuid));
+
+  if (warning != NULL)
+    host_note (d->host, "%s", warning);
+}
+
 /* WAS is of an earlier inventory. */
 static bool
 drain_volume (struct drain *d, const struct inventory_volume *was, char **error)
@@ -368,6 +378,8 @@ drain_volume (struct drain *d, const struct inventory_volume *was, char **error)
     else if (!try_step (d, was, &to, &why, error))
       return false;
   }
+  if (why == NULL && to != NULL)
+    warn_of_zones (d, was->uuid);
   d->request->listener (d->request->context,
                         &(struct resync_outcome){ was, to != NULL ? OUTCOME_MOVED : OUTCOME_LEFT,
                                                   why == NULL ? to : NULL, why });

@@ -191,8 +191,8 @@ add_witness (struct call *c, const struct creation *n)
     g_ptr_array_add (taken,
                      (void *)g_array_index (v->voters, struct inventory_member, i).place.machine);
 
-  g_autoptr (GPtrArray) chosen =
-    placement_choose (seen->all, &(struct placement_wish){ "", .without = taken }, 1);
+  g_autoptr (GPtrArray) chosen = placement_choose (
+    seen->all, &(struct placement_wish){ "", .without = taken, .voters = taken }, 1);
   if (chosen->len == 0)
     return call_fail (c, CALL_UNAVAILABLE, "no leg server is left for the witness");
 

@@ -64,7 +64,7 @@ choose (const struct inventory *all, struct placement_wish wish, unsigned int n,
     if (is_unfinished (all, m, r) && (r->leg.size == 0) == (wish.size == 0))
       g_ptr_array_add (taken, (void *)m);
   }
-  wish.without = taken;
+  wish.without = wish.legs = wish.voters = taken;
   g_ptr_array_extend_and_steal (taken, placement_choose (all, &wish, first + n - taken->len));
   if (taken->len < first + n)
     die (

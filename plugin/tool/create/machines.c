@@ -15,7 +15,7 @@
 #include "base/escape.h"
 #include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-uri.h"
-#include "cluster/machine.h"
+#include "cluster/machines/zones.h"
 #include "config/config-file.h"
 #include "config/record.h"
 #include "tool/create/machines.h"
@@ -172,6 +172,27 @@ count_machines (char **arguments, bool *any_witness, char **other)
   return n;
 }
 
+/* A machine that does not answer now fails the creation later. */
+static void
+warn_of_zones (const char *name, char **arguments)
+{
+  g_autoptr (GPtrArray) surveys = g_ptr_array_new_with_free_func ((GDestroyNotify)survey_free);
+
+  for (char **text = arguments; *text != NULL; text++) {
+    AUTO_MACHINE m;
+    AUTO_MACHINE_ERROR why = { MACHINE_OK };
+    struct survey *s =
+      machine_parse (&m, *text) ? survey_take (m.address, SHARED_TIMEOUT, &why) : NULL;
+
+    if (s != NULL)
+      g_ptr_array_add (surveys, s);
+  }
+
+  g_autofree char *warning = zones_warning (name, surveys);
+  if (warning != NULL)
+    note ("%s", warning);
+}
+
 bool
 machines_create (const char *name, char **arguments, uint64_t size, struct registration *r)
 {
@@ -215,6 +236,7 @@ machines_create (const char *name, char **arguments, uint64_t size, struct regis
   }
   if (r->legs->len == 0)
     die ("all machines are witnesses; at least one has to have the data");
+  warn_of_zones (name, arguments);
   return true;
 }
 

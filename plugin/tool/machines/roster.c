@@ -12,8 +12,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/machines/zones.h"
 #include "cluster/room.h"
 #include "control/message.h"
+#include "host/commands/announce.h"
 #include "host/follow.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
@@ -38,6 +40,18 @@ find_entry (const struct inventory *all, const GPtrArray *list, const struct inv
  * list
  */
 
+static void
+describe_absence (GVariantBuilder *object, const struct inventory *all,
+                  const struct inventory_machine *m)
+{
+  uint64_t seconds;
+  const bool is_away = inventory_is_away (all, m, &seconds);
+
+  message_put (object, "away", g_variant_new_boolean (is_away));
+  if (is_away && seconds != AWAY_FOREVER)
+    message_put (object, "away_seconds", g_variant_new_uint64 (seconds));
+}
+
 static GVariant *
 describe (const struct inventory *all, const GPtrArray *list, const struct inventory_machine *m)
 {
@@ -52,6 +66,7 @@ describe (const struct inventory *all, const GPtrArray *list, const struct inven
                                                    NULL));
   message_put (&object, "added", g_variant_new_boolean (k != NULL));
   message_put (&object, "reachable", g_variant_new_boolean (m->survey != NULL));
+  describe_absence (&object, all, m);
   if (m->survey == NULL) {
     message_put (&object, "error", message_string (m->error.text));
     return g_variant_builder_end (&object);
@@ -59,6 +74,8 @@ describe (const struct inventory *all, const GPtrArray *list, const struct inven
 
   const struct room room = room_of (all, m);
   message_put (&object, "version", message_string (m->survey->version));
+  message_put (&object, "zone", message_string (survey_zone (m->survey)));
+  message_put (&object, "writable", g_variant_new_boolean (!m->survey->cannot_store));
   message_put (&object, "drained", g_variant_new_boolean (m->survey->is_drained));
   if (room.has_sizes) {
     message_put (&object, "capacity", g_variant_new_uint64 (room.capacity));
@@ -92,9 +109,10 @@ print_row (const struct inventory *all, const struct inventory_machine *m, int w
   print_size (&room, room.promised);
   print_size (&room, room.free);
   if (m->survey != NULL)
-    printf ("  %8" PRIu64 "  %9" PRIu64 "\n", room.replicas, room.leftovers);
+    printf ("  %8" PRIu64 "  %9" PRIu64 "  %s\n", room.replicas, room.leftovers,
+            survey_zone (m->survey) ?: "-");
   else
-    printf ("  %8s  %9s\n", "-", "-");
+    printf ("  %8s  %9s  -\n", "-", "-");
 }
 
 static void
@@ -106,6 +124,9 @@ note_faults (const struct inventory_machine *m)
   }
   if (m->survey->version == NULL)
     note ("%s has an earlier leg server, which does not tell its room; upgrade it", m->address);
+  if (m->survey->cannot_store)
+    note ("%s cannot store: %s; mend that, or use 'dmioctl machine drain'", m->address,
+          m->survey->write_error);
   if (m->survey->is_drained)
     note ("%s is drained, so it is not chosen for new replicas until 'dmioctl machine add'",
           m->address);
@@ -114,6 +135,34 @@ note_faults (const struct inventory_machine *m)
 
     if (r->hangs)
       note ("%s: the replica '%s' hangs; look at its disk", m->address, r->name);
+    else if (r->cannot_store && !m->survey->cannot_store)
+      note ("%s: the replica '%s' cannot be written; look at its disk", m->address, r->name);
+  }
+}
+
+static void
+note_absence (const struct inventory *all, const struct inventory_machine *m)
+{
+  uint64_t seconds;
+
+  if (!inventory_is_away (all, m, &seconds))
+    return;
+
+  g_autofree char *left = seconds != AWAY_FOREVER ? text_age (seconds) : NULL;
+  if (left != NULL)
+    note ("%s is announced as away for another %s", m->address, left);
+  else
+    note ("%s is announced as away until 'dmioctl machine back'", m->address);
+}
+
+static void
+note_shared_zones (const struct inventory *all)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    g_autofree char *warning = zones_volume_warning (all->volumes->pdata[i]);
+
+    if (warning != NULL)
+      note ("%s", warning);
   }
 }
 
@@ -124,11 +173,14 @@ print_table (const struct inventory *all, const GPtrArray *machines)
 
   for (unsigned int i = 0; i < machines->len; i++)
     width = MAX (width, strlen (((const struct inventory_machine *)machines->pdata[i])->address));
-  printf ("%-*s  REACHABLE  VERSION       USED   PROMISED       FREE  REPLICAS  LEFTOVERS\n",
+  printf ("%-*s  REACHABLE  VERSION       USED   PROMISED       FREE  REPLICAS  LEFTOVERS  ZONE\n",
           (int)width, "ADDRESS");
   for (unsigned int i = 0; i < machines->len; i++)
     print_row (all, machines->pdata[i], (int)width);
   fflush (stdout);
+  for (unsigned int i = 0; i < machines->len; i++)
+    note_absence (all, machines->pdata[i]);
+  note_shared_zones (all);
   for (unsigned int i = 0; i < machines->len; i++)
     note_faults (machines->pdata[i]);
 }
@@ -232,6 +284,7 @@ command_machine_add (char **arguments)
   close (lock);
   for (unsigned int i = 0; i < added->len; i++)
     keys_note_older (((const struct inventory_machine *)added->pdata[i])->address);
+  announce_pass_on (this_host (), all);
   if (!follow_spares (this_host (), all))
     options.exit_status = EXIT_FAILURE;
   if (options.as_json)
