@@ -113,6 +113,8 @@ static const GOptionEntry create_options[] = {
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
   { "copies", 0, 0, G_OPTION_ARG_STRING, &options.copies,
     "Choose so many of the known machines for its legs", "N" },
+  { "rebuild-after", 0, 0, G_OPTION_ARG_STRING, &options.rebuild_after,
+    "Replace a machine that is away so long, or off (with --copies: 30m)", "TIME" },
   { "thick", 0, 0, G_OPTION_ARG_NONE, &options.thick,
     "Allocate the room of the legs now", NULL },
   { "from", 0, 0, G_OPTION_ARG_FILENAME, &options.from,
@@ -331,6 +333,12 @@ static const GOptionEntry machine_remove_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
+static const GOptionEntry heal_options[] = {
+  { "scheduled", 0, 0, G_OPTION_ARG_NONE, &options.scheduled,
+    "Only what is due for stopped volumes with rebuild-after=", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
 static const GOptionEntry spare_options[] = {
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
     "Take the place although it holds data, even of another mirror", NULL },
@@ -423,10 +431,10 @@ static const struct command {
     "move all its replicas to other machines",
     "Move the legs and votes of all volumes, served or stopped, off a machine, even a dead one.  They go\n"
     "one at a time to the known machines with the most room.  If it is interrupted, run it again." },
-  { "heal", "[NAME]", command_heal, NULL,
+  { "heal", "[NAME]", command_heal, heal_options,
     "give stopped volumes their copies back",
     "Resync each stopped volume on the known machines that lacks a copy, or only NAME, and wait until\n"
-    "they and the served ones are whole." },
+    "they and the served ones are whole.  Replace machines that have been away for rebuild-after=." },
   { "machine list", "", command_machine_list, list_options,
     "their versions, room and replicas",
     "Print a line for each machine that this host or one of its volumes knows.  PROMISED is what\n"
