@@ -319,6 +319,22 @@ append_hex (GString *question, const char *text)
 }
 
 bool
+machine_claim (const char *text, const struct term_report *seen, const struct machine_claim *claim,
+               unsigned int timeout, struct machine_error *error)
+{
+  g_autofree char *msec = g_strdup_printf (HEARD_CLAIM "%" PRIu64, claim->silence);
+  g_autofree char *term = term_format (claim->term);
+  g_autofree char *label = replica_format (&(struct replica_wish){ .replica = seen->replica });
+  g_autofree char *question =
+    g_strjoin (HEARD_SEPARATOR, msec, claim->has_ended ? seen->term.owner : "", term, label, NULL);
+  g_autofree char *answer = ask_about (text, question, timeout, error);
+
+  return answer != NULL &&
+         (g_str_has_prefix (answer, REPLICA_DONE) ||
+          refuse (&error->text, "%s: it has another server by now; stop that", text));
+}
+
+bool
 machine_fence (const char *text, struct term_report *seen, unsigned int timeout, char **error)
 {
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
@@ -326,17 +342,9 @@ machine_fence (const char *text, struct term_report *seen, unsigned int timeout,
 
   term_init (&next, seen->term.number, term_make_id (g_random_int ()), g_get_host_name ());
 
-  const char *const never = HEARD_CLAIM "1000000000000"; /* so that only the owner decides */
-  g_autofree char *term = term_format (&next);
-  g_autofree char *label = replica_format (&(struct replica_wish){ .replica = seen->replica });
-  g_autofree char *question =
-    g_strjoin (HEARD_SEPARATOR, never, seen->term.owner, term, label, NULL);
-  g_autofree char *answer = ask_about (text, question, timeout, &why);
-
-  if (answer == NULL)
+  const uint64_t never = UINT64_C (1000000000000); /* so that only the owner decides */
+  if (!machine_claim (text, seen, &(struct machine_claim){ &next, never, true }, timeout, &why))
     return refuse (error, "%s", why.text);
-  if (!g_str_has_prefix (answer, REPLICA_DONE))
-    return refuse (error, "%s: it has another server by now; stop that", text);
   seen->term = next;
   seen->in_use = false;
   return true;
@@ -351,6 +359,13 @@ machine_delete (const char *text, const struct term_report *seen, const char *to
   g_string_printf (question, REPLICA_DELETE "%s.%" PRIu64 ".%" PRIu64 ".",
                    seen->replica.use + strlen ("leg="), seen->replica.id, seen->term.number);
   append_hex (question, tombstone);
+
+  g_autofree char *counted = g_strdup_printf ("%s.%" PRIu64, question->str, seen->term.count);
+  g_autofree char *why = NULL;
+  if (order (text, counted, timeout, &why))
+    return true;
+  if (strstr (why, REPLICA_DELETE_USAGE) == NULL)
+    return refuse (error, "%s", why);
   return order (text, question->str, timeout, error);
 }
 

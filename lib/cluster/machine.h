@@ -20,8 +20,11 @@
 /* More questions about an export, like those in replica.h. */
 #define REPLICA_ENLARGE "@enlarge="     /* "UUID.LEAST.SIZE": see machine_enlarge */
 #define REPLICA_ALLOCATE "@allocate="   /* "UUID" */
-#define REPLICA_DELETE "@delete="       /* "UUID.ID.TERM.TOMBSTONE", the last in hexadecimal */
+#define REPLICA_DELETE "@delete="       /* "UUID.ID.TERM.TOMBSTONE[.COUNT]": see machine_delete */
 #define REPLICA_READ_NOTE "@read-note=" /* "KEY" */
+
+/* The refusal of a malformed REPLICA_DELETE.  Earlier leg servers answer so to a COUNT. */
+#define REPLICA_DELETE_USAGE "name its volume, its id, its term and a tombstone"
 
 /* A machine as the user names it: ADDRESS, then ",witness" or the options of a region. */
 struct machine {
@@ -116,6 +119,20 @@ extern bool machine_enlarge (const char *text, const char *uuid, uint64_t least,
 extern bool machine_allocate (const char *text, const char *uuid, unsigned int timeout,
                               struct machine_error *error);
 
+/* See HEARD_CLAIM. */
+struct machine_claim {
+  const struct term *term;
+  uint64_t silence; /* msec */
+  bool has_ended;   /* the owner that was seen need not be silent */
+};
+
+/* Claim the export, if it still has the replica label that was SEEN.  False with MACHINE_OK if it
+ * has heard a server.
+ */
+extern bool machine_claim (const char *text, const struct term_report *seen,
+                           const struct machine_claim *claim, unsigned int timeout,
+                           struct machine_error *error);
+
 /* End the connections of the export by a higher term, if it still has the replica label and the
  * term that were SEEN.  *SEEN then has the new term.
  */
@@ -124,6 +141,7 @@ extern bool machine_fence (const char *text, struct term_report *seen, unsigned 
 
 /* Delete the export if it still has the replica label and the term that were SEEN, and no server
  * (L7).  Then the machine stores the TOMBSTONE for the volume of that label, unless it is empty.
+ * The count of the term shows a server that has come and gone since.
  */
 extern bool machine_delete (const char *text, const struct term_report *seen, const char *tombstone,
                             unsigned int timeout, char **error);

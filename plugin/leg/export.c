@@ -337,14 +337,14 @@ export_report (struct export *e, struct term_report *report)
 }
 
 bool
-export_condemn (struct export *e, const struct replica *label, uint64_t number)
+export_condemn (struct export *e, const struct replica *label, uint64_t number, uint64_t count)
 {
   struct term_report report;
 
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, &report);
   const bool ok = label->id != 0 && replica_equal (&e->file.label, label) &&
-                  report.term.number == number && !report.in_use;
+                  report.term.number == number && report.term.count <= count && !report.in_use;
   e->is_condemned |= ok;
   pthread_mutex_unlock (&e->lock);
   return ok;

@@ -90,9 +90,10 @@ extern void export_note_loss (struct export *e);
 extern void export_report (struct export *e, struct term_report *report);
 
 /* It is about to be deleted: admit no term any more.  False, and nothing changes, unless it has
- * this LABEL, obeys the term with this NUMBER, and is not in use.
+ * this LABEL, obeys the term with this NUMBER and at most this COUNT, and is not in use.
  */
-extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number);
+extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number,
+                            uint64_t count);
 /* The same, unless it has ever had a label or a term. */
 extern bool export_condemn_unused (struct export *e);
 

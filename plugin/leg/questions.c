@@ -164,15 +164,21 @@ create (const struct question *q)
   return ANSWER (REPLICA_DONE, "%" PRIu64 " %" PRIu32 "\n", size, token);
 }
 
+/* The log if the question is about a leg, and else the leg. */
+static char *
+other_export (const struct question *q)
+{
+  return g_strdup_printf ("%.*s%s", (int)replica_name_length (q->export), q->export,
+                          g_str_has_suffix (q->export, REPLICA_LOG) ? REPLICA_LEG : REPLICA_LOG);
+}
+
 /* The notes and the directory go with the last export.  A directory that has other files, or is a
  * mount point, stays.
  */
 static bool
 remove_export (const struct question *q, char **error)
 {
-  const int n = (int)replica_name_length (q->export);
-  g_autofree char *other = g_strdup_printf (
-    "%.*s%s", n, q->export, g_str_has_suffix (q->export, REPLICA_LOG) ? REPLICA_LEG : REPLICA_LOG);
+  g_autofree char *other = other_export (q);
   g_autofree char *replica = g_path_get_dirname (q->path);
 
   if (!directory_remove (q->held, q->export, error) ||
@@ -215,19 +221,29 @@ parse_number (const char *text, uint64_t *number)
   return g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, number, NULL);
 }
 
-/* A copy of the log that nobody has used has no label by which it could be named. */
+/* An export that nobody has used has no label by which it could be named, so it goes with the other
+ * one.  A leg has to be empty, too.  So has one that cannot be opened, as on a full file system.
+ */
 static bool
-remove_blank_log (const struct question *q, char **error)
+remove_unused (const struct question *q, char **error)
 {
-  g_autofree char *name =
-    g_strdup_printf ("%.*s" REPLICA_LOG, (int)replica_name_length (q->export), q->export);
-  g_autofree char *path = directory_path (q->directory, name);
-  struct export *log =
-    g_str_has_suffix (q->export, REPLICA_LEG) ? directory_find (q->held, name) : NULL;
+  g_autofree char *name = other_export (q), *path = directory_path (q->directory, name);
+  struct term_report report;
   struct stat st;
 
-  return log == NULL || stat (path, &st) == -1 || st.st_blocks != 0 ||
-         !export_condemn_unused (log) || directory_remove (q->held, name, error);
+  if (path == NULL)
+    return true;
+  if (stat (path, &st) == -1)
+    return errno == ENOENT || refuse (error, "%s: %s", path, g_strerror (errno));
+  if (st.st_blocks != 0 && g_str_has_suffix (name, REPLICA_LEG))
+    return true;
+
+  struct export *other = directory_find (q->held, name);
+  if (other != NULL)
+    return !export_condemn_unused (other) || directory_remove (q->held, name, error);
+  export_report_closed (path, &st, &report);
+  return st.st_blocks != 0 || report.replica.id != 0 || report.term.number != 0 ||
+         directory_remove (q->held, name, error);
 }
 
 /* A tombstone says that the export is gone, so it is written last. */
@@ -235,14 +251,16 @@ static char *
 delete_export (const struct question *q)
 {
   g_auto (GStrv) words = g_strsplit (q->argument, ".", -1);
-  g_autofree char *tombstone = g_strv_length (words) == 4 ? decode (words[3]) : NULL, *why = NULL;
+  const guint n = g_strv_length (words);
+  g_autofree char *tombstone = n == 4 || n == 5 ? decode (words[3]) : NULL, *why = NULL;
   const char *directory = directory_options (q->directory)->path;
   struct replica label;
-  uint64_t term;
+  uint64_t term, count = UINT64_MAX;
 
   if (tombstone == NULL || !g_uuid_string_is_valid (words[0]) ||
-      !parse_number (words[1], &label.id) || !parse_number (words[2], &term))
-    return ANSWER (REPLICA_REFUSED, "%s\n", "name its volume, its id, its term and a tombstone");
+      !parse_number (words[1], &label.id) || !parse_number (words[2], &term) ||
+      (n == 5 && !parse_number (words[4], &count)))
+    return ANSWER (REPLICA_REFUSED, "%s\n", REPLICA_DELETE_USAGE);
   replica_set_use (label.use, g_str_has_suffix (q->export, REPLICA_LOG), words[0]);
 
   struct export *export = directory_find (q->held, q->export);
@@ -250,9 +268,9 @@ delete_export (const struct question *q)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica");
   if (*tombstone != '\0' && !notes_check_tombstone (directory, &why))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
-  if (!export_condemn (export, &label, term))
+  if (!export_condemn (export, &label, term, count))
     return ANSWER (REPLICA_REFUSED, "%s\n", "it is in use, or has another label or term by now");
-  if (!remove_blank_log (q, &why) || !remove_export (q, &why) ||
+  if (!remove_unused (q, &why) || !remove_export (q, &why) ||
       (*tombstone != '\0' && !notes_set_tombstone (directory, words[0], tombstone, &why)))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   g_message ("%s: is deleted", q->path);
