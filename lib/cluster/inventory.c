@@ -703,6 +703,16 @@ inventory_ask_recorded (struct inventory *all, unsigned int timeout)
 }
 
 void
+inventory_ask_more (struct inventory *all, const char *const *addresses, unsigned int timeout)
+{
+  const unsigned int asked = all->machines->len;
+
+  for (const char *const *address = addresses; *address != NULL; address++)
+    add_machine (all, *address, false);
+  ask_the_rest (all, asked, NULL, timeout);
+}
+
+void
 inventory_free (struct inventory *all)
 {
   g_hash_table_unref (all->clones);

@@ -71,7 +71,10 @@ extern struct inventory *inventory_take (const char *const *addresses, unsigned 
  * anew.
  */
 extern void inventory_ask_recorded (struct inventory *all, unsigned int timeout);
-/* The same; but if the volume UUID is on none of them, also ask where it has gone. */
+/* Likewise the machines at ADDRESSES, which do not count as given. */
+extern void inventory_ask_more (struct inventory *all, const char *const *addresses,
+                                unsigned int timeout);
+/* As inventory_take; but if the volume UUID is on none of them, also ask where it has gone. */
 extern struct inventory *inventory_seek (const char *const *addresses, const char *uuid,
                                          unsigned int timeout);
 /* Of the machines of OLD.  Those that were silent are not waited for again. */
