@@ -92,13 +92,91 @@ replicas_find_only_copy (const struct inventory_volume *v, struct inventory_plac
   return NULL;
 }
 
+struct copy {
+  struct folder *folder;
+  struct digest_window window;
+};
+
+static void
+clear_copy (void *copy)
+{
+  folder_free (((struct copy *)copy)->folder);
+}
+
+static struct folder *
+add_copy (GArray *copies, struct inventory_place at)
+{
+  g_autofree char *location = replicas_location (at);
+  const struct copy c = { .folder =
+                            folder_new (location, (struct folder_options){ .timeout = 0 }) };
+
+  g_array_append_val (copies, c);
+  return c.folder;
+}
+
+static uint64_t
+digest_in (GArray *copies, guint i, const char *image, const struct label *l, uint64_t index)
+{
+  struct copy *c = &g_array_index (copies, struct copy, i);
+
+  return digest_window_get (&c->window, c->folder, image, l->header.extents, index);
+}
+
+/* True if another of the COPIES has the extent right, or has the same bytes as the first. */
+static bool
+is_extent_elsewhere (GArray *copies, const char *image, const struct label *l, uint64_t index)
+{
+  for (guint i = 1; i < copies->len; i++) {
+    const uint64_t digest = digest_in (copies, i, image, l, index);
+
+    if (digest != DIGEST_UNKNOWN &&
+        (digest == l->digests[index] || digest == digest_in (copies, 0, image, l, index)))
+      return true;
+  }
+  return false;
+}
+
+/* True if the copy AT can add nothing to those on the legs.  A snapshot of a block that the volume
+ * had lost is damaged for good, although all its copies are as they were made.
+ */
+static bool
+is_redundant (const struct inventory_volume *v, struct inventory_place at,
+              const struct catalog_entry *e)
+{
+  g_autoptr (GArray) copies = g_array_new (FALSE, FALSE, sizeof (struct copy));
+  const struct catalog_files files = catalog_files (e);
+  struct label label = { .digests = NULL };
+
+  g_array_set_clear_func (copies, clear_copy);
+  add_copy (copies, at);
+  for (guint i = 0; i < v->legs->len; i++) {
+    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+    struct label own;
+
+    if (!leg->is_found || leg->place.machine == at.machine)
+      continue;
+    if (catalog_read_label (&own, add_copy (copies, leg->place), e) != 0)
+      g_array_set_size (copies, copies->len - 1);
+    else {
+      g_free (label.digests);
+      label = own;
+    }
+  }
+
+  bool is = label.digests != NULL;
+  for (uint64_t i = 0; is && i < extents_count (label.header.extents); i++)
+    is = label_is_zero (&label, i) || is_extent_elsewhere (copies, files.image, &label, i);
+  g_free (label.digests);
+  return is;
+}
+
 char *
 replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DAMAGED && may_have (at, e))
+    if (e->state == CATALOG_DAMAGED && may_have (at, e) && !is_redundant (v, at, e))
       return g_strdup (e->name);
   return NULL;
 }
