@@ -14,6 +14,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine-keys.h"
 #include "config/owner.h"
+#include "config/spec.h"
 
 #define NO_KEYS "its leg server is of an earlier release, or has no dir=; upgrade and restart that"
 
@@ -85,4 +86,20 @@ machine_keys (const char *address, const char *order, const char *key, unsigned 
   if (!ok)
     refuse (error, "%s: %s", address, *error);
   return ok ? parse_keys (text, token) : NULL;
+}
+
+char *
+machine_key_user (const char *text)
+{
+  AUTO_SPEC *spec = nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
+  g_autofree char *path = spec != NULL ? nbdev_key_file (spec->absolute) : NULL;
+  g_autofree char *user = NULL, *why = NULL;
+  g_autoptr (GPtrArray) lines = path != NULL ? key_file_read (path, &why) : NULL;
+
+  if (lines == NULL)
+    return NULL;
+  g_free (nbdev_uri_without_key (spec->absolute, &user));
+
+  const char *key = key_file_choose (lines, user ?: KEY_USER);
+  return key != NULL && key_generation (key) != 0 ? key_user (key) : NULL;
 }

@@ -51,4 +51,9 @@ keys_lock_offset (const char *path, uint32_t token)
 extern GPtrArray *machine_keys (const char *address, const char *order, const char *key,
                                 unsigned int timeout, uint32_t *token, char **error);
 
+/* The user of the key with which this process would now connect to the SPEC TEXT, to be freed with
+ * g_free; NULL unless that is a key of dmioctl.
+ */
+extern char *machine_key_user (const char *text);
+
 #endif /* DMIO_CLUSTER_MACHINE_KEYS_H */

@@ -299,6 +299,15 @@ call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is
   return NULL;
 }
 
+GVariant *
+callee_remote_status (const struct inventory_volume *v, char **error)
+{
+  bool is_gone;
+
+  return call_elsewhere (&(struct callee){ .v = v }, "status", g_variant_new ("a{sv}", NULL),
+                         &is_gone, error);
+}
+
 /* True if another server has taken the volume from that of this process, which is ended anyway. */
 static bool
 follow_successor (struct callee *c, char **error)

@@ -39,6 +39,9 @@ extern bool callee_is_own (const struct callee *c);
  */
 extern GVariant *callee_call (struct callee *c, const char *method, GVariant *params, char **error);
 
+/* The status of the server that V has, through the leg servers.  This starts no server. */
+extern GVariant *callee_remote_status (const struct inventory_volume *v, char **error);
+
 /* Call METHOD with KEY=VALUE, and with to=TO unless that is NULL. */
 extern bool callee_change (struct callee *c, const char *method, const char *key, const char *value,
                            const char *to, char **error);

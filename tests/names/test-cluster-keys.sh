@@ -118,6 +118,14 @@ rm -r two/run/dmio/past two/etc/dmio/past.conf
 
 exits 0 'makes no new key' key rotate
 exits 0 'accepts an older key' machine add "$(at n)"
+DMIO_ROOT=$tmp/two exits 1 'say --yes' key retire
+[ "$(grep -c "serves volume" said.text)" = 0 ]
+
+# A serving host that has only the old key is named.
+mv one/etc/dmio/key.psk fetched.psk
+cp key.psk one/etc/dmio
+DMIO_ROOT=$tmp/two exits 1 "host .* serves volume 'vol' with an older key" key retire
+mv fetched.psk one/etc/dmio/key.psk
 exits 1 'say --yes' key retire
 mkdir w/etc/dmio/key.psk.dmnew
 exits 1 'cannot be written' key retire --yes
@@ -150,6 +158,19 @@ cmp n/etc/dmio/key.psk s/etc/dmio/key.psk
 [[ $(dmioctl key rotate --json | jq -r .key) == dmio-3-* ]]
 if grep -e "${old#*:}" -e "${new#*:}" {n,s,w}.log {one,two}/var/lib/dmio/vol.messages; then
   die "a key was logged"
+fi
+
+# The unit's leg server cannot give a file another group.  That matters only if the group has access.
+if [ "$(id -u)" -eq 0 ]; then
+  kill_named w
+  chgrp 4242 w/etc/dmio/key.psk
+  launcher=(setpriv --bounding-set -chown --clear-groups)
+  machine w
+  launcher=()
+  exits 1 'group 4242' key retire --yes
+  chmod 600 w/etc/dmio/key.psk
+  dmioctl key retire --yes
+  wait_for has vol 3 3
 fi
 
 # A machine comes back with another key.

@@ -223,15 +223,24 @@ key_file_read (const char *path, char **error)
   return text != NULL ? split (text) : NULL;
 }
 
+/* A group that gives no other access than everybody has need not be kept. */
 static bool
-fill (int fd, const char *text, const struct stat *like)
+copy_owner (int fd, const struct stat *like)
 {
   struct stat st;
 
+  if (fstat (fd, &st) == -1)
+    return false;
+  return (st.st_uid == like->st_uid && st.st_gid == like->st_gid) ||
+         fchown (fd, like->st_uid, like->st_gid) == 0 ||
+         (st.st_uid == like->st_uid && (like->st_mode & S_IRWXG) >> 3 == (like->st_mode & S_IRWXO));
+}
+
+static bool
+fill (int fd, const char *text, const struct stat *like)
+{
   errno = ENOSPC;
-  return write (fd, text, strlen (text)) == (ssize_t)strlen (text) && fstat (fd, &st) == 0 &&
-         ((st.st_uid == like->st_uid && st.st_gid == like->st_gid) ||
-          fchown (fd, like->st_uid, like->st_gid) == 0) &&
+  return write (fd, text, strlen (text)) == (ssize_t)strlen (text) &&
          fchmod (fd, like->st_mode & ACCESSPERMS) == 0 && fsync (fd) == 0;
 }
 
@@ -245,14 +254,20 @@ replace (const char *path, const char *text, char **error)
   unlink (new);
 
   const int fd = open (new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  const bool ok =
-    fd != -1 && stat (path, &st) == 0 && fill (fd, text, &st) && rename (new, path) == 0;
+  const bool is_open = fd != -1 && stat (path, &st) == 0,
+             is_owned = is_open && copy_owner (fd, &st);
+  const bool ok = is_owned && fill (fd, text, &st) && rename (new, path) == 0;
   const int err = ok ? -open_file_sync_directory (path) : errno;
 
   if (fd != -1)
     close (fd);
   if (!ok)
     unlink (new);
+  if (is_open && !is_owned)
+    return REFUSE (error,
+                   "the key file %s cannot be written with its owner %u and group %u: %s; "
+                   "'chown %u:%u' it, or give the process that group, as with SupplementaryGroups=",
+                   path, st.st_uid, st.st_gid, g_strerror (err), geteuid (), getegid ());
   return err == 0 ||
          REFUSE (error, "the key file %s cannot be written: %s", path, g_strerror (err));
 }

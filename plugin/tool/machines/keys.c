@@ -21,11 +21,13 @@
 #include "cluster/machine-keys.h"
 #include "config/config-file.h"
 #include "config/record.h"
+#include "host/call.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/keys.h"
 #include "tool/machines/known.h"
+#include "tool/names.h"
 #include "tool/options.h"
 #include "tool/rpc-client.h"
 
@@ -359,6 +361,40 @@ check_hosts (const struct ring *r)
 }
 
 /*----------------------------------------------------------------------
+ * Other hosts that serve volumes
+ */
+
+static bool
+is_served_elsewhere (const struct ring *r, const struct inventory_volume *v)
+{
+  g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
+
+  if (v->server == NULL || inventory_has_dead_server (v) ||
+      (mirror != NULL && mirror_is_of (mirror, v->uuid) && !rpc_client_is_stopped (mirror)))
+    return false;
+  for (unsigned int i = 0; i < r->addresses->len; i++)
+    if (inventory_has_member (v, inventory_machine (r->all, r->addresses->pdata[i])))
+      return true;
+  return false;
+}
+
+static void
+name_if_locked_out (const struct ring *r, const struct inventory_volume *v)
+{
+  g_autofree char *why = NULL, *newest = key_user (r->newest);
+  g_autoptr (GVariant) status = callee_remote_status (v, &why);
+  const char *key = status != NULL ? value_get_string (status, "key") : NULL;
+
+  if (key == NULL)
+    note ("host %s serves volume '%s', and may be locked out unless it has the newest key: %s",
+          term_host (v->server), v->name, why ?: "its server does not tell which it uses");
+  else if (strcmp (key, newest) != 0)
+    note ("host %s serves volume '%s' with an older key, so this locks it out; run 'dmioctl key "
+          "fetch' there first, or copy %s there afterwards",
+          term_host (v->server), v->name, r->path);
+}
+
+/*----------------------------------------------------------------------
  * The commands
  */
 
@@ -500,6 +536,9 @@ command_key_retire (char **arguments)
 
   check_hosts (&r);
   check_all_have_newest (&r);
+  for (unsigned int i = 0; has_older (&r) && i < r.all->volumes->len; i++)
+    if (is_served_elsewhere (&r, r.all->volumes->pdata[i]))
+      name_if_locked_out (&r, r.all->volumes->pdata[i]);
   if (has_older (&r) && !options.yes && !confirm (warning, "Retire the older keys?"))
     die ("%s; say --yes if all have", warning);
   prefer_newest (&r);

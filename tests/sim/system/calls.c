@@ -366,7 +366,11 @@ open_unnamed (const char *directory)
 
   if (drive == NULL)
     return sim_result (ENOENT);
-  return sim_fd_open ((struct sim_node){ NODE_MEDIUM, medium_new (drive, 0), .drive = drive });
+
+  const int fd =
+    sim_fd_open ((struct sim_node){ NODE_MEDIUM, medium_new (drive, 0), .drive = drive });
+  sim_fd (fd)->is_unnamed = true;
+  return fd;
 }
 
 int

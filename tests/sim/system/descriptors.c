@@ -101,6 +101,8 @@ close_descriptor (struct descriptor *fd)
 
   if (--d->users > 0)
     return;
+  if (d->is_unnamed)
+    medium_resize (d->node.medium, 0);
   if (d->connection != NULL)
     connection_close (d->connection);
   else

@@ -18,6 +18,7 @@ struct sim_description {
   uint64_t events; /* of an eventfd */
   struct connection *connection;
   unsigned int users;
+  bool is_unnamed; /* so its room is free again when it is closed */
   struct sim_fiber *pollers[2];
 };
 
