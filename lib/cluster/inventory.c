@@ -38,7 +38,7 @@ inventory_machine (const struct inventory *all, const char *address_or_id)
   for (unsigned int i = 0; i < all->machines->len; i++) {
     const struct inventory_machine *m = all->machines->pdata[i];
 
-    if (strcmp (m->address, address_or_id) == 0 ||
+    if (machine_same_address (m->address, address_or_id) ||
         (m->survey != NULL && g_strcmp0 (m->survey->id, address_or_id) == 0))
       return m->same != NULL ? m->same : m;
   }
@@ -257,7 +257,7 @@ is_leg (const struct inventory_volume *v, const struct inventory_member *leg,
   if (leg->address == NULL || !has_label (&at.replica->leg, false, v->uuid))
     return false;
   if (!identity_is_replica (&known))
-    return strcmp (leg->address, at.machine->address) == 0;
+    return machine_same_address (leg->address, at.machine->address);
 
   const struct identity there =
     identity_of_export (leg->spec, 0, at.replica->leg.report.replica.id);

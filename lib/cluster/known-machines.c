@@ -29,8 +29,11 @@ known_machines_new (void)
 void
 known_machines_append (GPtrArray *list, const char *address, const char *id)
 {
-  struct known_machine *m = g_new (struct known_machine, 1);
+  for (unsigned int i = 0; i < list->len; i++)
+    if (machine_same_address (((const struct known_machine *)list->pdata[i])->address, address))
+      return;
 
+  struct known_machine *m = g_new (struct known_machine, 1);
   *m = (struct known_machine){ g_strdup (address), g_strdup (id) };
   g_ptr_array_add (list, m);
 }

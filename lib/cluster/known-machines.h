@@ -18,6 +18,7 @@ struct known_machine {
 };
 
 extern GPtrArray *known_machines_new (void);
+/* Unless LIST has that address, in any spelling. */
 extern void known_machines_append (GPtrArray *list, const char *address, const char *id);
 
 /* The list in the DIRECTORY of a host's configurations; empty if there is none.  NULL with a

@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,6 +22,8 @@
  */
 #define GROWTH 16
 #define LEAST_ROOM (UINT64_C (64) << 30)
+
+#define DEFAULT_PORT 10809
 
 #define MAX_ANSWER (UINT64_C (256) << 20)
 
@@ -41,6 +44,51 @@ find_export (const char *uri, size_t *length)
   return path;
 }
 
+/* URI without its export name.  It has a slash only before a query. */
+static char *
+without_export (const char *uri)
+{
+  const char *authority = strstr (uri, "://") + 3, *query = uri + strcspn (uri, "?");
+
+  return g_strdup_printf ("%.*s%s%s", (int)(authority + strcspn (authority, "/?") - uri), uri,
+                          *query != '\0' ? "/" : "", query);
+}
+
+static char *
+canonical_host (const char *host)
+{
+  char text[INET6_ADDRSTRLEN];
+  struct in6_addr ip;
+
+  if (inet_pton (AF_INET6, host, &ip) == 1)
+    return g_strdup (inet_ntop (AF_INET6, &ip, text, sizeof text));
+  return g_ascii_strdown (host, -1);
+}
+
+char *
+machine_canonical (const char *address)
+{
+  g_autofree char *scheme = NULL, *user = NULL, *host = NULL, *query = NULL;
+  int port;
+
+  if (!g_uri_split (address, G_URI_FLAGS_ENCODED, &scheme, &user, &host, &port, NULL, &query, NULL,
+                    NULL) ||
+      host == NULL)
+    return g_strdup (address);
+
+  g_autofree char *name = canonical_host (host);
+  return g_uri_join (G_URI_FLAGS_ENCODED, scheme, user, name, port != DEFAULT_PORT ? port : -1,
+                     query != NULL ? "/" : "", query, NULL);
+}
+
+bool
+machine_same_address (const char *a, const char *b)
+{
+  g_autofree char *first = machine_canonical (a), *second = machine_canonical (b);
+
+  return strcmp (first, second) == 0;
+}
+
 bool
 machine_parse (struct machine *m, const char *text)
 {
@@ -57,8 +105,8 @@ machine_parse (struct machine *m, const char *text)
     return false;
 
   g_autoptr (GRegex) port = g_regex_new ("^(nbds?://[^/?]*):10809(?=[/?]|$)", G_REGEX_RAW, 0, NULL);
-  m->address =
-    g_regex_replace (port, spec->absolute, -1, 0, "\\1", 0, NULL); /* it is the default */
+  g_autofree char *address = without_export (spec->absolute);
+  m->address = g_regex_replace (port, address, -1, 0, "\\1", 0, NULL); /* it is the default */
   m->options = g_strdup (spec->options);
   return true;
 }
@@ -117,15 +165,8 @@ machine_address_of (const char *text, const char *role)
 {
   g_autofree char *name = machine_volume_of (text, role);
   AUTO_SPEC *spec = name != NULL ? spec_parse_region (text, NULL) : NULL;
-  size_t length;
 
-  if (spec == NULL)
-    return NULL;
-
-  const char *export = find_export (spec->absolute, &length);
-  const bool has_query = export[length] != '\0';
-  return g_strdup_printf ("%.*s%s", (int)(export - spec->absolute - !has_query), spec->absolute,
-                          export + length);
+  return spec != NULL ? without_export (spec->absolute) : NULL;
 }
 
 char *

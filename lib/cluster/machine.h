@@ -37,6 +37,12 @@ struct machine {
 extern bool machine_parse (struct machine *m, const char *text);
 extern void machine_clear (struct machine *m);
 
+/* The one form of all spellings of ADDRESS (Q8), by which addresses are compared.  A server finds
+ * a member by the spelling that its log has, so this is not for SPECs.
+ */
+extern char *machine_canonical (const char *address);
+extern bool machine_same_address (const char *a, const char *b);
+
 #define AUTO_MACHINE __attribute__ ((cleanup (machine_clear))) struct machine
 
 /* The SPEC of its leg (REPLICA_LEG) or its copy of the log (REPLICA_LOG) for the volume NAME. */

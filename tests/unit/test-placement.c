@@ -24,10 +24,25 @@ test_old_server (void)
   g_assert_null (placement_obstacle (&machine, &thick));
 }
 
+static void
+test_addresses (void)
+{
+  AUTO_MACHINE m;
+
+  g_assert_true (machine_parse (&m, "NBD://north:10809/"));
+  g_assert_cmpstr (m.address, ==, "nbd://north");
+  g_assert_true (machine_same_address ("nbd://North:10809/", "nbd://north"));
+  g_assert_true (machine_same_address ("nbd://[0:0::1]", "nbd://[::1]:10809"));
+  g_assert_false (machine_same_address ("nbd://north:10810", "nbd://north"));
+  g_assert_false (machine_same_address ("nbds://north", "nbd://north"));
+  g_assert_false (machine_same_address ("nbd+unix:///?socket=/A", "nbd+unix:///?socket=/a"));
+}
+
 int
 main (int argc, char *argv[])
 {
   g_test_init (&argc, &argv, NULL);
   g_test_add_func ("/placement/old-server", test_old_server);
+  g_test_add_func ("/placement/addresses", test_addresses);
   return g_test_run ();
 }

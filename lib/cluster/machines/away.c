@@ -32,7 +32,8 @@ keys_of (const struct inventory *all, const struct inventory_machine *m)
     const struct inventory_machine *other = all->machines->pdata[i];
 
     if (other == m || other->same == m) {
-      g_autofree char *user = NULL, *address = nbdev_uri_without_key (other->address, &user);
+      g_autofree char *user = NULL, *keyless = nbdev_uri_without_key (other->address, &user);
+      g_autofree char *address = machine_canonical (keyless);
 
       add_key (keys, address);
     }

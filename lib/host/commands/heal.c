@@ -13,12 +13,14 @@
 #include "config/dictionary.h"
 #include "config/record.h"
 #include "config/refuse.h"
+#include "host/commands/announce.h"
 #include "host/commands/heal.h"
 #include "host/machines.h"
 #include "offline/offline.h"
 
 struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
+  const struct inventory_machine *unwritable; /* the same, if that answers but cannot store */
   bool can_resync;   /* such a member is on a machine that answers, and has room */
   const char *other; /* the SPEC of a member that is not on a machine; or NULL */
   /* Of struct inventory_member.  A server waits for that room, so nothing there is awaited. */
@@ -58,6 +60,13 @@ lacks_room (const struct lack *lack, const char *address)
   return false;
 }
 
+static bool
+cannot_store (struct inventory_place at)
+{
+  return at.replica != NULL ? at.replica->cannot_store :
+                              at.machine != NULL && at.machine->survey->cannot_store;
+}
+
 static void
 find_lack (const GArray *members, struct lack *lack)
 {
@@ -68,6 +77,8 @@ find_lack (const GArray *members, struct lack *lack)
       lack->other = m->spec;
     else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
       lack->silent = m->place.machine;
+    else if (cannot_store (m->place))
+      lack->unwritable = m->place.machine;
     else if (!m->works && !lacks_room (lack, m->address))
       lack->can_resync = true;
   }
@@ -153,6 +164,9 @@ heal (const struct host *host, const struct inventory_volume *v, char **error)
 
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
+  if (lack.unwritable != NULL && !lack.can_resync)
+    return refuse (error, "%s cannot write to its disk; mend that, or use 'dmioctl machine drain'",
+                   lack.unwritable->address);
   if (!resync_is_possible (v, error))
     return false;
   if (without_room->len > 0 && !lack.can_resync)
@@ -213,6 +227,7 @@ heal_volumes (const struct host *host, const struct heal_request *request,
     return false;
   if (all->machines->len == 0)
     return refuse (error, "this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
+  announce_pass_on (host, all);
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
 

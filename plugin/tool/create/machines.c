@@ -227,7 +227,7 @@ machines_create (const char *name, char **arguments, uint64_t size, struct regis
     AUTO_MACHINE m;
 
     machine_parse (&m, *text);
-    if (!g_hash_table_add (addresses, g_strdup (m.address)))
+    if (!g_hash_table_add (addresses, machine_canonical (m.address)))
       die ("'%s' is named twice; name each machine once", m.address);
     if (!m.is_witness)
       make_export (&m, name, REPLICA_LEG, size, is_unfinished[text - arguments], r->legs);

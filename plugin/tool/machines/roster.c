@@ -252,7 +252,7 @@ add_one (const struct inventory *all, const char *address, GPtrArray *list)
     note ("%s; so it stays drained", why.text);
     return false;
   }
-  if (strcmp (m->address, address) != 0)
+  if (!machine_same_address (m->address, address))
     note ("%s leads to the same machine as %s, which stays in use while it answers; if one is a "
           "clone of the other, remove the file .machine from its directory",
           address, m->address);
