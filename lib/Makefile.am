@@ -331,6 +331,8 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 libdmio_util_la_SOURCES = \
 	backup/folder-files.c \
 	backup/folder-files.h \
+	backup/usage.c \
+	backup/usage.h \
 	cluster/room.h \
 	cluster/survey-format.c \
 	cluster/survey-format.h \
@@ -481,6 +483,7 @@ libdmio_volume_la_SOURCES = \
 	volume/snapshots/snapshots-private.h \
 	volume/snapshots/snapshots-restore.c \
 	volume/snapshots/snapshots-rollback.c \
+	volume/snapshots/snapshots-room.c \
 	volume/snapshots/snapshots.c \
 	volume/snapshots/snapshots.h \
 	volume/start-mirror.c \
@@ -511,6 +514,8 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files-room.c \
 	volume/members/log-files-start.c \
 	volume/members/log-files.h \
+	volume/members/reservations.c \
+	volume/members/reservations.h \
 	volume/members/returns.c \
 	volume/members/returns.h \
 	volume/members/spares.c \
@@ -538,6 +543,7 @@ libdmio_offline_la_SOURCES = \
 	backup/target/qcow2.c \
 	backup/target/qcow2.h \
 	backup/target/target-private.h \
+	backup/target/space.c \
 	backup/target/target.c \
 	backup/target/target.h \
 	backup/target/verify.c \

@@ -73,6 +73,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	$(in_both_plugins) \
 	leg/announcements.c \
 	leg/announcements.h \
+	leg/accounting.c \
+	leg/accounting.h \
 	leg/digests.c \
 	leg/directory.c \
 	leg/directory.h \

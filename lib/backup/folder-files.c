@@ -20,10 +20,10 @@
 #include "base/memory.h"
 #include "base/path.h"
 #include "block-device/file/open-file.h"
+#include "cluster/room.h"
 #include "dm-mirror/extents.h"
 
 #define BLOCK UINT64_C (4096)
-#define MAX_RESERVE (UINT64_C (1) << 30)
 #define MAX_OFFSET (UINT64_C (1) << 62)
 #define MAPPED_EXTENTS 512
 
@@ -180,10 +180,7 @@ list (const struct paths *p, char *text, uint64_t length)
 static uint64_t
 beyond_reserve (const struct statvfs *fs)
 {
-  const uint64_t available = fs->f_bavail * fs->f_frsize;
-  const uint64_t reserve = MIN (fs->f_blocks * fs->f_frsize / 20, MAX_RESERVE);
-
-  return available - MIN (available, reserve);
+  return room_for_points (fs->f_blocks * fs->f_frsize, fs->f_bavail * fs->f_frsize);
 }
 
 /* btrfs refuses a clone between files whose NOCOW flags differ. */

@@ -235,6 +235,12 @@ run (struct folder *f, struct folder_request r, const char *name, const char *ot
   return __atomic_load_n (&f->failure, __ATOMIC_RELAXED) ?: run_here (f, &r, data);
 }
 
+void
+folder_keep_reserve (struct folder *f, bool keeps)
+{
+  f->o.keeps_reserve = keeps;
+}
+
 static int
 by_name (const void *a, const void *b)
 {

@@ -35,6 +35,9 @@ extern void folder_free (struct folder *f);
 typedef struct folder Folder;
 G_DEFINE_AUTOPTR_CLEANUP_FUNC (Folder, folder_free)
 
+/* Change that option, while no request runs. */
+extern void folder_keep_reserve (struct folder *f, bool keeps);
+
 extern const char *folder_location (const struct folder *f);
 extern const char *folder_strerror (int err);
 

@@ -16,6 +16,14 @@
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
+#define NO_ROOM "has too little free space"
+
+static struct room_need
+need_of (const struct placement_wish *wish)
+{
+  return (struct room_need){ wish->needed, wish->points, wish->cloned_points };
+}
+
 const char *
 placement_obstacle (const struct inventory_machine *m, const struct placement_wish *wish)
 {
@@ -39,8 +47,10 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
     return "has too small a max-size=";
   if (wish->is_thick && s->version == NULL)
     return "has a leg server that is too old for thick volumes, until dmio is upgraded there";
-  if (s->capacity != 0 && s->free < MAX (wish->needed, 1))
-    return "has too little free space";
+  if (!room_fits (s, wish->name, (struct room_need){ .leg = MAX (wish->needed, 1) }))
+    return NO_ROOM;
+  if (!room_fits (s, wish->name, need_of (wish)))
+    return NO_ROOM " for the snapshots";
   return NULL;
 }
 
@@ -62,14 +72,9 @@ is_candidate (const struct inventory_machine *m, const struct placement_wish *wi
 static double
 unpromised_room (const struct survey *s)
 {
-  struct room room = { .promised = 0 };
+  const struct room room = room_of_survey (s);
 
-  for (unsigned int i = 0; i < s->replicas->len; i++) {
-    const struct survey_replica *r = s->replicas->pdata[i];
-
-    room_add_replica (&room, &r->leg, &r->log, r->hangs);
-  }
-  return s->capacity != 0 ? (double)s->free - (double)room.promised : -G_MAXDOUBLE;
+  return room.has_sizes ? (double)room.free - (double)room.promised : -G_MAXDOUBLE;
 }
 
 static int
@@ -194,7 +199,8 @@ find_retired (const struct inventory *all, const struct inventory_volume *v,
 
     if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
         takes_members (all, at.machine) && (at.replica->leg.size > 0) == (wish->size > 0) &&
-        leftover_may_rejoin (all, v, at))
+        leftover_may_rejoin (all, v, at) &&
+        room_fits (at.machine->survey, wish->name, need_of (wish)))
       return at.machine;
   }
   return NULL;
@@ -203,20 +209,17 @@ find_retired (const struct inventory *all, const struct inventory_volume *v,
 static struct placement_wish
 wish_for_member (const struct inventory_volume *v, bool is_leg, const GPtrArray *without)
 {
-  struct placement_wish wish = { v->name, .without = without };
+  const struct room_need need = room_need_of (v);
 
-  for (unsigned int i = 0; is_leg && i < v->legs->len; i++) {
-    const struct inventory_member *leg = MEMBER (v->legs, i);
-
-    wish.size = v->log->volume * DM_IO_SECTOR_SIZE;
-    if (leg->works && (wish.needed == 0 || leg->place.replica->leg.used < wish.needed))
-      wish.needed = leg->place.replica->leg.used;
-  }
-  if (record_has (v->log->record, RECORD_THICK, NULL)) {
-    wish.needed = wish.size;
-    wish.is_thick = is_leg;
-  }
-  return wish;
+  if (!is_leg)
+    return (struct placement_wish){ v->name, .without = without };
+  return (struct placement_wish){ v->name,
+                                  v->log->volume * DM_IO_SECTOR_SIZE,
+                                  need.leg,
+                                  without,
+                                  record_has (v->log->record, RECORD_THICK, NULL),
+                                  .points = need.points,
+                                  .cloned_points = need.cloned_points };
 }
 
 static GPtrArray *
@@ -230,32 +233,101 @@ machines_that_stay (const GArray *members, const struct inventory_machine *leavi
   return machines;
 }
 
+/* The search for a new member. */
+struct search {
+  const struct inventory *all;
+  const struct inventory_volume *v;
+  bool is_leg;
+  const struct inventory_machine *leaving;
+  const GPtrArray *excluded;
+  bool reserves;
+  unsigned int timeout;
+};
+
+static GPtrArray *
+machines_left_out (const struct search *s)
+{
+  GPtrArray *without = g_ptr_array_new ();
+
+  for (unsigned int i = 0; i < s->all->machines->len; i++) {
+    struct inventory_machine *m = s->all->machines->pdata[i];
+
+    if ((s->excluded != NULL && g_ptr_array_find ((GPtrArray *)s->excluded, m, NULL)) ||
+        placement_member_on (s->v->legs, m) != NULL ||
+        placement_member_on (s->v->voters, m) != NULL)
+      g_ptr_array_add (without, m);
+  }
+  return without;
+}
+
+static const struct inventory_machine *
+find_best (const struct search *s, const struct placement_wish *wish)
+{
+  for (unsigned int i = 0; i < s->all->machines->len; i++) {
+    const struct inventory_machine *m = s->all->machines->pdata[i];
+
+    if (!g_ptr_array_find ((GPtrArray *)wish->without, m, NULL) && has_begun (m, wish->name) &&
+        takes_members (s->all, m) && room_fits (m->survey, wish->name, need_of (wish)))
+      return m;
+  }
+
+  g_autoptr (GPtrArray) chosen = placement_choose (s->all, wish, 1);
+  return chosen->len > 0 ? chosen->pdata[0] : find_retired (s->all, s->v, wish);
+}
+
+/* Another command may have reserved the room since the survey. */
+static const struct inventory_machine *
+find_willing (const struct search *s, bool with_snapshots, char **obstacles)
+{
+  g_autoptr (GPtrArray) without = machines_left_out (s);
+  g_autoptr (GPtrArray) legs = machines_that_stay (s->v->legs, s->leaving);
+  g_autoptr (GPtrArray) voters = machines_that_stay (s->v->voters, s->leaving);
+  g_autoptr (GString) refusals = g_string_new (NULL);
+  struct placement_wish wish = wish_for_member (s->v, s->is_leg, without);
+
+  wish.legs = legs;
+  wish.voters = voters;
+  if (!with_snapshots)
+    wish.points = wish.cloned_points = 0;
+  for (const struct inventory_machine *m; (m = find_best (s, &wish)) != NULL;) {
+    if (!s->reserves || room_reserve (m->address, wish.name, need_of (&wish), false, s->timeout))
+      return m;
+    g_ptr_array_add (without, (void *)m);
+    g_string_append_printf (refusals, "; %s: " NO_ROOM, m->address);
+  }
+
+  g_autofree char *others = placement_explain (s->all, &wish);
+  *obstacles = g_strconcat (refusals->str, others, NULL);
+  return NULL;
+}
+
+/* Legs come first: the replace of one that is lost does not wait for snapshots. */
+static const struct inventory_machine *
+find_member (const struct search *s, char **obstacles)
+{
+  const struct inventory_member *old = placement_member_on (s->v->legs, s->leaving);
+  const struct inventory_machine *m = find_willing (s, true, obstacles);
+
+  if (m != NULL || !s->is_leg || (old != NULL && old->is_found))
+    return m;
+  g_clear_pointer (obstacles, g_free);
+  return find_willing (s, false, obstacles);
+}
+
 const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
                          const struct inventory_machine *leaving, const GPtrArray *excluded,
                          char **obstacles)
 {
-  g_autoptr (GPtrArray) without = g_ptr_array_new ();
-  g_autoptr (GPtrArray) legs = machines_that_stay (v->legs, leaving);
-  g_autoptr (GPtrArray) voters = machines_that_stay (v->voters, leaving);
-  struct placement_wish wish = wish_for_member (v, is_leg, without);
+  return find_member (&(struct search){ all, v, is_leg, leaving, excluded, .reserves = false },
+                      obstacles);
+}
 
-  wish.legs = legs;
-  wish.voters = voters;
-  for (unsigned int i = 0; i < all->machines->len; i++) {
-    struct inventory_machine *m = all->machines->pdata[i];
-
-    if ((excluded != NULL && g_ptr_array_find ((GPtrArray *)excluded, m, NULL)) ||
-        placement_member_on (v->legs, m) != NULL || placement_member_on (v->voters, m) != NULL)
-      g_ptr_array_add (without, m);
-    else if (has_begun (m, wish.name) && takes_members (all, m))
-      return m;
-  }
-
-  g_autoptr (GPtrArray) chosen = placement_choose (all, &wish, 1);
-  const struct inventory_machine *target =
-    chosen->len > 0 ? chosen->pdata[0] : find_retired (all, v, &wish);
-  if (target == NULL)
-    *obstacles = placement_explain (all, &wish);
-  return target;
+const struct inventory_machine *
+placement_reserve_member (const struct inventory *all, const struct inventory_volume *v,
+                          bool is_leg, const struct inventory_machine *leaving,
+                          const GPtrArray *excluded, unsigned int timeout, char **obstacles)
+{
+  return find_member (
+    &(struct search){ all, v, is_leg, leaving, excluded, .reserves = is_leg, timeout }, obstacles);
 }

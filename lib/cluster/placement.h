@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Choosing machines for new replicas.  These functions do no I/O. */
+/* Choosing machines for new replicas.  Only the last function does I/O. */
 
 #ifndef DMIO_CLUSTER_PLACEMENT_H
 #define DMIO_CLUSTER_PLACEMENT_H
@@ -18,6 +18,7 @@ struct placement_wish {
   bool is_thick;            /* the leg is to be allocated */
   /* The machines where the volume has legs and votes, whose zones are avoided; or NULL. */
   const GPtrArray *legs, *voters;
+  uint64_t points, cloned_points; /* are needed too, as in struct room_need */
 };
 
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */
@@ -49,5 +50,13 @@ extern const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
                          const struct inventory_machine *leaving, const GPtrArray *excluded,
                          char **obstacles);
+
+/* The same, and that machine has reserved the room of a leg, so that no other command counts on it
+ * (Q17).  If the replace does not begin, room_release ends that early.
+ */
+extern const struct inventory_machine *
+placement_reserve_member (const struct inventory *all, const struct inventory_volume *v,
+                          bool is_leg, const struct inventory_machine *leaving,
+                          const GPtrArray *excluded, unsigned int timeout, char **obstacles);
 
 #endif /* DMIO_CLUSTER_PLACEMENT_H */

@@ -37,6 +37,9 @@
 #define SURVEY_DRAINED "drained"
 #define SURVEY_CAPACITY "capacity"
 #define SURVEY_FREE "free"
+#define SURVEY_PROMISED "promised"
+#define SURVEY_RESERVED "reserved-" /* before the name of a replica, which need not exist */
+#define SURVEY_CLONES "clones"
 #define SURVEY_MAX_REPLICAS "max-replicas"
 #define SURVEY_MAX_SIZE "max-size"
 #define SURVEY_TOMBSTONE "tombstone-" /* before the UUID of a volume: see machine_delete */
@@ -47,6 +50,9 @@
 #define SURVEY_LOG "log"
 #define SURVEY_SIZE "-size" /* after one of those two */
 #define SURVEY_USED "-used"
+#define SURVEY_POINTS "-points"
+#define SURVEY_FULL_POINTS "-full-points"
+#define SURVEY_SHARED "-shared"
 #define SURVEY_SILENCE "-silence"
 #define SURVEY_NOTE "note-" /* before the key of REPLICA_NOTE */
 
@@ -55,6 +61,9 @@ struct survey_export {
   uint64_t used;    /* by its file; 0 if that is not known */
   uint64_t silence; /* msec since the owner of its term was heard; 0 if that is not known */
   struct term_report report;
+  /* What its restore points take beyond USED, and what they would take without clones. */
+  uint64_t points, full_points;
+  uint64_t shared; /* the part of USED that clones have too */
 };
 
 /* ROLE is SURVEY_LEG or SURVEY_LOG. */

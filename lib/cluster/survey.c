@@ -42,6 +42,7 @@ new_survey (void)
   struct survey *s = g_new0 (struct survey, 1);
 
   s->replicas = g_ptr_array_new_with_free_func (free_replica);
+  s->reserved = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
   s->tombstones = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
   return s;
 }
@@ -52,6 +53,7 @@ survey_free (struct survey *s)
   if (s == NULL)
     return;
   g_ptr_array_unref (s->replicas);
+  g_hash_table_unref (s->reserved);
   g_hash_table_unref (s->tombstones);
   g_free (s->id);
   g_free (s->version);
@@ -211,6 +213,9 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
   s->is_drained = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, NULL);
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);
   s->free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL);
+  s->promised = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_PROMISED, NULL);
+  s->can_clone = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_CLONES, NULL);
+  parse_texts (s->reserved, keys, SURVEY_MACHINE, SURVEY_RESERVED);
   s->max_replicas = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, NULL);
   s->max_size = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_SIZE, NULL);
   parse_texts (s->tombstones, keys, SURVEY_MACHINE, SURVEY_TOMBSTONE);

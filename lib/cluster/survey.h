@@ -35,6 +35,9 @@ struct survey {
   char *write_error;       /* then why; else NULL */
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
+  uint64_t promised;       /* see room.h for this and the next two */
+  bool can_clone;
+  GHashTable *reserved; /* the bytes, as texts, by the names of replicas */
   uint64_t max_replicas, max_size;
   GPtrArray *replicas;    /* struct survey_replica, by name */
   GHashTable *tombstones; /* the texts by the UUIDs of their volumes: see tombstone.h */

@@ -9,9 +9,8 @@
 #include <string.h>
 
 #include "cluster/leftovers.h"
+#include "cluster/room.h"
 #include "cluster/switch-off.h"
-
-#define LEAST_ROOM (UINT64_C (16) << 20)
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
@@ -115,16 +114,6 @@ is_replacing (const struct inventory_volume *v)
   return false;
 }
 
-/* True if writes to the leg may need more room than its machine has. */
-static bool
-is_full (const struct inventory_member *leg)
-{
-  const struct survey *s = leg->place.machine->survey;
-  const struct survey_export *e = &leg->place.replica->leg;
-
-  return s->capacity != 0 && s->free < MIN (e->size - MIN (e->used, e->size), LEAST_ROOM);
-}
-
 /* The other legs are enough for QUORUM.  But can they serve all that the one on this machine can?
  */
 static void
@@ -139,7 +128,7 @@ check_other_legs (struct check *c, const struct inventory_volume *v, unsigned in
 
     if (leg->is_used && leg->place.machine == c->machine)
       has_leg = true;
-    else if (leg->is_used && is_full (leg))
+    else if (leg->is_used && room_is_full (leg))
       full = leg;
     else
       with_room += leg->is_used;

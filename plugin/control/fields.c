@@ -117,6 +117,8 @@ fields_of_leg (const struct dm_mirror_leg_status *leg)
       "Failures, and wrong or unreadable blocks, of a leg in 24 hours." },
     { NULL, FIELD_GAUGE, leg->space.size != 0 ? leg->space.free : FIELD_UNKNOWN, "leg_free_bytes",
       "What is free in the file system of a leg, if that is known." },
+    { NULL, FIELD_GAUGE, leg->space.size != 0 ? leg->space.wanted : FIELD_UNKNOWN,
+      "leg_promised_bytes", "What writes to a leg can still take of its file system." },
     { "out_of_sync", FIELD_GAUGE, leg->out_of_sync, "leg_out_of_sync_bytes", "What a leg lacks." },
     { "repaired", FIELD_COUNTER, leg->repaired, "leg_repaired_bytes",
       "What could not be read on a leg and was written again." },

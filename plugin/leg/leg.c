@@ -242,7 +242,7 @@ connect_client (struct client *client, const char *name, bool readonly)
 
   client->bdev = export_bdev (client->export);
   if (leg.directory != NULL && g_str_has_prefix (name + strlen (client->name), FOLDER_EXPORT)) {
-    client->points = points_new ();
+    client->points = points_new (surveyor_accounting (leg.surveyor), client->name);
     return true;
   }
   answer = export_answer (client->export, strrchr (name, '@') ?: "", !readonly);

@@ -10,32 +10,11 @@
 #include "leg/metrics.h"
 #include "text/log.h"
 
-static struct room
-measure (struct surveyor *s)
-{
-  g_autoptr (GKeyFile) keys = surveyor_survey (s);
-  struct room room = {
-    .capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL),
-    .free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL),
-  };
-
-  room.has_sizes = room.capacity > 0;
-  g_key_file_remove_group (keys, SURVEY_MACHINE, NULL);
-
-  g_auto (GStrv) names = g_key_file_get_groups (keys, NULL);
-  for (char **name = names; *name != NULL; name++) {
-    const struct survey_export leg = survey_parse_export (keys, *name, SURVEY_LEG),
-                               log = survey_parse_export (keys, *name, SURVEY_LOG);
-
-    room_add_replica (&room, &leg, &log, g_key_file_get_boolean (keys, *name, SURVEY_HANGS, NULL));
-  }
-  return room;
-}
-
 static char *
 collect (void *surveyor, char **error)
 {
-  const struct room room = measure (surveyor);
+  g_autoptr (GKeyFile) keys = surveyor_survey (surveyor);
+  const struct room room = accounting_room (surveyor_accounting (surveyor), keys);
   GString *text = g_string_new (NULL);
   struct gauge gauges[ROOM_GAUGES];
 

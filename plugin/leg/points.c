@@ -16,16 +16,20 @@ struct points {
   uint64_t data[FOLDER_MAX_DATA / sizeof (uint64_t)];
   int pins;
   struct folder_mount mount;
+  struct accounting *accounting;
+  const char *export;
 };
 
 struct points *
-points_new (void)
+points_new (struct accounting *accounting, const char *export)
 {
   struct points *p = g_new0 (struct points, 1);
 
   memcpy (p->reply.magic, FOLDER_MAGIC, sizeof p->reply.magic);
   p->reply.serial = (uint64_t)g_random_int () << 32 | g_random_int ();
   p->pins = -1;
+  p->accounting = accounting;
+  p->export = export;
   return p;
 }
 
@@ -46,6 +50,16 @@ obeys (struct export *e, const struct folder_message *m)
   export_report (e, &report);
   return report.term.number > 0 &&
          strncmp (report.term.owner, m->owner, sizeof report.term.owner) == 0;
+}
+
+/* Legs that are being filled come first (Q17). */
+static void
+withhold_reserved (struct points *p)
+{
+  const uint64_t reserved = accounting_reserved_for_legs (p->accounting, p->export);
+  struct folder_space *space = (void *)p->data;
+
+  space->free = GUINT64_TO_LE (room_minus (GUINT64_FROM_LE (space->free), reserved));
 }
 
 bool
@@ -72,6 +86,8 @@ points_write (struct points *p, struct export *e, const void *data, uint32_t cou
     m.error = changes && !obeys (e, &m) ?
                 ESHUTDOWN :
                 folder_files_run (export_bdev (e)->name, &p->mount, &m.request, p->data);
+  if (m.request.op == FOLDER_SPACE && m.error == 0)
+    withhold_reserved (p);
   folder_message_swap (&m);
   p->reply = m;
   return true;

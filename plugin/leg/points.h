@@ -11,12 +11,14 @@
 #define DMIO_LEG_POINTS_H
 
 #include "backup/folder-files.h"
+#include "leg/accounting.h"
 #include "leg/leg-private.h"
 
 #define POINTS_BYTES (sizeof (struct folder_message) + FOLDER_MAX_DATA)
 
 struct points;
-extern struct points *points_new (void);
+/* The name of the EXPORT is not copied. */
+extern struct points *points_new (struct accounting *accounting, const char *export);
 extern void points_free (struct points *p);
 
 /* False if that is not the next request of this connection. */

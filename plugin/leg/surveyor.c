@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -30,6 +29,7 @@
 
 struct surveyor {
   struct directory *directory;
+  struct accounting *accounting;
   char *process;          /* see SURVEY_PROCESS */
   pthread_mutex_t naming; /* held while the machine's id is read or made */
   pthread_mutex_t lock;   /* owns the queue, and what struct look and struct batch say; a leaf */
@@ -71,6 +71,7 @@ surveyor_new (struct directory *d)
   struct surveyor *s = g_new0 (struct surveyor, 1);
 
   s->directory = d;
+  s->accounting = accounting_new (directory_options (d));
   s->process = g_uuid_string_random ();
   pthread_mutex_init (&s->naming, NULL);
   pthread_mutex_init (&s->lock, NULL);
@@ -87,12 +88,19 @@ surveyor_free (struct surveyor *s)
   while (s->running.length > 0)
     pthread_cond_wait (&s->ended, &s->lock);
   pthread_mutex_unlock (&s->lock);
+  accounting_free (s->accounting);
   io_threads_quiesce (HANG_NSEC);
   pthread_cond_destroy (&s->ended);
   pthread_mutex_destroy (&s->lock);
   pthread_mutex_destroy (&s->naming);
   g_free (s->process);
   g_free (s);
+}
+
+struct accounting *
+surveyor_accounting (const struct surveyor *s)
+{
+  return s->accounting;
 }
 
 /*----------------------------------------------------------------------
@@ -308,7 +316,6 @@ surveyor_survey (struct surveyor *s)
   const struct directory_options *o = directory_options (s->directory);
   GKeyFile *keys = surveyor_look (s, NULL);
   g_autofree char *boot = NULL;
-  struct statfs fs;
 
   pthread_mutex_lock (&s->naming);
   g_autofree char *id = notes_machine_id (o->path);
@@ -327,11 +334,7 @@ surveyor_survey (struct surveyor *s)
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_ZONE, o->zone);
   announcements_list (s->directory, keys);
   notes_list_tombstones (o->path, keys);
-  if (statfs (o->path, &fs) == 0) {
-    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY,
-                           (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize);
-    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, fs.f_bavail * fs.f_frsize);
-  }
+  accounting_complete (s->accounting, keys);
   return keys;
 }
 

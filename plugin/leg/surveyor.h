@@ -11,6 +11,7 @@
 #ifndef DMIO_LEG_SURVEYOR_H
 #define DMIO_LEG_SURVEYOR_H
 
+#include "leg/accounting.h"
 #include "leg/directory.h"
 
 struct surveyor;
@@ -18,6 +19,8 @@ struct surveyor;
 extern struct surveyor *surveyor_new (struct directory *d);
 /* S may be NULL.  Waits for the threads, so call this before directory_seal. */
 extern void surveyor_free (struct surveyor *s);
+
+extern struct accounting *surveyor_accounting (const struct surveyor *s);
 
 /* Returns the groups of the replicas, as cluster/survey-format.h describes them, but for that of
  * the replica or export EXCEPT, which may be NULL.

@@ -37,8 +37,15 @@ exporter_room_gauges (const struct room *room, struct gauge gauges[ROOM_GAUGES])
     (struct gauge){ "dmio_machine_capacity_bytes", "The size of its file system.", room->capacity };
   *g++ = (struct gauge){ "dmio_machine_free_bytes", "What is free there.", room->free };
   *g++ = (struct gauge){ "dmio_machine_used_bytes", "What its replicas use.", room->used };
-  *g++ = (struct gauge){ "dmio_machine_promised_bytes", "What writes to its legs can still take.",
+  *g++ = (struct gauge){ "dmio_machine_promised_bytes", "What its replicas can still take.",
                          room->promised };
+  *g++ = (struct gauge){ "dmio_machine_points_bytes",
+                         "What only snapshots and older restore points use.", room->points };
+  *g++ = (struct gauge){ "dmio_machine_reserved_bytes",
+                         "What replicas that are being filled still lack.", room->reserved };
+  *g++ =
+    (struct gauge){ "dmio_machine_overcommitted", "1 if over 90 % of what is free is promised.",
+                    room_is_overcommitted (room) };
   return g - gauges;
 }
 

@@ -18,7 +18,7 @@ struct gauge {
   uint64_t value;
 };
 
-#define ROOM_GAUGES 6
+#define ROOM_GAUGES 9
 
 /* Returns how many GAUGES it has set.  The leftovers are not among them. */
 extern unsigned int exporter_room_gauges (const struct room *room,

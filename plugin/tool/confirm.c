@@ -14,11 +14,15 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "cluster/room.h"
 #include "control/message.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
+
+/* Seconds for which a machine is asked about its size. */
+#define SIZE_TIMEOUT 2
 
 /* Where a person would see a question that can be answered; NULL in a script.  A job in the
  * background, as under timeout(1), would be stopped when it reads the terminal.
@@ -59,6 +63,15 @@ confirm (const char *warning, const char *question)
   if (terminal != NULL && !agrees (terminal, warning, question))
     die ("nothing was changed");
   return terminal != NULL;
+}
+
+void
+confirm_size (const char *const *legs, unsigned int n, uint64_t size)
+{
+  g_autofree char *warning = room_check_size (legs, n, size, SIZE_TIMEOUT);
+
+  if (warning != NULL && !confirm (warning, "Use this size anyway?"))
+    note ("%s", warning);
 }
 
 void

@@ -9,6 +9,7 @@
 #define DMIO_TOOL_CONFIRM_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include <gio/gio.h>
 
@@ -16,6 +17,9 @@
  * False if nobody is there.
  */
 extern bool confirm (const char *warning, const char *question);
+
+/* If the file systems of N LEGS could never hold SIZE, ask a person, or else warn (Q17). */
+extern void confirm_size (const char *const *legs, unsigned int n, uint64_t size);
 
 /* Exit unless --yes was given, or a person agrees to the deletion that WARNING describes. */
 extern void confirm_deletion (const char *warning);

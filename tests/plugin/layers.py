@@ -76,6 +76,7 @@ MAY_CALL = {
     "lib/backup/folder-files.c": "open rename unlink",
     "lib/backup/folder.c": "dm_bdev_open",
     # They only read.
+    "lib/backup/usage.c": "open",
     "lib/config/config-file.c": "fopen",
     "lib/inspect/identity.c": "open",
     "lib/inspect/inspect.c": "dm_bdev_open",

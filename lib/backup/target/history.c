@@ -310,7 +310,10 @@ history_save (struct history *h, const GPtrArray *batch)
                    QCOW2_ZERO :
                    extents_offset (extents, index));
   }
-  return conclude_saving (h, qcow2_commit (h->newest, FOLDER_BASE));
+  folder_keep_reserve (h->folder, true); /* a prune may use it, since that makes room */
+  const int err = qcow2_commit (h->newest, FOLDER_BASE);
+  folder_keep_reserve (h->folder, false);
+  return conclude_saving (h, err);
 }
 
 /*----------------------------------------------------------------------

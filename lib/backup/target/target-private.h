@@ -8,6 +8,7 @@
 #ifndef DMIO_BACKUP_TARGET_PRIVATE_H
 #define DMIO_BACKUP_TARGET_PRIVATE_H
 
+#include "backup/folder.h"
 #include "backup/target/target.h"
 
 /*----------------------------------------------------------------------
@@ -48,6 +49,16 @@ extern bool backup_sidecar_lags (struct task *task, const char *path);
 /* What is at the PATH of a sidecar.  A blank file is ours: a killed backup has made it. */
 enum backup_sidecar { SIDECAR_IS_ABSENT, SIDECAR_IS_OURS, SIDECAR_IS_OTHER };
 extern enum backup_sidecar backup_sidecar_at (const char *path);
+
+/*----------------------------------------------------------------------
+ * space.c
+ */
+
+/* True if the image beside the folder F has room for BATCH, which has so many BYTES of data. */
+extern bool backup_batch_fits (struct folder *f, struct extents extents, const GPtrArray *batch,
+                               uint64_t bytes);
+/* Free the room of an image that has never been whole. */
+extern bool backup_empty_image (struct backup_metadata *m, const struct io_region *image);
 
 /*----------------------------------------------------------------------
  * verify.c

@@ -578,13 +578,28 @@ save_batch (struct target *t)
   return backup_write_header (&t->meta, BACKUP_WRITING);
 }
 
+static bool
+check_space (struct target *t)
+{
+  if (!history_has_folder (t->history) ||
+      backup_batch_fits (history_folder (t->history), t->meta.header.extents, t->batch,
+                         t->batch_bytes))
+    return true;
+  if (t->meta.header.instant == 0 && history_entries (t->history)->len == 0)
+    backup_empty_image (&t->meta, t->image);
+  return location_fail (t->location,
+                        "cannot be written: %s, beyond a reserve for legs; free some space there, "
+                        "or name another place",
+                        g_strerror (ENOSPC));
+}
+
 /* The new digests become durable with the next batch. */
 bool
 target_flush (struct target *t)
 {
   if (t->batch->len == 0)
     return true;
-  if (!check_alone (t) || !save_batch (t) || !backup_write_table (&t->meta))
+  if (!check_alone (t) || !save_batch (t) || !check_space (t) || !backup_write_table (&t->meta))
     return false;
   watch_poll (&t->watch);
   if (!backup_io_write (t->task, t->image, t->meta.header.extents, t->batch))

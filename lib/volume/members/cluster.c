@@ -15,6 +15,7 @@
 #include "inspect/sidecar.h"
 #include "cluster/placement.h"
 #include "volume/members/cluster.h"
+#include "volume/members/reservations.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 
@@ -29,6 +30,7 @@ struct cluster {
   char *name; /* of the volume on the machines */
   void (*misses_voter) (struct volume *v);
   struct job *job;
+  struct reservations *reservations;
   pthread_mutex_t asking; /* held during a request to a machine; no lock is taken under it */
   bool stopping;          /* atomic */
   char *last_refusal;     /* the job's: the last reason why a replica could not be made */
@@ -75,7 +77,8 @@ has_room (const struct cluster *c, const char *text, uint64_t size, struct machi
     return false;
 
   const struct survey_replica *r = survey_find (survey, c->name);
-  if ((r != NULL && r->leg.size > 0) || survey->capacity == 0 || survey->free >= size)
+  if ((r != NULL && r->leg.size > 0) ||
+      room_fits (survey, c->name, (struct room_need){ .leg = size }))
     return true;
   error->code = MACHINE_REFUSES;
   return refuse (&error->text,
@@ -221,6 +224,7 @@ renew_job (void *context)
   struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
   dm_mirror_get_status (c->v->mirror, status);
   end_growth (c, size, status);
+  reservations_review (c->reservations);
   for (const struct dm_mirror_leg_status *leg = status->legs; leg < status->legs + status->num_legs;
        leg++)
     if ((leg->state == DM_MIRROR_FAILED || leg->state == DM_MIRROR_MISSING || leg->unreachable) &&
@@ -301,6 +305,7 @@ cluster_new (struct volume *v, void (*misses_voter) (struct volume *v))
   struct cluster *c = g_new (struct cluster, 1);
   *c = (struct cluster){ v, name, misses_voter, .job = job_new (v->scheduler, renew_job, c) };
   pthread_mutex_init (&c->asking, NULL);
+  c->reservations = reservations_new (v);
   c->absent = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY)
     if (d->region.bdev == NULL)
@@ -318,6 +323,7 @@ cluster_stop (struct cluster *c)
   job_stop (c->job);
   claim_hear_calls (c->v->claim, NULL, NULL);
   job_stop (c->calls);
+  reservations_release (c->reservations);
   keep_voters (c);
 }
 
@@ -326,6 +332,7 @@ cluster_free (struct cluster *c)
 {
   job_free (c->job);
   job_free (c->calls);
+  reservations_free (c->reservations);
   g_free (c->caller);
   pthread_mutex_destroy (&c->asking);
   g_free (c->last_refusal);
@@ -407,8 +414,9 @@ cluster_may_take_leg (struct cluster *c, const char *text, char **id, char **err
 {
   const bool is_thick = legs_are_thick (c->v->log);
   const uint64_t size = size_of_volume (c);
-  const struct placement_wish wish = { c->name, size, .needed = is_thick ? size : 0,
-                                       .is_thick = is_thick };
+  /* A spare of a thin volume needs room only when it is taken, which is without ID. */
+  const uint64_t needed = is_thick || id == NULL ? reservations_need (c->v).leg : 0;
+  const struct placement_wish wish = { c->name, size, needed, .is_thick = is_thick };
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   AUTO_MACHINE m;
 
@@ -457,6 +465,12 @@ cluster_abandon (struct cluster *c, const struct cluster_member *member)
     machine_discard (member->log, member->made_log, c->v->params.timeout, &why);
   if (why != NULL)
     owner_message (&c->v->owner, "%s", why);
+}
+
+struct reservations *
+cluster_reservations (const struct cluster *c)
+{
+  return c != NULL ? c->reservations : NULL;
 }
 
 bool

@@ -64,6 +64,9 @@ extern bool cluster_prepare (struct cluster *c, struct cluster_member *member, c
                              char **error);
 extern void cluster_abandon (struct cluster *c, const struct cluster_member *member);
 
+/* See reservations.h.  NULL if C is. */
+extern struct reservations *cluster_reservations (const struct cluster *c);
+
 /* Give a vote to the copy of the log at the SPEC TO, unless it has one.  Take the vote from the
  * voter FROM, unless too few voters would be left.  Either may be NULL.
  */

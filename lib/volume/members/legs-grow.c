@@ -14,6 +14,7 @@
 
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
+#include "cluster/room.h"
 #include "config/record.h"
 #include "volume/members/legs-private.h"
 
@@ -119,9 +120,8 @@ has_room (const struct device *d, sector_t sectors, uint64_t *taken, char **erro
 {
   const struct bdev_space space = bdev_space (d->region.bdev);
   const uint64_t size = d->region.count * DM_IO_SECTOR_SIZE, wanted = sectors * DM_IO_SECTOR_SIZE;
-  const uint64_t allocated = space.used ?: size - MIN (space.wanted, size);
 
-  *taken += wanted - MIN (allocated, wanted);
+  *taken += room_minus (wanted, room_used_by_file (&space, size));
   return space.size == 0 || *taken <= space.free ||
          spec_refuse (error, d->spec,
                       "%" PRIu64 " bytes are needed on its file system, and %" PRIu64

@@ -208,13 +208,17 @@ fill_place (struct snapshots *s, const struct place *place, const GArray *catalo
     g_autofree char *why = NULL;
     g_autoptr (Point) p =
       place_lacks (place, e) && is_wanted (s, e, place) ? snapshots_open_entry (s, e, &why) : NULL;
-    const int err = p != NULL ? fill (s, p, place, e, newer ?: e) : 0;
+    int err = 0;
 
+    if (p != NULL)
+      err = copy_may_fit (s, place, e) ? fill (s, p, place, e, newer ?: e) : ENOSPC;
     if (err != 0 || why != NULL)
       refuse (failure, "snapshot '%s' cannot be copied to %s: %s", e->name, place->location,
               why ?: folder_strerror (err));
     else if (p != NULL)
       g_array_unref (places_survey (s));
+    if (bdev_lacks_room (err) && copy_take_back (s, place, e))
+      return;
     newer = catalog_is_readable (e) ? e : newer;
   }
 }

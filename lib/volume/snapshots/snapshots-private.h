@@ -111,6 +111,15 @@ extern int copies_seal (struct folder *f, const struct catalog_entry *e, const s
 extern void copies_end_scrub (struct snapshots *s);
 extern job_fn copies_job;
 
+/* snapshots-room.c.  PLACE is as it was listed before the copies began, the newest first. */
+
+/* False if there is surely too little room for a copy of E. */
+extern bool copy_may_fit (struct snapshots *s, const struct place *place,
+                          const struct catalog_entry *e);
+/* LACKING has found no room.  If a replace waits for it, remove the new copies, and return true. */
+extern bool copy_take_back (struct snapshots *s, const struct place *place,
+                            const struct catalog_entry *lacking);
+
 /* snapshots-make.c */
 extern job_fn make_job;
 

@@ -12,6 +12,7 @@
 
 #include "base/value.h"
 #include "cluster/placement.h"
+#include "cluster/room.h"
 #include "config/record.h"
 #include "csi/access.h"
 #include "csi/controller/controller-private.h"
@@ -65,23 +66,6 @@ parse_class (struct call *c, struct settings *wanted)
                     "fewer than three copies need a witness; leave that parameter out");
 }
 
-/* The most data that has room in so many copies, of which no machine gets two. */
-static uint64_t
-capacity_of (const GPtrArray *machines, uint64_t copies)
-{
-  uint64_t capacity = 0;
-
-  for (uint64_t step = UINT64_C (1) << 58; step > 0; step /= 2) {
-    uint64_t room = 0;
-
-    for (guint i = 0; i < machines->len; i++)
-      room +=
-        MIN (((const struct inventory_machine *)machines->pdata[i])->survey->free, capacity + step);
-    capacity += room / copies >= capacity + step ? step : 0;
-  }
-  return capacity;
-}
-
 bool
 controller_get_capacity (struct call *c)
 {
@@ -99,7 +83,7 @@ controller_get_capacity (struct call *c)
     access_check_all (&trial, &least) && machines->len >= count_voters (&wanted);
   return call_reply (
     c, g_variant_new_parsed ("{'available_bytes': <%x>}",
-                             is_possible ? capacity_of (machines, wanted.copies) : 0));
+                             is_possible ? room_for_copies (machines, wanted.copies) : 0));
 }
 
 /*----------------------------------------------------------------------

@@ -9,10 +9,10 @@
 
 #include "backup/replicas.h"
 #include "cluster/leftovers.h"
+#include "cluster/room.h"
 #include "csi/controller/controller-private.h"
 
 #define TEND_SECONDS 20
-#define LEAST_ROOM (UINT64_C (16) << 20)
 
 static bool
 can_resync (const GArray *members)
@@ -31,9 +31,8 @@ has_room (const struct inventory_volume *v)
 {
   for (guint i = 0; i < v->legs->len; i++) {
     const struct inventory_member *m = &g_array_index (v->legs, struct inventory_member, i);
-    const struct survey *s = m->place.machine != NULL ? m->place.machine->survey : NULL;
 
-    if (!m->works && s != NULL && s->capacity != 0 && s->free < LEAST_ROOM) {
+    if (!m->works && (room_is_full (m) || !room_can_resync (v, m))) {
       g_printerr ("dmio-csi: volume '%s' cannot be healed; free some space on %s\n", v->name,
                   m->place.machine->address);
       return false;

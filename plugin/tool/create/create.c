@@ -20,6 +20,7 @@
 #include "dm-sum/dm-sum.h"
 #include "devices/write-gate.h"
 #include "tool/backup/backup.h"
+#include "tool/confirm.h"
 #include "tool/create/choose.h"
 #include "tool/create/create.h"
 #include "tool/create/machines.h"
@@ -154,6 +155,18 @@ new_creation (const struct mirror *mirror, const struct registration *r)
   };
 }
 
+/* A thick volume is refused instead. */
+static void
+check_size (const struct creation *c)
+{
+  g_autofree const char **specs = g_new (const char *, c->num_legs);
+
+  for (unsigned int i = 0; i < c->num_legs; i++)
+    specs[i] = ((const struct location *)c->locations->pdata[i])->dev.spec->text;
+  if (!c->is_thick)
+    confirm_size (specs, c->num_legs, MAX (c->wanted, c->image.size));
+}
+
 /* Before the log records their times. */
 static void
 allocate_files (const struct creation *c)
@@ -256,6 +269,7 @@ command_create (char **arguments)
     open_image (&c.image, arguments + 1);
   if (!add_machines (&c, arguments + 1))
     add_locations (&c, mirror, arguments + 1);
+  check_size (&c);
   tool_task_add_undo (undo_locations, &c);
   must (creation_prepare (&c));
   if (options.thick)

@@ -15,6 +15,7 @@
 #include "tool/machines/grow.h"
 #include "tool/machines/known.h"
 #include "tool/machines/this-host.h"
+#include "tool/probe.h"
 #include "tool/rpc-client.h"
 #include "tool/task.h"
 
@@ -37,12 +38,44 @@ is_filled (GVariant *status, const void *unused)
          value_get_number (integrity, "to_fill") == 0;
 }
 
+static void
+check_machines (const struct inventory_volume *v, uint64_t size)
+{
+  g_autofree const char **specs = g_new (const char *, v->legs->len);
+
+  for (guint i = 0; i < v->legs->len; i++) {
+    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+
+    specs[i] = leg->is_found ? leg->spec : NULL;
+  }
+  if (size > v->log->volume * DM_IO_SECTOR_SIZE)
+    confirm_size (specs, v->legs->len, size);
+}
+
+static void
+check_legs (GIOStream *stream, uint64_t size)
+{
+  g_autoptr (GVariant) status = call (stream, "status", NULL);
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+  g_autofree const char **specs = g_new0 (const char *, legs->len);
+
+  if (size <= value_get_number (status, "size"))
+    return;
+  for (guint i = 0; i < legs->len; i++)
+    if (value_get_bool (legs->pdata[i], "reachable"))
+      specs[i] = value_get_string (legs->pdata[i], "spec");
+  probe_drop_silent (specs, legs->len);
+  confirm_size (specs, legs->len, size);
+}
+
 static GVariant *
-grow_elsewhere (const struct mirror *mirror, GVariant *params)
+grow_elsewhere (const struct mirror *mirror, uint64_t size, GVariant *params)
 {
   g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
   const struct inventory_volume *v = known_volume_or_die (all, mirror);
   g_autofree char *why = NULL;
+
+  check_machines (v, size);
 
   g_autoptr (Callee) callee = callee_open (this_host (), v, &why);
   GVariant *status = callee != NULL ? callee_call (callee, "enlarge", params, &why) : NULL;
@@ -66,9 +99,11 @@ grow_to_size (void)
 
   message_put (&params, "size", g_variant_new_int64 ((int64_t)size));
   if (mirror != NULL)
-    return grow_elsewhere (mirror, g_variant_builder_end (&params));
+    return grow_elsewhere (mirror, size, g_variant_builder_end (&params));
 
   g_autoptr (GIOStream) stream = connect_to_server (0);
+  check_legs (stream, size);
+
   g_autofree char *why = NULL;
   GVariant *status = try_to_call (stream, "enlarge", g_variant_builder_end (&params), &why);
 

@@ -254,12 +254,15 @@ check_machines (struct findings *f, const struct overview *o)
     const struct inventory_machine *m = machines->pdata[i];
     const struct room room =
       m->survey != NULL ? room_of (o->all, m) : (struct room){ .has_sizes = false };
-    g_autofree char *left = text_size (room.free);
+    g_autofree char *left = text_size (room.free), *promised = text_size (room.promised);
 
     if (m->survey == NULL)
       add_finding (f, HEALTH_WARNING, "machine %s does not answer", m->address);
     else if (room_is_low (&room))
       add_finding (f, HEALTH_WARNING, "machine %s has only %s free", m->address, left);
+    else if (room_is_overcommitted (&room))
+      add_finding (f, HEALTH_WARNING, "machine %s has promised %s, with %s free", m->address,
+                   promised, left);
   }
 }
 
