@@ -173,11 +173,14 @@ plugin_tests = \
 	plugin/test-debug.sh \
 	plugin/test-compare.sh \
 	plugin/test-completion.sh \
+	space/test-account-clones.sh \
+	space/test-account.sh \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
 	space/test-files.sh \
 	space/test-machines.sh \
+	space/test-sizes.sh \
 	space/test-thick.sh \
 	space/test-trims.sh \
 	space/test-upgrade.sh \

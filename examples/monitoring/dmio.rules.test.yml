@@ -147,3 +147,27 @@ tests:
           - exp_labels: {severity: warning, instance: d, mirror: cold, uuid: "2"}
             exp_annotations:
               summary: The volume cold lacks copies.
+
+  # A thin volume can take more than there is.
+  - interval: 1m
+    input_series:
+      - series: dmio_machine_overcommitted{instance="e"}
+        values: 1x60
+      - series: dmio_leg_promised_bytes{leg="0", region="a.img"}
+        values: 95x60
+      - series: dmio_leg_free_bytes{leg="0", region="a.img"}
+        values: 100x60
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: DmioMachineOvercommitted
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: e}
+            exp_annotations:
+              summary: Machine e may run full.
+              description: Its volumes can take over 90 % of what is free.  Add room, or move some.
+      - eval_time: 35m
+        alertname: DmioLegOvercommitted
+        exp_alerts:
+          - exp_labels: {severity: info, leg: "0", region: a.img}
+            exp_annotations:
+              summary: Region 0 (a.img) may fill its file system.

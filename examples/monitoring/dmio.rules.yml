@@ -240,3 +240,18 @@ groups:
         annotations:
           summary: The backup to {{ $labels.target }} fails.
           description: "'dmioctl status' says why."
+
+      - alert: DmioMachineOvercommitted
+        expr: dmio_machine_overcommitted == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Machine {{ or $labels.machine $labels.instance }} may run full.
+          description: Its volumes can take over 90 % of what is free.  Add room, or move some.
+
+      - alert: DmioLegOvercommitted
+        expr: dmio_leg_promised_bytes > 0.9 * dmio_leg_free_bytes
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: Region {{ $labels.leg }} ({{ $labels.region }}) may fill its file system.

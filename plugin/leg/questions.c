@@ -431,6 +431,46 @@ announce (const struct question *q)
 }
 
 /*----------------------------------------------------------------------
+ * Room
+ */
+
+static char *
+tell_usage (const struct question *q)
+{
+  g_autofree char *name = g_strndup (q->export, replica_name_length (q->export));
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+  struct stat st;
+
+  if (!g_str_has_suffix (q->export, REPLICA_LEG) || stat (q->path, &st) == -1)
+    return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such leg");
+  g_key_file_set_string (keys, name, SURVEY_LEG, "");
+  accounting_add_points (surveyor_accounting (q->surveyor), keys);
+
+  const struct survey_export leg = survey_parse_export (keys, name, SURVEY_LEG);
+  return ANSWER (REPLICA_DONE, "%" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
+                 (uint64_t)st.st_blocks * DM_IO_SECTOR_SIZE, leg.full_points, leg.points);
+}
+
+static char *
+reserve (const struct question *q)
+{
+  g_auto (GStrv) words = g_strsplit (q->argument, ".", 5);
+  struct room_need need;
+  uint64_t is_coming;
+
+  if (g_strv_length (words) != 5 || !parse_number (words[0], &need.leg) ||
+      !parse_number (words[1], &need.points) || !parse_number (words[2], &need.cloned_points) ||
+      !parse_number (words[3], &is_coming) || is_coming > 1 || *words[4] == '\0' ||
+      replica_name_length (words[4]) != strlen (words[4]))
+    return ANSWER (REPLICA_REFUSED, "%s\n", "name three sizes, 0 or 1, and a replica");
+
+  g_autoptr (GKeyFile) keys = surveyor_survey (q->surveyor);
+  const bool fits =
+    accounting_reserve (surveyor_accounting (q->surveyor), keys, words[4], need, is_coming);
+  return ANSWER (REPLICA_DONE, "%s\n", fits ? "yes" : "no");
+}
+
+/*----------------------------------------------------------------------
  * Calls
  */
 
@@ -534,6 +574,8 @@ static const struct kind {
   { REPLICA_READ_NOTE, read_note, true, false },
   { SURVEY_SET_DRAINED, set_drained, false, true },
   { AWAY_QUESTION, announce, false, true },
+  { ROOM_USAGE, tell_usage, true, false },
+  { ROOM_RESERVE, reserve, false, true },
   { REPLICA_CALL, post_call, true, true },
   { REPLICA_AWAIT, await_call, true, true },
   { REPLICA_CANCEL, cancel_call, true, true },

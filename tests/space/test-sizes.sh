@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# Sizes that a file system could never hold, and backups that would fill it (Q17).
+
+# shellcheck source=space/space.sh
+. "$(dirname "$0")/space.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+requires script bsdutils
+set -x
+
+# typed ANSWER ARGUMENT...: dmioctl must ask on a terminal.
+typed ()
+{
+  local status=0
+  echo "$1" |
+    bounded script -qec "$(printf '%q ' "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" "${@:2}")" \
+      /dev/null > screen || status=$?
+  grep 'Use this size' screen || die "no question"
+  return $status
+}
+
+small disk 40
+on one
+
+# Two legs share the file system.
+! typed n create files --size 32M disk/{a,b} || die "it was made"
+[ ! -e disk/a ]
+dmioctl create files --size 8M disk/{a,b} 2> said.text
+! grep 'too little' said.text || die "a false warning"
+! typed n grow files --size 64M || die "it has grown"
+[ "$(stat -c %s disk/a)" -eq $(( 8 << 20 )) ]
+typed y grow files --size 32M
+exits 0 'too little for 1 leg' grow files --size 64M
+[ "$(status files .size)" -eq $(( 64 << 20 )) ]
+dmioctl destroy --data --yes files
+
+for machine in n s disk; do
+  boot $machine
+done
+exits 0 'disk.sock.*too little' create vol --size 48M "$(at n)" "$(at s)" "$(at disk)"
+dmioctl stop vol
+! typed n grow vol --size 64M || die "it has grown"
+[ "$(stat -c %s disk/vol/leg.img)" -eq $(( 48 << 20 )) ]
+machine_has disk .overcommitted true
+exits 1 'disk.sock has promised' status --check
+dmioctl metrics | grep '^dmio_machine_overcommitted{.*disk.sock.* 1$'
+dmioctl destroy --data --yes vol
+
+# The image would fit, but only with the last room.  Its first batch is taken back.
+dmioctl create big --size 39M legs/{a,b}
+ask big "write 0 $(( 20 << 20 )) 1" "write $(( 20 << 20 )) $(( 19 << 20 )) 2" flush
+for target in "$(at disk)" disk/image; do
+  exits 1 'reserve for legs' backup "$target"
+  [ "$(df --output=avail -m disk | tail -n 1)" -gt 38 ]
+done
+ask big "trim 0 $(( 4 << 20 ))" flush
+dmioctl backup disk/image
+cmp disk/image legs/a
+
+# Nor does an older point take it.  An update in place needs no room.
+ask big "write $(( 8 << 20 )) $(( 4 << 20 )) 3" flush
+exits 1 'cannot be kept' backup disk/image
+dmioctl backup --overwrite disk/image
+cmp disk/image legs/a
+
+exits 0 'too little room' -m big add --create disk/c
+dmioctl stop big
+stop_named n s disk
