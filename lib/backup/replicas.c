@@ -32,10 +32,9 @@ list_files (struct inventory_place at, char ***files)
   return err == 0 || err == EPROTONOSUPPORT;
 }
 
-/* The files of each leg that is found, apart from one on WITHOUT. */
+/* The files of each leg that is found, apart from those on WITHOUT, which may be NULL. */
 static GPtrArray *
-list_legs (const struct inventory_volume *v, const GArray *catalog,
-           const struct inventory_machine *without)
+list_legs (const struct inventory_volume *v, const GArray *catalog, const GPtrArray *without)
 {
   GPtrArray *lists = g_ptr_array_new_with_free_func ((GDestroyNotify)g_strfreev);
 
@@ -43,7 +42,9 @@ list_legs (const struct inventory_volume *v, const GArray *catalog,
     const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
     g_auto (GStrv) files = NULL;
 
-    if (leg->is_found && leg->place.machine != without && list_files (leg->place, &files))
+    if (leg->is_found &&
+        (without == NULL || !g_ptr_array_find ((GPtrArray *)without, leg->place.machine, NULL)) &&
+        list_files (leg->place, &files))
       g_ptr_array_add (lists, g_steal_pointer (&files));
   }
   return lists;
@@ -81,15 +82,25 @@ may_have (struct inventory_place at, const struct catalog_entry *e)
 }
 
 char *
-replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at)
+replicas_find_last_copy (const struct inventory_volume *v, struct inventory_place at,
+                         const GPtrArray *without)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
-  g_autoptr (GPtrArray) lists = list_legs (v, catalog, at.machine);
+  g_autoptr (GPtrArray) lists = list_legs (v, catalog, without);
 
   FOR_EACH_SNAPSHOT (e, catalog)
     if (catalog_is_readable (e) && count_copies (lists, e) == 0 && may_have (at, e))
       return g_strdup (e->name);
   return NULL;
+}
+
+char *
+replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at)
+{
+  g_autoptr (GPtrArray) without = g_ptr_array_new ();
+
+  g_ptr_array_add (without, (void *)at.machine);
+  return replicas_find_last_copy (v, at, without);
 }
 
 struct copy {

@@ -20,6 +20,9 @@ extern bool replicas_lack_snapshot (const struct inventory_volume *v);
 
 /* The name of a snapshot that may be AT, and is on no other leg of V; or NULL. */
 extern char *replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at);
+/* The same if the legs on the machines WITHOUT, which include that of AT, do not count. */
+extern char *replicas_find_last_copy (const struct inventory_volume *v, struct inventory_place at,
+                                      const GPtrArray *without);
 
 /* The name of a damaged snapshot of V, whose missing blocks may be AT; or NULL. */
 extern char *replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at);

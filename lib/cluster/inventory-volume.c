@@ -106,15 +106,20 @@ inventory_goes_on (const struct inventory_volume *v, const struct inventory_mach
 }
 
 bool
-inventory_has_dead_server (const struct inventory_volume *v)
+inventory_is_silent (const struct inventory_volume *v, uint64_t msec)
 {
-  const uint64_t msec = predecessor_dead_after_msec (v->log->record);
   unsigned int silent = 0;
 
   for (unsigned int i = 0; i < v->voters->len; i++)
     silent +=
       MEMBER (v->voters, i)->is_found && MEMBER (v->voters, i)->place.replica->log.silence >= msec;
-  return v->server != NULL && silent > v->log->voters / 2;
+  return silent > v->log->voters / 2;
+}
+
+bool
+inventory_has_dead_server (const struct inventory_volume *v)
+{
+  return v->server != NULL && inventory_is_silent (v, predecessor_dead_after_msec (v->log->record));
 }
 
 unsigned int

@@ -107,6 +107,8 @@ extern bool inventory_can_serve (const struct inventory_volume *v,
  */
 extern bool inventory_goes_on (const struct inventory_volume *v,
                                const struct inventory_machine *without, unsigned int quorum);
+/* True if a majority of its voters has not heard its server for MSEC. */
+extern bool inventory_is_silent (const struct inventory_volume *v, uint64_t msec);
 /* True if its server still has connections, but is dead by Q12, as after a power loss. */
 extern bool inventory_has_dead_server (const struct inventory_volume *v);
 /* The kinds of damage that its log lists (H3), as a set like DAMAGE_ANY. */

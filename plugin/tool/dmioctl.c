@@ -139,6 +139,8 @@ static const GOptionEntry start_options[] = {
     "Only if its last server is dead; else the exit status is 2", NULL },
   { "all", 0, 0, G_OPTION_ARG_NONE, &options.start_all,
     "Start every mirror that is known here, and report each", NULL },
+  { "import", 0, 0, G_OPTION_ARG_NONE, &options.import,
+    "With these two, also the machines' volumes that nobody serves", NULL },
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what would be done with each leg", NULL },
   { "ignore-rescue", 0, 0, G_OPTION_ARG_NONE, &options.ignore_rescue,

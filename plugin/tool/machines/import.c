@@ -17,6 +17,7 @@
 #include "tool/dmioctl-value.h"
 #include "tool/machines/import.h"
 #include "tool/machines/known.h"
+#include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/task.h"
 
@@ -178,6 +179,72 @@ machines_import (const char *text, const char *name)
   if (options.as_json)
     value_print_node (node);
   return true;
+}
+
+/*----------------------------------------------------------------------
+ * start --all
+ */
+
+/* A host that has just lost power still has its connections.  The start decides if it is dead. */
+static bool
+lacks_server (const struct inventory_volume *v)
+{
+  return v->server == NULL || term_is_maintenance (v->server) || inventory_has_dead_server (v) ||
+         inventory_is_silent (v, SHARED_TIMEOUT * UINT64_C (1000));
+}
+
+static void
+take_or_name (const struct inventory *all, const struct inventory_volume *v)
+{
+  g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
+
+  if (!lacks_server (v) || (mirror != NULL && mirror_is_of (mirror, v->uuid)))
+    return;
+  if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    note ("volume '%s' is left alone, as 'dmioctl create' has not finished", v->name);
+  else if (v->rescued_as != NULL)
+    note ("volume '%s' is left alone, as it was rescued as '%s'", v->name, v->rescued_as);
+  else if (options.import)
+    import_volume (all, v);
+  else
+    note ("volume '%s' has no server, and is left alone, as this host has not imported it; "
+          "--import starts it too",
+          v->name);
+}
+
+/* False if they are so many that a whole volume may have been missed. */
+static bool
+name_unseen (const struct inventory *all)
+{
+  const unsigned int unseen = all->machines->len - all->surveys->len;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (m->survey == NULL)
+      note ("%s; so its volumes could not be listed", m->error.text);
+  }
+  return unseen < (all->surveys->len > 0 ? DM_LOG_LEAST_VOTERS : 1);
+}
+
+void
+machines_find_unserved (void)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (Inventory) all = host_inventory (this_host (), NULL, SHARED_TIMEOUT, &error);
+
+  if (all == NULL)
+    note ("%s; so the volumes of the machines could not be listed", error);
+  else if (options.import && all->machines->len == 0)
+    note ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
+  else if (options.import) {
+    inventory_ask_recorded (all, SHARED_TIMEOUT);
+    known_lock ();
+  }
+  if ((all == NULL || !name_unseen (all)) && options.import)
+    options.exit_status = EXIT_FAILURE;
+  for (unsigned int i = 0; all != NULL && i < all->volumes->len; i++)
+    take_or_name (all, all->volumes->pdata[i]);
 }
 
 /*----------------------------------------------------------------------

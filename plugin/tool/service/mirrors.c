@@ -136,6 +136,8 @@ command_start (char **arguments)
     die ("say either --takeover or --takeover-if-dead");
   if (options.start_all && (arguments[0] != NULL || mirror_option != NULL || options.dry_run))
     die ("--all takes no mirror and no --dry-run; leave out one of them");
+  if (options.import && !(options.start_all && options.takeover_if_dead))
+    die ("--import needs --all and --takeover-if-dead; for one volume, use 'dmioctl import'");
   if (options.start_all) {
     start_all (start_one_of_all);
     return;

@@ -15,6 +15,7 @@
 
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/import.h"
 #include "tool/options.h"
 #include "tool/service/service.h"
 #include "tool/service/start-all.h"
@@ -148,8 +149,8 @@ print_text (const struct child *children, unsigned int n)
   }
 }
 
-void
-start_all (bool (*start) (const char *name))
+static void
+start_mirrors (bool (*start) (const char *name))
 {
   g_autoptr (GPtrArray) mirrors = mirrors_list ();
   const unsigned int n = mirrors->len;
@@ -170,4 +171,36 @@ start_all (bool (*start) (const char *name))
       options.exit_status = c->status == SERVICE_EXIT_NOT_DEAD ? c->status : EXIT_FAILURE;
     g_free (c->said);
   }
+}
+
+/* Asking the machines starts threads, and this process still has to fork. */
+static void
+import_in_child (void)
+{
+  int status;
+
+  fflush (NULL);
+
+  const pid_t pid = fork ();
+  if (pid == 0) {
+    machines_find_unserved ();
+    exit (options.exit_status);
+  }
+  if (pid == -1 || TEMP_FAILURE_RETRY (waitpid (pid, &status, 0)) == -1)
+    die ("cannot start another process: %m; run the command again");
+  if (WIFSIGNALED (status))
+    note ("the import has got signal %d; run the command again", WTERMSIG (status));
+  if (status != 0)
+    options.exit_status = EXIT_FAILURE;
+}
+
+void
+start_all (bool (*start) (const char *name))
+{
+  if (options.import)
+    import_in_child ();
+  start_mirrors (start);
+  fflush (stdout);
+  if (options.takeover_if_dead && !options.import)
+    machines_find_unserved ();
 }
