@@ -69,6 +69,8 @@ EXTRA_DIST = \
 	systemd/dmio-backup@.timer \
 	systemd/dmio-failed@.service \
 	systemd/dmio-generator \
+	systemd/dmio-heal.service \
+	systemd/dmio-heal.timer \
 	systemd/dmio-leg.service \
 	systemd/dmio-notify \
 	systemd/dmio-release \

@@ -400,6 +400,11 @@ libdmio_volume_la_SOURCES = \
 	cluster/machines/zones.h \
 	cluster/predecessor.c \
 	cluster/predecessor.h \
+	cluster/rebuild/absences.c \
+	cluster/rebuild/absences.h \
+	cluster/rebuild/rebuild-status.c \
+	cluster/rebuild/rebuild.c \
+	cluster/rebuild/rebuild.h \
 	cluster/placement.c \
 	cluster/placement.h \
 	cluster/room.c \
@@ -421,6 +426,8 @@ libdmio_volume_la_SOURCES = \
 	config/params-source.h \
 	config/params.c \
 	config/params.h \
+	config/rebuild-after.c \
+	config/rebuild-after.h \
 	config/record.c \
 	config/record.h \
 	config/sandbox.c \
@@ -472,6 +479,7 @@ libdmio_volume_la_SOURCES = \
 	volume/reach.c \
 	volume/reader.c \
 	volume/reconfigure-log.c \
+	volume/reconfigure-rebuild.c \
 	volume/reconfigure.c \
 	volume/registry.c \
 	volume/registry.h \
@@ -516,6 +524,8 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files.h \
 	volume/members/reservations.c \
 	volume/members/reservations.h \
+	volume/members/rebuilder.c \
+	volume/members/rebuilder.h \
 	volume/members/returns.c \
 	volume/members/returns.h \
 	volume/members/spares.c \
@@ -575,6 +585,8 @@ libdmio_host_la_SOURCES = \
 	host/commands/heal.h \
 	host/commands/prune.c \
 	host/commands/prune.h \
+	host/commands/rebuilds.c \
+	host/commands/rebuilds.h \
 	host/commands/resync.c \
 	host/commands/resync.h \
 	host/files.c \

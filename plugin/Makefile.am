@@ -65,7 +65,8 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/span.c \
 	control/status.c \
 	control/wait.c
-nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) -lm
+nbdkit_dmio_plugin_la_LIBADD = ../lib/libdmio-host.la ../lib/libdmio-offline.la $(volume_libs) \
+	$(JSON_GLIB_LIBS) -lm
 nbdkit_dmio_plugin_la_LDFLAGS = $(plugin_ldflags)
 EXTRA_nbdkit_dmio_plugin_la_DEPENDENCIES = plugin.map
 
@@ -216,6 +217,8 @@ dmioctl_SOURCES = \
 	tool/machines/outcome.h \
 	tool/machines/prune.c \
 	tool/machines/roster.c \
+	tool/machines/set.c \
+	tool/machines/set.h \
 	tool/machines/this-host.c \
 	tool/machines/this-host.h \
 	tool/disks/examine.c \

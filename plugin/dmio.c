@@ -39,11 +39,13 @@
 #include "control/control.h"
 #include "control/device.h"
 #include "control/socket-owner.h"
+#include "host/machines.h"
 #include "plugin-private.h"
 #include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
 #include "inspect/stack.h"
+#include "volume/members/rebuilder.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume.h"
 
@@ -98,6 +100,8 @@
   "               Whole disks get a label, log and checksums.\n"        \
   "spare-after=TIME\n"                                                  \
   "               A spare replaces a failed leg (default 10m).\n"       \
+  "rebuild-after=TIME|off\n"                                            \
+  "               Replace a machine that has been away so long.\n"      \
   "reconnect-window=TIME\n"                                            \
   "               Clients that connect so soon after a takeover hear\n" \
   "               of lost writes (default 120s).\n"                     \
@@ -304,6 +308,14 @@ dmio_get_ready (void)
   return 0;
 }
 
+static char **
+list_machines (char **error)
+{
+  g_autoptr (Host) host = host_new_default ();
+
+  return host_addresses (host, NULL, error);
+}
+
 static int
 dmio_after_fork (void)
 {
@@ -322,6 +334,7 @@ dmio_after_fork (void)
     r = control_start (dmio.socket, dmio.volume, &dmio.control);
   if (dmio.control != NULL)
     control_answer_other_hosts (dmio.volume);
+  rebuilder_start (dmio.volume, list_machines);
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
     r = -shutdown_prepare (end_volume);
   if (r < 0)

@@ -17,6 +17,7 @@
 #include "base/value.h"
 #include "config/account.h"
 #include "config/params.h"
+#include "config/rebuild-after.h"
 #include "config/record.h"
 #include "config/tag.h"
 
@@ -272,6 +273,15 @@ set_spare_after (struct params *p, const char *value, char **error)
   return why == NULL || refuse (error, "%s; give a time such as 90s or 10m", why);
 }
 
+/* It can change while the server runs, so it is read from the settings. */
+static bool
+set_rebuild_after (struct params *p, const char *value, char **error)
+{
+  uint64_t nsec;
+
+  return rebuild_after_parse (value, &nsec, error);
+}
+
 /* Up to a year, in nsec. */
 static bool
 parse_time (const char *value, uint64_t *nsec, char **error)
@@ -347,6 +357,7 @@ static const struct parameter {
   { "voters", set_voters, .of_log = false },
   { "label-disks", FLAG (label_disks), .of_log = true, .is_setting = true },
   { "spare-after", set_spare_after, .of_log = true, .is_setting = true },
+  { REBUILD_AFTER, set_rebuild_after, .of_log = true, .is_setting = true },
   { "dead-after", set_dead_after, .of_log = true, .is_setting = true },
   { "reconnect-window", set_reconnect_window, .of_log = true, .is_setting = true },
   { "readonly", FLAG (readonly), .of_log = false },
@@ -378,7 +389,7 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       error,
       "unknown parameter '%s'; known are region=SPEC, log=SPEC|none, init=clean|sync, "
       "chunk=SIZE, degraded=yes|auto, grow=yes, log-quorum=any|majority, "
-      "takeover=yes|if-dead, dead-after=TIME, retry=yes, "
+      "takeover=yes|if-dead, dead-after=TIME, rebuild-after=TIME|off, retry=yes, "
       "name=NAME, volume=UUID, state=FILE, voters=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "

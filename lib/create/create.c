@@ -219,6 +219,8 @@ parameters_of (const struct creation *c)
   own_volume_add (all, "name", c->name);
   if (c->owner != NULL)
     own_volume_add (all, "owner", c->owner);
+  if (c->rebuild_after != NULL)
+    own_volume_add (all, "rebuild-after", c->rebuild_after);
   if (c->is_shared)
     own_volume_add (all, "log-quorum", "majority");
   else /* without that file, a start takes the configured locations for the user's choice */

@@ -45,6 +45,7 @@ struct creation {
   const char *name, *state, *owner; /* the parameters of the volume; owner may be NULL */
   const char *size_text;            /* --size, or NULL */
   uint64_t wanted;                  /* its value, or 0 */
+  const char *rebuild_after;        /* that setting, or NULL */
   bool overwrite, no_integrity;
   bool is_thick;       /* that is recorded; the caller allocates the legs */
   bool has_named_logs; /* --log */

@@ -71,6 +71,16 @@ host_new_for_user (void)
   return host;
 }
 
+struct host *
+host_new_default (void)
+{
+  const char *root = g_getenv ("DMIO_ROOT");
+
+  if (root != NULL && *root != '\0')
+    return host_new (root);
+  return geteuid () == 0 ? host_new ("/") : host_new_for_user ();
+}
+
 void
 host_free (struct host *host)
 {

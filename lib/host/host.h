@@ -56,6 +56,8 @@ struct host {
 /* With the directories of root, but below ROOT; and with those of another user who runs this. */
 extern struct host *host_new (const char *root);
 extern struct host *host_new_for_user (void);
+/* That of this process: below DMIO_ROOT if that is set, or else by its user. */
+extern struct host *host_new_default (void);
 extern void host_free (struct host *host);
 
 typedef struct host Host;

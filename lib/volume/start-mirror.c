@@ -14,6 +14,7 @@
 #include "dm-log/log-unread.h"
 #include "inspect/mounted.h"
 #include "volume/members/cluster.h"
+#include "volume/members/rebuilder.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"
@@ -200,15 +201,17 @@ log_has_changed (void *context)
 
   registry_wake (v->registry);
   spares_wake (v->spares);
+  rebuilder_wake (v->rebuilder);
   returns_wake (v->returns);
   closing_wake (v->closing);
 }
 
 /* An idle log does not change when it loses a witness. */
 static void
-wake_spares (struct volume *v)
+misses_voter (struct volume *v)
 {
   spares_wake (v->spares);
+  rebuilder_wake (v->rebuilder);
 }
 
 static void
@@ -216,7 +219,8 @@ follow_log (struct volume *v)
 {
   v->spares = spares_new (v, volume_use_spare);
   v->returns = returns_new (v, volume_remove_replaced);
-  v->cluster = cluster_new (v, wake_spares);
+  v->cluster = cluster_new (v, misses_voter);
+  v->rebuilder = rebuilder_new (v, volume_rebuild, volume_follow_member);
   dm_log_listen (v->log, log_has_changed, v);
   registry_report_to (v->registry, v->mirror);
   registry_update (v->registry);

@@ -22,6 +22,9 @@
 #include "volume/members/log-files.h"
 #include "volume/scrub/scrub.h"
 
+struct inventory_member;
+struct rebuild_plan;
+
 struct volume {
   struct volume_owner owner;
   struct params params;
@@ -35,14 +38,15 @@ struct volume {
   struct reader *reader; /* only with readonly=yes and a log */
   struct devices *devices;
   struct legs *legs;
-  struct log_files *files; /* NULL with log=none, as are the next nine */
+  struct log_files *files; /* NULL with log=none, as are the next ten */
   struct closing *closing;
   struct registry *registry;
   struct spares *spares;
   struct returns *returns;
   struct labels *labels;
-  struct run *run;         /* NULL with readonly=yes, too */
-  struct cluster *cluster; /* NULL unless it is on machines */
+  struct run *run;             /* NULL with readonly=yes, too */
+  struct cluster *cluster;     /* NULL unless it is on machines */
+  struct rebuilder *rebuilder; /* likewise, and NULL for maintenance */
   struct dm_log *log;
   struct dm_sum *sums;
   struct dm_mirror *mirror;
@@ -76,10 +80,13 @@ extern int volume_find_leg (struct volume *v, const char *text, char **error);
 /* See log_files_open_for_leg. */
 extern int volume_open_copies (struct volume *v, const char *id, char **error);
 
-/* The callbacks of spares_new and returns_new. */
+/* The callbacks of spares_new, returns_new and rebuilder_new. */
 extern bool volume_use_spare (struct volume *v, const char *what, const char *spare,
                               const struct identity *recorded, char **error);
 extern bool volume_remove_replaced (struct volume *v, unsigned int slot, char **error);
+extern bool volume_rebuild (struct volume *v, const struct rebuild_plan *plan, char **error);
+extern bool volume_follow_member (struct volume *v, const struct inventory_member *m,
+                                  const char *to, char **error);
 
 /* apply.c: The first half of a start: find the members, and open them as the plan says (L6).  The
  * plan is made again if NBD servers report something new, or if a log has changed before it was

@@ -15,6 +15,7 @@
 #include "inspect/stack.h"
 #include "volume/backup-targets.h"
 #include "volume/members/cluster.h"
+#include "volume/members/rebuilder.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"
@@ -173,6 +174,7 @@ volume_free (struct volume *v)
 {
   if (v == NULL)
     return;
+  rebuilder_stop (v->rebuilder);
   if (v->scrub != NULL)
     scrub_close (v->scrub);
   g_clear_pointer (&v->backups, backups_free);
@@ -195,6 +197,7 @@ volume_free (struct volume *v)
   g_clear_pointer (&v->reach, reach_free);
   g_clear_pointer (&v->closing, closing_free);
   g_clear_pointer (&v->spares, spares_free);
+  g_clear_pointer (&v->rebuilder, rebuilder_free);
   g_clear_pointer (&v->returns, returns_free);
   g_clear_pointer (&v->cluster, cluster_free);
   g_clear_pointer (&v->registry, registry_free);

@@ -19,6 +19,7 @@
 
 #include <json-glib/json-glib.h>
 
+#include "config/rebuild-after.h"
 #include "control/control-private.h"
 #include "control/control.h"
 #include "control/frame.h"
@@ -30,8 +31,8 @@
 #define WRITE_BACK_SECONDS 60 /* half of what the caller waits */
 
 static const char *const methods[] = {
-  "status",  "replace",         "remove",          "spare_add",     "spare_remove",
-  "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", NULL,
+  "status",          "replace",         "remove",        "spare_add", "spare_remove", "enlarge",
+  "snapshot_create", "snapshot_delete", "snapshot_list", "set",       NULL,
 };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 
@@ -70,6 +71,9 @@ is_like_voter (struct volume *volume, const char *text)
 static bool
 is_allowed (struct volume *volume, const char *key, GVariant *value)
 {
+  if (strcmp (key, "setting") == 0)
+    return g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
+           rebuild_after_is_key_of (g_variant_get_string (value, NULL));
   return strcmp (key, "size") == 0 || strcmp (key, "name") == 0 ||
          (g_strv_contains (address_keys, key) &&
           g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&

@@ -19,6 +19,7 @@
 #include "volume/backup-targets.h"
 #include "config/params.h"
 #include "config/record.h"
+#include "volume/members/rebuilder.h"
 #include "volume/run.h"
 #include "volume/scrub/scrub.h"
 #include "volume/snapshots/snapshots.h"
@@ -333,6 +334,25 @@ snapshots_as_variant (struct volume *volume)
   return g_variant_builder_end (&all);
 }
 
+static GVariant *
+rebuild_as_variant (const struct volume *volume)
+{
+  AUTO_REBUILD_STATUS status = rebuilder_get_status (volume);
+  GVariantBuilder object = MESSAGE_OBJECT;
+
+  if (status.state == REBUILD_NONE)
+    return message_null ();
+
+  g_autofree char *text = rebuild_status_text (&status);
+  message_put (&object, "state", message_string (rebuild_status_name (&status)));
+  message_put (&object, "machine", message_name (status.machine));
+  message_put (&object, "to", status.target != NULL ? message_name (status.target) : message_null ());
+  message_put (&object, "due_in",
+               status.due_at == REBUILD_NEVER ? message_null () : g_variant_new_uint64 (rebuild_status_seconds (&status)));
+  message_put (&object, "text", message_string (text));
+  return g_variant_builder_end (&object);
+}
+
 /* What the log records besides the members. */
 static void
 put_record (GVariantBuilder *object, struct volume *volume)
@@ -398,6 +418,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "health", health_as_variant (&status));
   message_put (&object, "damage", damage_as_variant (mirror));
   put_record (&object, volume);
+  message_put (&object, "rebuild", rebuild_as_variant (volume));
   message_put (&object, "backups", backups_as_variant (volume));
   message_put (&object, "snapshots", snapshots);
   message_put (&object, "version", message_string (PACKAGE_VERSION));

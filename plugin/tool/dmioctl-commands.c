@@ -21,6 +21,7 @@
 #include "tool/disks/member.h"
 #include "tool/create/new-file.h"
 #include "tool/machines/grow.h"
+#include "tool/machines/set.h"
 #include "tool/status/status-private.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
@@ -329,10 +330,12 @@ command_change_spare (char **arguments)
 void
 command_set (char **arguments)
 {
-  g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autofree char *setting = escape_name (arguments[0]);
-  g_autoptr (GVariant) status = change (stream, "setting", setting, NULL, NULL);
+  g_autoptr (GVariant) status = set_elsewhere (setting);
+  g_autoptr (GIOStream) stream = status == NULL ? connect_to_server (0) : NULL;
 
+  if (status == NULL)
+    status = change (stream, "setting", setting, NULL, NULL);
   print_result (status, text_print_settings);
 }
 

@@ -461,6 +461,16 @@ print_missing_features (GVariant *status)
     putchar ('\n');
 }
 
+static void
+print_rebuild (GVariant *status)
+{
+  g_autoptr (GVariant) rebuild = value_get_object (status, "rebuild");
+  g_autofree char *text = value_get_line (rebuild, "text");
+
+  if (rebuild != NULL)
+    printf ("rebuild: %s\n", text);
+}
+
 void
 text_print_status (GVariant *status)
 {
@@ -469,6 +479,7 @@ text_print_status (GVariant *status)
   print_mirror (status, true);
   if (spares->len > 0)
     text_print_spares (status);
+  print_rebuild (status);
   print_backups (status);
   text_print_log (status);
   print_missing_features (status);

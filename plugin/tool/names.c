@@ -56,7 +56,7 @@ new_roots_host (void)
 struct host *
 mirrors_new_host (void)
 {
-  return has_system_directories () ? new_roots_host () : host_new_for_user ();
+  return host_new_default ();
 }
 
 char *

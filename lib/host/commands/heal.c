@@ -11,12 +11,15 @@
 
 #include "backup/replicas.h"
 #include "config/dictionary.h"
+#include "config/rebuild-after.h"
 #include "config/record.h"
 #include "config/refuse.h"
 #include "host/commands/announce.h"
 #include "host/commands/heal.h"
+#include "host/commands/rebuilds.h"
 #include "host/machines.h"
 #include "offline/offline.h"
+#include "volume/run.h"
 
 struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
@@ -189,7 +192,8 @@ heal (const struct host *host, const struct inventory_volume *v, char **error)
 static bool
 heal_if_needed (const struct host *host, const struct inventory *all,
                 const struct inventory_volume *was, bool is_stale,
-                const struct heal_request *request, char **error)
+                const struct rebuilds_outcome *rebuilt, const struct heal_request *request,
+                char **error)
 {
   g_autoptr (Inventory) now = is_stale ? host_inventory (host, NULL, SHARED_TIMEOUT, error) : NULL;
   const struct inventory_volume *v = now != NULL ? inventory_volume (now, was->uuid) : was;
@@ -199,8 +203,12 @@ heal_if_needed (const struct host *host, const struct inventory *all,
     return false;
   if (v == NULL)
     refuse (&why, "it is not found any more; see 'dmioctl machine list'");
+  else if (rebuilt->error != NULL)
+    refuse (&why, "%s", rebuilt->error);
   else if (!is_whole (v) && heal (host, v, &why) && replicas_lack_snapshot (v))
     refuse (&why, "a leg lacks a snapshot; see whether its machine has room, and this release");
+  if (why != NULL && rebuilt->rest != NULL)
+    refuse (&why, "%s; %s", why, rebuilt->rest);
 
   /* The resync may have lost blocks, or found some. */
   g_autoptr (Inventory) after =
@@ -215,9 +223,44 @@ heal_if_needed (const struct host *host, const struct inventory *all,
   return true;
 }
 
-bool
-heal_volumes (const struct host *host, const struct heal_request *request,
-              struct heal_result *result, char **error)
+/* True if a server that is started now would give V something that it lacks.  A server that has not
+ * stopped may only be cut off, and is not displaced for a mere resync.
+ */
+static bool
+is_resync_due (const struct inventory_volume *v)
+{
+  g_autofree char *stopped = run_stopped_owner (v->log->record), *why = NULL;
+  g_autoptr (GPtrArray) without_room = find_without_room (v);
+  struct lack lack = { .without_room = without_room };
+
+  if (g_strcmp0 (stopped, v->log->term.owner) != 0 || !resync_is_possible (v, &why))
+    return false;
+  for (unsigned int i = 0; i < v->log->num_legs; i++)
+    if (v->log->legs[i].state == DM_LOG_FAILED)
+      return false;
+  find_lack (v->legs, &lack);
+  find_lack (v->voters, &lack);
+  return lack.can_resync || (inventory_is_whole (v) && replicas_lack_snapshot (v));
+}
+
+static bool
+is_wanted (const struct heal_request *request, bool is_scheduled, const struct inventory_volume *v,
+           const struct rebuilds_outcome *rebuilt)
+{
+  if (request->name != NULL && strcmp (v->name, request->name) != 0)
+    return false;
+  if (rebuilt->error != NULL || (rebuilt->has_acted && inventory_is_whole (v)))
+    return true;
+  if (is_scheduled)
+    return v->server == NULL && rebuild_after_recorded (v->log->record) != 0 &&
+           (rebuilt->is_overdue || is_resync_due (v));
+  return request->name != NULL ||
+         (!is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN));
+}
+
+static bool
+heal_wanted (const struct host *host, const struct heal_request *request, bool is_scheduled,
+             struct heal_result *result, char **error)
 {
   const char *name = request->name;
   g_autoptr (Inventory) all = host_inventory (host, NULL, SHARED_TIMEOUT, error);
@@ -225,24 +268,44 @@ heal_volumes (const struct host *host, const struct heal_request *request,
   *result = (struct heal_result){ .volumes = 0 };
   if (all == NULL)
     return false;
-  if (all->machines->len == 0)
+  if (all->machines->len == 0 && !is_scheduled)
     return refuse (error, "this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
   announce_pass_on (host, all);
+
+  g_autoptr (GHashTable) rebuilds = rebuilds_run (host, &all, name, error);
+  if (rebuilds == NULL)
+    return false;
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
+    const struct rebuilds_outcome none = { .has_acted = false };
+    const struct rebuilds_outcome *rebuilt = g_hash_table_lookup (rebuilds, v->uuid) ?: &none;
 
-    if (name != NULL ?
-          strcmp (v->name, name) == 0 :
-          !is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN)) {
-      if (!heal_if_needed (host, all, v, result->volumes++ > 0, request, error))
+    if (is_wanted (request, is_scheduled, v, rebuilt)) {
+      if (!heal_if_needed (host, all, v, result->volumes++ > 0, rebuilt, request, error))
         return false;
     }
-    else if (name == NULL)
+    else if (name == NULL && !is_scheduled)
       result->others_have_lost |= resync_note_lost_blocks (host, v);
   }
+  if (is_scheduled)
+    return true;
   if (name != NULL && result->volumes == 0)
     return refuse (error, "no machine that answers has a volume '%s'; see 'dmioctl list'", name);
   if (name == NULL)
     resync_check_silent (host, all);
   return true;
+}
+
+bool
+heal_volumes (const struct host *host, const struct heal_request *request,
+              struct heal_result *result, char **error)
+{
+  return heal_wanted (host, request, false, result, error);
+}
+
+bool
+heal_scheduled (const struct host *host, const struct heal_request *request,
+                struct heal_result *result, char **error)
+{
+  return heal_wanted (host, request, true, result, error);
 }

@@ -24,5 +24,8 @@ struct heal_result {
 /* True also if some volumes have failed. */
 extern bool heal_volumes (const struct host *host, const struct heal_request *request,
                           struct heal_result *result, char **error);
+/* The same, but only what is due for stopped volumes with rebuild-after=. */
+extern bool heal_scheduled (const struct host *host, const struct heal_request *request,
+                            struct heal_result *result, char **error);
 
 #endif /* DMIO_HOST_COMMANDS_HEAL_H */

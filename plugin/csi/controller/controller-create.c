@@ -149,7 +149,7 @@ run_create (struct call *c, const struct creation *n)
   g_autoptr (GStrvBuilder) words = g_strv_builder_new ();
 
   g_strv_builder_add_many (words, "dmioctl", "create", n->name, "--size", size, "--copies", copies,
-                           NULL);
+                           "--rebuild-after=off", NULL);
   if (n->wanted.thick)
     g_strv_builder_add (words, "--thick");
   if (!n->wanted.checksums)

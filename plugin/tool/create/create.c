@@ -15,6 +15,7 @@
 #include "base/value.h"
 #include "cluster/machine.h"
 #include "config/account.h"
+#include "config/rebuild-after.h"
 #include "config/tag.h"
 #include "create/create.h"
 #include "dm-sum/dm-sum.h"
@@ -30,6 +31,8 @@
 #include "tool/probe.h"
 #include "tool/task.h"
 
+#define DEFAULT_REBUILD_AFTER "30m"
+
 uint64_t
 create_parse_size (void)
 {
@@ -39,6 +42,20 @@ create_parse_size (void)
   if (options.size != NULL && (why != NULL || size == 0))
     die ("--size %s: %s; give a size such as 10G", options.size, why != NULL ? why : "it is 0");
   return size;
+}
+
+/* NULL if it is off.  Whoever names the machines may want no others. */
+static const char *
+choose_rebuild_after (void)
+{
+  g_autofree char *error = NULL;
+  uint64_t nsec;
+
+  if (options.rebuild_after == NULL)
+    return options.copies != NULL ? DEFAULT_REBUILD_AFTER : NULL;
+  if (!rebuild_after_parse (options.rebuild_after, &nsec, &error))
+    die ("--rebuild-after %s: %s", options.rebuild_after, error);
+  return nsec != 0 ? options.rebuild_after : NULL;
 }
 
 static void
@@ -98,6 +115,8 @@ add_locations (struct creation *c, const struct mirror *mirror, char **legs)
 {
   g_autofree char *own_log = spec_quote (mirror->log, "");
 
+  if (c->rebuild_after != NULL)
+    die ("--rebuild-after is for a volume on machines; leave it out, and use 'dmioctl spare add'");
   legs = skip_zpool_words (legs);
   if (g_strv_length (legs) > DM_IO_MAX_REGIONS ||
       (options.logs != NULL && g_strv_length (options.logs) > DM_IO_MAX_REGIONS))
@@ -261,6 +280,7 @@ command_create (char **arguments)
   struct creation c = new_creation (mirror, &r);
 
   c.wanted = wanted;
+  c.rebuild_after = choose_rebuild_after ();
   if (options.owner != NULL)
     check_owner (options.owner);
   if (options.salvage && options.from == NULL)

@@ -27,10 +27,11 @@ command_heal (char **arguments)
   g_autofree char *error = NULL;
   struct heal_result result;
 
-  if (!heal_volumes (this_host (), &request, &result, &error))
+  if (!(options.scheduled ? heal_scheduled : heal_volumes) (this_host (), &request, &result,
+                                                            &error))
     die ("%s", error);
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
-  else if (result.volumes == 0 && options.exit_status == 0)
+  else if (result.volumes == 0 && options.exit_status == 0 && !options.scheduled)
     printf ("all volumes %s\n", result.others_have_lost ? "have all their copies" : "are whole");
 }

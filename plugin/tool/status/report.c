@@ -373,6 +373,16 @@ print_spares (GVariant *status)
   }
 }
 
+static void
+print_rebuild (GVariant *status)
+{
+  g_autoptr (GVariant) rebuild = value_get_object (status, "rebuild");
+  g_autofree char *text = value_get_line (rebuild, "text");
+
+  if (rebuild != NULL)
+    print_field ("rebuild", COLOUR_NONE, "%s", text);
+}
+
 void
 report_status (const char *name, GVariant *status)
 {
@@ -390,6 +400,7 @@ report_status (const char *name, GVariant *status)
                integrity != NULL ? "with" : "without",
                value_get_string (status, "uuid") != NULL ? "" : ", without a log");
   print_resync (status);
+  print_rebuild (status);
   print_spares (status);
   print_device (&r);
   if (clients != NULL)

@@ -1,0 +1,282 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/small-file.h"
+#include "cluster/rebuild/rebuild.h"
+#include "config/dictionary.h"
+#include "config/rebuild-after.h"
+#include "config/refuse.h"
+#include "host/commands/rebuilds.h"
+#include "host/commands/resync.h"
+#include "host/files.h"
+#include "host/machines.h"
+#include "offline/offline.h"
+
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+#define MAX_FILE_BYTES (16 << 20)
+
+/* A volume is given up after so many replaces that could not begin. */
+#define MAX_REFUSALS 3
+/* Each member may need a cancel and a replace. */
+#define MAX_STEPS (2 * DM_IO_MAX_REGIONS)
+#define MAX_POLL_SECONDS 60
+
+struct rebuilds {
+  const struct host *host;
+  char *path, *boot;
+  GKeyFile *saved;     /* as it was at first */
+  bool is_empty;       /* the file, which then need not exist */
+  GHashTable *volumes; /* struct rebuild by UUID */
+};
+
+/*----------------------------------------------------------------------
+ * The file
+ */
+
+static void
+load (struct rebuilds *r)
+{
+  g_autofree char *text = NULL;
+  size_t length = 0;
+  const int err = -small_file_read (r->path, MAX_FILE_BYTES, &text, &length);
+
+  r->is_empty = err == ENOENT || (err == 0 && length == 0);
+  if (!r->is_empty &&
+      (err != 0 || !g_key_file_load_from_data (r->saved, text, length, G_KEY_FILE_NONE, NULL)))
+    host_fail (r->host, "%s: %s; so rebuild-after= counts from now", r->path,
+               err != 0 ? g_strerror (err) : "is damaged");
+}
+
+static void
+save (struct rebuilds *r, GKeyFile *keys)
+{
+  g_autofree char *text = g_key_file_to_data (keys, NULL, NULL), *why = NULL;
+
+  if (*text == '\0' && r->is_empty)
+    return;
+  r->is_empty = *text == '\0';
+  if (!host_make_directory_of (r->path, &why) || !host_write_file (r->path, text, &why))
+    host_fail (r->host, "%s; stopped volumes may not be rebuilt until it can", why);
+}
+
+static struct rebuild *
+rebuild_of (struct rebuilds *r, const char *uuid)
+{
+  struct rebuild *rebuild = g_hash_table_lookup (r->volumes, uuid);
+
+  if (rebuild == NULL) {
+    rebuild = rebuild_new ();
+    absences_load (rebuild_absences (rebuild), r->saved, uuid, r->boot);
+    g_hash_table_insert (r->volumes, g_strdup (uuid), rebuild);
+  }
+  return rebuild;
+}
+
+/* Served volumes count, too, as they may be stopped before they are due. */
+static void
+observe (struct rebuilds *r, const struct inventory *all)
+{
+  g_autoptr (GKeyFile) keys = g_key_file_new ();
+
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (rebuild_after_recorded (v->log->record) == 0)
+      continue;
+
+    struct rebuild *rebuild = rebuild_of (r, v->uuid);
+    rebuild_observe (rebuild, v, NULL);
+    absences_save (rebuild_absences (rebuild), keys, v->uuid, r->boot);
+  }
+  save (r, keys);
+}
+
+static struct rebuilds *
+rebuilds_new (const struct host *host, const struct inventory *all)
+{
+  struct rebuilds *r = g_new0 (struct rebuilds, 1);
+
+  r->host = host;
+  r->path = g_build_filename (host->state, "absences", NULL);
+  r->saved = g_key_file_new ();
+  r->volumes =
+    g_hash_table_new_full (g_str_hash, g_str_equal, g_free, (GDestroyNotify)rebuild_free);
+  /* Without an id, a reboot shows only if it has set the monotonic clock back. */
+  if (!g_file_get_contents (BOOT_ID, &r->boot, NULL, NULL))
+    r->boot = g_strdup ("");
+  g_strchomp (r->boot);
+  load (r);
+  observe (r, all);
+  return r;
+}
+
+static void
+rebuilds_free (struct rebuilds *r)
+{
+  g_hash_table_unref (r->volumes);
+  g_key_file_unref (r->saved);
+  g_free (r->boot);
+  g_free (r->path);
+  g_free (r);
+}
+
+/*----------------------------------------------------------------------
+ * Steps
+ */
+
+static bool
+has_replaced (GVariant *status, const void *unused)
+{
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+
+  for (unsigned int i = 0; i < legs->len; i++)
+    if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
+      return false;
+  return !resync_lacks_sums (status);
+}
+
+static bool
+begin_step (struct callee *c, const struct inventory_volume *v, const struct rebuild_plan *plan,
+            char **error)
+{
+  g_autofree char *what = spec_quote (plan->member->address, "");
+  g_autofree char *to = plan->state == REBUILD_REPLACE ? rebuild_target_spec (plan) : NULL;
+
+  return (to == NULL || rebuild_prepare_target (v, plan->target, plan->member->slot >= 0,
+                                                SHARED_TIMEOUT, error)) &&
+         callee_change (c, plan->state == REBUILD_REMOVE ? "remove" : "replace", "leg", what, to,
+                        error);
+}
+
+/* If another server has been quicker, the volume is left to that.  Sets *IS_REFUSED if the step
+ * could not begin; another host may have just done it.
+ */
+static bool
+do_step (const struct host *host, const struct inventory_volume *v, const struct rebuild_plan *plan,
+         bool *is_refused, char **error)
+{
+  g_autoptr (Callee) c = callee_open (host, v, error);
+  AUTO_REBUILD_STATUS status = rebuild_status_of (plan);
+  g_autofree char *text = rebuild_status_text (&status);
+
+  if (c == NULL || !callee_is_own (c))
+    return c != NULL;
+  *is_refused = rebuild_is_step (plan) && !begin_step (c, v, plan, error);
+  if (*is_refused)
+    return false;
+  host_note (host, "volume '%s': %s", v->name, text);
+  return plan->state == REBUILD_CANCEL || resync_await (c, has_replaced, NULL, error);
+}
+
+static struct rebuild_plan
+plan_stopped (struct rebuilds *r, const struct inventory *all, const struct inventory_volume *v)
+{
+  const uint64_t delay = v != NULL ? rebuild_after_recorded (v->log->record) : 0;
+
+  if (delay == 0 || v->server != NULL || inventory_is_abandoned (v) || v->rescued_as != NULL)
+    return (struct rebuild_plan){ .state = REBUILD_NONE };
+  return rebuild_plan (rebuild_of (r, v->uuid), all, v, delay);
+}
+
+static void
+await_turn (const struct host *host, const struct inventory_volume *v,
+            const struct rebuild_plan *plan, bool is_first)
+{
+  if (is_first)
+    host_note (host, "volume '%s': its rebuild waits for %s", v->name, plan->reason);
+  g_usleep ((gulong)MIN (plan->ahead + 2, MAX_POLL_SECONDS) * G_USEC_PER_SEC);
+}
+
+static bool
+renew_inventory (struct rebuilds *r, struct inventory **all, char **error)
+{
+  struct inventory *now = host_inventory (r->host, NULL, SHARED_TIMEOUT, error);
+
+  if (now == NULL)
+    return false;
+  inventory_free (*all);
+  *all = now;
+  observe (r, now);
+  return true;
+}
+
+static void
+note_rest (const struct rebuild_plan *plan, struct rebuilds_outcome *outcome)
+{
+  AUTO_REBUILD_STATUS status = rebuild_status_of (plan);
+
+  outcome->rest = plan->state != REBUILD_NONE ? rebuild_status_text (&status) : NULL;
+  outcome->is_overdue = plan->state == REBUILD_BLOCKED && plan->time_left == 0;
+}
+
+/* False only if no inventory can be taken. */
+static bool
+rebuild_volume (struct rebuilds *r, struct inventory **all, const char *uuid,
+                struct rebuilds_outcome *outcome, char **error)
+{
+  for (unsigned int steps = 0, refusals = 0, polls = 0; outcome->error == NULL;) {
+    const struct inventory_volume *v = inventory_volume (*all, uuid);
+    AUTO_REBUILD_PLAN plan = plan_stopped (r, *all, v);
+    bool is_refused = false;
+
+    if (plan.state < REBUILD_QUEUED) {
+      note_rest (&plan, outcome);
+      break;
+    }
+    if (plan.state == REBUILD_QUEUED)
+      await_turn (r->host, v, &plan, polls++ == 0);
+    else if (++steps > MAX_STEPS)
+      refuse (&outcome->error, "its rebuild does not end; start it, and see its status");
+    else
+      outcome->has_acted |= do_step (r->host, v, &plan, &is_refused, &outcome->error);
+    if (is_refused && plan.state == REBUILD_REPLACE)
+      rebuild_avoid_target (rebuild_of (r, uuid), &plan);
+    if (is_refused && ++refusals < MAX_REFUSALS)
+      g_clear_pointer (&outcome->error, g_free);
+    if (!renew_inventory (r, all, error))
+      return false;
+  }
+  return true;
+}
+
+static void
+free_outcome (void *data)
+{
+  struct rebuilds_outcome *outcome = data;
+
+  g_free (outcome->rest);
+  g_free (outcome->error);
+  g_free (outcome);
+}
+
+GHashTable *
+rebuilds_run (const struct host *host, struct inventory **all, const char *name, char **error)
+{
+  g_autoptr (GHashTable) outcomes =
+    g_hash_table_new_full (g_str_hash, g_str_equal, g_free, free_outcome);
+  g_autoptr (GPtrArray) uuids = g_ptr_array_new_with_free_func (g_free);
+  struct rebuilds *r = rebuilds_new (host, *all);
+  bool ok = true;
+
+  for (unsigned int i = 0; i < (*all)->volumes->len; i++) {
+    const struct inventory_volume *v = (*all)->volumes->pdata[i];
+
+    if (name == NULL || strcmp (v->name, name) == 0)
+      g_ptr_array_add (uuids, g_strdup (v->uuid));
+  }
+  for (unsigned int i = 0; i < uuids->len && ok; i++) {
+    struct rebuilds_outcome *outcome = g_new0 (struct rebuilds_outcome, 1);
+
+    g_hash_table_insert (outcomes, g_strdup (uuids->pdata[i]), outcome);
+    ok = rebuild_volume (r, all, uuids->pdata[i], outcome, error);
+  }
+  rebuilds_free (r);
+  return ok ? g_steal_pointer (&outcomes) : NULL;
+}

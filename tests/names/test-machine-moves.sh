@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A running server follows a machine to a new address, and copies only what that has missed (Q16).
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=lib/leg-servers.sh
+. "$srcdir/lib/leg-servers.sh"
+# shellcheck source=names/cluster.sh
+. "$srcdir/names/cluster.sh"
+set -x
+
+# uses LEGS MACHINE
+uses ()
+{
+  has vol "$1" 3 && status vol '.log.places[].place' | grep "/$2.sock"
+}
+
+# move FROM TO BYTE: the byte is written meanwhile.
+move ()
+{
+  stop_named "$1"
+  ask vol "write 0 4096 $3" flush
+  mv "$1" "$2"
+  boot "$2"
+  dmioctl machine add "$(at "$2")"
+  wait_for uses 2 "$2"
+}
+
+for m in n s w; do
+  boot $m
+done
+on one
+random_file data 32M
+dmioctl create vol --from data "$(at n)" "$(at s)" "$(at w),witness"
+dmioctl snapshot create vol@first
+term=$(status vol .term)
+
+move n x 1
+move w y 2
+move s z 3
+move x n 4
+[ "$(status vol .term)" = "$term" ]
+[ "$(status vol .compared)" -lt $(( 32 << 20 )) ]
+dmioctl -m vol events --since 0 --timeout 0 | jq -es 'any(.event == "machine-moved")'
+dmioctl -m vol wait
+[ "$(status vol '.snapshots.list[0].copies')" -eq 2 ]
+
+dmioctl restart vol
+wait_for uses 2 n
+ask vol "read 0 4096 4"
+dmioctl stop vol
+same n/vol/leg.img z/vol/leg.img
+stop_named n y z
