@@ -205,6 +205,9 @@ plugin_tests = \
 	names/test-machine-list.sh \
 	names/test-machine-metrics.sh \
 	names/test-machine-spares.sh \
+	names/test-machine-moves.sh \
+	names/test-rebuild.sh \
+	names/test-rebuild-stopped.sh \
 	names/test-machine-waits.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
@@ -376,6 +379,7 @@ plain_tests = \
 	docs/test-rules.sh \
 	$(sim_scripts) \
 	failover/test-day-two.sh \
+	failover/test-unattended.sh \
 	failover/test-pacemaker.sh \
 	harness/test-listed.sh \
 	harness/test-processes.sh \
@@ -703,6 +707,7 @@ EXTRA_DIST = \
 	docs/three-hosts.sh \
 	failover/kubernetes-nodes.sh \
 	failover/kubernetes.sh \
+	failover/clients.sh \
 	failover/nodes.sh \
 	failover/own-namespaces.sh \
 	failover/writer.py \

@@ -14,6 +14,8 @@ requires mkfs.ext4 e2fsprogs
 
 # A directory with key.psk, of which each new disk gets a copy.  Without one there is no TLS.
 keys=''
+# By the number of a machine, where they are not 512M and none.
+disk_sizes=() zones=()
 
 at ()
 {
@@ -46,7 +48,7 @@ new_host ()
 
 new_disk ()
 {
-  make_regions 512M "$1.disk"
+  make_regions "${disk_sizes[$1]:-512M}" "$1.disk"
   mkfs.ext4 -q -b 4096 -J size=4 -E lazy_itable_init=0,lazy_journal_init=1 ${keys:+-d "$keys"} "$1.disk"
 }
 
@@ -63,7 +65,7 @@ start_leg_server ()
   [ -z "$keys" ] || access=(--tls=require "--tls-psk=$tmp/$1/key.psk" "key-file=$1/key.psk")
   inside "$1"
   launcher=("${inside[@]}")
-  launch_named "$1" -i "10.2.0.$1" "$leg_plugin" "dir=$1/legs" "${access[@]}"
+  launch_named "$1" -i "10.2.0.$1" "$leg_plugin" "dir=$1/legs" "${access[@]}" ${zones[$1]:+"zone=${zones[$1]}"}
   await_named "$1" || die "the leg server of machine $1 does not start"
 }
 

@@ -22,15 +22,16 @@
 . "$srcdir/lib/leg-servers.sh"
 # shellcheck source=crash/machines.sh
 . "$srcdir/crash/machines.sh"
+# shellcheck source=failover/clients.sh
+. "$srcdir/failover/clients.sh"
 requires gdb gdb
 
 : "${DMIO_VOLUMES:=20}" "${DMIO_SEED:=$$}" "${DMIO_TIMEOUT:=900}"
 (( DMIO_VOLUMES > 0 && DMIO_VOLUMES % 4 == 0 )) || die "DMIO_VOLUMES is no multiple of four"
 echo "DMIO_SEED=$DMIO_SEED"
-crash_load=$builddir/crash/crash-load
 members=(1 2 3 4)
 mapfile -t volumes < <(seq -f v%03g "$DMIO_VOLUMES")
-declare -A mebibytes client_pid uuid_of_deleted
+declare -A mebibytes uuid_of_deleted
 commands=0
 
 is_stopped ()
@@ -73,61 +74,6 @@ twice ()
 {
   interrupt "$@"
   repeat "${@:2}"
-}
-
-#-----------------------------------------------------------------------
-# Clients
-
-start_client ()
-{
-  "$crash_load" -a -c 1 -d 4 -u enough -s "$DMIO_SEED${1#v}" "$1.blocks" "$(dmioctl uri "$1")" \
-    > "client-$1.log" 2>&1 &
-  client_pid[$1]=$!
-  servers+=("$!")
-}
-
-check_clients ()
-{
-  local name
-  for name in "${!client_pid[@]}"; do
-    ! has_ended "${client_pid[$name]}" || die "the client of $name has ended"
-  done
-}
-
-progress_of ()
-{
-  grep -sc running "client-$1.log" || :
-}
-
-is_beyond ()
-{
-  check_clients
-  [[ $(progress_of "$1") -gt $2 ]]
-}
-
-# Each gets at least 200 more answers.
-clients_go_on ()
-{
-  local name
-  local -A before
-  for name in "${!client_pid[@]}"; do
-    before[$name]=$(progress_of "$name")
-  done
-  for name in "${!client_pid[@]}"; do
-    wait_for is_beyond "$name" $(( before[$name] + 1 )) || die "the client of $name does not go on"
-  done
-}
-
-end_clients ()
-{
-  local name
-  touch enough
-  for name in "${!client_pid[@]}"; do
-    wait_for has_ended "${client_pid[$name]}" || die "the client of $name does not end"
-    forget_server "${client_pid[$name]}"
-    wait "${client_pid[$name]}" || die "the client of $name has found a mistake"
-    tail -n 1 "client-$name.log"
-  done
 }
 
 #-----------------------------------------------------------------------
