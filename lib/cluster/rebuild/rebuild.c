@@ -415,8 +415,11 @@ rebuild_prepare_target (const struct inventory_volume *v, const struct inventory
 {
   const struct survey_replica *r = survey_find (m->survey, v->name);
   const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+  struct room_need need = room_need_of (v);
 
-  if (is_leg && !room_reserve (m->address, v->name, room_need_of (v), false, timeout))
+  if (!room_fits (m->survey, v->name, need)) /* it was chosen for the leg alone */
+    need.points = need.cloned_points = 0;
+  if (is_leg && !room_reserve (m->address, v->name, need, false, timeout))
     return refuse (error, "%s has too little free space; see 'dmioctl machine list'", m->address);
   return r == NULL ||
          ((!is_leg || enlarge (v, m, &r->leg, REPLICA_LEG, size, timeout, error)) &&

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "backup/replicas.h"
+#include "cluster/room.h"
 #include "config/dictionary.h"
 #include "config/rebuild-after.h"
 #include "config/record.h"
@@ -34,18 +35,12 @@ struct lack {
 static GPtrArray *
 find_without_room (const struct inventory_volume *v)
 {
-  const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
   GPtrArray *without_room = g_ptr_array_new ();
 
-  for (unsigned int i = 0; record_has (v->log->record, RECORD_THICK, NULL) && i < v->legs->len;
-       i++) {
+  for (unsigned int i = 0; i < v->legs->len; i++) {
     struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
-    const struct inventory_place *p = &leg->place;
-    const struct survey *s = p->machine != NULL ? p->machine->survey : NULL;
-    const uint64_t has = p->replica != NULL ? p->replica->leg.size : 0;
 
-    if (s != NULL && s->capacity != 0 && has + s->free < size &&
-        (p->replica == NULL || !p->replica->hangs))
+    if (!room_can_resync (v, leg))
       g_ptr_array_add (without_room, leg);
   }
   return without_room;
@@ -137,7 +132,7 @@ refuse_full (const struct lack *lack, char **error)
   const struct inventory_member *leg = lack->without_room->pdata[0];
 
   return refuse (error,
-                 "it is thick, and %s has too little free space for its leg; make room there, or "
+                 "%s has too little free space for its leg; make room there, or "
                  "use 'dmioctl machine drain'",
                  leg->place.machine->address);
 }
