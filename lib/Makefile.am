@@ -430,6 +430,8 @@ libdmio_volume_la_SOURCES = \
 	config/rebuild-after.h \
 	config/record.c \
 	config/record.h \
+	config/retired.c \
+	config/retired.h \
 	config/sandbox.c \
 	config/spec.c \
 	config/spec.h \
@@ -522,6 +524,8 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files-room.c \
 	volume/members/log-files-start.c \
 	volume/members/log-files.h \
+	volume/members/retire.c \
+	volume/members/retire.h \
 	volume/members/reservations.c \
 	volume/members/reservations.h \
 	volume/members/rebuilder.c \
@@ -589,10 +593,14 @@ libdmio_host_la_SOURCES = \
 	host/commands/rebuilds.h \
 	host/commands/resync.c \
 	host/commands/resync.h \
+	host/commands/votes.c \
+	host/commands/votes.h \
 	host/files.c \
 	host/files.h \
 	host/follow.c \
 	host/follow.h \
+	host/former.c \
+	host/former.h \
 	host/host.c \
 	host/host.h \
 	host/machines.c \
@@ -601,6 +609,8 @@ libdmio_host_la_SOURCES = \
 	host/mirrors.h \
 	host/parameters.c \
 	host/parameters.h \
+	host/unseen.c \
+	host/unseen.h \
 	host/places.c \
 	host/places.h
 libdmio_host_la_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)

@@ -116,6 +116,7 @@ unit_tests = \
 	unit/test-uring \
 	$(sim_tests) \
 	unit/test-placement \
+	unit/test-retired \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
@@ -193,8 +194,10 @@ plugin_tests = \
 	names/test-cluster-addresses.sh \
 	names/test-grow-machines.sh \
 	names/test-leftovers.sh \
+	names/test-retired.sh \
 	names/test-lingering.sh \
 	names/test-only-copies.sh \
+	names/test-destroy-claim.sh \
 	names/test-destroy-doubts.sh \
 	names/test-room.sh \
 	names/test-machine-check.sh \
@@ -453,6 +456,8 @@ unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/da
 spec_libs = ../lib/libdmio-volume.la $(LDADD)
 unit_test_spec_SOURCES = unit/test-spec.c
 unit_test_spec_LDADD = $(spec_libs)
+unit_test_retired_SOURCES = unit/test-retired.c
+unit_test_retired_LDADD = $(spec_libs)
 unit_test_placement_SOURCES = unit/test-placement.c
 unit_test_placement_LDADD = $(spec_libs)
 unit_test_path_SOURCES = unit/test-path.c

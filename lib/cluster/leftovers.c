@@ -11,6 +11,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
+#include "config/retired.h"
 #include "inspect/identity.h"
 
 /* True if E does not exist, or has a label of the volume. */
@@ -23,11 +24,70 @@ is_of (const struct survey_export *e, bool is_log, const char *uuid)
   return e->size == 0 || (e->report.replica.id != 0 && strcmp (e->report.replica.use, use) == 0);
 }
 
-bool
-leftover_has_blank_log (const struct survey_replica *r)
+/* A replace leaves such an export if it ends early. */
+static bool
+is_unused (const struct survey_export *e)
 {
-  return r->leg.size > 0 && r->log.size > 0 && r->log.used == 0 && r->description == NULL &&
-         r->log.report.replica.id == 0 && r->log.report.term.number == 0 && !r->log.report.in_use;
+  return e->size > 0 && e->report.replica.id == 0 && e->report.term.number == 0 &&
+         !e->report.in_use;
+}
+
+/* Files that were copied have no label and no term either, but have data. */
+static bool
+is_all_of (struct inventory_place at, const char *uuid)
+{
+  const struct survey_replica *r = at.replica;
+  const bool has_empty_leg =
+    at.machine->survey->version != NULL && is_unused (&r->leg) && r->leg.used == 0;
+
+  return (is_of (&r->leg, false, uuid) || has_empty_leg) &&
+         (is_of (&r->log, true, uuid) || (is_unused (&r->log) && r->description == NULL));
+}
+
+/* True if a replace has ended before its resync began.  An earlier leg server does not tell what is
+ * allocated.
+ */
+static bool
+is_unwritten (struct inventory_place at)
+{
+  const struct survey_replica *r = at.replica;
+
+  return at.machine->survey->version != NULL && r->leg.used == 0 &&
+         (r->log.size == 0 || is_unused (&r->log) || is_unused (&r->leg));
+}
+
+static bool
+is_voter (const struct inventory_volume *v, const struct survey_replica *r)
+{
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
+
+    if (m->is_found && m->place.replica == r)
+      return true;
+  }
+  return false;
+}
+
+bool
+leftover_is_beside_vote (const struct inventory *all, struct inventory_place at)
+{
+  const char *uuid = at.replica != NULL ? survey_uuid (at.replica) : NULL;
+  const struct inventory_volume *v = uuid != NULL ? inventory_volume (all, uuid) : NULL;
+
+  return v != NULL && is_voter (v, at.replica);
+}
+
+bool
+leftover_has_leg (struct inventory_place at)
+{
+  return at.replica->leg.size > 0 && at.replica->leg.report.replica.id != 0;
+}
+
+bool
+leftover_has_log (const struct inventory *all, struct inventory_place at)
+{
+  return at.replica->log.size > 0 && at.replica->log.report.replica.id != 0 &&
+         !leftover_is_beside_vote (all, at);
 }
 
 /* A clone of a leg counts as that leg.  One that is recorded without its label, and was not found,
@@ -41,6 +101,8 @@ may_be_leg (const struct inventory_volume *v, const struct survey_replica *r)
 
     if (leg->address == NULL)
       continue;
+    if (leg->place.replica == r)
+      return true;
 
     const struct identity known = identity_parse (v->log->legs[leg->slot].names.identity);
     const struct identity there = identity_of_export (leg->spec, 0, r->leg.report.replica.id);
@@ -92,20 +154,42 @@ is_split (const struct inventory_volume *v, const struct survey_replica *r)
          !log_description_knows_no_more (r->description, v->log);
 }
 
+/* Nothing shows the age of a leg that has lost its log, unless the record lists it (L8). */
+static bool
+has_unknown_age (const struct inventory *all, const struct inventory_volume *v,
+                 struct inventory_place at)
+{
+  if (at.replica->log.size > 0 || is_unwritten (at))
+    return false;
+
+  g_auto (GStrv) entries = retired_entries (v->log->record);
+  for (char **entry = entries; *entry != NULL; entry++)
+    if (inventory_machine (all, retired_address (*entry)) == at.machine)
+      return g_hash_table_contains (at.replica->notes, NOTE_SPLIT_BRAIN);
+  return true;
+}
+
+static bool
+is_log_retired (const struct inventory_volume *v, const struct survey_replica *r)
+{
+  const struct log_description *own = r->description;
+
+  return r->log.report.term.number <= v->log->term.number &&
+         (own == NULL || (own->copy >= 0 && !(v->log->super.seats >> own->copy & 1)));
+}
+
+/* Of a voter, this judges only the leg. */
 static bool
 is_retired (const struct inventory *all, const struct inventory_volume *v,
             struct inventory_place at)
 {
   const struct survey_replica *r = at.replica;
-  const struct log_description *own = r->description;
 
-  if (strcmp (r->name, v->name) != 0 || r->log.size == 0 || v->log->lacks_names ||
-      v->log->super.seats == 0 ||
-      MAX (r->leg.report.term.number, r->log.report.term.number) > v->log->term.number)
+  if (strcmp (r->name, v->name) != 0 || v->log->lacks_names || v->log->super.seats == 0 ||
+      r->leg.report.term.number > v->log->term.number || may_be_leg (v, r) || is_split (v, r))
     return false;
-  if (own != NULL && (own->copy < 0 || v->log->super.seats >> own->copy & 1 || is_split (v, r)))
-    return false;
-  return !may_be_leg (v, r) && !is_spare (all, v, at) && is_committed (v);
+  return (is_voter (v, r) ? leftover_has_leg (at) : is_log_retired (v, r)) &&
+         !has_unknown_age (all, v, at) && !is_spare (all, v, at) && is_committed (v);
 }
 
 static bool
@@ -145,10 +229,7 @@ stray_of (const struct inventory *all, struct inventory_place at)
   const struct survey_replica *r = at.replica;
   const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
 
-  return uuid != NULL && is_of (&r->leg, false, uuid) &&
-             (is_of (&r->log, true, uuid) || leftover_has_blank_log (r)) ?
-           uuid :
-           NULL;
+  return uuid != NULL && is_all_of (at, uuid) ? uuid : NULL;
 }
 
 /* The same if no server uses it either. */
@@ -167,35 +248,66 @@ leftover_is_retired (const struct inventory *all, struct inventory_place at)
   return v != NULL && is_retired (all, v, at);
 }
 
-/* True if AT may have the only right copy of a block of V.  A replace that has ended before its
- * resync began leaves nothing; but an earlier leg server does not tell what is allocated.
- */
+/* True if AT may have the only right copy of a block of V. */
 static bool
 may_mend (const struct inventory_volume *v, struct inventory_place at)
 {
-  const struct survey_replica *r = at.replica;
-  const bool is_unwritten =
-    at.machine->survey->version != NULL && r->leg.used == 0 && leftover_has_blank_log (r);
-
-  return r->leg.size > 0 && !is_unwritten && inventory_damage (v) & ~(1U << DAMAGE_REPAIRABLE);
+  return at.replica->leg.size > 0 && !is_unwritten (at) &&
+         inventory_damage (v) & ~(1U << DAMAGE_REPAIRABLE);
 }
 
-enum leftover_kind
-leftover_kind (const struct inventory *all, struct inventory_place at)
+/* The volume that has had AT, and now counts at most its vote; or NULL. */
+static const struct inventory_volume *
+former_volume (const struct inventory *all, struct inventory_place at)
+{
+  const char *uuid = at.replica != NULL ? survey_uuid (at.replica) : NULL;
+  const struct inventory_volume *v = uuid != NULL ? inventory_volume (all, uuid) : NULL;
+
+  if (v == NULL || at.replica->hangs || strcmp (at.replica->name, v->name) != 0)
+    return NULL;
+  if (is_voter (v, at.replica))
+    return leftover_has_leg (at) && !may_be_leg (v, at.replica) ? v : NULL;
+  return is_stray (all, at.replica) ? v : NULL;
+}
+
+/* Why the retired replica AT has to stay; or NULL. */
+static const char *
+find_need (const struct inventory_volume *v, struct inventory_place at)
+{
+  if (!inventory_is_whole (v))
+    return "it is retired, but its volume is not whole and may need its data; see 'dmioctl list', "
+           "and bring back or replace what is missing";
+  if (may_mend (v, at))
+    return "it is retired, but may have the only right copy of blocks that its volume lists as "
+           "damaged; 'dmioctl create NEW --salvage --from' with its export NAME/leg saves its "
+           "data, and it is deleted when those blocks have been written again";
+  if (is_voter (v, at.replica) ? at.replica->leg.report.in_use : is_in_use (at.replica))
+    return "it is retired, but a server still has a connection to it; try again in a few minutes";
+  return NULL;
+}
+
+static bool
+is_destroyed (const struct inventory *all, struct inventory_place at)
 {
   const struct survey_replica *r = at.replica;
   const char *uuid = stray_of (all, at);
 
   if (uuid == NULL || (is_in_use (r) && !leftover_may_be_fenced (r)))
-    return LEFTOVER_NONE;
+    return false;
 
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, r->description);
-  if (g_strcmp0 (destroyed, r->name) == 0)
+  return g_strcmp0 (destroyed, r->name) == 0;
+}
+
+enum leftover_kind
+leftover_kind (const struct inventory *all, struct inventory_place at)
+{
+  if (is_destroyed (all, at))
     return LEFTOVER_DESTROYED;
 
-  const struct inventory_volume *v = inventory_volume (all, uuid);
-  return v != NULL && !is_in_use (r) && is_retired (all, v, at) && inventory_is_whole (v) &&
-             !may_mend (v, at) ?
+  const struct inventory_volume *v = former_volume (all, at);
+  return v != NULL && is_all_of (at, v->uuid) && is_retired (all, v, at) &&
+             find_need (v, at) == NULL ?
            LEFTOVER_RETIRED :
            LEFTOVER_NONE;
 }
@@ -211,25 +323,21 @@ leftover_may_rejoin (const struct inventory *all, const struct inventory_volume 
 const char *
 leftover_obstacle (const struct inventory *all, struct inventory_place at)
 {
-  const struct survey_replica *r = at.replica;
-  const char *uuid = r != NULL && !r->hangs && is_stray (all, r) ? survey_uuid (r) : NULL;
-  const struct inventory_volume *v = uuid != NULL ? inventory_volume (all, uuid) : NULL;
+  const struct inventory_volume *v = former_volume (all, at);
 
-  if (v == NULL || strcmp (r->name, v->name) != 0)
+  if (v == NULL || leftover_kind (all, at) != LEFTOVER_NONE)
     return NULL;
-  if (is_split (v, r))
+  if (is_split (v, at.replica))
     return "it has changes that its volume has not (split brain); save them with 'dmioctl create "
            "NEW --from', or give them up by removing its directory there";
-  if (is_retired (all, v, at) && !inventory_is_whole (v))
-    return "it is retired, but its volume is not whole and may need its data; see 'dmioctl list', "
-           "and bring back or replace what is missing";
-  if (is_retired (all, v, at) && may_mend (v, at))
-    return "it is retired, but may have the only right copy of blocks that its volume lists as "
-           "damaged; 'dmioctl create NEW --salvage --from' with its export NAME/leg saves its "
-           "data, and it is deleted when those blocks have been written again";
-  if (is_retired (all, v, at) && is_in_use (r))
-    return "it is retired, but a server still has a connection to it; try again in a few minutes";
-  return NULL;
+  if (!is_committed (v))
+    return "no majority of the voters of its volume says that it is retired; see 'dmioctl list'";
+  if (is_spare (all, v, at))
+    return "its machine is a spare of its volume; first use 'dmioctl spare remove'";
+  if (is_all_of (at, v->uuid) && is_retired (all, v, at))
+    return find_need (v, at);
+  return "its volume does not use it, but nothing shows that its data is older; save that with "
+         "'dmioctl create NEW --from', or give it up by removing its leg.img there";
 }
 
 const char *
@@ -243,11 +351,17 @@ leftovers_find (const struct inventory *all, const struct inventory_machine *m)
 {
   GArray *found = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
 
-  for (unsigned int i = 0; i < all->strays->len; i++) {
-    const struct inventory_place at = g_array_index (all->strays, struct inventory_place, i);
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *each = all->machines->pdata[i];
 
-    if ((m == NULL || at.machine == m) && leftover_kind (all, at) != LEFTOVER_NONE)
-      g_array_append_val (found, at);
+    if (each->survey == NULL || (m != NULL && each != m))
+      continue;
+    for (unsigned int k = 0; k < each->survey->replicas->len; k++) {
+      const struct inventory_place at = { each, each->survey->replicas->pdata[k] };
+
+      if (leftover_kind (all, at) != LEFTOVER_NONE)
+        g_array_append_val (found, at);
+    }
   }
   return found;
 }

@@ -3,7 +3,9 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Replicas that no volume needs any more (Q13).  These functions do no I/O. */
+/* What no volume needs any more (Q13): a whole replica, or the leg on a machine that has stayed as
+ * a witness.  Snapshots go with their leg.  These functions do no I/O.
+ */
 
 #ifndef DMIO_CLUSTER_LEFTOVERS_H
 #define DMIO_CLUSTER_LEFTOVERS_H
@@ -40,14 +42,16 @@ extern bool leftover_may_rejoin (const struct inventory *all, const struct inven
  */
 extern bool leftover_may_be_fenced (const struct survey_replica *r);
 
-/* True if R has a leg, and a copy of the log that nobody has ever used, as a replace leaves it that
- * did not get to the vote.  The leg server deletes that with the leg.
+/* True if the leftover AT has a copy of the log that is to be deleted by its label.  An export that
+ * nobody has ever used has none: the leg server deletes that with the other one.
  */
-extern bool leftover_has_blank_log (const struct survey_replica *r);
+extern bool leftover_has_log (const struct inventory *all, struct inventory_place at);
+extern bool leftover_has_leg (struct inventory_place at);
 
-/* Why a replica that has left a known volume is no leftover, with advice.  NULL if it is one, or if
- * the reason is not a split brain, a connection or the state of the volume.
- */
+/* True if the copy of the log AT is a voter, so that only its leg can be left over. */
+extern bool leftover_is_beside_vote (const struct inventory *all, struct inventory_place at);
+
+/* Why a replica that has left a known volume is no leftover, with advice.  Else NULL. */
 extern const char *leftover_obstacle (const struct inventory *all, struct inventory_place at);
 
 /* "retired" or "destroyed"; NULL for LEFTOVER_NONE. */

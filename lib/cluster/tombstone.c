@@ -69,12 +69,12 @@ tombstone_of_retired (const char *uuid, const char *const *places)
   return g_key_file_to_data (keys, NULL, NULL);
 }
 
-char **
-tombstone_addresses (const char *text, const char *uuid)
+static char **
+get_addresses (const char *text, const char *group, const char *uuid)
 {
-  g_autoptr (GKeyFile) keys = parse (text, RETIRED, uuid);
+  g_autoptr (GKeyFile) keys = parse (text, group, uuid);
   g_auto (GStrv) listed =
-    keys != NULL ? g_key_file_get_string_list (keys, RETIRED, "machines", NULL, NULL) : NULL;
+    keys != NULL ? g_key_file_get_string_list (keys, group, "machines", NULL, NULL) : NULL;
   g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
 
   for (char **address = listed; address != NULL && *address != NULL; address++) {
@@ -86,13 +86,20 @@ tombstone_addresses (const char *text, const char *uuid)
   return g_strv_builder_end (addresses);
 }
 
+char **
+tombstone_addresses (const char *text, const char *uuid)
+{
+  return get_addresses (text, RETIRED, uuid);
+}
+
 /*----------------------------------------------------------------------
  * Destroyed volumes
  */
 
 /* It has as much of the last superblock as tells an older copy of the log from a split brain. */
 char *
-tombstone_of_voter (const char *name, const struct log_description *log, int number)
+tombstone_of_voter (const char *name, const struct log_description *log, int number,
+                    char *const *former)
 {
   const struct log_super *last = &log->super;
   g_autoptr (GKeyFile) keys = begin (DESTROYED, log->uuid);
@@ -108,7 +115,19 @@ tombstone_of_voter (const char *name, const struct log_description *log, int num
   g_key_file_set_uint64 (keys, DESTROYED, "era", last->era);
   g_key_file_set_uint64 (keys, DESTROYED, "epoch", last->epoch);
   g_key_file_set_value (keys, DESTROYED, "history", history->str);
+
+  size_t n = 0, bytes = history->len;
+  while (former != NULL && former[n] != NULL && (bytes += strlen (former[n]) + 1) <= MOST_BYTES)
+    n++;
+  if (n > 0)
+    g_key_file_set_string_list (keys, DESTROYED, "machines", (const char *const *)former, n);
   return g_key_file_to_data (keys, NULL, NULL);
+}
+
+char **
+tombstone_former (const char *text, const char *uuid)
+{
+  return get_addresses (text, DESTROYED, uuid);
 }
 
 static uint64_t

@@ -29,8 +29,12 @@ extern char *tombstone_of_retired (const char *uuid, const char *const *places);
 extern char **tombstone_addresses (const char *text, const char *uuid);
 
 /* Says that the voter with this NUMBER was deleted to destroy the volume NAME, which has that LOG.
+ * It keeps as many addresses of FORMER machines as fit.  FORMER may be NULL.
  */
-extern char *tombstone_of_voter (const char *name, const struct log_description *log, int number);
+extern char *tombstone_of_voter (const char *name, const struct log_description *log, int number,
+                                 char *const *former);
+/* Those addresses, as in tombstone_addresses. */
+extern char **tombstone_former (const char *text, const char *uuid);
 /* The numbers of the voters among SEATS that have left such a tombstone in SURVEYS. */
 extern uint64_t tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats);
 

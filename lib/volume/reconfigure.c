@@ -18,6 +18,7 @@
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "volume/members/cluster.h"
+#include "volume/members/retire.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"
@@ -427,6 +428,7 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
   if (!snapshots_can_spare (v->snapshots, slot, error)) /* a replace just waits for copies */
     return cmd != NULL && *error == NULL &&
            refuse (error, "a snapshot is being made or copied; try again when that has ended");
+  retire_record (v, id);
   if (!dm_mirror_hand_over (v->mirror, slot, error))
     return false;
   if (!pass_vote (v, slot, cmd, error) || !log_files_remove_sidecar (v->files, id, cmd, error))
@@ -458,13 +460,23 @@ volume_remove_replaced (struct volume *v, unsigned int slot, char **error)
   return volume_end_change (v, ok);
 }
 
+/* Begin a command that takes the vote of the witness at LOCATION. */
+static bool
+begin_for_witness (struct volume *v, const char *location, char **error)
+{
+  if (!volume_may_change (v, true, error))
+    return false;
+  retire_record (v, location);
+  return true;
+}
+
 bool
 volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 {
   g_autofree char *witness = find_witness (v, c->what);
 
   if (witness != NULL)
-    return volume_end_change (v, volume_may_change (v, true, error) &&
+    return volume_end_change (v, begin_for_witness (v, witness, error) &&
                                    log_files_change (v->files, witness, NULL, &c->cmd, error));
 
   const int slot = begin (v, c, error);
@@ -518,7 +530,7 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
   char number[16];
 
   if (witness != NULL)
-    return volume_end_change (v, volume_may_change (v, true, error) &&
+    return volume_end_change (v, begin_for_witness (v, witness, error) &&
                                    add_member (v, c->to, NULL, witness, c, error));
 
   const int slot = begin (v, c, error);

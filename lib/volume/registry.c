@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "block-device/file/timeout/closer.h"
 #include "config/record.h"
+#include "config/retired.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
@@ -308,6 +309,7 @@ registry_begin (struct registry *r)
 bool
 registry_end (struct registry *r, char *record, char **error)
 {
+  g_autofree char *dropped = retired_make_room (&record, DM_LOG_MAX_ID);
   g_autofree char *new = record, *old = dm_log_record (r->log);
   const bool is_changed = record != NULL && g_strcmp0 (record, old) != 0;
   const int err = is_changed ? -dm_log_set_record (r->log, new) : 0;
@@ -315,6 +317,11 @@ registry_end (struct registry *r, char *record, char **error)
   pthread_mutex_unlock (&r->record_lock);
   if (is_changed && err == 0) /* the commit has woken the job before the new record showed */
     registry_wake (r);
+  if (dropped != NULL && err == 0)
+    owner_error (r->owner,
+                 "the log has no room to list the retired replicas on %s; name that address to "
+                 "'dmioctl machine prune'",
+                 dropped);
   if (err == ENOSPC)
     return refuse (error,
                    "with more than %d legs the log has no room for settings, spares and "

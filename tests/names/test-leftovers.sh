@@ -94,7 +94,7 @@ dmioctl start vol
 ask vol "read 0 4096 1"
 dmioctl stop vol
 
-# A witness that was kept, a backup, a copy under another name and a blank replica stay.
+# The vote of a witness, a backup, a copy under another name and a blank replica stay.
 boot n
 on one
 dmioctl create kept --size 4M "$(at n)" "$(at s)" "$(at w)"
@@ -102,7 +102,8 @@ dmioctl -m kept remove "$(at w)"
 dmioctl stop kept
 cp -a --sparse=always n/vol n/copy
 question s vol/leg@create=4194304
-prunes
+prunes 'retired kept w'
+[ "$(echo w/kept/*.img)" = w/kept/log.img ]
 rm -r s/vol
 
 # A destruction needs a majority, and no more.

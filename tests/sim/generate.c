@@ -271,6 +271,8 @@ void
 history_destroy (void)
 {
   for (unsigned int n = ROLL (pick (1, 4)); n > 0 && world.is_doomed; n--) {
+    if (ROLL (chance (70)))
+      perform ("sleep for=31s"); /* until the last server is dead (Q12) */
     perhaps_strike (50);
     perform_command ("destroy");
     perhaps_strike (30);

@@ -25,6 +25,9 @@
 
 static const char *const replica_files[] = { "/v/leg.img", "/v/log.img" };
 
+/* With this reason a machine can still be a witness. */
+static const char leg_is_deleted[] = "its leg was deleted as a leftover (Q13)";
+
 static struct jobs {
   struct member *drained, *target; /* of a drain that has not succeeded yet; or NULL */
   uint32_t drain_begun;            /* tick */
@@ -68,6 +71,20 @@ static bool
 is_member (const struct member *m)
 {
   return m->belongs || m->is_listed;
+}
+
+static bool
+is_leg (const struct member *m)
+{
+  return m->belongs && m->has_leg;
+}
+
+static bool
+has_data (const struct member *m)
+{
+  const struct sim_medium *leg = names_on_drive (m->drive, "/v/leg.img");
+
+  return leg != NULL && medium_count_allocated (leg) > 0;
 }
 
 static bool
@@ -451,10 +468,10 @@ machines_begin_grow (struct sim_machine *host)
 }
 
 static void
-trace_deleted (void *unused, struct inventory_place at, enum leftover_kind kind)
+trace_deleted (void *unused, const struct inventory *all, struct inventory_place at)
 {
-  sim_trace ("dmioctl: the %s replica on %s is deleted", leftover_kind_name (kind),
-             at.machine->address);
+  sim_trace ("dmioctl: the %s replica on %s is deleted",
+             leftover_kind_name (leftover_kind (all, at)), at.machine->address);
 }
 
 static bool
@@ -487,6 +504,10 @@ run_destroy (const struct host *host, void *arg, char **error)
       !destroy_run (host, &plan, &is_complete, error))
     return false;
   sim_count ("dmioctl destroy --data");
+  FOR_EACH_MEMBER (m)
+    if (is_complete && has_data (m))
+      sim_fail ("promise: 'destroy --data' says that all is deleted, and %s has a leg",
+                m->machine->name);
   if (jobs.destroyed == 0)
     jobs.destroyed = tick ();
   return true;
@@ -525,7 +546,10 @@ sim_on_removal (const struct sim_medium *medium)
     sim_count ("judged: a file of a leftover is deleted");
     if (m->leg_since != 0 && !m->is_leaving && limits_rollback () == LIMIT_NONE)
       sim_fail ("lost copy: %s is deleted, which the volume needs (Q13)", medium->name);
-    m->is_out = "its replica was deleted as a leftover (Q13)";
+    if (medium == names_on_drive (m->drive, "/v/log.img"))
+      m->is_out = "its replica was deleted as a leftover (Q13)";
+    else if (m->is_out == NULL)
+      m->is_out = leg_is_deleted;
   }
 }
 
@@ -534,7 +558,7 @@ give (void (*begin) (struct sim_machine *host))
 {
   const char *said;
 
-  if ((dmioctl_runs (NULL) && !choose_flag ("alongside", false)) || pick_host (NULL) == NULL)
+  if ((dmioctl_runs (NULL) && !choose_flag ("alongside", chance (50))) || pick_host (NULL) == NULL)
     return;
 
   struct sim_machine *host = choose_host ("on", NULL);
@@ -615,6 +639,12 @@ expect_success (const char *command)
     sim_fail ("nothing goes wrong any more, and '%s' fails: %s", command, said);
 }
 
+static bool
+has_leftover (const struct member *m)
+{
+  return is_member (m) ? !is_leg (m) && has_data (m) : has_replica (m);
+}
+
 /* Replicas without a label are no leftovers, and neither are restored ones that may know more,
  * or legs that may have the only right copy of a block (Q13).
  */
@@ -624,7 +654,7 @@ prune_at_last (void)
   bool has_any = false;
 
   FOR_EACH_MEMBER (m)
-    has_any |= !is_member (m) && has_replica (m);
+    has_any |= has_leftover (m);
   if (!has_any)
     return;
   await_end_of_dead_connections ();
@@ -632,7 +662,7 @@ prune_at_last (void)
   expect_success ("machine prune");
   sim_count ("judged: nothing is left over after a prune");
   FOR_EACH_MEMBER (m)
-    if (!is_member (m) && has_replica (m) && m->was_in_use && !m->is_spare && !m->was_replaced &&
+    if (has_leftover (m) && m->was_in_use && !m->is_spare && !m->was_replaced &&
         !(world.keeps_damage && member_leg (m) != NULL))
       sim_fail ("after a prune a replica is left over on %s", m->machine->name);
 }
@@ -651,7 +681,7 @@ machines_finish (struct server *s)
       lasting_dead_member () != NULL)
     return true;
   FOR_EACH_MEMBER (m)
-    if (m->is_out != NULL && is_member (m))
+    if (m->is_out != NULL && (m->is_out == leg_is_deleted ? is_leg (m) : is_member (m)))
       sim_fail ("lost copy: %s is a member, although %s", m->machine->name, m->is_out);
   if (world.has_grown)
     server_call (s, check_size, NULL);

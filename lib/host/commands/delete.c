@@ -11,8 +11,14 @@
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 
-static char *
-spec_of_export (struct inventory_place at, bool is_log)
+bool
+delete_is_possible (const struct inventory_machine *m)
+{
+  return m->survey->version != NULL && !m->survey->is_read_only;
+}
+
+char *
+delete_spec (struct inventory_place at, bool is_log)
 {
   const struct machine m = { at.machine->address, .options = (char *)"" };
 
@@ -23,7 +29,7 @@ bool
 delete_end_lingering (struct inventory_place at, bool is_log, struct term_report *seen,
                       char **error)
 {
-  g_autofree char *spec = spec_of_export (at, is_log);
+  g_autofree char *spec = delete_spec (at, is_log);
 
   *seen = is_log ? at.replica->log.report : at.replica->leg.report;
   return !seen->in_use || !leftover_may_be_fenced (at.replica) ||
@@ -35,7 +41,7 @@ delete_export (const struct host *host, struct inventory_place at, bool is_log,
                const char *tombstone)
 {
   const struct survey_export *e = is_log ? &at.replica->log : &at.replica->leg;
-  g_autofree char *spec = spec_of_export (at, is_log), *why = NULL;
+  g_autofree char *spec = delete_spec (at, is_log), *why = NULL;
   struct term_report seen;
 
   if (e->size == 0 || (delete_end_lingering (at, is_log, &seen, &why) &&
@@ -59,7 +65,8 @@ delete_leftover (const struct host *host, const struct inventory *all, struct in
   g_autofree char *tombstone = leftover_kind (all, at) == LEFTOVER_RETIRED && v != NULL ?
                                  tombstone_of_retired (v->uuid, places) :
                                  g_strdup ("");
-  if (leftover_has_blank_log (at.replica))
-    return delete_export (host, at, false, tombstone);
-  return delete_export (host, at, false, "") && delete_export (host, at, true, tombstone);
+  if (!leftover_has_log (all, at))
+    return delete_export (host, at, false, leftover_is_beside_vote (all, at) ? "" : tombstone);
+  return (!leftover_has_leg (at) || delete_export (host, at, false, "")) &&
+         delete_export (host, at, true, tombstone);
 }

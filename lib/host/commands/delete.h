@@ -11,6 +11,12 @@
 #include "cluster/inventory.h"
 #include "host/host.h"
 
+/* False if the leg server of M, which has answered, is read-only or too old. */
+extern bool delete_is_possible (const struct inventory_machine *m);
+
+/* The SPEC of the leg or the log AT, to be freed with g_free. */
+extern char *delete_spec (struct inventory_place at, bool is_log);
+
 /* A leg server deletes no export that has a connection.  Sets *SEEN for machine_delete. */
 extern bool delete_end_lingering (struct inventory_place at, bool is_log, struct term_report *seen,
                                   char **error);

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A destruction deletes the votes of a volume (see tombstone.h), and so turns its replicas into
+/* A destruction claims a volume and deletes its votes (see votes.h), and so turns its replicas into
  * leftovers.  Then it deletes those.
  */
 
@@ -13,17 +13,25 @@
 #include <unistd.h>
 
 #include "cluster/leftovers.h"
+#include "cluster/predecessor.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
 #include "config/record.h"
 #include "config/refuse.h"
 #include "host/commands/delete.h"
 #include "host/commands/destroy.h"
+#include "host/commands/votes.h"
+#include "host/former.h"
 #include "host/machines.h"
 #include "offline/offline.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 #define PLACE(array, i) g_array_index (array, struct inventory_place, i)
+
+/* Between two inventories, while the last server may live; and how long after dead-after= that
+ * ends. */
+#define POLL_USEC G_USEC_PER_SEC
+#define GRACE_USEC (5 * G_TIME_SPAN_SECOND)
 
 /* True if M has a replica of the volume UUID under that NAME. */
 static bool
@@ -68,13 +76,6 @@ find_uuid (const struct inventory *all, const struct mirror *mirror, char **erro
             "there is no mirror '%s', here or on the known machines; 'dmioctl list' shows them",
             name);
   return g_strdup (uuid);
-}
-
-static bool
-can_delete_vote (const struct inventory_member *voter)
-{
-  return voter->is_found && voter->place.machine->survey->version != NULL &&
-         !voter->place.machine->survey->is_read_only;
 }
 
 /* Voters at other addresses than the recorded ones may be clones of machines that are down.  What
@@ -150,58 +151,13 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
                    name);
   if (is_rescued)
     return check_rescue_finished (all, v, error);
-
-  uint64_t votes = v != NULL ? tombstone_votes (all->surveys, uuid, v->log->super.seats) : 0;
-  for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
-    if (can_delete_vote (MEMBER (v->voters, i)))
-      votes |= v->log->super.seats & UINT64_C (1)
-                                       << MEMBER (v->voters, i)->place.replica->description->copy;
-  if (v == NULL || (unsigned int)__builtin_popcountll (votes) <= v->log->voters / 2)
+  if (v == NULL || !votes_can_delete (all, v))
     return refuse (
       error,
       "no majority of the machines of '%s' can record that it is destroyed; bring them back, "
       "and upgrade leg servers of 0.4.0 or earlier: see 'dmioctl machine list'",
       name);
   return true;
-}
-
-/* Returns the vote as a set, or 0 after a message. */
-static uint64_t
-delete_vote (const struct host *host, const struct inventory_volume *v,
-             const struct inventory_member *voter)
-{
-  const int number = voter->place.replica->description->copy;
-  g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, number), *why = NULL;
-  struct term_report seen;
-
-  /* Only the log shows whose connection the leg has. */
-  if (!delete_end_lingering (voter->place, false, &seen, &why)) {
-    host_fail (host, "%s", why);
-    return 0;
-  }
-  return delete_export (host, voter->place, true, tombstone) ? UINT64_C (1) << number : 0;
-}
-
-/* The newest copy goes last, and only to complete a majority, so that a command that is repeated
- * sees the same voters.
- */
-static void
-delete_votes (const struct host *host, const struct inventory *all,
-              const struct inventory_volume *v)
-{
-  uint64_t votes = tombstone_votes (all->surveys, v->uuid, v->log->super.seats);
-  const struct inventory_member *newest = NULL;
-
-  for (unsigned int i = 0; i < v->voters->len; i++) {
-    const struct inventory_member *voter = MEMBER (v->voters, i);
-
-    if (can_delete_vote (voter) && voter->place.replica->description == v->log)
-      newest = voter;
-    else if (can_delete_vote (voter))
-      votes |= delete_vote (host, v, voter);
-  }
-  if (newest != NULL && (unsigned int)__builtin_popcountll (votes) >= v->log->voters / 2)
-    delete_vote (host, v, newest);
 }
 
 /* A rescued volume has no majority to wait for.  The log goes last, as it has the note; and that
@@ -219,12 +175,13 @@ delete_rescued (const struct host *host, const struct inventory_volume *v, char 
       continue;
 
     const struct inventory_place at = voter->place;
-    g_autofree char *vote = tombstone_of_voter (v->name, v->log, at.replica->description->copy);
+    g_autofree char *vote =
+      tombstone_of_voter (v->name, v->log, at.replica->description->copy, NULL);
     g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
     char use[REPLICA_USE];
 
     replica_set_use (use, false, v->uuid);
-    if (!can_delete_vote (voter))
+    if (!delete_is_possible (at.machine))
       return refuse (
         error,
         "%s is read-only, or has a leg server of 0.4.0 or earlier; mend that, and give this "
@@ -239,19 +196,51 @@ delete_rescued (const struct host *host, const struct inventory_volume *v, char 
   return true;
 }
 
+static bool
+is_unseen (const struct inventory_machine *m, const char *name)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
+
+  return m->survey == NULL || (r != NULL && r->hangs);
+}
+
+/* The machines of the members of V, and its former ones. */
+static GPtrArray *
+machines_of (const struct inventory *all, const struct inventory_volume *v)
+{
+  g_auto (GStrv) former = former_addresses (v);
+  GPtrArray *machines = g_ptr_array_new ();
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    struct inventory_machine *m = all->machines->pdata[i];
+
+    if (inventory_has_member (v, m) || g_strv_contains ((const char *const *)former, m->address))
+      g_ptr_array_add (machines, m);
+  }
+  return machines;
+}
+
 /* The configuration may have been all that named the machines, and a prune will need them. */
 static bool
-remember_machines (const struct host *host, const struct inventory_volume *v, char **error)
+remember_machines (const struct host *host, const struct inventory *all,
+                   const struct inventory_volume *v, char **error)
 {
-  const int lock = host_lock_machines (host, error);
+  g_autoptr (GPtrArray) machines = machines_of (all, v);
+  bool is_needed = false;
 
+  for (unsigned int i = 0; i < machines->len; i++)
+    is_needed |= is_unseen (machines->pdata[i], v->name);
+  if (!is_needed)
+    return true;
+
+  const int lock = host_lock_machines (host, error);
   if (lock == -1)
     return false;
 
   g_autoptr (GPtrArray) list = known_machines_read (host->config, error);
-  for (unsigned int i = 0; list != NULL && i < v->voters->len; i++) {
-    const struct inventory_machine *m = MEMBER (v->voters, i)->place.machine;
-    bool is_listed = m == NULL;
+  for (unsigned int i = 0; list != NULL && i < machines->len; i++) {
+    const struct inventory_machine *m = machines->pdata[i];
+    bool is_listed = false;
 
     for (unsigned int k = 0; k < list->len && !is_listed; k++) {
       const struct known_machine *known = list->pdata[k];
@@ -269,47 +258,113 @@ remember_machines (const struct host *host, const struct inventory_volume *v, ch
   return ok;
 }
 
-/* True if all machines of V answer. */
-static bool
-report_absent (const struct host *host, const struct inventory_volume *v)
+/* Known machines go last, as a command that is repeated finds the others through them. */
+static void
+delete_replicas (const struct host *host, const struct inventory *all,
+                 const struct destroy_plan *plan)
 {
-  bool is_all = true;
+  g_autoptr (GArray) leftovers = leftovers_find (all, NULL);
 
-  for (unsigned int i = 0; i < v->voters->len; i++) {
-    const struct inventory_place at = MEMBER (v->voters, i)->place;
+  for (unsigned int i = leftovers->len; i-- > 0;) {
+    const struct inventory_place at = PLACE (leftovers, i);
 
-    if (at.machine != NULL && (at.machine->survey == NULL || (at.replica && at.replica->hangs))) {
-      host_note (host,
-                 "%s does not answer; 'dmioctl machine prune' deletes its replica when it is back",
-                 at.machine->address);
-      is_all = false;
+    if (strcmp (survey_uuid (at.replica), plan->uuid) == 0 &&
+        leftover_kind (all, at) == LEFTOVER_DESTROYED)
+      delete_leftover (host, all, at);
+  }
+}
+
+/* A member that was found elsewhere has left nothing at its recorded address. */
+static bool
+is_old_address (const struct destroy_plan *plan, const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < plan->all->volumes->len && !m->is_given; i++) {
+    const struct inventory_volume *v = plan->all->volumes->pdata[i];
+
+    for (unsigned int k = 0; k < v->voters->len; k++) {
+      const struct inventory_member *voter = MEMBER (v->voters, k);
+
+      if (voter->is_found && g_strcmp0 (voter->address, m->address) == 0 &&
+          strcmp (voter->place.machine->address, m->address) != 0)
+        return true;
     }
   }
+  return false;
+}
+
+/* True if M has nothing of the volume any more.  Else false, after a note. */
+static bool
+check_gone (const struct host *host, const struct inventory *all, const struct destroy_plan *plan,
+            const struct inventory_machine *m)
+{
+  const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, plan->name) : NULL;
+
+  if (is_unseen (m, plan->name) && !is_old_address (plan, m))
+    host_note (
+      host, "%s does not answer; 'dmioctl machine prune' deletes any replica there when it is back",
+      m->address);
+  else if (r == NULL || (survey_uuid (r) != NULL && strcmp (survey_uuid (r), plan->uuid) != 0))
+    return true;
+  else if (leftover_kind (all, (struct inventory_place){ m, r }) != LEFTOVER_NONE)
+    host_note (host, "'%s' stays on %s; use 'dmioctl machine prune' with that address", plan->name,
+               m->address);
+  else
+    host_note (host, "'%s' stays on %s, as it is in use, has no label, or has changes of its own",
+               plan->name, m->address);
+  return false;
+}
+
+static bool
+check_all_gone (const struct host *host, const struct inventory *before,
+                const struct destroy_plan *plan)
+{
+  g_autoptr (Inventory) all = inventory_take_again (before, SHARED_TIMEOUT);
+  bool is_all = true;
+
+  for (unsigned int i = 0; i < all->machines->len; i++)
+    is_all &= check_gone (host, all, plan, all->machines->pdata[i]);
   return is_all;
 }
 
-/* False if any stays. */
-static bool
-delete_replicas (const struct host *host, const struct inventory *all, const char *name,
-                 const char *uuid)
+/* Q12.  Returns an inventory from after the claim, or NULL.  *LEFT is as in check_volume. */
+static struct inventory *
+claim_volume (const struct host *host, const struct destroy_plan *plan,
+              const struct inventory_volume **left, char **error)
 {
-  bool is_all = true;
+  bool is_claimed = false;
 
-  for (unsigned int i = 0; i < all->machines->len; i++) {
-    const struct inventory_machine *m = all->machines->pdata[i];
-    const struct survey_replica *r = m->survey != NULL ? survey_find (m->survey, name) : NULL;
-    const struct inventory_place at = { m, r };
+  for (int64_t end = 0;;) {
+    g_autoptr (Inventory) all = inventory_take_again (plan->all, SHARED_TIMEOUT);
 
-    if (r == NULL || r->hangs || (survey_uuid (r) != NULL && strcmp (survey_uuid (r), uuid) != 0))
+    former_ask (all, plan->uuid);
+    if (!check_volume (all, plan->name, plan->uuid, false, left, error))
+      return NULL;
+
+    const struct inventory_volume *v = *left;
+    if (v == NULL || v->rescued_as != NULL || (is_claimed && votes_say_dead (all, v)))
+      return g_steal_pointer (&all);
+    is_claimed = votes_say_dead (all, v) && votes_claim (all, v);
+    if (is_claimed)
       continue;
-    if (leftover_kind (all, at) != LEFTOVER_DESTROYED)
-      host_note (host, "'%s' stays on %s, as it is in use, has no label, or has changes of its own",
-                 name, m->address);
-    else if (delete_leftover (host, all, at))
-      continue;
-    is_all = false;
+    if (end == 0) {
+      const uint64_t msec = predecessor_dead_after_msec (v->log->record);
+
+      end = g_get_monotonic_time () + (int64_t)msec * G_TIME_SPAN_MILLISECOND + GRACE_USEC;
+      host_note (host,
+                 "the server of '%s' on host %s " PREDECESSOR_LIVES
+                 "; waiting for up to %g s (dead-after=)",
+                 v->name, term_host (&v->log->term), (double)msec / 1000);
+    }
+    if (g_get_monotonic_time () > end) {
+      refuse (error,
+              "no majority of the machines of '%s' says that its server is dead; stop it on the "
+              "host that keeps starting it, or see 'dmioctl machine list'",
+              v->name);
+      return NULL;
+    }
+    votes_open (v);
+    g_usleep (POLL_USEC);
   }
-  return is_all;
 }
 
 /* The name of the replicas of the volume UUID.  A configuration may have another. */
@@ -351,6 +406,7 @@ destroy_prepare (const struct host *host, const struct mirror *mirror, const cha
     return false;
   plan->name = name_on_machines (plan->all, mirror, plan->uuid);
   inventory_ask_recorded (plan->all, SHARED_TIMEOUT);
+  former_ask (plan->all, plan->uuid);
   plan->where = list_machines (plan->all, plan->name, plan->uuid);
   return check_volume (plan->all, plan->name, plan->uuid,
                        configured != NULL && !host->ops->is_stopped (mirror), &v, error);
@@ -361,20 +417,19 @@ destroy_run (const struct host *host, const struct destroy_plan *plan, bool *is_
              char **error)
 {
   const char *name = plan->name, *uuid = plan->uuid;
-  g_autoptr (Inventory) stopped = inventory_take_again (plan->all, SHARED_TIMEOUT);
   const struct inventory_volume *v;
+  g_autoptr (Inventory) stopped = claim_volume (host, plan, &v, error);
 
-  if (!check_volume (stopped, name, uuid, false, &v, error))
+  if (stopped == NULL)
     return false;
 
   const bool is_rescued = v != NULL && v->rescued_as != NULL;
-  const bool answer = v == NULL || is_rescued || report_absent (host, v);
-  if (!answer && !remember_machines (host, v, error))
+  if (v != NULL && !is_rescued && !remember_machines (host, stopped, v, error))
     return false;
   if (is_rescued && !delete_rescued (host, v, error))
     return false;
   if (!is_rescued && v != NULL)
-    delete_votes (host, stopped, v);
+    votes_delete (host, stopped, v);
 
   g_autoptr (Inventory) last = inventory_take_again (stopped, SHARED_TIMEOUT);
   g_autofree char *destroyed = tombstone_destroyed (last->surveys, uuid, NULL);
@@ -387,6 +442,7 @@ destroy_run (const struct host *host, const struct destroy_plan *plan, bool *is_
       error,
       "no majority has recorded that '%s' is destroyed, so its legs stay; give this command again",
       name);
-  *is_complete = delete_replicas (host, last, name, uuid) && answer && destroyed != NULL;
+  delete_replicas (host, last, plan);
+  *is_complete = check_all_gone (host, last, plan) && destroyed != NULL;
   return true;
 }

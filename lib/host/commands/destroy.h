@@ -29,7 +29,9 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC (DestroyPlan, destroy_plan_clear)
 extern bool destroy_prepare (const struct host *host, const struct mirror *mirror,
                              const char *configured, struct destroy_plan *plan, char **error);
 
-/* True if the volume is destroyed.  Unless that *IS_COMPLETE, some of its data may be left. */
+/* True if the volume is destroyed.  Unless that *IS_COMPLETE, some of its data may be left.  This
+ * waits for up to dead-after= if the last server has not stopped in order (Q12).
+ */
 extern bool destroy_run (const struct host *host, const struct destroy_plan *plan,
                          bool *is_complete, char **error);
 

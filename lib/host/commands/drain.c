@@ -41,6 +41,7 @@ struct drain {
   const struct inventory *all; /* the first one, or else the next field */
   struct inventory *later;
   const struct inventory_machine *machine; /* in ALL */
+  GHashTable *failed;                      /* the UUIDs of the volumes whose failure is reported */
 };
 
 /* One step for one volume. */
@@ -380,6 +381,8 @@ drain_volume (struct drain *d, const struct inventory_volume *was, char **error)
   }
   if (why == NULL && to != NULL)
     warn_of_zones (d, was->uuid);
+  if (why != NULL)
+    g_hash_table_add (d->failed, (char *)was->uuid);
   d->request->listener (d->request->context,
                         &(struct resync_outcome){ was, to != NULL ? OUTCOME_MOVED : OUTCOME_LEFT,
                                                   why == NULL ? to : NULL, why });
@@ -449,10 +452,24 @@ note_what_stays (const struct drain *d)
   for (unsigned int i = 0; i < d->all->strays->len; i++) {
     const struct inventory_place at = g_array_index (d->all->strays, struct inventory_place, i);
 
-    if (at.machine == d->machine && leftover_kind (d->all, at) == LEFTOVER_NONE)
+    if (at.machine == d->machine && !at.replica->hangs &&
+        leftover_kind (d->all, at) == LEFTOVER_NONE)
       host_note (d->host, "'%s' stays there: %s", at.replica->name,
                  leftover_obstacle (d->all, at) ?:
                    "it is a backup, or no member of a volume that is known");
+  }
+}
+
+/* A volume may have been out of sight at first, or have got a member there since. */
+static void
+check_latecomers (const struct drain *d)
+{
+  for (unsigned int i = 0; i < d->all->volumes->len; i++) {
+    const struct inventory_volume *v = d->all->volumes->pdata[i];
+
+    if (uses_machine (d, v) && !g_hash_table_contains (d->failed, v->uuid))
+      host_fail (d->host, "volume '%s' uses %s by now; run this command again", v->name,
+                 d->address);
   }
 }
 
@@ -504,7 +521,8 @@ drain_volumes (struct drain *d, char **error)
     if (uses_machine (&at_first, first->volumes->pdata[i]) &&
         !drain_volume (d, first->volumes->pdata[i], error))
       return NULL;
-  resync_check_silent (d->host, d->all);
+  check_latecomers (d);
+  resync_check_unseen (d->host, d->all, d->machine);
   note_what_stays (d);
   return update_files (d->host, d->later ?: first, error) ? g_strdup (d->address) : NULL;
 }
@@ -512,7 +530,8 @@ drain_volumes (struct drain *d, char **error)
 char *
 drain_machine (const struct host *host, const struct drain_request *request, char **error)
 {
-  struct drain d = { host, .request = request };
+  g_autoptr (GHashTable) failed = g_hash_table_new (g_str_hash, g_str_equal);
+  struct drain d = { host, .failed = failed, .request = request };
   char *address = parse_arguments (&d, error) ? drain_volumes (&d, error) : NULL;
 
   g_clear_pointer (&d.later, inventory_free);

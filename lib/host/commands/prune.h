@@ -15,7 +15,9 @@
 
 typedef struct prune_plan {
   struct inventory *all;
-  GArray *leftovers; /* struct inventory_place */
+  GArray *leftovers;   /* struct inventory_place */
+  unsigned int unseen; /* machines and replicas that may hide more; each was named */
+  unsigned int kept;   /* replicas that have left their volumes, and were named as staying */
 } PrunePlan;
 
 extern void prune_plan_clear (struct prune_plan *plan);
@@ -28,7 +30,7 @@ extern bool prune_prepare (const struct host *host, const char *machine, struct 
                            char **error);
 
 /* Delete those that have not changed since, and tell the LISTENER of each that is gone. */
-typedef void prune_listener (void *context, struct inventory_place at, enum leftover_kind kind);
+typedef void prune_listener (void *context, const struct inventory *all, struct inventory_place at);
 extern void prune_run (const struct host *host, const struct prune_plan *plan,
                        prune_listener *listener, void *context);
 

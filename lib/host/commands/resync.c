@@ -9,6 +9,7 @@
 #include "config/record.h"
 #include "config/refuse.h"
 #include "host/commands/resync.h"
+#include "host/unseen.h"
 
 #define POLL_USEC 200000
 
@@ -121,10 +122,13 @@ resync_is_possible (const struct inventory_volume *v, char **error)
 }
 
 void
-resync_check_silent (const struct host *host, const struct inventory *all)
+resync_check_unseen (const struct host *host, const struct inventory *all,
+                     const struct inventory_machine *only)
 {
   unsigned int silent = 0;
 
+  unseen_report (host, all, NULL);
+  unseen_check_members (host, all, only);
   for (unsigned int i = 0; i < all->machines->len; i++)
     silent += ((const struct inventory_machine *)all->machines->pdata[i])->survey == NULL;
   if (silent < (all->volumes->len > 0 ? DM_LOG_LEAST_VOTERS : 1))
@@ -134,6 +138,12 @@ resync_check_silent (const struct host *host, const struct inventory *all)
     "%u %s not answer, so whole volumes may have been missed; see 'dmioctl machine list', name "
     "other machines with 'dmioctl machine add ADDRESS', and run this command again",
     silent, silent == 1 ? "machine does" : "machines do");
+}
+
+void
+resync_check_silent (const struct host *host, const struct inventory *all)
+{
+  resync_check_unseen (host, all, NULL);
 }
 
 bool

@@ -36,9 +36,12 @@ struct resync_outcome {
 };
 typedef void resync_listener (void *context, const struct resync_outcome *outcome);
 
-/* Call host_fail if a machine is silent and the others show no volume, or if so many are
- * silent that they could hold one.
+/* Name what ALL could not see, and call host_fail if that may hide a volume.  See
+ * unseen_check_members for ONLY.
  */
+extern void resync_check_unseen (const struct host *host, const struct inventory *all,
+                                 const struct inventory_machine *only);
+/* The same for all machines. */
 extern void resync_check_silent (const struct host *host, const struct inventory *all);
 
 /* True if the log of V, which may be NULL, lists blocks whose reads fail. */

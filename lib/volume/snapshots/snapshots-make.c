@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "backup/tracker.h"
+#include "config/retired.h"
 #include "volume/snapshots/snapshots-private.h"
 
 #define PIECE_SECTORS EXTENT_MAX_SECTORS
@@ -441,10 +442,11 @@ record_begin (struct snapshots *s, const struct catalog_entry *entry, char **err
 
   catalog_write (&record, entry);
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED && strlen (record) > DM_LOG_MAX_ID - RECORD_RESERVE)
+    if (e->state == CATALOG_DELETED &&
+        retired_length_without (record) > DM_LOG_MAX_ID - RECORD_RESERVE)
       catalog_write (&record, &(struct catalog_entry){ .id = e->id });
 
-  const bool fits = strlen (record) <= DM_LOG_MAX_ID - RECORD_RESERVE;
+  const bool fits = retired_length_without (record) <= DM_LOG_MAX_ID - RECORD_RESERVE;
   if (!fits)
     g_clear_pointer (&record, g_free);
   return registry_end (s->v->registry, record, error) &&

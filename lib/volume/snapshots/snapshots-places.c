@@ -13,6 +13,7 @@
 
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
+#include "config/retired.h"
 #include "volume/snapshots/snapshots-private.h"
 
 static void
@@ -284,6 +285,28 @@ publish (struct snapshots *s, GArray *places, const GArray *catalog)
     is_lacking ? "snapshots lack a copy until all legs are in sync and have got theirs" : NULL);
 }
 
+/* True if a retired replica may have a copy of E.  That can become one of the PLACES again. */
+static bool
+may_be_on_retired (const struct snapshots *s, const GArray *places, const struct catalog_entry *e)
+{
+  g_autofree char *record = dm_log_record (s->v->log);
+  g_auto (GStrv) entries = retired_entries (record);
+
+  for (char **entry = entries; *entry != NULL; entry++) {
+    bool is_place = false;
+
+    FOR_EACH_PLACE (p, places) {
+      g_autofree char *spec = spec_quote (p->location, "");
+      g_autofree char *address = machine_address_of (spec, REPLICA_LEG);
+
+      is_place |= g_strcmp0 (address, retired_address (*entry)) == 0;
+    }
+    if (!is_place && e->id < retired_id (*entry))
+      return true;
+  }
+  return false;
+}
+
 GArray *
 places_survey (struct snapshots *s)
 {
@@ -314,7 +337,8 @@ places_survey (struct snapshots *s)
     if (is_needed (p, places, catalog))
       add_place (places, (struct place){ p->location, -1, .is_former = true, .files = p->files });
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED && is_tidy && e->id != making_id)
+    if (e->state == CATALOG_DELETED && is_tidy && e->id != making_id &&
+        !may_be_on_retired (s, found, e))
       snapshots_set_state (s, e->id, CATALOG_NONE, NULL); /* or the next survey does */
   publish (s, places, catalog);
   pthread_mutex_unlock (&s->survey_lock);

@@ -167,7 +167,9 @@ delete_locked (struct snapshots *s, const char *name, struct command_context *cm
   g_array_unref (places_survey (s));
   if (snapshots_find (s, NULL, e.id).state != CATALOG_NONE)
     remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
-            "some files of snapshot '%s' are removed later, when their place answers", name);
+            "some files of snapshot '%s' may be left; they are removed later, when their place "
+            "answers, or by 'dmioctl machine prune' from a retired replica",
+            name);
   job_schedule (s->copier, JOB_NOW);
   return true;
 }

@@ -21,17 +21,20 @@
 #define PLACE(array, i) g_array_index (array, struct inventory_place, i)
 
 static void
-report_deleted (void *list, struct inventory_place at, enum leftover_kind was)
+report_deleted (void *list, const struct inventory *all, struct inventory_place at)
 {
-  const char *kind = leftover_kind_name (was);
+  const char *kind = leftover_kind_name (leftover_kind (all, at));
+  const bool keeps_vote = leftover_is_beside_vote (all, at);
   JsonObject *object = json_object_new ();
 
   value_put_name (object, "name", at.replica->name);
   value_put_name (object, "machine", at.machine->address);
   value_put_name (object, "kind", kind);
+  json_object_set_boolean_member (object, "witness", keeps_vote);
   json_array_add_object_element (list, object);
   if (!options.as_json)
-    printf ("%s replica %s on %s is deleted\n", kind, at.replica->name, at.machine->address);
+    printf ("%s %s %s on %s is deleted\n", kind, keeps_vote ? "leg of" : "replica",
+            at.replica->name, at.machine->address);
 }
 
 static void
@@ -42,10 +45,13 @@ confirm_prune (const struct inventory *all, const GArray *leftovers)
 
   for (unsigned int i = 0; i < leftovers->len && !options.yes; i++) {
     const struct inventory_place at = PLACE (leftovers, i);
-    g_autofree char *size = text_size (at.replica->leg.used + at.replica->log.used);
+    const bool keeps_vote = leftover_is_beside_vote (all, at);
+    g_autofree char *size =
+      text_size (at.replica->leg.used + (keeps_vote ? 0 : at.replica->log.used));
 
-    note ("%s on %s: %s, %s", at.replica->name, at.machine->address,
-          leftover_kind_name (leftover_kind (all, at)), size);
+    note ("%s on %s: %s%s, %s", at.replica->name, at.machine->address,
+          leftover_kind_name (leftover_kind (all, at)), keeps_vote ? " leg of a witness" : "",
+          size);
   }
   confirm_deletion (warning);
 }
@@ -65,6 +71,8 @@ command_machine_prune (char **arguments)
   prune_run (this_host (), &plan, report_deleted, list);
   if (options.as_json)
     value_print_node (node);
+  else if (plan.unseen > 0)
+    printf ("what was left out may have leftovers; 'dmioctl machine remove' gives a machine up\n");
   else if (plan.leftovers->len == 0)
-    printf ("there are no leftovers\n");
+    printf ("there are no leftovers%s\n", plan.kept > 0 ? " that can be deleted now" : "");
 }

@@ -17,6 +17,7 @@
 #include "control/message.h"
 #include "host/commands/announce.h"
 #include "host/follow.h"
+#include "host/former.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/keys.h"
@@ -316,6 +317,10 @@ command_machine_remove (char **arguments)
 
   if (m != NULL && !options.force)
     refuse_if_needed (all, m);
+
+  AUTO_MACHINE named = { .address = NULL };
+  if (m != NULL || machine_parse (&named, arguments[0]))
+    former_give_up (this_host (), all, m != NULL ? m->address : named.address);
   inventory_ask_recorded (all, SHARED_TIMEOUT);
   known_lock ();
   known_follow (all);

@@ -11,6 +11,7 @@
 
 #include "control/message.h"
 #include "host/commands/resync.h"
+#include "host/unseen.h"
 #include "tool/die.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
@@ -168,12 +169,8 @@ note_silent_machines (const struct overview *o)
   g_autoptr (GPtrArray) machines = overview_machines (o);
 
   fflush (stdout);
-  for (unsigned int i = 0; i < machines->len; i++) {
-    const struct inventory_machine *m = machines->pdata[i];
-
-    if (m->survey == NULL)
-      note ("%s", m->error.text);
-  }
+  for (unsigned int i = 0; i < machines->len; i++)
+    unseen_report (this_host (), o->all, machines->pdata[i]);
 }
 
 static void

@@ -1,0 +1,18 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Records the machines that the members of a running volume leave: see config/retired.h. */
+
+#ifndef DMIO_VOLUME_MEMBERS_RETIRE_H
+#define DMIO_VOLUME_MEMBERS_RETIRE_H
+
+struct volume;
+
+/* The leg or voter at LOCATION is about to be removed.  This does nothing unless it is on a
+ * machine.  A failure is reported, and does not hold up the removal.  Any thread can call this.
+ */
+extern void retire_record (struct volume *v, const char *location);
+
+#endif /* DMIO_VOLUME_MEMBERS_RETIRE_H */
