@@ -55,7 +55,7 @@ check_machines (const struct inventory_volume *v, uint64_t size)
 static void
 check_legs (GIOStream *stream, uint64_t size)
 {
-  g_autoptr (GVariant) status = call (stream, "status", NULL);
+  g_autoptr (GVariant) status = call (stream, "status", no_params ());
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
   g_autofree const char **specs = g_new0 (const char *, legs->len);
 
