@@ -18,6 +18,7 @@
 #include "config/record.h"
 #include "devices/overwrite.h"
 #include "volume/members/cluster.h"
+#include "volume/members/reservations.h"
 #include "volume/members/retire.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
@@ -200,6 +201,8 @@ add_region (struct volume *v, const char *text, const char *replaces, struct vol
   const bool ok = follow_leg (v, added, &c->cmd);
   g_autofree char *why = NULL;
 
+  if (ok)
+    reservations_add (cluster_reservations (v->cluster), v, added, &c->cmd);
   if (ok && !registry_add_alias (v->registry, added, text, &why))
     remark (
       &v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,

@@ -15,6 +15,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/machines/zones.h"
 #include "cluster/placement.h"
+#include "cluster/room.h"
 #include "config/dictionary.h"
 #include "config/record.h"
 #include "config/refuse.h"
@@ -127,8 +128,8 @@ choose (const struct step *s, bool is_leg, char **error)
     if (!is_allowed (s->drain, all->machines->pdata[i]))
       g_ptr_array_add (excluded, all->machines->pdata[i]);
 
-  const struct inventory_machine *target =
-    placement_choose_member (all, s->v, is_leg, s->drain->machine, excluded, &obstacles);
+  const struct inventory_machine *target = placement_reserve_member (
+    all, s->v, is_leg, s->drain->machine, excluded, SHARED_TIMEOUT, &obstacles);
   if (target != NULL)
     return target;
   refuse (error,
@@ -242,13 +243,16 @@ replace (struct step *s, const struct inventory_member *m, char **error)
 {
   const struct inventory_machine *target = choose (s, m->slot >= 0, error);
 
-  if (target == NULL || !make_fit (s->v, target, m->slot >= 0, error))
+  if (target == NULL)
     return false;
   g_free (*s->to);
   *s->to = g_strdup (target->address);
 
   g_autofree char *to = spec_quote (target->address, m->slot >= 0 ? "" : MACHINE_WITNESS);
-  return change_member (s, "replace", m, to, error);
+  if (make_fit (s->v, target, m->slot >= 0, error) && change_member (s, "replace", m, to, error))
+    return true;
+  room_release (target->address, s->v->name, SHARED_TIMEOUT);
+  return false;
 }
 
 /* A voter gets its copy of the checksums after its vote. */

@@ -83,6 +83,9 @@ describe (const struct inventory *all, const GPtrArray *list, const struct inven
     message_put (&object, "used", g_variant_new_uint64 (room.used));
     message_put (&object, "promised", g_variant_new_uint64 (room.promised));
     message_put (&object, "free", g_variant_new_uint64 (room.free));
+    message_put (&object, "points", g_variant_new_uint64 (room.points));
+    message_put (&object, "reserved", g_variant_new_uint64 (room.reserved));
+    message_put (&object, "overcommitted", g_variant_new_boolean (room_is_overcommitted (&room)));
   }
   message_put (&object, "replicas", g_variant_new_uint64 (room.replicas));
   message_put (&object, "hanging", g_variant_new_uint64 (room.hanging));
@@ -123,6 +126,11 @@ note_faults (const struct inventory_machine *m)
     note ("%s", m->error.text);
     return;
   }
+
+  const struct room room = room_of_survey (m->survey);
+  if (room_is_overcommitted (&room))
+    note ("%s has promised %s is free; add room or move volumes before they fill it", m->address,
+          room.promised > room.free ? "more than" : "nearly all that");
   if (m->survey->version == NULL)
     note ("%s has an earlier leg server, which does not tell its room; upgrade it", m->address);
   if (m->survey->cannot_store)
