@@ -31,6 +31,16 @@ is_on (const struct inventory_volume *v, const struct inventory_member *m,
                                      &inventory_export (m, m->place.replica)->report.replica);
 }
 
+static bool
+is_on_any (const struct inventory_volume *v, const struct inventory_member *m,
+           const GPtrArray *machines)
+{
+  for (unsigned int i = 0; machines != NULL && i < machines->len; i++)
+    if (is_on (v, m, machines->pdata[i]))
+      return true;
+  return false;
+}
+
 /* The leg that is there to replace LEG; or NULL. */
 static const struct inventory_member *
 find_successor (const struct inventory_volume *v, const struct inventory_member *leg)
@@ -42,26 +52,26 @@ find_successor (const struct inventory_volume *v, const struct inventory_member 
   return NULL;
 }
 
-/* A server may end a replace before it notices that WITHOUT is off.  The old leg then leaves, and
+/* A server may end a replace before it notices that WITHOUT are off.  The old leg then leaves, and
  * its vote is vacant until a majority of the other voters has committed the new one (Q4).
  */
 static bool
 may_leave (const struct inventory_volume *v, const struct inventory_member *m,
-           const struct inventory_machine *without)
+           const GPtrArray *without)
 {
   for (unsigned int i = 0; i < v->legs->len && v->server != NULL && without != NULL; i++) {
     const struct inventory_member *leg = MEMBER (v->legs, i), *next = find_successor (v, leg);
 
     if (next != NULL &&
-        (m->slot < 0 ? is_on (v, m, leg->place.machine) : m == leg && is_on (v, next, without)))
+        (m->slot < 0 ? is_on (v, m, leg->place.machine) : m == leg && is_on_any (v, next, without)))
       return true;
   }
   return false;
 }
 
 static unsigned int
-count (const struct inventory_volume *v, const GArray *members,
-       const struct inventory_machine *without, bool only_used)
+count (const struct inventory_volume *v, const GArray *members, const GPtrArray *without,
+       bool only_used)
 {
   uint64_t slots = 0;
   unsigned int voters = 0;
@@ -69,7 +79,7 @@ count (const struct inventory_volume *v, const GArray *members,
   for (unsigned int i = 0; i < members->len; i++) {
     const struct inventory_member *m = MEMBER (members, i);
 
-    if (!(only_used ? m->is_used : m->works) || is_on (v, m, without) ||
+    if (!(only_used ? m->is_used : m->works) || is_on_any (v, m, without) ||
         (only_used && may_leave (v, m, without)))
       continue;
     if (m->slot < 0) {
@@ -87,19 +97,21 @@ unsigned int
 inventory_count (const struct inventory_volume *v, const GArray *members,
                  const struct inventory_machine *without)
 {
-  return count (v, members, without, false);
+  g_autoptr (GPtrArray) one = g_ptr_array_new ();
+
+  g_ptr_array_add (one, (void *)without);
+  return count (v, members, one, false);
 }
 
 bool
 inventory_can_serve (const struct inventory_volume *v, const struct inventory_machine *without)
 {
-  return count (v, v->voters, without, false) > v->log->voters / 2 &&
-         count (v, v->legs, without, false) >= v->quorum;
+  return inventory_count (v, v->voters, without) > v->log->voters / 2 &&
+         inventory_count (v, v->legs, without) >= v->quorum;
 }
 
 bool
-inventory_goes_on (const struct inventory_volume *v, const struct inventory_machine *without,
-                   unsigned int quorum)
+inventory_goes_on (const struct inventory_volume *v, const GPtrArray *without, unsigned int quorum)
 {
   return count (v, v->voters, without, true) > v->log->voters / 2 &&
          count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);

@@ -103,10 +103,10 @@ extern unsigned int inventory_count (const struct inventory_volume *v, const GAr
 extern bool inventory_can_serve (const struct inventory_volume *v,
                                  const struct inventory_machine *without);
 /* The same of the members that are used, and with at least QUORUM legs; also if a replace ends just
- * as WITHOUT is switched off.
+ * as the machines WITHOUT, which may be NULL, are switched off.
  */
-extern bool inventory_goes_on (const struct inventory_volume *v,
-                               const struct inventory_machine *without, unsigned int quorum);
+extern bool inventory_goes_on (const struct inventory_volume *v, const GPtrArray *without,
+                               unsigned int quorum);
 /* True if a majority of its voters has not heard its server for MSEC. */
 extern bool inventory_is_silent (const struct inventory_volume *v, uint64_t msec);
 /* True if its server still has connections, but is dead by Q12, as after a power loss. */

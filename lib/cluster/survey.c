@@ -288,7 +288,9 @@ ask_each_export (const char *address, unsigned int timeout, struct machine_error
   return s;
 }
 
-/* A busy disk gets up to TIMEOUT for its test write.  *BDEV is to be closed. */
+/* A busy disk gets up to TIMEOUT for its test write.  So does another thread that has the same
+ * survey open, as a process can open an export only once.  *BDEV is to be closed.
+ */
 static GKeyFile *
 open_survey (const char *address, unsigned int timeout, struct block_device **bdev, bool *is_silent)
 {
@@ -297,10 +299,12 @@ open_survey (const char *address, unsigned int timeout, struct block_device **bd
 
   for (;; g_usleep (PAUSE_USEC)) {
     *bdev = inspect_open_with (uri, (struct dm_bdev_options){ .timeout = timeout }, NULL);
-    *is_silent = *bdev == NULL && errno == ETIMEDOUT;
+
+    const bool is_taken = *bdev == NULL && errno == EBUSY;
+    *is_silent = is_taken || (*bdev == NULL && errno == ETIMEDOUT);
 
     g_autoptr (GKeyFile) keys = *bdev != NULL ? read_keys (*bdev) : NULL;
-    if (!is_write_pending (keys) || clock_now () >= last_try)
+    if (!(is_taken || is_write_pending (keys)) || clock_now () >= last_try)
       return g_steal_pointer (&keys);
     dm_bdev_close (*bdev);
   }

@@ -31,7 +31,7 @@ struct survey {
   char *zone;              /* its zone=, or NULL */
   char **announcements;    /* see machines/away.h; NULL if it is too old to store any */
   bool is_read_only;       /* it was started so */
-  bool cannot_store;       /* that, or its test write has not succeeded (Q16) */
+  bool cannot_store;       /* that, or its test write has not succeeded (Q21) */
   char *write_error;       /* then why; else NULL */
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */

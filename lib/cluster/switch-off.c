@@ -10,6 +10,7 @@
 
 #include "cluster/leftovers.h"
 #include "cluster/room.h"
+#include "cluster/machines/zones.h"
 #include "cluster/switch-off.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
@@ -17,6 +18,7 @@
 struct check {
   const struct inventory *all;
   const struct inventory_machine *machine;
+  const GPtrArray *off; /* that, and those that are switched off with it */
   switch_off_quorum *configured_quorum;
   GPtrArray *objections;
 };
@@ -54,8 +56,7 @@ is_on_one_computer (const struct inventory_volume *v, const struct survey *own)
     const struct inventory_member *m = MEMBER (v->voters, i);
     const struct survey *s = m->is_found ? m->place.machine->survey : NULL;
 
-    if (s != NULL && (own->boot == NULL || g_strcmp0 (s->boot, own->boot) != 0 ||
-                      g_strcmp0 (s->host, own->host) != 0))
+    if (s != NULL && !zones_same_computer (s, own))
       return false;
     found += s != NULL;
   }
@@ -92,7 +93,15 @@ fault_of (const struct inventory_member *m)
     return "hangs";
   if (!m->is_found)
     return "is missing";
-  return m->works ? "is not in use by the server" : "is not in sync, or cannot be written";
+  if (m->place.replica != NULL && m->place.replica->cannot_store)
+    return "cannot be written";
+  return m->works ? "is not in use by the server" : "is not in sync";
+}
+
+static bool
+goes_off (const struct check *c, const struct inventory_member *m)
+{
+  return g_ptr_array_find ((GPtrArray *)c->off, m->place.machine, NULL);
 }
 
 /* The first of the other members that is not used; or NULL. */
@@ -100,7 +109,7 @@ static const struct inventory_member *
 find_fault (const struct check *c, const GArray *members)
 {
   for (unsigned int i = 0; i < members->len; i++)
-    if (!MEMBER (members, i)->is_used && MEMBER (members, i)->place.machine != c->machine)
+    if (!MEMBER (members, i)->is_used && !goes_off (c, MEMBER (members, i)))
       return MEMBER (members, i);
   return NULL;
 }
@@ -126,8 +135,8 @@ check_other_legs (struct check *c, const struct inventory_volume *v, unsigned in
   for (unsigned int i = 0; i < v->legs->len; i++) {
     const struct inventory_member *leg = MEMBER (v->legs, i);
 
-    if (leg->is_used && leg->place.machine == c->machine)
-      has_leg = true;
+    if (leg->is_used && goes_off (c, leg))
+      has_leg |= leg->place.machine == c->machine;
     else if (leg->is_used && room_is_full (leg))
       full = leg;
     else
@@ -159,7 +168,7 @@ check_members (struct check *c, const struct inventory_volume *v)
   }
   if (!may_have_one || inventory_is_abandoned (v))
     return;
-  if (inventory_goes_on (v, c->machine, quorum)) {
+  if (inventory_goes_on (v, c->off, quorum)) {
     check_other_legs (c, v, quorum);
     return;
   }
@@ -169,6 +178,10 @@ check_members (struct check *c, const struct inventory_volume *v)
     object (c, v->name, "needed",
             "volume '%s' needs it while one of its legs is being replaced; wait until that has "
             "ended",
+            v->name);
+  else if (m == NULL && c->off->len > 1)
+    object (c, v->name, "needed",
+            "volume '%s' would have too few legs or votes left; switch off fewer at a time",
             v->name);
   else if (m == NULL)
     object (c, v->name, "needed",
@@ -238,12 +251,22 @@ check_machine (struct check *c)
 }
 
 GPtrArray *
-switch_off_check (const struct inventory *all, const struct inventory_machine *machine,
-                  switch_off_quorum *configured_quorum)
+switch_off_check_with (const struct inventory *all, const struct inventory_machine *machine,
+                       const GPtrArray *off, switch_off_quorum *configured_quorum)
 {
-  struct check c = { all, machine, configured_quorum,
+  struct check c = { all, machine, off, configured_quorum,
                      g_ptr_array_new_with_free_func (free_objection) };
 
   check_machine (&c);
   return c.objections;
+}
+
+GPtrArray *
+switch_off_check (const struct inventory *all, const struct inventory_machine *machine,
+                  switch_off_quorum *configured_quorum)
+{
+  g_autoptr (GPtrArray) off = g_ptr_array_new ();
+
+  g_ptr_array_add (off, (void *)machine);
+  return switch_off_check_with (all, machine, off, configured_quorum);
 }

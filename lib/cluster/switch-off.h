@@ -25,5 +25,10 @@ typedef unsigned int switch_off_quorum (const struct inventory_volume *v);
 extern GPtrArray *switch_off_check (const struct inventory *all,
                                     const struct inventory_machine *machine,
                                     switch_off_quorum *configured_quorum);
+/* The same if all machines in OFF, which include it, are switched off together. */
+extern GPtrArray *switch_off_check_with (const struct inventory *all,
+                                         const struct inventory_machine *machine,
+                                         const GPtrArray *off,
+                                         switch_off_quorum *configured_quorum);
 
 #endif /* DMIO_CLUSTER_SWITCH_OFF_H */

@@ -11,6 +11,7 @@
 
 #include <glib.h>
 
+#include "cluster/machine-keys.h"
 #include "control/clients.h"
 #include "control/control-private.h"
 #include "control/device.h"
@@ -392,6 +393,16 @@ missing_features_as_variant (struct dm_log *log)
   return g_variant_builder_end (&list);
 }
 
+/* LOG may be NULL. */
+static GVariant *
+key_as_variant (struct dm_log *log)
+{
+  g_auto (GStrv) voters = log != NULL ? dm_log_voter_places (log) : NULL;
+  g_autofree char *user = voters != NULL && *voters != NULL ? machine_key_user (*voters) : NULL;
+
+  return message_string (user);
+}
+
 GVariant *
 status_as_variant (struct volume *volume)
 {
@@ -422,6 +433,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "backups", backups_as_variant (volume));
   message_put (&object, "snapshots", snapshots);
   message_put (&object, "version", message_string (PACKAGE_VERSION));
+  message_put (&object, "key", key_as_variant (volume_log (volume)));
   message_put (&object, "run_id", message_string (run_id (volume_run (volume))));
   message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));
   message_put (&object, "device", device_as_variant (volume, &relay));

@@ -28,7 +28,7 @@ extern struct accounting *surveyor_accounting (const struct surveyor *s);
 extern GKeyFile *surveyor_look (struct surveyor *s, const char *except);
 /* The same for all, with the group of the machine. */
 extern GKeyFile *surveyor_survey (struct surveyor *s);
-/* Write to each file system that the survey KEYS covers, and add the result (Q16). */
+/* Write to each file system that the survey KEYS covers, and add the result (Q21). */
 extern void surveyor_test_writes (struct surveyor *s, GKeyFile *keys);
 
 /* Read from the log of the replica NAME.  Returns 0 or an errno; EIO if it hangs. */

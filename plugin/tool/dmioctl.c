@@ -445,9 +445,9 @@ static const struct command {
     "delete replicas that no volume needs",
     "Delete the replicas that have left their volumes, or whose volumes are destroyed; on all known\n"
     "machines, or on this one.  Backups, halves of a split brain and unknown replicas stay." },
-  { "machine check", "MACHINE", command_machine_check, machine_check_options,
-    "whether it can be switched off now",
-    "Exit with 0 if every volume, served or stopped, can do without this machine now.  Otherwise say\n"
+  { "machine check", "MACHINE...", command_machine_check, machine_check_options,
+    "whether they can be switched off now",
+    "Exit with 0 if every volume, served or stopped, can do without these machines now.  Otherwise say\n"
     "why not, and exit with 2.  MACHINE is an address or an id." },
   { "machine away", "MACHINE", command_machine_away, machine_away_options,
     "announce its maintenance to all hosts",

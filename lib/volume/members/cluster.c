@@ -346,6 +346,23 @@ cluster_free (struct cluster *c)
  * The user's commands
  */
 
+/* The log knows a member by the spelling with which it was added. */
+static void
+spell_as_recorded (const struct cluster *c, struct machine *m)
+{
+  g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
+
+  for (char **location = locations; *location != NULL; location++) {
+    g_autofree char *address = machine_address_of (*location, REPLICA_LOG);
+
+    if (address != NULL && machine_same_address (address, m->address)) {
+      g_free (m->address);
+      m->address = g_steal_pointer (&address);
+      return;
+    }
+  }
+}
+
 void
 cluster_parse (const struct cluster *c, const char *text, struct cluster_member *member)
 {
@@ -354,6 +371,7 @@ cluster_parse (const struct cluster *c, const char *text, struct cluster_member 
   *member = (struct cluster_member){ .leg = NULL };
   if (c == NULL || !machine_parse (&m, text))
     return;
+  spell_as_recorded (c, &m);
   member->leg = m.is_witness ? NULL : machine_spec (&m, c->name, REPLICA_LEG);
   member->log = machine_spec (&m, c->name, REPLICA_LOG);
 }

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'dmioctl machine check': can this machine be switched off now?  See cluster/switch-off.h. */
+/* 'dmioctl machine check': can these machines be switched off now?  See cluster/switch-off.h. */
 
 #include <config.h>
 
@@ -11,6 +11,7 @@
 
 #include "backup/replicas.h"
 #include "base/escape.h"
+#include "cluster/machines/zones.h"
 #include "cluster/switch-off.h"
 #include "config/config-file.h"
 #include "control/message.h"
@@ -40,11 +41,11 @@ configured_quorum (const struct inventory_volume *v)
 
 static void
 check_snapshots (GPtrArray *reasons, const struct inventory_volume *v,
-                 const struct inventory_machine *m)
+                 const struct inventory_machine *m, const GPtrArray *off)
 {
   const struct inventory_place at = { m,
                                       m->survey != NULL ? survey_find (m->survey, v->name) : NULL };
-  g_autofree char *name = at.replica != NULL ? replicas_find_only_copy (v, at) : NULL;
+  g_autofree char *name = at.replica != NULL ? replicas_find_last_copy (v, at, off) : NULL;
 
   if (name == NULL)
     return;
@@ -57,25 +58,87 @@ check_snapshots (GPtrArray *reasons, const struct inventory_volume *v,
   g_ptr_array_add (reasons, g_memdup2 (&o, sizeof o));
 }
 
+static struct inventory *
+take_inventory (char **arguments)
+{
+  g_autoptr (GPtrArray) addresses = g_ptr_array_new_null_terminated (1, g_free, TRUE);
+
+  for (char **text = arguments; *text != NULL; text++) {
+    AUTO_MACHINE named;
+
+    if (machine_parse (&named, *text))
+      g_ptr_array_add (addresses, g_steal_pointer (&named.address));
+  }
+  return known_inventory ((const char *const *)addresses->pdata, SHARED_TIMEOUT);
+}
+
+static GPtrArray *
+find_machines (const struct inventory *all, char **arguments)
+{
+  GPtrArray *machines = g_ptr_array_new ();
+
+  for (char **text = arguments; *text != NULL; text++) {
+    const struct inventory_machine *m = known_find (all, *text);
+
+    if (m == NULL)
+      die ("'%s' is neither an address such as nbds://HOST nor the id of a known machine; see "
+           "'dmioctl machine list --json'",
+           *text);
+    if (!g_ptr_array_find (machines, m, NULL))
+      g_ptr_array_add (machines, (void *)m);
+  }
+  return machines;
+}
+
+/* With several machines, each reason begins with the one that it is about. */
+static GPtrArray *
+ask_one (const struct inventory *all, const struct inventory_machine *m, const GPtrArray *off)
+{
+  GPtrArray *reasons = switch_off_check_with (all, m, off, configured_quorum);
+
+  for (guint i = 0; i < all->volumes->len && reasons->len == 0; i++)
+    check_snapshots (reasons, all->volumes->pdata[i], m, off);
+  for (guint i = 0; i < reasons->len && off->len > 1 && m->survey != NULL; i++) {
+    struct objection *o = reasons->pdata[i];
+    g_autofree char *text = o->text;
+
+    o->text = g_strconcat (m->address, ": ", text, NULL);
+  }
+  return reasons;
+}
+
 /* Returns the reasons against it. */
 static GPtrArray *
-ask (const char *text)
+ask (const struct inventory *all, const GPtrArray *off)
 {
-  AUTO_MACHINE named;
-  const bool is_address = machine_parse (&named, text);
-  g_autoptr (Inventory) all = known_inventory (
-    (const char *const[]){ is_address ? named.address : NULL, NULL }, SHARED_TIMEOUT);
-  const struct inventory_machine *machine = known_find (all, text);
+  GPtrArray *reasons = ask_one (all, off->pdata[0], off);
 
-  if (machine == NULL)
-    die ("'%s' is neither an address such as nbds://HOST nor the id of a known machine; see "
-         "'dmioctl machine list --json'",
-         text);
-
-  GPtrArray *reasons = switch_off_check (all, machine, configured_quorum);
-  for (guint i = 0; i < all->volumes->len && reasons->len == 0; i++)
-    check_snapshots (reasons, all->volumes->pdata[i], machine);
+  for (guint i = 1; i < off->len; i++)
+    g_ptr_array_extend_and_steal (reasons, ask_one (all, off->pdata[i], off));
   return reasons;
+}
+
+static gboolean
+is_same_computer (const void *a, const void *b)
+{
+  return zones_same_computer (((const struct inventory_machine *)a)->survey,
+                              ((const struct inventory_machine *)b)->survey);
+}
+
+/* The addresses of the other machines on the computers of OFF. */
+static char **
+find_others (const struct inventory *all, GPtrArray *off)
+{
+  g_autoptr (GStrvBuilder) others = g_strv_builder_new ();
+
+  for (guint i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (m->same == NULL && !g_ptr_array_find (off, m, NULL) &&
+        g_ptr_array_find_with_equal_func (off, m, is_same_computer, NULL))
+      g_strv_builder_add (others, m->address);
+  }
+  return g_strv_builder_end (others);
 }
 
 static char *
@@ -85,9 +148,10 @@ line_of (const struct objection *o)
 }
 
 static void
-print_answer (const char *text, const GPtrArray *reasons)
+print_json (const GPtrArray *reasons, char **others)
 {
-  GVariantBuilder answer = MESSAGE_OBJECT, list = MESSAGE_LIST;
+  GVariantBuilder answer = MESSAGE_OBJECT, list = MESSAGE_LIST,
+                  addresses = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("av"));
 
   for (unsigned int i = 0; i < reasons->len; i++) {
     const struct objection *o = reasons->pdata[i];
@@ -100,13 +164,25 @@ print_answer (const char *text, const GPtrArray *reasons)
   }
   message_put (&answer, "safe", g_variant_new_boolean (reasons->len == 0));
   message_put (&answer, "reasons", g_variant_builder_end (&list));
+  for (char **other = others; *other != NULL; other++)
+    g_variant_builder_add (&addresses, "v", message_name (*other));
+  message_put (&answer, "same_computer", g_variant_builder_end (&addresses));
 
   g_autoptr (GVariant) json = g_variant_ref_sink (g_variant_builder_end (&answer));
-  if (options.as_json) {
-    value_print (json);
-    return;
-  }
-  printf ("machine %s %s be switched off now\n", text, reasons->len == 0 ? "can" : "cannot");
+  value_print (json);
+}
+
+static void
+print_text (char **arguments, const GPtrArray *reasons, char **others)
+{
+  g_autofree char *named = g_strjoinv (" ", arguments), *unnamed = g_strjoinv (" ", others);
+
+  if (*others != NULL)
+    note ("the same computer also has %s; to switch off the computer, check all of its machines "
+          "together",
+          unnamed);
+  printf ("machine%s %s %s be switched off now\n", arguments[1] != NULL ? "s" : "", named,
+          reasons->len == 0 ? "can" : "cannot");
   for (unsigned int i = 0; i < reasons->len; i++) {
     g_autofree char *line = line_of (reasons->pdata[i]);
 
@@ -123,11 +199,17 @@ command_machine_check (char **arguments)
   if (options.timeout != FOREVER && !options.wait)
     die ("--timeout: is the limit of --wait; say that, too");
   for (;;) {
-    g_autoptr (GPtrArray) reasons = ask (arguments[0]);
+    g_autoptr (Inventory) all = take_inventory (arguments);
+    g_autoptr (GPtrArray) off = find_machines (all, arguments), reasons = ask (all, off);
     const double waited = (double)(g_get_monotonic_time () - began) / G_USEC_PER_SEC;
 
     if (reasons->len == 0 || !options.wait || waited >= options.timeout) {
-      print_answer (arguments[0], reasons);
+      g_auto (GStrv) others = find_others (all, off);
+
+      if (options.as_json)
+        print_json (reasons, others);
+      else
+        print_text (arguments, reasons, others);
       options.exit_status = reasons->len == 0 ? EXIT_SUCCESS : EXIT_NO;
       return;
     }

@@ -258,6 +258,9 @@ check_machines (struct findings *f, const struct overview *o)
 
     if (m->survey == NULL)
       add_finding (f, HEALTH_WARNING, "machine %s does not answer", m->address);
+    else if (m->survey->cannot_store && !m->survey->is_read_only)
+      add_finding (f, HEALTH_WARNING, "machine %s cannot store: %s", m->address,
+                   m->survey->write_error);
     else if (room_is_low (&room))
       add_finding (f, HEALTH_WARNING, "machine %s has only %s free", m->address, left);
     else if (room_is_overcommitted (&room))
