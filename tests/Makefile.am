@@ -200,6 +200,7 @@ plugin_tests = \
 	names/test-destroy-claim.sh \
 	names/test-destroy-doubts.sh \
 	names/test-room.sh \
+	names/test-machine-away.sh \
 	names/test-machine-check.sh \
 	names/test-machine-codes.sh \
 	names/test-machine-doubts.sh \
@@ -211,7 +212,11 @@ plugin_tests = \
 	names/test-machine-moves.sh \
 	names/test-rebuild.sh \
 	names/test-rebuild-stopped.sh \
+	names/test-machine-spellings.sh \
+	names/test-machine-stores.sh \
+	names/test-machine-unserved.sh \
 	names/test-machine-waits.sh \
+	names/test-machine-zones.sh \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
 	names/test-cluster-dead.sh \
