@@ -482,6 +482,7 @@ libdmio_volume_la_SOURCES = \
 	volume/reader.c \
 	volume/reconfigure-log.c \
 	volume/reconfigure-rebuild.c \
+	volume/reconfigure-set.c \
 	volume/reconfigure.c \
 	volume/registry.c \
 	volume/registry.h \

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The commands that change the legs, spares and settings of a running volume.  They keep the legs
+/* The commands that change the legs and spares of a running volume.  They keep the legs
  * and their sidecars in step, in such an order that a start finds its log whenever the server dies.
  */
 
@@ -637,7 +637,7 @@ volume_enlarge (struct volume *v, struct volume_change *c, char **error)
 }
 
 /*----------------------------------------------------------------------
- * Spares and settings
+ * Spares
  */
 
 bool
@@ -683,31 +683,4 @@ bool
 volume_spare_remove (struct volume *v, struct volume_change *c, char **error)
 {
   return volume_may_change (v, true, error) && spares_remove (v->spares, c->what, error);
-}
-
-bool
-volume_set (struct volume *v, struct volume_change *c, char **error)
-{
-  char *record;
-
-  if (!volume_may_change (v, true, error))
-    return false;
-  record = registry_begin (v->registry);
-  if (!params_change_record (&record, c->what, error))
-    g_clear_pointer (&record, g_free);
-  if (record != NULL && g_ascii_strncasecmp (c->what, "quorum=", strlen ("quorum=")) == 0 &&
-      !quorum_may_record (v, record, error))
-    g_clear_pointer (&record, g_free);
-  if (!registry_end (v->registry, record, error) || *error != NULL)
-    return false;
-  g_autofree char *key = g_ascii_strdown (c->what, (gssize)strcspn (c->what, "="));
-  g_autofree char *given = record_get (v->params.settings, key);
-  if (given == NULL && strcmp (key, "owner") != 0) /* owner= applies at once */
-    remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s holds from the next start on", c->what);
-  else if (given != NULL)
-    remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE,
-            "%s is recorded, but %s=%s in this server's configuration or command line overrides "
-            "it: remove that before the next start",
-            c->what, key, given);
-  return true;
 }

@@ -31,8 +31,8 @@
 #define WRITE_BACK_SECONDS 60 /* half of what the caller waits */
 
 static const char *const methods[] = {
-  "status",          "replace",         "remove",        "spare_add", "spare_remove", "enlarge",
-  "snapshot_create", "snapshot_delete", "snapshot_list", "set",       NULL,
+  "status",  "replace",         "remove",          "spare_add",     "spare_remove",
+  "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", NULL,
 };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 
@@ -68,13 +68,22 @@ is_like_voter (struct volume *volume, const char *text)
   return false;
 }
 
+/* Other settings, such as owner=, concern this host. */
+static bool
+may_call (const char *method, GVariant *params)
+{
+  const char *setting;
+
+  if (strcmp (method, "set") != 0)
+    return g_strv_contains (methods, method);
+  return g_variant_n_children (params) == 1 &&
+         g_variant_lookup (params, "setting", "&s", &setting) && rebuild_after_is_key_of (setting);
+}
+
 static bool
 is_allowed (struct volume *volume, const char *key, GVariant *value)
 {
-  if (strcmp (key, "setting") == 0)
-    return g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
-           rebuild_after_is_key_of (g_variant_get_string (value, NULL));
-  return strcmp (key, "size") == 0 || strcmp (key, "name") == 0 ||
+  return strcmp (key, "size") == 0 || strcmp (key, "name") == 0 || strcmp (key, "setting") == 0 ||
          (g_strv_contains (address_keys, key) &&
           g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
           is_like_voter (volume, g_variant_get_string (value, NULL)));
@@ -101,7 +110,7 @@ admit (struct volume *volume, const char *text, bool *is_snapshot, char **error)
     refuse (error, "that is no call for this volume");
     return NULL;
   }
-  if (!g_strv_contains (methods, method)) {
+  if (!may_call (method, params)) {
     refuse (error, "other hosts may not call '%s'; do that on host %s", method, g_get_host_name ());
     return NULL;
   }
