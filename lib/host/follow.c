@@ -206,6 +206,16 @@ follow_volume (const struct host *host, const struct inventory *all,
   return true;
 }
 
+bool
+follow_one (const struct host *host, const struct inventory *all, const struct inventory_volume *v,
+            char **error)
+{
+  g_autoptr (Mirror) mirror = host_mirror (host, v->name);
+
+  return mirror == NULL || !mirror_is_of (mirror, v->uuid) || follow_obstacle (v) != NULL ||
+         v->log->lacks_names || follow_volume (host, all, v, mirror, error);
+}
+
 /*----------------------------------------------------------------------
  * All files
  */
@@ -241,12 +251,10 @@ follow_all (const struct host *host, const struct inventory *all, char **error)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
-    g_autoptr (Mirror) mirror = host_mirror (host, v->name);
 
     if (v->clones != NULL)
       host_note (host, "'%s' %s", v->name, v->clones);
-    if (mirror != NULL && mirror_is_of (mirror, v->uuid) && follow_obstacle (v) == NULL &&
-        !v->log->lacks_names && !follow_volume (host, all, v, mirror, error))
+    if (!follow_one (host, all, v, error))
       return false;
   }
   /* The id of a clone that is down would lead to its original. */

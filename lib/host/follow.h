@@ -18,6 +18,10 @@
  */
 extern bool follow_all (const struct host *host, const struct inventory *all, char **error);
 
+/* The same for the configuration of V alone, if this host has one. */
+extern bool follow_one (const struct host *host, const struct inventory *all,
+                        const struct inventory_volume *v, char **error);
+
 /* Why the members of V are not known, as a constant or a part of V; NULL if they are. */
 extern const char *follow_obstacle (const struct inventory_volume *v);
 

@@ -17,7 +17,7 @@ set -x
 
 is_quiet ()
 {
-  dmioctl heal --scheduled > said.text 2>&1
+  (set +x; dmioctl heal --scheduled > said.text 2>&1)
   [ ! -s said.text ] || die "it says $(cat said.text)"
 }
 
@@ -77,6 +77,7 @@ has_been_away 4000
 exits 0 'volume vol is whole' heal --scheduled
 same data e/vol/leg.img
 [ ! -e e/plain ]
+grep /e.sock "$DMIO_ROOT/etc/dmio/vol.conf"
 is_quiet
 
 echo damage > "$absences"

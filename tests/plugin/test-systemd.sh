@@ -17,7 +17,7 @@ set -x
 
 units=$srcdir/../examples/systemd
 mkdir -p units run/dmio/x etc/dmio var/lib/dmio bin
-for unit in "$units"/dmio*@.* "$units/dmio-leg.service"; do
+for unit in "$units"/dmio*@.* "$units/dmio-leg.service" "$units"/dmio-heal.*; do
   sed "s,^\(Exec[A-Za-z]*=-\?\)dmioctl ,\1$DMIOCTL ,; s,/usr/libexec/dmio,$units," "$unit" > "units/${unit##*/}"
 done
 export DMIO_ROOT=$tmp
@@ -31,7 +31,7 @@ verify ()
 check_units ()
 {
   verify dmio{,-attach,-monitor,-scrub}@x.service dmio@x.socket dmio-scrub@x.timer dmio-failed@dmio@x.service.service \
-         dmio-leg.service dmio-backup@x.{service,timer}
+         dmio-leg.service dmio-backup@x.{service,timer} dmio-heal.{service,timer}
 }
 
 check_units

@@ -15,6 +15,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/machines/zones.h"
 #include "cluster/placement.h"
+#include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
 #include "config/dictionary.h"
 #include "config/record.h"
@@ -212,32 +213,6 @@ change_member (struct step *s, const char *method, const struct inventory_member
   return callee_change (s->callee, method, "leg", address, to, error);
 }
 
-/* The export E of V on the machine M may be from before a growth. */
-static bool
-enlarge (const struct inventory_volume *v, const struct inventory_machine *m,
-         const struct survey_export *e, const char *role, uint64_t size, char **error)
-{
-  g_autofree char *spec =
-    machine_spec (&(struct machine){ m->address, .options = (char *)"" }, v->name, role);
-  AUTO_MACHINE_ERROR why = { MACHINE_OK };
-
-  return e->size == 0 || e->size >= size ||
-         machine_enlarge (spec, v->uuid, e->size, size, SHARED_TIMEOUT, &why) ||
-         refuse (error, "%s", why.text);
-}
-
-/* Give what the machine M has of V already the size that a new replica would get. */
-static bool
-make_fit (const struct inventory_volume *v, const struct inventory_machine *m, bool is_leg,
-          char **error)
-{
-  const struct survey_replica *r = survey_find (m->survey, v->name);
-  const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
-
-  return r == NULL || ((!is_leg || enlarge (v, m, &r->leg, REPLICA_LEG, size, error)) &&
-                       enlarge (v, m, &r->log, REPLICA_LOG, machine_log_size (size), error));
-}
-
 static bool
 replace (struct step *s, const struct inventory_member *m, char **error)
 {
@@ -249,29 +224,18 @@ replace (struct step *s, const struct inventory_member *m, char **error)
   *s->to = g_strdup (target->address);
 
   g_autofree char *to = spec_quote (target->address, m->slot >= 0 ? "" : MACHINE_WITNESS);
-  if (make_fit (s->v, target, m->slot >= 0, error) && change_member (s, "replace", m, to, error))
+  if (rebuild_prepare_target (s->v, target, m->slot >= 0, SHARED_TIMEOUT, error) &&
+      change_member (s, "replace", m, to, error))
     return true;
   room_release (target->address, s->v->name, SHARED_TIMEOUT);
   return false;
-}
-
-/* A voter gets its copy of the checksums after its vote. */
-static bool
-has_moved (GVariant *status, const void *unused)
-{
-  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
-
-  for (unsigned int i = 0; i < legs->len; i++)
-    if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
-      return false;
-  return !resync_lacks_sums (status);
 }
 
 static bool
 await_replace (struct step *s, char **error)
 {
   s->has_waited = true;
-  return open_callee (s, error) && resync_await (s->callee, has_moved, NULL, error);
+  return open_callee (s, error) && resync_await (s->callee, resync_has_replaced, NULL, error);
 }
 
 /* A replace that has begun goes on, unless its new leg is on this machine or on a silent one. */

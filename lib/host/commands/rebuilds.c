@@ -7,15 +7,16 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/small-file.h"
 #include "cluster/rebuild/rebuild.h"
-#include "config/dictionary.h"
 #include "config/rebuild-after.h"
 #include "config/refuse.h"
 #include "host/commands/rebuilds.h"
 #include "host/commands/resync.h"
 #include "host/files.h"
+#include "host/follow.h"
 #include "host/machines.h"
 #include "offline/offline.h"
 
@@ -132,17 +133,6 @@ rebuilds_free (struct rebuilds *r)
  */
 
 static bool
-has_replaced (GVariant *status, const void *unused)
-{
-  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
-
-  for (unsigned int i = 0; i < legs->len; i++)
-    if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
-      return false;
-  return !resync_lacks_sums (status);
-}
-
-static bool
 begin_step (struct callee *c, const struct inventory_volume *v, const struct rebuild_plan *plan,
             char **error)
 {
@@ -172,7 +162,7 @@ do_step (const struct host *host, const struct inventory_volume *v, const struct
   if (*is_refused)
     return false;
   host_note (host, "volume '%s': %s", v->name, text);
-  return plan->state == REBUILD_CANCEL || resync_await (c, has_replaced, NULL, error);
+  return plan->state == REBUILD_CANCEL || resync_await (c, resync_has_replaced, NULL, error);
 }
 
 static struct rebuild_plan
@@ -246,6 +236,31 @@ rebuild_volume (struct rebuilds *r, struct inventory **all, const char *uuid,
   return true;
 }
 
+/* Rebuilds may replace all machines that a configuration names, and a dead machine cannot say where
+ * its volumes have gone (Q8).
+ */
+static bool
+update_configurations (const struct host *host, const struct inventory *last, char **error)
+{
+  g_autoptr (Inventory) all = inventory_take_again (last, SHARED_TIMEOUT);
+  bool ok = true;
+
+  inventory_ask_recorded (all, SHARED_TIMEOUT);
+  for (unsigned int i = 0; i < all->volumes->len && ok; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (rebuild_after_recorded (v->log->record) == 0 || !inventory_is_whole (v))
+      continue;
+
+    const int lock = host_lock_machines (host, error);
+    if (lock == -1)
+      return false;
+    ok = follow_one (host, all, v, error);
+    close (lock);
+  }
+  return ok;
+}
+
 static void
 free_outcome (void *data)
 {
@@ -277,6 +292,8 @@ rebuilds_run (const struct host *host, struct inventory **all, const char *name,
     g_hash_table_insert (outcomes, g_strdup (uuids->pdata[i]), outcome);
     ok = rebuild_volume (r, all, uuids->pdata[i], outcome, error);
   }
+  if (ok && g_hash_table_size (r->volumes) > 0)
+    ok = update_configurations (host, *all, error);
   rebuilds_free (r);
   return ok ? g_steal_pointer (&outcomes) : NULL;
 }

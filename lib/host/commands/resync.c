@@ -24,6 +24,17 @@ resync_lacks_sums (GVariant *status)
   return value_get_number (integrity, "copies") < value_get_number (integrity, "all");
 }
 
+bool
+resync_has_replaced (GVariant *status, const void *unused)
+{
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+
+  for (unsigned int i = 0; i < legs->len; i++)
+    if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
+      return false;
+  return !resync_lacks_sums (status);
+}
+
 static uint64_t
 snapshots_to_copy (GVariant *status)
 {

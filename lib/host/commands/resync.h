@@ -24,6 +24,9 @@ extern bool resync_await (struct callee *c, resync_test *is_done, const void *co
 /* True if a copy of the log in use has no copy of the checksums that is up to date. */
 extern bool resync_lacks_sums (GVariant *status);
 
+/* A resync_test: no replace is under way, and new voters have their checksums. */
+extern bool resync_has_replaced (GVariant *status, const void *unused);
+
 /* False with *ERROR if no job can be done on V. */
 extern bool resync_is_possible (const struct inventory_volume *v, char **error);
 
