@@ -18,6 +18,7 @@
 #include "control/message.h"
 #include "dmioctl.h"
 #include "hosts.h"
+#include "rebuilds.h"
 #include "volume/members/cluster.h"
 
 struct dmioctl {
@@ -178,6 +179,7 @@ void
 dmioctl_listen (struct server *s)
 {
   cluster_answer_calls (s->volume, answer, s);
+  rebuilds_start (s);
 }
 
 /*----------------------------------------------------------------------
@@ -216,6 +218,7 @@ dmioctl_reset (void)
 {
   memset ((void *)commands, 0, sizeof commands);
   latest = NULL;
+  rebuilds_reset ();
 }
 
 static bool

@@ -1,0 +1,242 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "dmioctl.h"
+#include "host/commands/announce.h"
+#include "host/commands/heal.h"
+#include "host/machines.h"
+#include "oracle.h"
+#include "rebuilds.h"
+#include "volume/members/rebuilder.h"
+
+static struct rebuilds {
+  unsigned int least_delay; /* seconds, of all that were set; 0: none was */
+  uint64_t set_at;          /* when the first was */
+} rebuilds;
+
+void
+rebuilds_reset (void)
+{
+  rebuilds = (struct rebuilds){ .least_delay = 0 };
+}
+
+/*----------------------------------------------------------------------
+ * Servers
+ */
+
+static char **
+list_machines (char **error)
+{
+  char **addresses = g_new0 (char *, MAX_MEMBERS + 1);
+
+  FOR_EACH_MEMBER (m)
+    addresses[member_index (m)] = member_spec (m, "");
+  return addresses;
+}
+
+void
+rebuilds_start (struct server *s)
+{
+  if (rebuilds.least_delay != 0 && !world.is_doomed)
+    rebuilder_start (s->volume, list_machines);
+}
+
+struct step {
+  const char *method;
+  char *what, *to, *error;
+  bool ok;
+};
+
+static void
+obey (struct server *s, void *arg)
+{
+  struct step *step = arg;
+
+  step->ok = user_obey (s, step->method, step->what, step->to, &step->error);
+}
+
+extern rebuilder_step __wrap_volume_rebuild;
+
+/* The oracle has to hear of the command, as of one from another host. */
+bool
+__wrap_volume_rebuild (struct volume *v, const struct rebuild_plan *plan, char **error)
+{
+  struct step step = { plan->state == REBUILD_REMOVE ? "remove" : "replace", plan->member->address,
+                       .to = plan->state == REBUILD_REPLACE ? rebuild_target_spec (plan) : NULL };
+  struct server *s = world.servers;
+
+  while (s->process != sim_process ())
+    s++;
+  if (sim_now < MAX (s->begun_at, rebuilds.set_at) + rebuilds.least_delay * SECOND)
+    sim_fail ("%s is replaced before rebuild-after= has passed (Q19)", step.what);
+  if (s->is_stopping || !server_call (s, obey, &step))
+    return refuse (error, "the server is ending");
+  if (step.ok)
+    sim_count ("a server does a step of a rebuild");
+  return step.ok || refuse (error, "%s", step.error);
+}
+
+static void
+set_delay (struct server *s, void *setting)
+{
+  struct volume_change change = { .what = setting };
+  g_autofree char *error = NULL;
+
+  sim_trace ("$ dmioctl set %s", change.what);
+  rebuilds_start (s);
+  if (volume_set (s->volume, &change, &error))
+    act_strikes ("rebuild-after= is set");
+}
+
+/* Empty machines come with it, but the end of a history may need some of its own. */
+static void
+set_rebuild_after (void)
+{
+  const unsigned int seconds = choose_number ("seconds", 5, 1, 3600, pick (1, 10));
+
+  for (unsigned int n = choose_number ("machines", 1, 0, 2, pick (1, 2));
+       n > 0 && world.num_members + 3 < MAX_MEMBERS; n--)
+    member_new (MEMBER_MACHINE);
+  sim_sleep (MSEC);
+  if (server_current () == NULL)
+    return;
+  rebuilds.set_at = rebuilds.set_at ?: sim_now;
+  rebuilds.least_delay = MIN (rebuilds.least_delay ?: seconds, seconds);
+  server_call (server_current (), set_delay, g_strdup_printf ("rebuild-after=%u", seconds));
+}
+
+/*----------------------------------------------------------------------
+ * Hosts
+ */
+
+/* A host whose last command has ended; or NULL. */
+static struct sim_machine *
+choose_idle_host (void)
+{
+  struct sim_machine *host = choose_machine ("on", world.host);
+
+  return host != NULL && !host->is_off && !dmioctl_runs (host) ? host : NULL;
+}
+
+static void
+note_outcome (void *host, const struct resync_outcome *outcome)
+{
+  if (outcome->error != NULL)
+    host_fail (host, "volume '%s': %s", outcome->volume->name, outcome->error);
+  else
+    sim_count ("the timer heals a stopped volume");
+}
+
+static bool
+run_timer (const struct host *host, void *unused, char **error)
+{
+  const struct heal_request request = { NULL, note_outcome, (void *)host };
+  struct heal_result result;
+
+  return heal_scheduled (host, &request, &result, error);
+}
+
+static void
+fire_timer (void)
+{
+  struct sim_machine *host = choose_idle_host ();
+  const char *said;
+
+  if (host == NULL)
+    return;
+  sim_trace ("$ dmioctl heal --scheduled");
+  act_strikes ("the timer of heal fires");
+  dmioctl_start (host, run_timer, NULL);
+  if (!choose_flag ("background", chance (50)))
+    dmioctl_await (host, &said);
+}
+
+struct maintenance {
+  char *address;
+  uint64_t seconds;
+};
+
+static bool
+run_away (const struct host *host, void *arg, char **error)
+{
+  const struct maintenance *a = arg;
+  g_autofree char *address = announce_away (host, a->address, a->seconds, error);
+
+  return address != NULL;
+}
+
+static void
+announce (void)
+{
+  struct sim_machine *host = choose_idle_host ();
+  struct maintenance a = { member_spec (choose_member ("member"), ""),
+                           choose_number ("seconds", 60, 1, 3600, pick (1, 60)) };
+  const char *said;
+
+  if (host == NULL)
+    return;
+  sim_trace ("$ dmioctl machine away %s", a.address);
+  dmioctl_start (host, run_away, &a);
+  if (dmioctl_await (host, &said) == 0)
+    act_strikes ("a machine is announced as away");
+}
+
+/*----------------------------------------------------------------------
+ * What a stored history demands
+ */
+
+/* Without an ADDRESS the volume has to be whole.  Else that has to be a member still. */
+static bool
+run_check (const struct host *host, void *address, char **error)
+{
+  g_autoptr (Inventory) all = host_inventory (host, NULL, world.timeout, error);
+  const struct inventory_volume *v = all != NULL ? inventory_volume (all, world.uuid) : NULL;
+
+  if (v == NULL)
+    return refuse (error, "the volume is not found");
+  if (address == NULL)
+    return inventory_is_whole (v) || refuse (error, "the volume is not whole");
+  return inventory_has_member (v, inventory_machine (all, address)) ||
+         refuse (error, "%s has been replaced", (const char *)address);
+}
+
+static void
+expect (char *address)
+{
+  struct sim_machine *host = choose_idle_host ();
+  const char *said;
+
+  if (host == NULL)
+    return;
+  act_strikes ("judged: the members after a rebuild");
+  dmioctl_start (host, run_check, address);
+  if (dmioctl_await (host, &said) != 0)
+    sim_fail ("promise: %s (Q19)", said);
+}
+
+static void
+expect_whole (void)
+{
+  expect (NULL);
+}
+
+static void
+expect_member (void)
+{
+  expect (member_spec (choose_member ("member"), ""));
+}
+
+const struct act_kind rebuild_acts[] = {
+  { "rebuild-after", set_rebuild_after, FAULTS_CHANGES, { 0, 0, 4 } },
+  { "heal-timer", fire_timer, FAULTS_CHANGES, { 0, 0, 2 } },
+  { "machine-away", announce, FAULTS_CHANGES, { 0, 0, 2 } },
+  { "expect-whole", expect_whole, 0, { 0, 0, 0 } },
+  { "expect-member", expect_member, 0, { 0, 0, 0 } },
+  { .run = NULL },
+};
