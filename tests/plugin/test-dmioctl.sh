@@ -28,7 +28,8 @@ fails ()
 # Not understood, or nobody there.
 export DMIO_ROOT=$tmp/root
 all='create, keygen, key rotate, key fetch, key retire, list, start, stop, restart, uri, attach, detach, destroy, import, '
-all+='machine add, machine drain, heal, machine list, machine prune, machine check, machine remove, '
+all+='machine add, machine drain, heal, machine list, machine prune, machine check, '
+all+='machine away, machine back, machine remove, '
 all+='examine, label repair, label clear, '
 all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add, spare remove, set, '
 all+='rename, grow, upgrade, rate, pause, resume, '

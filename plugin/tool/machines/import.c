@@ -11,8 +11,10 @@
 
 #include "cluster/tombstone.h"
 #include "config/record.h"
+#include "host/commands/resync.h"
 #include "host/follow.h"
 #include "host/parameters.h"
+#include "host/unseen.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/import.h"
@@ -212,38 +214,27 @@ take_or_name (const struct inventory *all, const struct inventory_volume *v)
           v->name);
 }
 
-/* False if they are so many that a whole volume may have been missed. */
-static bool
-name_unseen (const struct inventory *all)
-{
-  const unsigned int unseen = all->machines->len - all->surveys->len;
-
-  for (unsigned int i = 0; i < all->machines->len; i++) {
-    const struct inventory_machine *m = all->machines->pdata[i];
-
-    if (m->survey == NULL)
-      note ("%s; so its volumes could not be listed", m->error.text);
-  }
-  return unseen < (all->surveys->len > 0 ? DM_LOG_LEAST_VOTERS : 1);
-}
-
 void
 machines_find_unserved (void)
 {
   g_autofree char *error = NULL;
   g_autoptr (Inventory) all = host_inventory (this_host (), NULL, SHARED_TIMEOUT, &error);
 
-  if (all == NULL)
-    note ("%s; so the volumes of the machines could not be listed", error);
-  else if (options.import && all->machines->len == 0)
+  if (all == NULL) {
+    host_tell (this_host (), options.import, "%s; so the volumes of the machines are not known",
+               error);
+    return;
+  }
+  if (!options.import)
+    unseen_report (this_host (), all, NULL);
+  else if (all->machines->len == 0)
     note ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
-  else if (options.import) {
+  else {
     inventory_ask_recorded (all, SHARED_TIMEOUT);
+    resync_check_silent (this_host (), all);
     known_lock ();
   }
-  if ((all == NULL || !name_unseen (all)) && options.import)
-    options.exit_status = EXIT_FAILURE;
-  for (unsigned int i = 0; all != NULL && i < all->volumes->len; i++)
+  for (unsigned int i = 0; i < all->volumes->len; i++)
     take_or_name (all, all->volumes->pdata[i]);
 }
 
