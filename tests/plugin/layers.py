@@ -40,7 +40,7 @@ LAYERS = [
 FOLDERS = {
     "plugin/csi": "controller",
     "lib/block-device/file": "timeout",
-    "lib/cluster": "rebuild",
+    "lib/cluster": "machines rebuild",
     "lib/dm-mirror": "members io repair monitor",
     "lib/host": "commands",
     "lib/volume": "members scrub snapshots",

@@ -14,7 +14,8 @@ test_old_server (void)
 {
   g_autoptr (GPtrArray) replicas = g_ptr_array_new ();
   char version[] = "1.0";
-  struct survey survey = { .replicas = replicas };
+  g_autoptr (GHashTable) reserved = g_hash_table_new (g_str_hash, g_str_equal);
+  struct survey survey = { .replicas = replicas, .reserved = reserved };
   const struct inventory_machine machine = { .survey = &survey };
   const struct placement_wish thin = { .name = "vol" }, thick = { .name = "vol", .is_thick = true };
 
