@@ -17,6 +17,7 @@
 
 #include "block-device/file/block-device-file.h"
 #include "block-device/file/file-bdev.h"
+#include "block-device/file/timeout/probe.h"
 #include "descriptors.h"
 
 /* No disk hangs for so long. */
@@ -256,6 +257,7 @@ file_readv (struct block_device *bdev, const struct iovec *iov, int n, uint64_t 
   check_range (f, offset, iov->iov_len);
   if (error == 0)
     error = medium_read (f->medium, offset, iov->iov_len, iov->iov_base);
+  probe_note_answer ();
   return error != 0 ? -error : (ssize_t)iov->iov_len;
 }
 
