@@ -47,6 +47,7 @@ exits 0 'disk.sock.*too little' create vol --size 48M "$(at n)" "$(at s)" "$(at 
 dmioctl stop vol
 ! typed n grow vol --size 64M || die "it has grown"
 [ "$(stat -c %s disk/vol/leg.img)" -eq $(( 48 << 20 )) ]
+dmioctl start vol
 machine_has disk .overcommitted true
 exits 1 'disk.sock has promised' status --check
 dmioctl metrics | grep '^dmio_machine_overcommitted{.*disk.sock.* 1$'
