@@ -11,9 +11,10 @@
 #define DMIO_VOLUME_MEMBERS_RESERVATIONS_H
 
 #include "cluster/room.h"
-#include "volume/volume.h"
+#include "config/owner.h"
 
 struct reservations;
+struct volume;
 
 extern struct reservations *reservations_new (struct volume *v);
 extern void reservations_free (struct reservations *r);
