@@ -17,6 +17,7 @@
 #include <glib.h>
 
 #include "backup/usage.h"
+#include "base/memory.h"
 #include "base/path.h"
 
 #define MAPPED_EXTENTS 512
@@ -70,7 +71,7 @@ static uint64_t
 add_shared (GArray *spans, const char *path, const bool *is_cancelled)
 {
   g_autofree struct fiemap *map =
-    g_malloc0 (sizeof *map + MAPPED_EXTENTS * sizeof *map->fm_extents);
+    memory_new (sizeof *map + MAPPED_EXTENTS * sizeof *map->fm_extents);
   const int fd = open (path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   uint64_t shared = 0;
 

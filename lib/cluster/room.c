@@ -242,9 +242,9 @@ describe_excess (const char *leg, uint64_t capacity, unsigned int legs, uint64_t
 char *
 room_check_size (const char *const *legs, unsigned int n, uint64_t size, unsigned int timeout)
 {
-  g_autofree struct file_system *all = g_new0 (struct file_system, n);
+  struct file_system all[DM_IO_MAX_REGIONS] = { { .capacity = 0 } };
 
-  for (unsigned int i = 0; i < n; i++) {
+  for (unsigned int i = 0; i < MIN (n, DM_IO_MAX_REGIONS); i++) {
     unsigned int sharing = 1;
 
     if (legs[i] != NULL)

@@ -178,7 +178,7 @@ new_creation (const struct mirror *mirror, const struct registration *r)
 static void
 check_size (const struct creation *c)
 {
-  g_autofree const char **specs = g_new (const char *, c->num_legs);
+  const char *specs[DM_IO_MAX_REGIONS] = { NULL };
 
   for (unsigned int i = 0; i < c->num_legs; i++)
     specs[i] = ((const struct location *)c->locations->pdata[i])->dev.spec->text;

@@ -41,7 +41,7 @@ is_filled (GVariant *status, const void *unused)
 static void
 check_machines (const struct inventory_volume *v, uint64_t size)
 {
-  g_autofree const char **specs = g_new (const char *, v->legs->len);
+  const char *specs[DM_IO_MAX_REGIONS] = { NULL };
 
   for (guint i = 0; i < v->legs->len; i++) {
     const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
@@ -57,15 +57,16 @@ check_legs (GIOStream *stream, uint64_t size)
 {
   g_autoptr (GVariant) status = call (stream, "status", no_params ());
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
-  g_autofree const char **specs = g_new0 (const char *, legs->len);
+  const guint n = MIN (legs->len, DM_IO_MAX_REGIONS);
+  const char *specs[DM_IO_MAX_REGIONS] = { NULL };
 
   if (size <= value_get_number (status, "size"))
     return;
-  for (guint i = 0; i < legs->len; i++)
+  for (guint i = 0; i < n; i++)
     if (value_get_bool (legs->pdata[i], "reachable"))
       specs[i] = value_get_string (legs->pdata[i], "spec");
-  probe_drop_silent (specs, legs->len);
-  confirm_size (specs, legs->len, size);
+  probe_drop_silent (specs, n);
+  confirm_size (specs, n, size);
 }
 
 static GVariant *
