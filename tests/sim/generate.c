@@ -156,8 +156,26 @@ strike_during_a_rollback (void)
   act (FAULTS_SNAPSHOTS);
 }
 
+static void
+strike_during_a_rebuild (void)
+{
+  perform ("rebuild-after");
+  perform ("die");
+  if (ROLL (chance (60)))
+    perform ("wait for=rebuild-started within=30s");
+  else {
+    perform ("stop background=no");
+    perform ("heal-timer background=no");
+    perform ("sleep for=10s");
+    perform ("heal-timer background");
+  }
+  wait_for_events (1500, 10000);
+  act (0);
+}
+
 static const struct act_kind sequences[] = {
   { NULL, die_during_a_drain, FAULTS_LASTING | FAULTS_CHANGES, { 0, 0, 5 } },
+  { NULL, strike_during_a_rebuild, FAULTS_LASTING | FAULTS_CHANGES, { 0, 0, 8 } },
   { NULL, test_a_failed_leg, FAULTS_LASTING | FAULTS_CHANGES, { 4, 4, 2 } },
   { NULL, start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
   { NULL, kill_a_claimant, FAULTS_NETWORK, { 0, 0, 5 } },
