@@ -64,8 +64,10 @@ bounded nbdcopy "$(export_of w "$late")" - | grep -a 'another label or term'
 
 # A witness loses its old leg, but not while the volume may need that.
 kill_named s
+ask vol "write 4096 4096 2" flush
 exits 0 "'vol' stays on .*w.sock.*not whole" machine prune --yes
 boot s
+wait_for has vol 2 3
 wait_for machine_has w .leftovers 1
 [ "$(dmioctl machine prune --yes --json | jq -c 'map([.kind, .witness])')" = '[["retired",true]]' ]
 [ -z "$(find w -name 'leg.img*')" ]
