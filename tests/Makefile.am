@@ -378,6 +378,7 @@ plugin_tests = \
 plain_tests = \
 	compat/test-duplicates.sh \
 	compat/test-labels.sh \
+	compat/test-rebuilt.sh \
 	compat/test-releases.sh \
 	compat/test-upgrade.sh \
 	csi/test-controller.sh \
