@@ -18,6 +18,17 @@
 . "$srcdir/names/cluster.sh"
 set -x
 
+# crash_after REQUEST...: the server dies while these writes are recent.  A checkpoint would end that, but it needs
+# new connections to the leg servers.
+crash_after ()
+{
+  mkdir -p hidden
+  mv n.sock s.sock hidden
+  use "$@"
+  crash_server
+  mv hidden/{n,s}.sock .
+}
+
 for m in n s w; do
   boot $m
 done
@@ -32,8 +43,7 @@ writes=()
 for ((i = 0; i < 32; i++)); do
   writes+=("write $((i << 20)) 4096 0x22")
 done
-use "${writes[@]}" flush "write 8192 4096 0x33"
-crash_server
+crash_after "${writes[@]}" flush "write 8192 4096 0x33"
 kill_named n
 rot s/vol/leg.img 4096
 rot s/vol/leg.img 3145728 # flushed, but among the recent writes
@@ -51,8 +61,7 @@ cmp n/vol/leg.img s/vol/leg.img
 [ "$(status vol .written)" -le 16384 ]
 
 # The journal on a machine has the writes that were not flushed: old data on one leg does not win.
-use "write 16384 8192 0x44"
-crash_server
+crash_after "write 16384 8192 0x44"
 head -c 4096 /dev/zero | tr '\0' '\021' | dd of=n/vol/leg.img bs=4096 seek=4 conv=notrunc
 on one
 dmioctl start vol --takeover
@@ -61,8 +70,7 @@ use "read 16384 8192 0x44"
 [ "$(status vol .integrity.unverified)" -eq 0 ]
 
 # A write that has reached one leg only.
-use "${writes[@]}"
-crash_server
+crash_after "${writes[@]}"
 rot s/vol/leg.img 1048576
 dmioctl start vol --takeover
 dmioctl -m vol wait
