@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/escape.h"
+#include "config/config-file.h"
 #include "config/dictionary.h"
 #include "config/refuse.h"
 #include "config/spec.h"
@@ -101,4 +102,19 @@ places_follow (const struct mirror *mirror, const GPtrArray *legs, const GPtrArr
   append_uris (text, "region", legs);
   append_uris (text, "log", logs);
   return strcmp (text->str, old) == 0 || store (mirror, text, error);
+}
+
+void
+places_add_legs (const struct mirror *mirror, GPtrArray *specs)
+{
+  g_autofree char *text = NULL;
+  const bool is_recorded = g_file_get_contents (mirror->places, &text, NULL, NULL);
+  g_auto (GStrv) lines =
+    is_recorded ? g_strsplit (text, "\n", -1) : config_file_values (mirror->config, "region");
+
+  for (char **line = lines; *line != NULL; line++)
+    if (!is_recorded)
+      g_ptr_array_add (specs, g_strdup (*line));
+    else if (g_str_has_prefix (*line, "region "))
+      g_ptr_array_add (specs, spec_quote (*line + strlen ("region "), ""));
 }

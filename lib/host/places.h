@@ -18,4 +18,7 @@ extern bool places_record (const struct mirror *mirror, GVariant *status, char *
 extern bool places_follow (const struct mirror *mirror, const GPtrArray *legs,
                            const GPtrArray *logs, char **error);
 
+/* Add to SPECS, which frees them, those of the recorded legs.  A leg may come under two names. */
+extern void places_add_legs (const struct mirror *mirror, GPtrArray *specs);
+
 #endif /* DMIO_HOST_PLACES_H */

@@ -46,9 +46,20 @@ touch (const struct spec *spec)
   close (fd);
 }
 
+/* Likewise.  Descriptor 0 is the pipe. */
+static void
+send_sizes (const struct spec *spec)
+{
+  struct probe_sizes sizes;
+
+  if (stat (spec->absolute, &sizes.file) == 0 && S_ISREG (sizes.file.st_mode) &&
+      statfs (spec->absolute, &sizes.file_system) == 0 && write (0, &sizes, sizeof sizes) == -1)
+    _exit (1);
+}
+
 /* A child that stays must not keep a lock, or the pipe of whoever reads our output. */
 static struct probe
-begin (const struct spec *spec)
+begin (const struct spec *spec, void (*ask) (const struct spec *spec))
 {
   int fds[2];
 
@@ -59,7 +70,7 @@ begin (const struct spec *spec)
   if (pid == 0) {
     dup2 (fds[1], 0);
     closefrom (1);
-    touch (spec);
+    ask (spec);
     _exit (0);
   }
   close (fds[1]);
@@ -68,8 +79,9 @@ begin (const struct spec *spec)
   return (struct probe){ pid, fds[0] };
 }
 
+/* SIZES, unless it is NULL, gets what the child has sent. */
 static bool
-answers (struct probe p, uint64_t until)
+answers (struct probe p, uint64_t until, struct probe_sizes *sizes)
 {
   int ready;
 
@@ -80,6 +92,8 @@ answers (struct probe p, uint64_t until)
 
     ready = poll (&(struct pollfd){ p.fd, .events = POLLIN }, 1, (int)msec);
   } while (ready == -1 && errno == EINTR && !die_is_interrupted ());
+  if (ready == 1 && sizes != NULL && read (p.fd, sizes, sizeof *sizes) != sizeof *sizes)
+    *sizes = (struct probe_sizes){ .file.st_mode = 0 };
   close (p.fd);
   if (ready == 1)
     waitpid (p.pid, NULL, 0);
@@ -97,12 +111,12 @@ probe_drop_silent (const char **texts, unsigned int n)
   for (unsigned int i = 0; i < n; i++) {
     AUTO_SPEC *spec = texts[i] != NULL ? spec_parse_region (texts[i], NULL) : NULL;
 
-    probes[i] = begin (spec);
+    probes[i] = begin (spec, touch);
   }
 
   const uint64_t until = clock_now () + TIMEOUT_NSEC;
   for (unsigned int i = 0; i < n; i++)
-    if (!answers (probes[i], until))
+    if (!answers (probes[i], until, NULL))
       texts[i] = NULL;
   g_free (probes);
 }
@@ -117,8 +131,44 @@ probe_or_die (const char *text, unsigned int timeout)
   if (timeout == 0)
     timeout = DM_BDEV_TIMEOUT;
 
-  const struct probe p = begin (spec);
-  if (!answers (p, clock_now () + timeout * NSEC_PER_SEC))
+  const struct probe p = begin (spec, touch);
+  if (!answers (p, clock_now () + timeout * NSEC_PER_SEC, NULL))
     die ("%s: does not answer within %u seconds; try again when it does, or name another place",
          text, timeout);
+}
+
+static gboolean
+has_ended (void *pid, void *text, void *unused)
+{
+  return waitpid (GPOINTER_TO_INT (pid), NULL, WNOHANG) != 0;
+}
+
+static gboolean
+is_asking (void *pid, void *text, void *wanted)
+{
+  return g_str_equal (text, wanted);
+}
+
+/* An exporter calls this for ever, so a file is not asked again while a child hangs on it. */
+struct probe_sizes *
+probe_measure (const char *const *texts, unsigned int n)
+{
+  static GHashTable *hanging; /* the texts by the ids of the children */
+  g_autofree struct probe *probes = g_new (struct probe, n);
+  struct probe_sizes *sizes = g_new0 (struct probe_sizes, n);
+
+  hanging = hanging ?: g_hash_table_new_full (NULL, NULL, NULL, g_free);
+  g_hash_table_foreach_remove (hanging, has_ended, NULL);
+  for (unsigned int i = 0; i < n; i++) {
+    const bool hangs = g_hash_table_find (hanging, is_asking, (void *)texts[i]) != NULL;
+    AUTO_SPEC *spec = hangs ? NULL : spec_parse_region (texts[i], NULL);
+
+    probes[i] = begin (spec, send_sizes);
+  }
+
+  const uint64_t until = clock_now () + TIMEOUT_NSEC;
+  for (unsigned int i = 0; i < n; i++)
+    if (!answers (probes[i], until, &sizes[i]))
+      g_hash_table_insert (hanging, GINT_TO_POINTER (probes[i].pid), g_strdup (texts[i]));
+  return sizes;
 }

@@ -53,22 +53,51 @@ exits 1 'disk.sock has promised' status --check
 dmioctl metrics | grep '^dmio_machine_overcommitted{.*disk.sock.* 1$'
 dmioctl destroy --data --yes vol
 
-# The image would fit, but only with the last room.  Its first batch is taken back.
+# The image fits only with the last room, which it gets where no legs are.
 dmioctl create big --size 39M legs/{a,b}
 ask big "write 0 $(( 20 << 20 )) 1" "write $(( 20 << 20 )) $(( 19 << 20 )) 2" flush
 for target in "$(at disk)" disk/image; do
-  exits 1 'reserve for legs' backup "$target"
+  dmioctl -m big backup "$target"
+  stop_named disk
+  rm -rf disk/{big,image}*
+  boot disk
+done
+
+# Beside the legs of other volumes its first batch is taken back.
+dmioctl create near --size 64K "$(at n)" "$(at s)" "$(at disk)"
+dmioctl create local --size 64K disk/a legs/c
+dmioctl stop near
+dmioctl stop local
+for target in "$(at disk)" disk/image; do
+  exits 1 'reserve for legs' -m big backup --overwrite "$target"
   [ "$(df --output=avail -m disk | tail -n 1)" -gt 38 ]
 done
 ask big "trim 0 $(( 4 << 20 ))" flush
-dmioctl backup disk/image
+dmioctl -m big backup disk/image
 cmp disk/image legs/a
 
 # Nor does an older point take it.  An update in place needs no room.
 ask big "write $(( 8 << 20 )) $(( 4 << 20 )) 3" flush
-exits 1 'cannot be kept' backup disk/image
-dmioctl backup --overwrite disk/image
+exits 1 'cannot be kept' -m big backup disk/image
+dmioctl -m big backup --overwrite disk/image
 cmp disk/image legs/a
+
+# A refusal leaves the last image, also with --overwrite.
+cp legs/a last
+ask big "write 0 $(( 12 << 20 )) 4" flush
+exits 1 'reserve for legs' -m big backup --overwrite disk/image
+dmioctl create restored --from disk/image legs/r
+cmp legs/r last
+dmioctl destroy --data --yes restored
+
+# An update that has given it up with its first batch may use the reserve for the second.
+ask big "trim $(( 35 << 20 )) $(( 4 << 20 ))" flush
+rm -r disk/image*
+dmioctl -m big backup --overwrite disk/image
+ask big "write 0 $(( 20 << 20 )) 5" "write $(( 20 << 20 )) $(( 19 << 20 )) 6" flush
+exits 0 'updated in place' -m big backup --overwrite disk/image
+cmp disk/image legs/a
+fallocate -p -l 4M disk/image
 
 exits 0 'too little room' -m big add --create disk/c
 dmioctl stop big

@@ -291,7 +291,7 @@ history_begin (struct history *h, const struct label *last, bool may_lose)
 
 /* An extent that gets back what the point should have is being repaired, for both. */
 bool
-history_save (struct history *h, const GPtrArray *batch)
+history_save (struct history *h, const GPtrArray *batch, bool keeps_reserve)
 {
   if (h->newest == NULL)
     return true;
@@ -310,7 +310,7 @@ history_save (struct history *h, const GPtrArray *batch)
                    QCOW2_ZERO :
                    extents_offset (extents, index));
   }
-  folder_keep_reserve (h->folder, true); /* a prune may use it, since that makes room */
+  folder_keep_reserve (h->folder, keeps_reserve); /* a prune may use it, since that makes room */
   const int err = qcow2_commit (h->newest, FOLDER_BASE);
   folder_keep_reserve (h->folder, false);
   return conclude_saving (h, err);

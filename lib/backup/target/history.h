@@ -48,7 +48,7 @@ extern int history_reload (struct history *h);
  * about to be written.
  */
 extern bool history_begin (struct history *h, const struct label *last, bool may_lose);
-extern bool history_save (struct history *h, const GPtrArray *batch);
+extern bool history_save (struct history *h, const GPtrArray *batch, bool keeps_reserve);
 
 /* For an image without a header: one that continues the newest point, and prunes none. */
 extern bool history_guess_header (const struct history *h, struct backup_header *header);

@@ -570,7 +570,7 @@ save_batch (struct target *t)
 {
   const uint64_t flags = t->meta.header.flags;
 
-  if (!history_save (t->history, t->batch))
+  if (!history_save (t->history, t->batch, t->o.keeps_reserve))
     return false;
   if (t->meta.header.flags == flags)
     return true;
@@ -578,10 +578,18 @@ save_batch (struct target *t)
   return backup_write_header (&t->meta, BACKUP_WRITING);
 }
 
+/* True if only the end of this update gives the target a consistent image again. */
+static bool
+has_given_up_image (const struct target *t)
+{
+  return t->clone == NULL && t->meta.header.instant != 0 &&
+         !(t->meta.header.flags & BACKUP_HAS_UNDO);
+}
+
 static bool
 check_space (struct target *t)
 {
-  if (!history_has_folder (t->history) ||
+  if (!t->o.keeps_reserve || has_given_up_image (t) || !history_has_folder (t->history) ||
       backup_batch_fits (history_folder (t->history), t->meta.header.extents, t->batch,
                          t->batch_bytes))
     return true;
@@ -593,13 +601,16 @@ check_space (struct target *t)
                         g_strerror (ENOSPC));
 }
 
-/* The new digests become durable with the next batch. */
+/* The new digests become durable with the next batch.  Saving may give up the last image, or else
+ * takes room, so the space is checked before and after it.
+ */
 bool
 target_flush (struct target *t)
 {
   if (t->batch->len == 0)
     return true;
-  if (!check_alone (t) || !save_batch (t) || !check_space (t) || !backup_write_table (&t->meta))
+  if (!check_alone (t) || !check_space (t) || !save_batch (t) || !check_space (t) ||
+      !backup_write_table (&t->meta))
     return false;
   watch_poll (&t->watch);
   if (!backup_io_write (t->task, t->image, t->meta.header.extents, t->batch))

@@ -26,6 +26,7 @@ struct target_options {
   struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool has_4k_sectors, full, overwrite;
+  bool keeps_reserve;  /* its file system has legs, which get the last room (Q17) */
   uint64_t recorded;   /* the time of the backup that the mirror has recorded there, or 0 */
   const char *history; /* for backups_history_has; NULL if the server keeps none */
   const struct backup_keep *keep; /* NULL: as the header says */

@@ -19,6 +19,7 @@
 #include "control/message.h"
 #include "inspect/mounted.h"
 #include "tool/backup/backup.h"
+#include "tool/disks/file-systems.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
@@ -223,7 +224,7 @@ static void
 open_target (struct run *r, const char *text)
 {
   GVariant *const status = r->status;
-  const struct target_options o = {
+  struct target_options o = {
     .uuid = value_get_string (status, "uuid"),
     .name = value_get_string (status, "name"),
     .extents = extents_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
@@ -241,7 +242,10 @@ open_target (struct run *r, const char *text)
     .context = r,
   };
   g_autofree char *spec = resolve (text, &o);
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
 
+  add_members (legs, status, "legs", "spec");
+  o.keeps_reserve = file_systems_have_legs_at (spec, legs, r->timeout);
   must (target_open (&r->target, &tool_task, spec, &o));
   tool_task_add_undo (undo_target, r->target);
 }
