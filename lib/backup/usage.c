@@ -19,6 +19,7 @@
 #include "backup/usage.h"
 #include "base/memory.h"
 #include "base/path.h"
+#include "inspect/xfs.h"
 
 #define MAPPED_EXTENTS 512
 
@@ -27,13 +28,28 @@ struct span {
   uint64_t begin, end;
 };
 
+static bool
+has_reflink (const char *path)
+{
+  const int fd = open (path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  struct xfs_geometry geometry = { .flags = 0 };
+
+  if (fd == -1)
+    return false;
+
+  const bool is_known = ioctl (fd, XFS_GET_GEOMETRY, &geometry) == 0;
+  close (fd);
+  return is_known && geometry.flags & XFS_HAS_REFLINK;
+}
+
 bool
 usage_can_clone (const char *path)
 {
   struct statfs fs;
 
   return statfs (path, &fs) == 0 &&
-         ((uint32_t)fs.f_type == XFS_SUPER_MAGIC || (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
+         ((uint32_t)fs.f_type == XFS_SUPER_MAGIC ? has_reflink (path) :
+                                                   (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
 }
 
 static int

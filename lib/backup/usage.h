@@ -16,7 +16,7 @@ struct usage {
   uint64_t points, full_points, shared;
 };
 
-/* True if the file system of PATH is of a kind whose files can share blocks. */
+/* True if files in the directory PATH can share blocks. */
 extern bool usage_can_clone (const char *path);
 
 /* On such a file system this reads the extents of all files, which can take long.  It ends early,

@@ -29,6 +29,7 @@
 
 #include "block-device/nbd/nbd-uri.h"
 #include "inspect/identity.h"
+#include "inspect/xfs.h"
 
 /* The text of an identity begins with one of these, unless it is that of a block device. */
 #define FILE_PREFIX "file:"
@@ -42,14 +43,6 @@
 #define MAX_VALUE 128
 
 #define ZFS_SUPER_MAGIC 0x2fc12fc1
-
-/* XFS_IOC_FSGEOMETRY_V4, which any user may ask; its header is in a package of its own. */
-struct xfs_geometry {
-  uint64_t before[8];
-  uint8_t uuid[16];
-  uint64_t after[4];
-};
-#define XFS_GET_GEOMETRY _IOR ('X', 124, struct xfs_geometry)
 
 /* The attributes in sysfs that identify a disk, best first. */
 static const struct {

@@ -22,7 +22,7 @@ fi
 . "$srcdir/names/named.sh"
 requires_python_nbd
 
-# small DIRECTORY MIB: so much is free there.
+# small DIRECTORY MIB [OPTION of mkfs.xfs...]: so much is free there.
 small ()
 {
   local free
@@ -30,7 +30,7 @@ small ()
   case ${DMIO_SPACE_FS:-tmpfs} in
     tmpfs) mount -t tmpfs -o "size=$(( $2 + 1 ))m,nr_inodes=100" dmio-test "$1" ;;
     ext4) truncate -s 96M "$1.fs" && mkfs.ext4 -q -m 0 -b 4096 -N 100 "$1.fs" ;;&
-    xfs) truncate -s 300M "$1.fs" && mkfs.xfs -q "$1.fs" ;;&
+    xfs) truncate -s 300M "$1.fs" && mkfs.xfs -q "${@:3}" "$1.fs" ;;&
     *) mount -o loop "$1.fs" "$1" || skip "$DMIO_SPACE_FS cannot be mounted" ;;
   esac
   at_exit "umount -l $tmp/$1"

@@ -36,6 +36,10 @@ wait_for machine_has n ".points $mib" 3
 
 # Without clones each is a full copy.  Those that have found room are taken back.
 exits 1 'too little free space for the snapshots' machine drain "$(at n)" --to "$(at e)"
+DMIO_SPACE_FS=xfs small plain 40 -m reflink=0
+boot plain
+exits 1 'too little free space for the snapshots' machine drain "$(at n)" --to "$(at plain)"
+stop_named plain
 exits 0 'too little room' -m a replace "$(at n)" "$(at e)"
 lacks_room ()
 {
