@@ -21,7 +21,15 @@
 static struct room_need
 need_of (const struct placement_wish *wish)
 {
-  return (struct room_need){ wish->needed, wish->points, wish->cloned_points };
+  const uint64_t log = wish->log ?: room_for_log (wish->size, wish->needed);
+
+  return (struct room_need){ wish->needed + log, wish->points, wish->cloned_points };
+}
+
+static bool
+has_room (const struct survey *s, const struct placement_wish *wish, struct room_need need)
+{
+  return (wish->is_unasked ? room_fits_with_headroom : room_fits) (s, wish->name, need);
 }
 
 const char *
@@ -47,9 +55,9 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
     return "has too small a max-size=";
   if (wish->is_thick && s->version == NULL)
     return "has a leg server that is too old for thick volumes, until dmio is upgraded there";
-  if (!room_fits (s, wish->name, (struct room_need){ .leg = MAX (wish->needed, 1) }))
+  if (!has_room (s, wish, (struct room_need){ .leg = need_of (wish).leg }))
     return NO_ROOM;
-  if (!room_fits (s, wish->name, need_of (wish)))
+  if (!has_room (s, wish, need_of (wish)))
     return NO_ROOM " for the snapshots";
   return NULL;
 }
@@ -120,6 +128,25 @@ shared_risk (const struct inventory_machine *m, const struct placement_wish *wis
          count_near (wish->voters, m, zones_same_computer);
 }
 
+/* A witness takes little, and its zone is all that it is for. */
+static bool
+breaks_promises (const struct inventory_machine *m, const struct placement_wish *wish)
+{
+  struct room_need full = need_of (wish);
+
+  full.leg = wish->size + room_for_log (wish->size, wish->size);
+  return wish->is_unasked && wish->size > 0 && !room_fits_with_promises (m->survey, full);
+}
+
+static bool
+is_better (const struct inventory_machine *m, const struct inventory_machine *than,
+           const struct placement_wish *wish, const GPtrArray *chosen)
+{
+  if (breaks_promises (m, wish) != breaks_promises (than, wish))
+    return breaks_promises (than, wish);
+  return shared_risk (m, wish, chosen) < shared_risk (than, wish, chosen);
+}
+
 GPtrArray *
 placement_choose (const struct inventory *all, const struct placement_wish *wish, unsigned int n)
 {
@@ -135,8 +162,7 @@ placement_choose (const struct inventory *all, const struct placement_wish *wish
     unsigned int best = 0;
 
     for (unsigned int i = 1; i < able->len; i++)
-      if (shared_risk (able->pdata[i], wish, chosen) <
-          shared_risk (able->pdata[best], wish, chosen))
+      if (is_better (able->pdata[i], able->pdata[best], wish, chosen))
         best = i;
     g_ptr_array_add (chosen, g_ptr_array_steal_index (able, best));
   }
@@ -199,8 +225,7 @@ find_retired (const struct inventory *all, const struct inventory_volume *v,
 
     if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
         takes_members (all, at.machine) && (at.replica->leg.size > 0) == (wish->size > 0) &&
-        leftover_may_rejoin (all, v, at) &&
-        room_fits (at.machine->survey, wish->name, need_of (wish)))
+        leftover_may_rejoin (all, v, at) && has_room (at.machine->survey, wish, need_of (wish)))
       return at.machine;
   }
   return NULL;
@@ -210,16 +235,18 @@ static struct placement_wish
 wish_for_member (const struct inventory_volume *v, bool is_leg, const GPtrArray *without)
 {
   const struct room_need need = room_need_of (v);
+  const uint64_t log = room_for_log_of (v);
 
   if (!is_leg)
-    return (struct placement_wish){ v->name, .without = without };
+    return (struct placement_wish){ v->name, .without = without, .log = log };
   return (struct placement_wish){ v->name,
                                   v->log->volume * DM_IO_SECTOR_SIZE,
-                                  need.leg,
+                                  need.leg - log,
                                   without,
                                   record_has (v->log->record, RECORD_THICK, NULL),
                                   .points = need.points,
-                                  .cloned_points = need.cloned_points };
+                                  .cloned_points = need.cloned_points,
+                                  .log = log };
 }
 
 static GPtrArray *
@@ -240,7 +267,7 @@ struct search {
   bool is_leg;
   const struct inventory_machine *leaving;
   const GPtrArray *excluded;
-  bool reserves;
+  bool is_asked; /* by a command, for which the room is reserved at once */
   unsigned int timeout;
 };
 
@@ -267,7 +294,7 @@ find_best (const struct search *s, const struct placement_wish *wish)
     const struct inventory_machine *m = s->all->machines->pdata[i];
 
     if (!g_ptr_array_find ((GPtrArray *)wish->without, m, NULL) && has_begun (m, wish->name) &&
-        takes_members (s->all, m) && room_fits (m->survey, wish->name, need_of (wish)))
+        takes_members (s->all, m) && has_room (m->survey, wish, need_of (wish)))
       return m;
   }
 
@@ -285,12 +312,13 @@ find_willing (const struct search *s, bool with_snapshots, char **obstacles)
   g_autoptr (GString) refusals = g_string_new (NULL);
   struct placement_wish wish = wish_for_member (s->v, s->is_leg, without);
 
+  wish.is_unasked = !s->is_asked;
   wish.legs = legs;
   wish.voters = voters;
   if (!with_snapshots)
     wish.points = wish.cloned_points = 0;
   for (const struct inventory_machine *m; (m = find_best (s, &wish)) != NULL;) {
-    if (!s->reserves || room_reserve (m->address, wish.name, need_of (&wish), false, s->timeout))
+    if (!s->is_asked || room_reserve (m->address, wish.name, need_of (&wish), false, s->timeout))
       return m;
     g_ptr_array_add (without, (void *)m);
     g_string_append_printf (refusals, "; %s: " NO_ROOM, m->address);
@@ -308,7 +336,8 @@ find_member (const struct search *s, char **obstacles)
   const struct inventory_member *old = placement_member_on (s->v->legs, s->leaving);
   const struct inventory_machine *m = find_willing (s, true, obstacles);
 
-  if (m != NULL || !s->is_leg || (old != NULL && old->is_found))
+  if (m != NULL || !s->is_leg ||
+      (old != NULL && old->is_found && !old->place.replica->cannot_store))
     return m;
   g_clear_pointer (obstacles, g_free);
   return find_willing (s, false, obstacles);
@@ -319,7 +348,7 @@ placement_choose_member (const struct inventory *all, const struct inventory_vol
                          const struct inventory_machine *leaving, const GPtrArray *excluded,
                          char **obstacles)
 {
-  return find_member (&(struct search){ all, v, is_leg, leaving, excluded, .reserves = false },
+  return find_member (&(struct search){ all, v, is_leg, leaving, excluded, .is_asked = false },
                       obstacles);
 }
 
@@ -329,5 +358,5 @@ placement_reserve_member (const struct inventory *all, const struct inventory_vo
                           const GPtrArray *excluded, unsigned int timeout, char **obstacles)
 {
   return find_member (
-    &(struct search){ all, v, is_leg, leaving, excluded, .reserves = is_leg, timeout }, obstacles);
+    &(struct search){ all, v, is_leg, leaving, excluded, .is_asked = true, timeout }, obstacles);
 }

@@ -19,6 +19,8 @@ struct placement_wish {
   /* The machines where the volume has legs and votes, whose zones are avoided; or NULL. */
   const GPtrArray *legs, *voters;
   uint64_t points, cloned_points; /* are needed too, as in struct room_need */
+  uint64_t log;                   /* likewise, for the log; 0: as SIZE and NEEDED suggest */
+  bool is_unasked;                /* it leaves headroom, and a leg puts promises before zones */
 };
 
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */
@@ -44,15 +46,15 @@ extern const struct inventory_member *placement_member_on (const GArray *members
 /* The machine for a new leg or witness of V in place of that on LEAVING, among those that V does
  * not use and that are not in EXCLUDED; both may be NULL.  One with the empty files of an
  * interrupted replace comes first, and one with a retired replica last.  If there is none,
- * *OBSTACLES is set as by placement_explain.
+ * *OBSTACLES is set as by placement_explain.  This is for a copy that nobody has asked for.
  */
 extern const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
                          const struct inventory_machine *leaving, const GPtrArray *excluded,
                          char **obstacles);
 
-/* The same, and that machine has reserved the room of a leg, so that no other command counts on it
- * (Q17).  If the replace does not begin, room_release ends that early.
+/* The same for a command.  That machine has reserved the room, so that no other command counts on
+ * it (Q17).  If the replace does not begin, room_release ends that early.
  */
 extern const struct inventory_machine *
 placement_reserve_member (const struct inventory *all, const struct inventory_volume *v,

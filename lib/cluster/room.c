@@ -14,9 +14,15 @@
 #include "cluster/room.h"
 #include "config/record.h"
 #include "dm-mirror/monitor/low-space.h"
+#include "dm-sum/dm-sum.h"
 
 /* With less, a machine counts as full. */
 #define LEAST_ROOM (UINT64_C (16) << 20)
+
+/* A log takes about so much without its checksums. */
+#define LOG_BYTES (UINT64_C (256) << 10)
+/* The journal of the checksums has about this part of the volume's size, up to its limit. */
+#define JOURNAL_PART 15
 
 /*----------------------------------------------------------------------
  * A machine
@@ -92,9 +98,20 @@ is_thick (const struct inventory_volume *v)
   return record_has (v->log->record, RECORD_THICK, NULL);
 }
 
+/* The journal is allocated at once, and the table as the data is written. */
+uint64_t
+room_for_log (uint64_t size, uint64_t data)
+{
+  const sector_t journal = dm_sum_sectors (0);
+  const sector_t table = dm_sum_sectors (data / DM_IO_SECTOR_SIZE) - journal;
+
+  return LOG_BYTES + MIN (size / JOURNAL_PART, journal * DM_IO_SECTOR_SIZE) +
+         table * DM_IO_SECTOR_SIZE;
+}
+
 /* A leg may have allocated zeroes, and may lack snapshots. */
-struct room_need
-room_need_of (const struct inventory_volume *v)
+static struct room_need
+need_without_log (const struct inventory_volume *v)
 {
   struct room_need need = { .leg = 0 };
 
@@ -114,15 +131,71 @@ room_need_of (const struct inventory_volume *v)
   return need;
 }
 
-bool
-room_fits (const struct survey *s, const char *name, struct room_need need)
+/* Scattered data needs more of the table.  A stopped volume has given its journal back. */
+uint64_t
+room_for_log_of (const struct inventory_volume *v)
+{
+  const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
+  uint64_t used = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
+
+    if (m->works)
+      used = MAX (used, m->place.replica->log.used);
+  }
+  return CLAMP (used, room_for_log (size, need_without_log (v).leg), room_for_log (size, size));
+}
+
+struct room_need
+room_need_of (const struct inventory_volume *v)
+{
+  struct room_need need = need_without_log (v);
+
+  need.leg += room_for_log_of (v);
+  return need;
+}
+
+static bool
+fits (const struct survey *s, const char *name, struct room_need need, uint64_t headroom)
 {
   const struct survey_replica *r = survey_find (s, name);
   const struct survey_export none = { .size = 0 };
   struct room room = room_of_survey (s);
 
   room.reserved -= reserved_for (s, name);
-  return room_holds (&room, room_rest (&room, need, r != NULL ? &r->leg : &none));
+
+  const struct room_need rest =
+    room_rest (&room, need, r != NULL ? &r->leg : &none, r != NULL ? &r->log : &none);
+  return room_holds (&room, rest) &&
+         room_holds (&room, (struct room_need){ .leg = rest.leg + rest.points + headroom });
+}
+
+bool
+room_fits (const struct survey *s, const char *name, struct room_need need)
+{
+  return fits (s, name, need, 0);
+}
+
+bool
+room_fits_with_headroom (const struct survey *s, const char *name, struct room_need need)
+{
+  const struct survey_replica *r = survey_find (s, name);
+  const uint64_t own = MAX (r != NULL ? room_promised_to (&r->leg) : 0, reserved_for (s, name));
+  const uint64_t others = room_minus (room_of_survey (s).promised, own);
+  const uint64_t reserve = s->capacity - room_for_points (s->capacity, s->capacity);
+
+  return fits (s, name, need, MAX (reserve, MIN (others, LEAST_ROOM)));
+}
+
+bool
+room_fits_with_promises (const struct survey *s, struct room_need need)
+{
+  const struct room room = room_of_survey (s);
+
+  return !room.has_sizes ||
+         room.promised + need.leg + (room.can_clone ? need.cloned_points : need.points) <=
+           room.free;
 }
 
 /* A thick leg that has its size is resynced whether or not all of it is allocated. */
@@ -131,13 +204,15 @@ room_can_resync (const struct inventory_volume *v, const struct inventory_member
 {
   const struct survey *s = leg->place.machine != NULL ? leg->place.machine->survey : NULL;
   const struct survey_replica *r = leg->place.replica;
-  const struct room_need need = { .leg = room_need_of (v).leg };
+  const uint64_t data = need_without_log (v).leg;
+  /* A log that exists makes do with the room that it finds (E10). */
+  const uint64_t log = r != NULL && r->log.size > 0 ? r->log.used : room_for_log_of (v);
 
   if (s == NULL || (r != NULL && r->hangs))
     return true;
-  if (is_thick (v) ? r != NULL && r->leg.size >= need.leg : leg->works)
+  if (is_thick (v) ? r != NULL && r->leg.size >= data : leg->works)
     return true;
-  return room_fits (s, v->name, need);
+  return room_fits (s, v->name, (struct room_need){ .leg = data + log });
 }
 
 bool
@@ -235,7 +310,8 @@ describe_excess (const char *leg, uint64_t capacity, unsigned int legs, uint64_t
   g_autofree char *each = g_format_size_full (size, G_FORMAT_SIZE_IEC_UNITS);
 
   return g_strdup_printf ("the file system of %s has %s in all, which is too little for %u %s of "
-                          "%s; writes fail when it is full, and a volume cannot shrink",
+                          "%s with checksums; writes fail when it is full, "
+                          "and a volume cannot shrink",
                           leg, has, legs, legs == 1 ? "leg" : "legs", each);
 }
 
@@ -251,7 +327,7 @@ room_check_size (const char *const *legs, unsigned int n, uint64_t size, unsigne
       all[i] = file_system_of (legs[i], timeout);
     for (unsigned int other = 0; other < i; other++)
       sharing += all[i].device != 0 && all[i].device == all[other].device;
-    if (all[i].capacity != 0 && size > all[i].capacity / sharing)
+    if (all[i].capacity != 0 && size + room_for_log (size, size) > all[i].capacity / sharing)
       return describe_excess (legs[i], all[i].capacity, sharing, size);
   }
   return NULL;

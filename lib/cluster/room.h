@@ -33,7 +33,8 @@ struct room {
 
 /* What a complete replica takes.  Its snapshots take less on a file system with clones. */
 struct room_need {
-  uint64_t leg, points, cloned_points;
+  uint64_t leg; /* with its copy of the log; a witness has only that */
+  uint64_t points, cloned_points;
 };
 
 static inline uint64_t
@@ -81,14 +82,15 @@ room_is_overcommitted (const struct room *room)
   return room->has_sizes && room->promised > room->free - room->free / 10;
 }
 
-/* What is left of NEED on this machine for a replica that has LEG already. */
+/* What is left of NEED on this machine for a replica that has LEG and LOG already. */
 static inline struct room_need
-room_rest (const struct room *room, struct room_need need, const struct survey_export *leg)
+room_rest (const struct room *room, struct room_need need, const struct survey_export *leg,
+           const struct survey_export *log)
 {
   const uint64_t points =
     room_minus (room->can_clone ? need.cloned_points : need.points, leg->points);
 
-  return (struct room_need){ room_minus (need.leg, leg->used), points, points };
+  return (struct room_need){ room_minus (need.leg, leg->used + log->used), points, points };
 }
 
 static inline uint64_t
@@ -97,14 +99,15 @@ room_available (const struct room *room)
   return room_minus (room->free, room->reserved);
 }
 
-/* True if such a REST fits, with its checksums; or if that is not known. */
+/* True if such a REST fits, or if that is not known. */
 static inline bool
 room_holds (const struct room *room, struct room_need rest)
 {
-  const uint64_t leg = rest.leg + rest.leg / 512, available = room_available (room);
+  const uint64_t available = room_available (room);
 
   return !room->has_sizes ||
-         (leg <= available && rest.points <= room_for_points (room->capacity, available - leg));
+         (rest.leg <= available &&
+          rest.points <= room_for_points (room->capacity, available - rest.leg));
 }
 
 struct inventory;
@@ -120,10 +123,19 @@ extern struct room room_of (const struct inventory *all, const struct inventory_
 /* By the rule for the health problem space-low. */
 extern bool room_is_low (const struct room *room);
 
+/* About what a copy of the log takes with its checksums, if a volume of SIZE has so much DATA. */
+extern uint64_t room_for_log (uint64_t size, uint64_t data);
+/* The same for a new copy of the log of V, as the others show it. */
+extern uint64_t room_for_log_of (const struct inventory_volume *v);
 /* For a new leg of V, as the legs that work show it. */
 extern struct room_need room_need_of (const struct inventory_volume *v);
 /* True if the replica NAME, which may exist in part, has room for NEED on that machine. */
 extern bool room_fits (const struct survey *s, const char *name, struct room_need need);
+/* True if NEED also leaves the machine its reserve, and room for the next writes of other legs. */
+extern bool room_fits_with_headroom (const struct survey *s, const char *name,
+                                     struct room_need need);
+/* True if the machine can keep all its promises after a new replica has taken NEED. */
+extern bool room_fits_with_promises (const struct survey *s, struct room_need need);
 /* False if the machine of that LEG of V is known to have no room for what the leg lacks. */
 extern bool room_can_resync (const struct inventory_volume *v, const struct inventory_member *leg);
 /* True if the next writes to that LEG are likely to find no room. */
@@ -143,8 +155,8 @@ extern bool room_reserve (const char *address, const char *name, struct room_nee
                           bool is_coming, unsigned int timeout);
 extern void room_release (const char *address, const char *name, unsigned int timeout);
 
-/* A warning if a file system could not hold its legs with SIZE even if it had nothing else; or
- * NULL.  LEGS has N SPECs or NULLs; a file need not exist, and must not hang.
+/* A warning if a file system could not hold its legs with SIZE and their logs even if it had
+ * nothing else; or NULL.  LEGS has N SPECs or NULLs; a file need not exist, and must not hang.
  */
 extern char *room_check_size (const char *const *legs, unsigned int n, uint64_t size,
                               unsigned int timeout);

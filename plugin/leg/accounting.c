@@ -204,11 +204,12 @@ add_reservations (struct accounting *a, GKeyFile *keys, struct room *room)
   g_hash_table_foreach_remove (a->reservations, has_lapsed, NULL);
   g_hash_table_iter_init (&all, a->reservations);
   while (g_hash_table_iter_next (&all, &name, &value)) {
-    const struct survey_export leg = survey_parse_export (keys, name, SURVEY_LEG);
+    const struct survey_export leg = survey_parse_export (keys, name, SURVEY_LEG),
+                               log = survey_parse_export (keys, name, SURVEY_LOG);
     g_autofree char *key = g_strconcat (SURVEY_RESERVED, name, NULL);
     struct reservation *r = value;
 
-    r->rest = room_rest (room, r->need, &leg);
+    r->rest = room_rest (room, r->need, &leg, &log);
     room->reserved += r->rest.leg + r->rest.points;
     room->promised += room_minus (r->rest.leg, room_promised_to (&leg)) + r->rest.points;
     g_key_file_set_uint64 (keys, SURVEY_MACHINE, key, r->rest.leg + r->rest.points);
@@ -269,9 +270,10 @@ bool
 accounting_reserve (struct accounting *a, GKeyFile *keys, const char *name, struct room_need need,
                     bool is_coming)
 {
-  const struct survey_export leg = survey_parse_export (keys, name, SURVEY_LEG);
+  const struct survey_export leg = survey_parse_export (keys, name, SURVEY_LEG),
+                             log = survey_parse_export (keys, name, SURVEY_LOG);
   struct room room = count_replicas (keys);
-  struct reservation r = { need, room_rest (&room, need, &leg),
+  struct reservation r = { need, room_rest (&room, need, &leg, &log),
                            clock_now () + ROOM_LEASE_SECONDS * NSEC_PER_SEC };
 
   pthread_mutex_lock (&a->lock);

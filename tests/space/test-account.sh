@@ -49,17 +49,17 @@ machine_has e ".points $mib" 7
 dmioctl destroy --data --yes a
 
 # Each of two volumes would fit.  A replica that is still empty has its room, also after its leg
-# server has forgotten that.
+# server has forgotten that.  That includes over 1 MiB for its log.
 for name in b c; do
   dmioctl create $name --size 16M "$(at n)" "$(at s)" "$(at vault)"
   ask $name "write 0 $(( 14 << 20 )) 1" flush
 done
 dmioctl -m b pause
 dmioctl -m b replace "$(at n)" "$(at e)"
-machine_has e ".reserved $mib" 14
+machine_has e ".reserved $mib" 15
 kill_named e
 boot e
-wait_for machine_has e ".reserved $mib" 14
+wait_for machine_has e ".reserved $mib" 15
 exits 1 'too little free space' create thick --size 14M --thick --copies 4
 exits 1 'reserve for legs' -m c backup "$(at e)"
 dmioctl -m b replace --cancel "$(at n)"

@@ -78,7 +78,7 @@ has_room (const struct cluster *c, const char *text, uint64_t size, struct machi
 
   const struct survey_replica *r = survey_find (survey, c->name);
   if ((r != NULL && r->leg.size > 0) ||
-      room_fits (survey, c->name, (struct room_need){ .leg = size }))
+      room_fits (survey, c->name, (struct room_need){ .leg = size + room_for_log (size, size) }))
     return true;
   error->code = MACHINE_REFUSES;
   return refuse (&error->text,

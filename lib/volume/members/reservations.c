@@ -74,6 +74,15 @@ reservations_need (struct volume *v)
   return need;
 }
 
+static struct room_need
+need_with_log (struct volume *v)
+{
+  struct room_need need = reservations_need (v);
+
+  need.leg += room_for_log (dm_mirror_sectors (v->mirror) * DM_IO_SECTOR_SIZE, need.leg);
+  return need;
+}
+
 /* False if the machine of the leg with this ID has too little room. */
 static bool
 ask (const char *id, struct room_need need)
@@ -109,10 +118,11 @@ reservations_add (struct reservations *r, struct volume *v, unsigned int slot,
   if (!is_file && r == NULL)
     return;
 
-  const struct room_need need = reservations_need (v);
+  const struct room_need need = need_with_log (v);
+  const struct survey_export no_log = { .used = 0 };
   if (!is_file)
     hold (r, slot, id);
-  if (!(is_file ? room_holds (&room, room_rest (&room, need, &has)) : ask (id, need)))
+  if (!(is_file ? room_holds (&room, room_rest (&room, need, &has, &no_log)) : ask (id, need)))
     remark (&v->owner, cmd, G_LOG_LEVEL_MESSAGE,
             "region '%s': its file system has too little room for the volume's data%s; free some "
             "space there, or remove this leg and name another place",
@@ -148,11 +158,10 @@ reservations_review (struct reservations *r)
     const bool is_wanted = is_being_filled (status, i, due != 0);
     if (is_wanted && now >= due) {
       const char *id = dm_mirror_leg_id (r->v->mirror, i);
-      const struct room_need need = reservations_need (r->v);
+      const struct room_need need = need_with_log (r->v);
 
       hold (r, i, id);
-      if (need.leg + need.points > 0)
-        ask (id, need);
+      ask (id, need);
     }
     else if (!is_wanted && due != 0 && due < now + RENEW_NSEC) /* it is older than the status */
       hold (r, i, NULL);

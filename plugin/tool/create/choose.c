@@ -9,6 +9,7 @@
 
 #include "cluster/leftovers.h"
 #include "cluster/placement.h"
+#include "cluster/room.h"
 #include "config/record.h"
 #include "tool/create/choose.h"
 #include "tool/machines/known.h"
@@ -80,21 +81,11 @@ choose (const struct inventory *all, struct placement_wish wish, unsigned int n,
   }
 }
 
-/* FROM may be NULL. */
-static uint64_t
-data_of (const struct point *from)
-{
-  uint64_t bytes = 0;
-
-  for (uint64_t i = 0; from != NULL && i < extents_count (from->label.header.extents); i++)
-    bytes += label_is_zero (&from->label, i) ? 0 : extents_bytes (from->label.header.extents, i);
-  return bytes;
-}
-
 char **
-choose_machines (const char *name, uint64_t size, const struct point *from)
+choose_machines (const char *name, uint64_t size, uint64_t data)
 {
   const unsigned int copies = parse_copies ();
+  const uint64_t needed = options.thick ? size : data;
 
   if (size == 0)
     die ("say how large the volume is to be, such as --size 10G, or give an image with --from");
@@ -104,11 +95,9 @@ choose_machines (const char *name, uint64_t size, const struct point *from)
   g_autoptr (GStrvBuilder) arguments = g_strv_builder_new ();
 
   check_name_is_free (all, name);
-  choose (all,
-          (struct placement_wish){ name, size, .needed = options.thick ? size : data_of (from),
-                                   .is_thick = options.thick },
+  choose (all, (struct placement_wish){ name, size, .needed = needed, .is_thick = options.thick },
           copies, taken, arguments);
-  choose (all, (struct placement_wish){ .name = name },
+  choose (all, (struct placement_wish){ .name = name, .log = room_for_log (size, needed) },
           DM_LOG_LEAST_VOTERS - MIN (copies, DM_LOG_LEAST_VOTERS), taken, arguments);
   return g_strv_builder_end (arguments);
 }

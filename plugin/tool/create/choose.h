@@ -8,11 +8,11 @@
 #ifndef DMIO_TOOL_CREATE_CHOOSE_H
 #define DMIO_TOOL_CREATE_CHOOSE_H
 
-#include "backup/point.h"
+#include <stdint.h>
 
-/* The known machines for the volume NAME of SIZE bytes, as the user would name them; to be freed
- * with g_strfreev.  Exits with a message if there are too few.
+/* The known machines for the volume NAME of SIZE bytes with so much DATA, as the user would name
+ * them; to be freed with g_strfreev.  Exits with a message if there are too few.
  */
-extern char **choose_machines (const char *name, uint64_t size, const struct point *from);
+extern char **choose_machines (const char *name, uint64_t size, uint64_t data);
 
 #endif /* DMIO_TOOL_CREATE_CHOOSE_H */

@@ -27,6 +27,7 @@
 #include "tool/create/machines.h"
 #include "tool/create/new-file.h"
 #include "tool/create/rescue.h"
+#include "tool/create/reserve.h"
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/task.h"
@@ -139,9 +140,10 @@ add_machines (struct creation *c, char **arguments)
 {
   const uint64_t blocks = (MAX (c->wanted, c->image.size) + DM_SUM_BYTES - 1) / DM_SUM_BYTES;
   g_auto (Registration) exports = registration_new ();
-  g_auto (GStrv) chosen = options.copies != NULL ?
-                            choose_machines (c->name, blocks * DM_SUM_BYTES, c->image.point) :
-                            NULL;
+  g_auto (GStrv) chosen =
+    options.copies != NULL ?
+      choose_machines (c->name, blocks * DM_SUM_BYTES, reserve_data_of (c->image.point)) :
+      NULL;
 
   c->is_shared =
     machines_create (c->name, chosen != NULL ? chosen : arguments, blocks * DM_SUM_BYTES, &exports);
@@ -226,6 +228,7 @@ make_and_start (const struct mirror *mirror, struct creation *c, struct registra
   must (r->uuid != NULL);
   if (options.thick && c->is_shared)
     allocate_replicas (r);
+  reserve_end ();
   r->is_new = true;
   r->is_shared = c->is_shared;
   source_image_close (&c->image);
@@ -290,6 +293,8 @@ command_create (char **arguments)
   if (!add_machines (&c, arguments + 1))
     add_locations (&c, mirror, arguments + 1);
   check_size (&c);
+  if (c.is_shared && options.from != NULL)
+    reserve_begin (&c);
   tool_task_add_undo (undo_locations, &c);
   must (creation_prepare (&c));
   if (options.thick)
