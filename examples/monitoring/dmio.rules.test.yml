@@ -153,6 +153,8 @@ tests:
     input_series:
       - series: dmio_machine_overcommitted{instance="e"}
         values: 1x60
+      - series: dmio_file_system_overcommitted{device="8:1"}
+        values: 1x60
       - series: dmio_leg_promised_bytes{leg="0", region="a.img"}
         values: 95x60
       - series: dmio_leg_free_bytes{leg="0", region="a.img"}
@@ -165,6 +167,13 @@ tests:
             exp_annotations:
               summary: Machine e may run full.
               description: Its volumes can take over 90 % of what is free.  Add room, or move some.
+      - eval_time: 35m
+        alertname: DmioFileSystemOvercommitted
+        exp_alerts:
+          - exp_labels: {severity: warning, device: "8:1"}
+            exp_annotations:
+              summary: File system 8:1 may run full.
+              description: "'dmioctl status --check' names a leg there.  Add room, or move some."
       - eval_time: 35m
         alertname: DmioLegOvercommitted
         exp_alerts:

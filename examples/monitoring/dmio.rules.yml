@@ -249,6 +249,14 @@ groups:
           summary: Machine {{ or $labels.machine $labels.instance }} may run full.
           description: Its volumes can take over 90 % of what is free.  Add room, or move some.
 
+      - alert: DmioFileSystemOvercommitted
+        expr: dmio_file_system_overcommitted == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: File system {{ $labels.device }} may run full.
+          description: "'dmioctl status --check' names a leg there.  Add room, or move some."
+
       - alert: DmioLegOvercommitted
         expr: dmio_leg_promised_bytes > 0.9 * dmio_leg_free_bytes
         for: 30m

@@ -70,7 +70,7 @@ confirm_size (const char *const *legs, unsigned int n, uint64_t size)
 {
   g_autofree char *warning = room_check_size (legs, n, size, SIZE_TIMEOUT);
 
-  if (warning != NULL && !confirm (warning, "Use this size anyway?"))
+  if (warning != NULL && (options.yes || !confirm (warning, "Use this size anyway?")))
     note ("%s", warning);
 }
 

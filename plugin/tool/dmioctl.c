@@ -129,6 +129,7 @@ static const GOptionEntry create_options[] = {
     "Take legs that are not empty; what they hold is lost", NULL },
   { "owner", 0, 0, G_OPTION_ARG_STRING, &options.owner,
     "Give the socket to this user, such as that of qemu", "USER[:GROUP]" },
+  YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
 
@@ -164,6 +165,7 @@ static const GOptionEntry destroy_options[] = {
 static const GOptionEntry grow_options[] = {
   { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
     "First give this size to its files, or its legs on machines", "SIZE" },
+  YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
 

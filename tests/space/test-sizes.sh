@@ -14,13 +14,19 @@
 requires script bsdutils
 set -x
 
-# typed ANSWER ARGUMENT...: dmioctl must ask on a terminal.
+# on_terminal ANSWER ARGUMENT...
+on_terminal ()
+{
+  echo "$1" |
+    bounded script -qec "$(printf '%q ' "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" "${@:2}")" \
+      /dev/null > screen
+}
+
+# The same, and dmioctl must ask.
 typed ()
 {
   local status=0
-  echo "$1" |
-    bounded script -qec "$(printf '%q ' "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" "${@:2}")" \
-      /dev/null > screen || status=$?
+  on_terminal "$@" || status=$?
   grep 'Use this size' screen || die "no question"
   return $status
 }
@@ -40,6 +46,26 @@ exits 0 'too little for 1 leg' grow files --size 64M
 [ "$(status files .size)" -eq $(( 64 << 20 )) ]
 dmioctl destroy --data --yes files
 
+# The checksums count too.  With --yes nobody is asked.
+for command in 'create files --size 40M disk/a' 'grow files --size 41M'; do
+  # shellcheck disable=SC2086
+  on_terminal n $command --yes
+  grep 'too little' screen
+done
+dmioctl destroy --data --yes files
+
+# Each of two volumes fits, but not both.  A leg behind a link counts once, and a stopped one too.
+ln -s disk link
+dmioctl create first --size 24M link/a legs/a
+dmioctl metrics > metrics.text
+! grep 'overcommitted{.* 1$' metrics.text || die "a false warning"
+dmioctl create second --size 24M disk/b legs/b
+exits 0 'OK.*file system of .*/a has promised 48' status --check
+dmioctl stop second
+dmioctl metrics | grep '^dmio_file_system_overcommitted{.* 1$'
+dmioctl destroy --data --yes first
+dmioctl destroy --data --yes second
+
 for machine in n s disk; do
   boot $machine
 done
@@ -49,7 +75,7 @@ dmioctl stop vol
 [ "$(stat -c %s disk/vol/leg.img)" -eq $(( 48 << 20 )) ]
 dmioctl start vol
 machine_has disk .overcommitted true
-exits 1 'disk.sock has promised' status --check
+exits 0 'disk.sock has promised' status --check
 dmioctl metrics | grep '^dmio_machine_overcommitted{.*disk.sock.* 1$'
 dmioctl destroy --data --yes vol
 

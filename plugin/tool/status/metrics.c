@@ -13,10 +13,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "cluster/room.h"
 #include "text/exporter.h"
+#include "tool/disks/file-systems.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
@@ -147,6 +149,25 @@ add_machines (struct families *all, const struct overview *o)
     add_machine (all, o->all, machines->pdata[i]);
 }
 
+static void
+add_file_systems (struct families *all, const GPtrArray *mirrors)
+{
+  g_autoptr (GPtrArray) local = file_systems_count (mirrors, NULL);
+
+  for (guint i = 0; i < local->len; i++) {
+    const struct file_system_room *fs = local->pdata[i];
+    g_autofree char *labels =
+      g_strdup_printf ("device=\"%u:%u\"", major (fs->device), minor (fs->device));
+
+    add_gauge (all, "dmio_file_system_free_bytes", "What is free in a file system with legs.",
+               labels, fs->room.free);
+    add_gauge (all, "dmio_file_system_promised_bytes", "What its legs can still take.", labels,
+               fs->room.promised);
+    add_gauge (all, "dmio_file_system_overcommitted", "1 if over 90 % of what is free is promised.",
+               labels, room_is_overcommitted (&fs->room));
+  }
+}
+
 /* Each sample of a server gets the label "mirror", and dmio_up says which have answered. */
 static char *
 merge (GPtrArray *mirrors, char **error)
@@ -175,6 +196,7 @@ merge (GPtrArray *mirrors, char **error)
       add_text (&all, text, answer->mirror->name);
   }
   add_machines (&all, o);
+  add_file_systems (&all, mirrors);
   for (unsigned int i = 0; i < all.texts->len; i++) {
     g_autoptr (GString) family = all.texts->pdata[i];
 

@@ -14,6 +14,7 @@
 #include "cluster/room.h"
 #include "control/message.h"
 #include "tool/attach/attach.h"
+#include "tool/disks/file-systems.h"
 #include "tool/dmioctl-scrub.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
@@ -254,7 +255,7 @@ check_machines (struct findings *f, const struct overview *o)
     const struct inventory_machine *m = machines->pdata[i];
     const struct room room =
       m->survey != NULL ? room_of (o->all, m) : (struct room){ .has_sizes = false };
-    g_autofree char *left = text_size (room.free), *promised = text_size (room.promised);
+    g_autofree char *left = text_size (room.free);
 
     if (m->survey == NULL)
       add_finding (f, HEALTH_WARNING, "machine %s does not answer", m->address);
@@ -263,9 +264,37 @@ check_machines (struct findings *f, const struct overview *o)
                    m->survey->write_error);
     else if (room_is_low (&room))
       add_finding (f, HEALTH_WARNING, "machine %s has only %s free", m->address, left);
-    else if (room_is_overcommitted (&room))
-      add_finding (f, HEALTH_WARNING, "machine %s has promised %s, with %s free", m->address,
-                   promised, left);
+  }
+}
+
+static void
+append_excess (GString *line, const char *kind, const char *name, struct room room)
+{
+  g_autofree char *left = text_size (room.free), *promised = text_size (room.promised);
+  g_autofree char *shown = escape_line (name);
+
+  if (room_is_overcommitted (&room))
+    g_string_append_printf (line, "; %s %s has promised %s, with %s free", kind, shown, promised,
+                            left);
+}
+
+/* Thin volumes may promise too much for good, so this does not change the exit status (U2). */
+static void
+append_promises (GString *line, const struct overview *o, const GPtrArray *mirrors)
+{
+  g_autoptr (GPtrArray) machines = overview_machines (o),
+                        local = file_systems_count (mirrors, NULL);
+
+  for (guint i = 0; i < machines->len; i++) {
+    const struct inventory_machine *m = machines->pdata[i];
+
+    if (m->survey != NULL)
+      append_excess (line, "machine", m->address, room_of_survey (m->survey));
+  }
+  for (guint i = 0; i < local->len; i++) {
+    const struct file_system_room *fs = local->pdata[i];
+
+    append_excess (line, "the file system of", fs->leg, fs->room);
   }
 }
 
@@ -290,6 +319,7 @@ check_all (void)
   check_machines (&f, o);
   g_string_append_printf (line, "%s%u of %u mirrors ok", warning->str, f.n[HEALTH_OK],
                           o->rows->len);
+  append_promises (line, o, mirrors);
   print_check (f.n[HEALTH_CRITICAL] > 0 ? HEALTH_CRITICAL :
                f.n[HEALTH_WARNING] > 0  ? HEALTH_WARNING :
                                           HEALTH_OK,
