@@ -46,6 +46,7 @@ EXTRA_DIST = \
 	packaging/debian/copyright \
 	packaging/debian/dmioctl.install \
 	packaging/debian/dmioctl.lintian-overrides \
+	packaging/debian/dmioctl.postinst \
 	packaging/debian/dmioctl.postrm \
 	packaging/debian/dmioctl.prerm \
 	packaging/debian/libdmio-dev.install \

@@ -46,8 +46,9 @@ server ()
 }
 
 # Booting has started them all.
-systemctl is-active dmio@disk1.socket dmio@disk1.service dmio-monitor@disk1.service
+systemctl is-active dmio@disk1.socket dmio@disk1.service dmio-monitor@disk1.service dmio-heal.timer
 "${dmioctl[@]}" status --check
+systemctl start dmio-heal.service
 sed -i /init=/d /etc/dmio/disk1.conf        # that was for the first start
 head -c 1M /dev/urandom > /run/data
 timeout 60 nbdcopy --flush /run/data "$uri"

@@ -93,6 +93,7 @@ diff <(cd "$srcdir/.." && grep -o '](\.\./examples/[^)]*)' docs/{clients,failove
      <(cd "$doc" && grep -o '](\.\./examples/[^)]*)' docs/{clients,failover,operating}.md)
 [ -d system/etc/dmio ]
 [ -d system/var/lib/dmio ]
+inside systemctl is-enabled dmio-heal.timer
 inside /usr/lib/ocf/resource.d/dmio/dmio meta-data > agent.xml
 
 if [ -z "${DMIO_WITHOUT_VM:-}" ]; then
