@@ -2180,6 +2180,17 @@ living_server_is_left_alone (void)
   history_finish ();
 }
 
+/* A write of a killed server may arrive late, and the voters count from then (Q12). */
+static void
+await_dead_after (void)
+{
+  const uint64_t enough = (DEAD_AFTER + 1) * SECOND;
+
+  sim_sleep (enough);
+  while (network_last_late_write () + enough > sim_now)
+    sim_sleep (network_last_late_write () + enough - sim_now);
+}
+
 /* Leg servers count from their own start, though nobody has opened the replica since. */
 static void
 dead_server_is_taken_over (void)
@@ -2188,7 +2199,7 @@ dead_server_is_taken_over (void)
   write_and_flush (OLD);
   server_kill (server);
   expect_alive ();
-  sim_sleep ((DEAD_AFTER + 1) * SECOND);
+  await_dead_after ();
   expect_dead ();
   server_kill (server);
   FOR_EACH_MEMBER (m)
@@ -2221,7 +2232,7 @@ one_of_two_hosts_takes_over (void)
   begin (SETUP_MACHINES, 3, 0);
   write_and_flush (OLD);
   server_kill (server);
-  sim_sleep ((DEAD_AFTER + 1) * SECOND);
+  await_dead_after ();
 
   struct server *one = start_if_dead (MEMBER (1)->machine);
 
