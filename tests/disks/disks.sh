@@ -27,6 +27,8 @@ for (( next_loop = 10000; ; next_loop += 1000 )); do
   ! flock --nonblock $range_lock || break
   exec {range_lock}>&-
 done
+# 'losetup -f' takes the lowest free device.  Without these, that could be one that is just being unplugged.
+"$python" -S "$srcdir/disks/loop.py" add /dev/loop{0..47}
 
 #-----------------------------------------------------------------------
 # Disks
