@@ -21,6 +21,8 @@ size=$(( 1 << 30 ))
 new_namespace net
 inside net
 launcher=("${inside[@]}") runner=("${inside[@]}")
+# Nothing is lost here, but on a busy host TCP would probe for losses by sending data again.
+echo 0 | "${inside[@]}" tee /proc/sys/net/ipv4/tcp_early_retrans
 for n in 1 2 3; do
   mkdir $n
   launch_named $n -i 127.0.0.$n "$leg_plugin" dir=$n trusted-network=yes
