@@ -469,6 +469,7 @@ libdmio_volume_la_SOURCES = \
 	inspect/stack.h \
 	inspect/state-file.c \
 	inspect/state-file.h \
+	inspect/xfs.h \
 	volume/apply.c \
 	volume/backup-delta.c \
 	volume/backup-targets.c \

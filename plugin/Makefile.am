@@ -199,6 +199,8 @@ dmioctl_SOURCES = \
 	tool/machines/keys.h \
 	tool/create/rescue.c \
 	tool/create/rescue.h \
+	tool/create/reserve.c \
+	tool/create/reserve.h \
 	tool/machines/delete.c \
 	tool/machines/delete.h \
 	tool/machines/drain.c \
@@ -222,6 +224,8 @@ dmioctl_SOURCES = \
 	tool/machines/this-host.c \
 	tool/machines/this-host.h \
 	tool/disks/examine.c \
+	tool/disks/file-systems.c \
+	tool/disks/file-systems.h \
 	tool/disks/member.c \
 	tool/disks/member.h \
 	tool/disks/relabel.c \

@@ -176,6 +176,7 @@ plugin_tests = \
 	plugin/test-completion.sh \
 	space/test-account-clones.sh \
 	space/test-account.sh \
+	space/test-account-logs.sh \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \

@@ -128,25 +128,6 @@ shared_risk (const struct inventory_machine *m, const struct placement_wish *wis
          count_near (wish->voters, m, zones_same_computer);
 }
 
-/* A witness takes little, and its zone is all that it is for. */
-static bool
-breaks_promises (const struct inventory_machine *m, const struct placement_wish *wish)
-{
-  struct room_need full = need_of (wish);
-
-  full.leg = wish->size + room_for_log (wish->size, wish->size);
-  return wish->is_unasked && wish->size > 0 && !room_fits_with_promises (m->survey, full);
-}
-
-static bool
-is_better (const struct inventory_machine *m, const struct inventory_machine *than,
-           const struct placement_wish *wish, const GPtrArray *chosen)
-{
-  if (breaks_promises (m, wish) != breaks_promises (than, wish))
-    return breaks_promises (than, wish);
-  return shared_risk (m, wish, chosen) < shared_risk (than, wish, chosen);
-}
-
 GPtrArray *
 placement_choose (const struct inventory *all, const struct placement_wish *wish, unsigned int n)
 {
@@ -162,7 +143,8 @@ placement_choose (const struct inventory *all, const struct placement_wish *wish
     unsigned int best = 0;
 
     for (unsigned int i = 1; i < able->len; i++)
-      if (is_better (able->pdata[i], able->pdata[best], wish, chosen))
+      if (shared_risk (able->pdata[i], wish, chosen) <
+          shared_risk (able->pdata[best], wish, chosen))
         best = i;
     g_ptr_array_add (chosen, g_ptr_array_steal_index (able, best));
   }

@@ -20,7 +20,7 @@ struct placement_wish {
   const GPtrArray *legs, *voters;
   uint64_t points, cloned_points; /* are needed too, as in struct room_need */
   uint64_t log;                   /* likewise, for the log; 0: as SIZE and NEEDED suggest */
-  bool is_unasked;                /* it leaves headroom, and a leg puts promises before zones */
+  bool is_unasked;                /* it leaves headroom for other legs */
 };
 
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */

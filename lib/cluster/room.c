@@ -188,16 +188,6 @@ room_fits_with_headroom (const struct survey *s, const char *name, struct room_n
   return fits (s, name, need, MAX (reserve, MIN (others, LEAST_ROOM)));
 }
 
-bool
-room_fits_with_promises (const struct survey *s, struct room_need need)
-{
-  const struct room room = room_of_survey (s);
-
-  return !room.has_sizes ||
-         room.promised + need.leg + (room.can_clone ? need.cloned_points : need.points) <=
-           room.free;
-}
-
 /* A thick leg that has its size is resynced whether or not all of it is allocated. */
 bool
 room_can_resync (const struct inventory_volume *v, const struct inventory_member *leg)

@@ -134,8 +134,6 @@ extern bool room_fits (const struct survey *s, const char *name, struct room_nee
 /* True if NEED also leaves the machine its reserve, and room for the next writes of other legs. */
 extern bool room_fits_with_headroom (const struct survey *s, const char *name,
                                      struct room_need need);
-/* True if the machine can keep all its promises after a new replica has taken NEED. */
-extern bool room_fits_with_promises (const struct survey *s, struct room_need need);
 /* False if the machine of that LEG of V is known to have no room for what the leg lacks. */
 extern bool room_can_resync (const struct inventory_volume *v, const struct inventory_member *leg);
 /* True if the next writes to that LEG are likely to find no room. */

@@ -60,12 +60,13 @@ test_unasked (void)
   far.zone = b;
   g_assert_true (choose_one (&all, &wish) == &m[1]);
   far.promised = 150 * MIB;
-  g_assert_true (choose_one (&all, &wish) == &m[0]);
+  g_assert_true (choose_one (&all, &wish) == &m[1]);
   near.promised = far.promised = 500 * MIB;
   g_assert_true (choose_one (&all, &wish) == &m[1]);
 
   /* One would be left with too little for its other legs, and one without its reserve. */
   far.free = 68 * MIB;
+  g_assert_true (choose_one (&all, &wish) == &m[0]);
   near.free = 60 * MIB;
   near.promised = 0;
   g_assert_null (choose_one (&all, &wish));
