@@ -11,6 +11,7 @@
 
 #include "backup/replicas.h"
 #include "base/escape.h"
+#include "cluster/machines/away.h"
 #include "cluster/machines/zones.h"
 #include "cluster/switch-off.h"
 #include "config/config-file.h"
@@ -118,6 +119,21 @@ ask (const struct inventory *all, const GPtrArray *off)
   return reasons;
 }
 
+/* An announcement does not say when the machine goes off, so it does not change the answer. */
+static void
+note_announced (const struct inventory *all, GPtrArray *off)
+{
+  for (guint i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+
+    if (m->survey != NULL && m->same == NULL && !g_ptr_array_find (off, m, NULL) &&
+        inventory_is_away (all, m, NULL))
+      note ("%s is announced as away, but this answer counts on it; check the machines together, "
+            "or use 'dmioctl machine back'",
+            m->address);
+  }
+}
+
 static gboolean
 is_same_computer (const void *a, const void *b)
 {
@@ -206,6 +222,7 @@ command_machine_check (char **arguments)
     if (reasons->len == 0 || !options.wait || waited >= options.timeout) {
       g_auto (GStrv) others = find_others (all, off);
 
+      note_announced (all, off);
       if (options.as_json)
         print_json (reasons, others);
       else
