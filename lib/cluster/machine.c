@@ -411,6 +411,19 @@ machine_delete (const char *text, const struct term_report *seen, const char *to
 }
 
 bool
+machine_set_tombstone (const char *address, const char *uuid, const char *tombstone,
+                       unsigned int timeout, struct machine_error *error)
+{
+  g_autoptr (GString) question = g_string_new (NULL);
+
+  g_string_printf (question, MACHINE_TOMBSTONE "%s.", uuid);
+  append_hex (question, tombstone);
+
+  g_autofree char *answer = machine_ask_uri (address, question->str, timeout, error);
+  return answer != NULL;
+}
+
+bool
 machine_note (const char *text, const char *key, const char *note, unsigned int timeout,
               char **error)
 {

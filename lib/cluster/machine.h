@@ -23,6 +23,9 @@
 #define REPLICA_DELETE "@delete="       /* "UUID.ID.TERM.TOMBSTONE[.COUNT]": see machine_delete */
 #define REPLICA_READ_NOTE "@read-note=" /* "KEY" */
 
+/* A question about no export.  "UUID.TOMBSTONE": see machine_set_tombstone. */
+#define MACHINE_TOMBSTONE "@tombstone="
+
 /* The refusal of a malformed REPLICA_DELETE.  Earlier leg servers answer so to a COUNT. */
 #define REPLICA_DELETE_USAGE "name its volume, its id, its term and a tombstone"
 
@@ -151,6 +154,10 @@ extern bool machine_fence (const char *text, struct term_report *seen, unsigned 
  */
 extern bool machine_delete (const char *text, const struct term_report *seen, const char *tombstone,
                             unsigned int timeout, char **error);
+
+/* Replace the tombstone of the volume UUID.  Earlier leg servers cannot. */
+extern bool machine_set_tombstone (const char *address, const char *uuid, const char *tombstone,
+                                   unsigned int timeout, struct machine_error *error);
 
 /* Have the machine store NOTE under KEY, beside the export that the SPEC TEXT means; an empty NOTE
  * removes it.  KEY has lower-case letters, digits and '-'; NOTE has at most 1900 bytes of UTF-8.

@@ -122,6 +122,16 @@ notes_set_tombstone (const char *directory, const char *uuid, const char *text, 
          refuse (error, "%s cannot be written: %s", file, why->message);
 }
 
+bool
+notes_replace_tombstone (const char *directory, const char *uuid, const char *text, char **error)
+{
+  g_autofree char *file = g_build_filename (directory, TOMBSTONES, uuid, NULL);
+
+  if (access (file, F_OK) == -1)
+    return refuse (error, "%s: %s", file, g_strerror (errno));
+  return notes_set_tombstone (directory, uuid, text, error);
+}
+
 void
 notes_list_tombstones (const char *directory, GKeyFile *keys)
 {

@@ -28,6 +28,8 @@ extern bool notes_remove_all (const char *path, char **error);
 extern bool notes_check_tombstone (const char *directory, char **error);
 extern bool notes_set_tombstone (const char *directory, const char *uuid, const char *text,
                                  char **error);
+extern bool notes_replace_tombstone (const char *directory, const char *uuid, const char *text,
+                                     char **error);
 extern void notes_list_tombstones (const char *directory, GKeyFile *keys);
 
 /* The id in the DIRECTORY of all replicas, to be freed with g_free.  It is made if there is none;

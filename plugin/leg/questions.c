@@ -223,6 +223,7 @@ parse_number (const char *text, uint64_t *number)
 
 /* An export that nobody has used has no label by which it could be named, so it goes with the other
  * one.  A leg has to be empty, too.  So has one that cannot be opened, as on a full file system.
+ * The snapshots of a leg that was removed by hand go likewise.
  */
 static bool
 remove_unused (const struct question *q, char **error)
@@ -234,7 +235,8 @@ remove_unused (const struct question *q, char **error)
   if (path == NULL)
     return true;
   if (stat (path, &st) == -1)
-    return errno == ENOENT || refuse (error, "%s: %s", path, g_strerror (errno));
+    return errno == ENOENT ? directory_remove (q->held, name, error) :
+                             refuse (error, "%s: %s", path, g_strerror (errno));
   if (st.st_blocks != 0 && g_str_has_suffix (name, REPLICA_LEG))
     return true;
 
@@ -275,6 +277,19 @@ delete_export (const struct question *q)
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   g_message ("%s: is deleted", q->path);
   return ANSWER (REPLICA_DONE, "%s\n", q->export);
+}
+
+static char *
+replace_tombstone (const struct question *q)
+{
+  g_auto (GStrv) words = g_strsplit (q->argument, ".", -1);
+  g_autofree char *text = g_strv_length (words) == 2 ? decode (words[1]) : NULL, *why = NULL;
+
+  if (text == NULL || *text == '\0' || !g_uuid_string_is_valid (words[0]))
+    return ANSWER (REPLICA_REFUSED, "%s\n", "name a volume, and a text in hexadecimal");
+  if (!notes_replace_tombstone (directory_options (q->directory)->path, words[0], text, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  return ANSWER (REPLICA_DONE, "%s\n", words[0]);
 }
 
 /*----------------------------------------------------------------------
@@ -569,6 +584,7 @@ static const struct kind {
   { REPLICA_DISCARD, discard, true, true },
   { REPLICA_GROW, grow, true, true },
   { REPLICA_DELETE, delete_export, true, true },
+  { MACHINE_TOMBSTONE, replace_tombstone, false, true },
   { REPLICA_ENLARGE, enlarge, true, true },
   { REPLICA_ALLOCATE, allocate, true, true },
   { REPLICA_READ_NOTE, read_note, true, false },
