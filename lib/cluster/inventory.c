@@ -17,6 +17,9 @@
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 #define PLACE(array, i) g_array_index (array, struct inventory_place, i)
 
+/* A connection that takes so long to fail, as for lack of a route, counts as silence. */
+#define SLOW_USEC G_TIME_SPAN_SECOND
+
 /*----------------------------------------------------------------------
  * Machines
  */
@@ -67,9 +70,12 @@ static void *
 ask (void *context)
 {
   const struct asking *a = context;
+  const int64_t began = g_get_monotonic_time ();
 
   if (a->machine->error.code != MACHINE_SILENT)
     a->machine->survey = survey_take (a->machine->address, a->timeout, &a->machine->error);
+  if (a->machine->error.code == MACHINE_UNREACHABLE && g_get_monotonic_time () - began >= SLOW_USEC)
+    a->machine->error.code = MACHINE_SILENT;
   return NULL;
 }
 
@@ -209,6 +215,15 @@ inventory_volume (const struct inventory *all, const char *uuid)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++)
     if (strcmp (((const struct inventory_volume *)all->volumes->pdata[i])->uuid, uuid) == 0)
+      return all->volumes->pdata[i];
+  return NULL;
+}
+
+const struct inventory_volume *
+inventory_volume_called (const struct inventory *all, const char *name)
+{
+  for (unsigned int i = 0; i < all->volumes->len; i++)
+    if (strcmp (((const struct inventory_volume *)all->volumes->pdata[i])->name, name) == 0)
       return all->volumes->pdata[i];
   return NULL;
 }
@@ -578,9 +593,9 @@ follow (struct inventory *all, const char *text, const char *uuid)
     add_machine (all, *address, false);
 }
 
-/* Tombstones stay for ever, so only those of the volume SOUGHT are followed. */
+/* Tombstones stay for ever, so only those of the volumes SOUGHT are followed. */
 static void
-follow_retired (struct inventory *all, const char *sought)
+follow_retired (struct inventory *all, const char *const *sought)
 {
   for (unsigned int i = 0; i < all->machines->len; i++) {
     const struct survey *s = ((const struct inventory_machine *)all->machines->pdata[i])->survey;
@@ -590,8 +605,8 @@ follow_retired (struct inventory *all, const char *sought)
 
       follow (all, g_hash_table_lookup (r->notes, NOTE_VOTERS), survey_uuid (r));
     }
-    if (s != NULL && sought != NULL)
-      follow (all, g_hash_table_lookup (s->tombstones, sought), sought);
+    for (const char *const *uuid = sought; s != NULL && uuid != NULL && *uuid != NULL; uuid++)
+      follow (all, g_hash_table_lookup (s->tombstones, *uuid), *uuid);
   }
 }
 
@@ -631,7 +646,8 @@ forget_given_up (struct inventory *all, unsigned int first)
 
 /* So many machines have been ASKED. */
 static void
-ask_the_rest (struct inventory *all, unsigned int asked, const char *sought, unsigned int timeout)
+ask_the_rest (struct inventory *all, unsigned int asked, const char *const *sought,
+              unsigned int timeout)
 {
   const unsigned int first = asked;
 
@@ -658,13 +674,13 @@ new_inventory (void)
 }
 
 struct inventory *
-inventory_seek (const char *const *addresses, const char *uuid, unsigned int timeout)
+inventory_seek (const char *const *addresses, const char *const *uuids, unsigned int timeout)
 {
   struct inventory *all = new_inventory ();
 
   for (const char *const *address = addresses; *address != NULL; address++)
     add_machine (all, *address, true);
-  ask_the_rest (all, 0, uuid, timeout);
+  ask_the_rest (all, 0, uuids, timeout);
   return all;
 }
 

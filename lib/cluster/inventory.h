@@ -74,10 +74,10 @@ extern void inventory_ask_recorded (struct inventory *all, unsigned int timeout)
 /* Likewise the machines at ADDRESSES, which do not count as given. */
 extern void inventory_ask_more (struct inventory *all, const char *const *addresses,
                                 unsigned int timeout);
-/* As inventory_take; but if the volume UUID is on none of them, also ask where it has gone. */
-extern struct inventory *inventory_seek (const char *const *addresses, const char *uuid,
+/* As inventory_take; but also ask where those of the volumes UUIDS have gone that are on none. */
+extern struct inventory *inventory_seek (const char *const *addresses, const char *const *uuids,
                                          unsigned int timeout);
-/* Of the machines of OLD.  Those that were silent are not waited for again. */
+/* Of the machines of OLD.  Those that were silent, or slow to fail, are not waited for again. */
 extern struct inventory *inventory_take_again (const struct inventory *old, unsigned int timeout);
 extern void inventory_free (struct inventory *all);
 
@@ -89,6 +89,9 @@ extern const struct inventory_machine *inventory_machine (const struct inventory
                                                           const char *address_or_id);
 extern const struct inventory_volume *inventory_volume (const struct inventory *all,
                                                         const char *uuid);
+/* The first volume with that NAME. */
+extern const struct inventory_volume *inventory_volume_called (const struct inventory *all,
+                                                               const char *name);
 
 /* The log of R if M is a voter, and else its leg. */
 extern const struct survey_export *inventory_export (const struct inventory_member *m,
@@ -111,6 +114,8 @@ extern bool inventory_goes_on (const struct inventory_volume *v, const GPtrArray
 extern bool inventory_is_silent (const struct inventory_volume *v, uint64_t msec);
 /* True if its server still has connections, but is dead by Q12, as after a power loss. */
 extern bool inventory_has_dead_server (const struct inventory_volume *v);
+/* True if it has a server that is neither dead nor superseded at a majority of the voters. */
+extern bool inventory_has_living_server (const struct inventory_volume *v);
 /* The kinds of damage that its log lists (H3), as a set like DAMAGE_ANY. */
 extern unsigned int inventory_damage (const struct inventory_volume *v);
 /* True if a majority of the voters was found, so that no commit can have been missed. */

@@ -295,7 +295,9 @@ is_destroyed (const struct inventory *all, struct inventory_place at)
   if (uuid == NULL || (is_in_use (r) && !leftover_may_be_fenced (r)))
     return false;
 
-  g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, r->description);
+  g_autofree char *destroyed = r->description == NULL && inventory_volume (all, uuid) == NULL ?
+                                 tombstone_ended (all->surveys, uuid) :
+                                 tombstone_destroyed (all->surveys, uuid, r->description);
   return g_strcmp0 (destroyed, r->name) == 0;
 }
 
@@ -310,6 +312,13 @@ leftover_kind (const struct inventory *all, struct inventory_place at)
              find_need (v, at) == NULL ?
            LEFTOVER_RETIRED :
            LEFTOVER_NONE;
+}
+
+bool
+leftover_has_unknown_user (const struct inventory *all, struct inventory_place at)
+{
+  return is_in_use (at.replica) && !leftover_is_retired (all, at) &&
+         leftover_kind (all, at) == LEFTOVER_NONE;
 }
 
 bool
@@ -338,6 +347,17 @@ leftover_obstacle (const struct inventory *all, struct inventory_place at)
     return find_need (v, at);
   return "its volume does not use it, but nothing shows that its data is older; save that with "
          "'dmioctl create NEW --from', or give it up by removing its leg.img there";
+}
+
+const char *
+leftover_why_kept (const struct inventory *all, struct inventory_place at)
+{
+  if (former_volume (all, at) != NULL)
+    return leftover_obstacle (all, at);
+  if (survey_uuid (at.replica) == NULL || !is_stray (all, at.replica) || is_destroyed (all, at))
+    return NULL;
+  return "it is no member of a volume that is known; use 'dmioctl machine add' for the other "
+         "machines of its volume, or remove its directory there if no mirror needs it";
 }
 
 const char *

@@ -53,6 +53,11 @@ extern bool leftover_is_beside_vote (const struct inventory *all, struct invento
 
 /* Why a replica that has left a known volume is no leftover, with advice.  Else NULL. */
 extern const char *leftover_obstacle (const struct inventory *all, struct inventory_place at);
+/* The same, but also for any other stray with a label. */
+extern const char *leftover_why_kept (const struct inventory *all, struct inventory_place at);
+
+/* True if the stray AT has a connection that is not known just to linger. */
+extern bool leftover_has_unknown_user (const struct inventory *all, struct inventory_place at);
 
 /* "retired" or "destroyed"; NULL for LEFTOVER_NONE. */
 extern const char *leftover_kind_name (enum leftover_kind kind);

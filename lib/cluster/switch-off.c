@@ -6,7 +6,6 @@
 #include <config.h>
 
 #include <stdarg.h>
-#include <string.h>
 
 #include "cluster/leftovers.h"
 #include "cluster/room.h"
@@ -198,15 +197,6 @@ check_members (struct check *c, const struct inventory_volume *v)
                                 "once that is in working order, use 'dmioctl heal'");
 }
 
-static bool
-has_volume_called (const struct inventory *all, const char *name)
-{
-  for (unsigned int i = 0; i < all->volumes->len; i++)
-    if (strcmp (((const struct inventory_volume *)all->volumes->pdata[i])->name, name) == 0)
-      return true;
-  return false;
-}
-
 /* Backups and blank replicas have no label. */
 static void
 check_stray (struct check *c, struct inventory_place at)
@@ -215,13 +205,12 @@ check_stray (struct check *c, struct inventory_place at)
   const char *uuid = survey_uuid (r);
   const struct inventory_volume *v = uuid != NULL ? inventory_volume (c->all, uuid) : NULL;
 
-  if (r->hangs && !has_volume_called (c->all, r->name))
+  if (r->hangs && inventory_volume_called (c->all, r->name) == NULL)
     object (c, r->name, "unknown",
             "the replica '%s' hangs, and no other machine knows its volume; look at its disk, or "
             "use 'dmioctl machine add' for the others",
             r->name);
-  else if ((r->leg.report.in_use || r->log.report.in_use) && !leftover_is_retired (c->all, at) &&
-           leftover_kind (c->all, at) == LEFTOVER_NONE)
+  else if (leftover_has_unknown_user (c->all, at))
     object (c, r->name, "unknown",
             "the replica '%s' is in use, but no majority log names it; stop its server", r->name);
   else if (uuid != NULL && v == NULL && leftover_kind (c->all, at) == LEFTOVER_NONE)

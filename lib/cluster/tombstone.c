@@ -52,12 +52,14 @@ get_name (GKeyFile *keys, const char *group)
  */
 
 char *
-tombstone_of_retired (const char *uuid, const char *const *places)
+tombstone_of_retired (const char *uuid, const char *own, const char *const *places)
 {
   g_autoptr (GKeyFile) keys = begin (RETIRED, uuid);
   g_autoptr (GPtrArray) addresses = g_ptr_array_new_null_terminated (1, g_free, TRUE);
-  size_t bytes = 0;
+  size_t bytes = own != NULL ? strlen (own) : 0;
 
+  if (own != NULL)
+    g_key_file_set_string (keys, RETIRED, "place", own);
   for (const char *const *place = places; *place != NULL; place++) {
     g_autofree char *address = machine_address_of (*place, REPLICA_LOG);
 
@@ -67,6 +69,19 @@ tombstone_of_retired (const char *uuid, const char *const *places)
   g_key_file_set_string_list (keys, RETIRED, "machines", (const char *const *)addresses->pdata,
                               addresses->len);
   return g_key_file_to_data (keys, NULL, NULL);
+}
+
+/* A voter that was retired in order has no superblock any more. */
+char *
+tombstone_last_address (const struct survey_replica *r)
+{
+  g_autoptr (GKeyFile) keys =
+    parse (g_hash_table_lookup (r->notes, NOTE_VOTERS), RETIRED, survey_uuid (r));
+  g_autofree char *noted =
+    keys != NULL ? g_key_file_get_string (keys, RETIRED, "place", NULL) : NULL;
+  const char *place = survey_own_place (r) ?: noted;
+
+  return place != NULL ? machine_address_of (place, REPLICA_LOG) : NULL;
 }
 
 static char **
@@ -96,6 +111,17 @@ tombstone_addresses (const char *text, const char *uuid)
  * Destroyed volumes
  */
 
+static void
+set_former (GKeyFile *keys, char *const *former)
+{
+  g_autofree char *history = g_key_file_get_value (keys, DESTROYED, "history", NULL);
+  size_t n = 0, bytes = strlen (history ?: "");
+
+  while (former[n] != NULL && (bytes += strlen (former[n]) + 1) <= MOST_BYTES)
+    n++;
+  g_key_file_set_string_list (keys, DESTROYED, "machines", (const char *const *)former, n);
+}
+
 /* It has as much of the last superblock as tells an older copy of the log from a split brain. */
 char *
 tombstone_of_voter (const char *name, const struct log_description *log, int number,
@@ -115,13 +141,27 @@ tombstone_of_voter (const char *name, const struct log_description *log, int num
   g_key_file_set_uint64 (keys, DESTROYED, "era", last->era);
   g_key_file_set_uint64 (keys, DESTROYED, "epoch", last->epoch);
   g_key_file_set_value (keys, DESTROYED, "history", history->str);
-
-  size_t n = 0, bytes = history->len;
-  while (former != NULL && former[n] != NULL && (bytes += strlen (former[n]) + 1) <= MOST_BYTES)
-    n++;
-  if (n > 0)
-    g_key_file_set_string_list (keys, DESTROYED, "machines", (const char *const *)former, n);
+  set_former (keys, former);
   return g_key_file_to_data (keys, NULL, NULL);
+}
+
+char *
+tombstone_with_former (const char *text, const char *uuid, char *const *former)
+{
+  g_autoptr (GKeyFile) keys = parse (text, DESTROYED, uuid);
+
+  if (keys == NULL)
+    return NULL;
+  set_former (keys, former);
+  return g_key_file_to_data (keys, NULL, NULL);
+}
+
+char *
+tombstone_name (const char *text, const char *uuid)
+{
+  g_autoptr (GKeyFile) keys = parse (text, DESTROYED, uuid);
+
+  return keys != NULL ? get_name (keys, DESTROYED) : NULL;
 }
 
 char **
@@ -223,5 +263,19 @@ tombstone_rescued (const GPtrArray *surveys, const char *uuid)
   for (unsigned int i = 0; i < surveys->len && name == NULL; i++)
     name = rescue_name (
       g_hash_table_lookup (((const struct survey *)surveys->pdata[i])->tombstones, uuid), uuid);
+  return name;
+}
+
+char *
+tombstone_ended (const GPtrArray *surveys, const char *uuid)
+{
+  char *name = tombstone_destroyed (surveys, uuid, NULL);
+
+  for (unsigned int i = 0; i < surveys->len && name == NULL; i++) {
+    g_autoptr (GKeyFile) keys = find (surveys, i, uuid);
+
+    if (keys != NULL && g_key_file_has_group (keys, RESCUED))
+      name = get_name (keys, DESTROYED);
+  }
   return name;
 }

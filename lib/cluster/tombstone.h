@@ -23,18 +23,25 @@
 #define NOTE_RESCUED                                                                               \
   "rescued" /* another volume was made from one of its legs, without a majority */
 
-/* Says that the volume UUID has voters at these PLACES, which end with NULL. */
-extern char *tombstone_of_retired (const char *uuid, const char *const *places);
+/* Says that the volume UUID has voters at these PLACES, which end with NULL, and knew this replica
+ * at the place OWN, which may be NULL.
+ */
+extern char *tombstone_of_retired (const char *uuid, const char *own, const char *const *places);
+/* The address at which the volume of R has last known it; or NULL. */
+extern char *tombstone_last_address (const struct survey_replica *r);
 /* The addresses in such a TEXT, which may be NULL; none if it is not of the volume UUID. */
 extern char **tombstone_addresses (const char *text, const char *uuid);
 
 /* Says that the voter with this NUMBER was deleted to destroy the volume NAME, which has that LOG.
- * It keeps as many addresses of FORMER machines as fit.  FORMER may be NULL.
+ * It keeps as many addresses of FORMER machines as fit: those that may have a replica.
  */
 extern char *tombstone_of_voter (const char *name, const struct log_description *log, int number,
                                  char *const *former);
 /* Those addresses, as in tombstone_addresses. */
 extern char **tombstone_former (const char *text, const char *uuid);
+/* TEXT with other addresses, and the name in TEXT.  NULL unless it is such a tombstone. */
+extern char *tombstone_with_former (const char *text, const char *uuid, char *const *former);
+extern char *tombstone_name (const char *text, const char *uuid);
 /* The numbers of the voters among SEATS that have left such a tombstone in SURVEYS. */
 extern uint64_t tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats);
 
@@ -50,5 +57,8 @@ extern char *rescue_note (const char *uuid, const char *name);
 extern char *rescue_name (const char *note, const char *uuid);
 /* That name from the tombstones in SURVEYS, to which the note is added when its log is deleted. */
 extern char *tombstone_rescued (const GPtrArray *surveys, const char *uuid);
+
+/* The name of the volume UUID if it was destroyed, by a majority or after a rescue; else NULL. */
+extern char *tombstone_ended (const GPtrArray *surveys, const char *uuid);
 
 #endif /* DMIO_CLUSTER_TOMBSTONE_H */

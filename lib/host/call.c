@@ -48,7 +48,7 @@ find_server (struct callee *c)
 
   if (mirror != NULL && !c->host->ops->is_stopped (mirror))
     c->mirror = g_steal_pointer (&mirror);
-  return c->mirror != NULL || c->v->server != NULL;
+  return c->mirror != NULL || inventory_has_living_server (c->v);
 }
 
 /* The same, by a new inventory.  *ERROR is set only if none can be taken. */

@@ -65,6 +65,34 @@ host_write_machines (const struct host *host, const GPtrArray *list, char **erro
   return host_make_directory_of (path, error) && host_write_file (path, text, error);
 }
 
+bool
+host_remember_machines (const struct host *host, const GPtrArray *machines, char **error)
+{
+  const int lock = host_lock_machines (host, error);
+  if (lock == -1)
+    return false;
+
+  g_autoptr (GPtrArray) list = known_machines_read (host->config, error);
+  for (unsigned int i = 0; list != NULL && i < machines->len; i++) {
+    const struct inventory_machine *m = machines->pdata[i];
+    bool is_listed = false;
+
+    for (unsigned int k = 0; k < list->len && !is_listed; k++) {
+      const struct known_machine *known = list->pdata[k];
+
+      is_listed =
+        strcmp (known->address, m->address) == 0 ||
+        (m->survey != NULL && known->id != NULL && g_strcmp0 (known->id, m->survey->id) == 0);
+    }
+    if (!is_listed)
+      known_machines_append (list, m->address, m->survey != NULL ? m->survey->id : NULL);
+  }
+
+  const bool ok = list != NULL && host_write_machines (host, list, error);
+  close (lock);
+  return ok;
+}
+
 static void
 add_once (GPtrArray *addresses, const char *address)
 {
@@ -113,13 +141,32 @@ host_addresses (const struct host *host, const char *const *more, char **error)
   return (char **)g_ptr_array_free (addresses, FALSE);
 }
 
+char **
+host_uuids_of (const GPtrArray *mirrors)
+{
+  g_autoptr (GStrvBuilder) uuids = g_strv_builder_new ();
+
+  for (unsigned int i = 0; i < mirrors->len; i++) {
+    g_auto (GStrv) some =
+      config_file_values (((const struct mirror *)mirrors->pdata[i])->config, "volume");
+
+    g_strv_builder_addv (uuids, (const char **)some);
+  }
+  return g_strv_builder_end (uuids);
+}
+
 struct inventory *
 host_inventory (const struct host *host, const char *const *more, unsigned int timeout,
                 char **error)
 {
   g_auto (GStrv) addresses = host_addresses (host, more, error);
+  g_autoptr (GPtrArray) mirrors = addresses != NULL ? host_mirrors (host, error) : NULL;
 
-  return addresses != NULL ? inventory_take ((const char *const *)addresses, timeout) : NULL;
+  if (mirrors == NULL)
+    return NULL;
+
+  g_auto (GStrv) uuids = host_uuids_of (mirrors);
+  return inventory_seek ((const char *const *)addresses, (const char *const *)uuids, timeout);
 }
 
 /* A machine that does not answer tells no id, but the list has the one that it last had. */

@@ -19,6 +19,9 @@
  */
 extern int host_lock_machines (const struct host *host, char **error);
 extern bool host_write_machines (const struct host *host, const GPtrArray *list, char **error);
+/* Add MACHINES, of struct inventory_machine, to the list.  This takes the lock itself. */
+extern bool host_remember_machines (const struct host *host, const GPtrArray *machines,
+                                    char **error);
 
 /* The addresses of all known machines, and MORE, which may be NULL; each once, to be freed with
  * g_strfreev.
@@ -27,7 +30,10 @@ extern char **host_addresses (const struct host *host, const char *const *more, 
 /* The addresses in LIST, which may be NULL, and those that the configurations of MIRRORS name. */
 extern char **host_addresses_of (const GPtrArray *list, const GPtrArray *mirrors);
 
-/* Of the machines at host_addresses. */
+/* The UUIDs of the volumes that those configurations name. */
+extern char **host_uuids_of (const GPtrArray *mirrors);
+
+/* Of the machines at host_addresses, and of those to which the volumes of this host have moved. */
 extern struct inventory *host_inventory (const struct host *host, const char *const *more,
                                          unsigned int timeout, char **error);
 

@@ -5,8 +5,6 @@
 
 #include <config.h>
 
-#include <string.h>
-
 #include "cluster/tombstone.h"
 #include "host/unseen.h"
 
@@ -37,21 +35,12 @@ unseen_report (const struct host *host, const struct inventory *all,
   return n;
 }
 
-static bool
-has_volume_called (const struct inventory *all, const char *name)
-{
-  for (unsigned int i = 0; i < all->volumes->len; i++)
-    if (strcmp (((const struct inventory_volume *)all->volumes->pdata[i])->name, name) == 0)
-      return true;
-  return false;
-}
-
 /* Without a majority, the newest copy of the log that was seen may be from before M joined. */
 static bool
 may_have_joined (const struct inventory *all, const struct inventory_volume *v,
                  const struct inventory_machine *m)
 {
-  g_autofree char *destroyed = tombstone_destroyed (all->surveys, v->uuid, NULL);
+  g_autofree char *destroyed = tombstone_ended (all->surveys, v->uuid);
 
   return !inventory_is_certain (v) && !inventory_has_member (v, m) && v->rescued_as == NULL &&
          destroyed == NULL && !inventory_is_abandoned (v) &&
@@ -63,9 +52,9 @@ static bool
 is_unexplained (const struct inventory *all, const struct survey_replica *r)
 {
   const char *uuid = survey_uuid (r);
-  g_autofree char *destroyed = uuid != NULL ? tombstone_destroyed (all->surveys, uuid, NULL) : NULL;
+  g_autofree char *destroyed = uuid != NULL ? tombstone_ended (all->surveys, uuid) : NULL;
 
-  if (has_volume_called (all, r->name) || g_str_has_suffix (r->name, MACHINE_BACKUP))
+  if (inventory_volume_called (all, r->name) != NULL || g_str_has_suffix (r->name, MACHINE_BACKUP))
     return false;
   return r->hangs ||
          (uuid != NULL && r->description == NULL && destroyed == NULL &&

@@ -88,6 +88,14 @@ as b dmioctl -m db spare add "$(at f)"
 as f dmioctl create far --size 4M "$(at f)" "$(at g)" "$(at h)"
 as f dmioctl -m far spare add "$(at i)"
 [ "$(dmioctl key rotate --json | jq '.machines | length')" = 9 ]
+
+# A drained machine gets the key while it has leftovers, but holds nothing up.
+as f dmioctl machine drain "$(at h)" --to "$(at a)"
+dmioctl key retire --yes
+cmp {one,h}/etc/dmio/key.psk
+stop_named h
+exits 0 'h.sock.*left out' key rotate
+restart_named h
 as f dmioctl stop far
 as b dmioctl stop db
 stop_named "${machines[@]}"

@@ -33,8 +33,10 @@ exits 0 "volume 'later' has no server" start --all --takeover-if-dead
 grep w.sock said.text
 [ ! -e two/etc/dmio/later.conf ]
 
-dmioctl start --all --takeover-if-dead --import --json > all.json
-[ "$(jq -r '.[] | "\(.name) \(.outcome)"' all.json)" = 'later started' ]
+code=0
+dmioctl start --all --takeover-if-dead --import --json > all.json || code=$?
+[ $code -eq 2 ]
+[ "$(jq -r 'map("\(.name) \(.outcome)") | join(", ")' all.json)" = 'busy left, later started' ]
 ask later "read 0 4096 7"
 
 # A host that sees no machine does not say that all is done.

@@ -375,7 +375,7 @@ run_drain (const struct host *host, void *arg, char **error)
   const uint32_t begun = jobs.drain_begun;
   g_autofree char *machine = member_spec (m, ""), *target = member_spec (jobs.target, "");
   char *to[] = { target, NULL };
-  const struct drain_request request = { machine, to, note_outcome, (void *)host };
+  const struct drain_request request = { machine, to, note_outcome, (void *)host, NULL };
   g_autofree char *address = drain_machine (host, &request, error);
 
   if (address == NULL || dmioctl_has_failed (host))

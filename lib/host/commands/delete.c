@@ -52,19 +52,22 @@ delete_export (const struct host *host, struct inventory_place at, bool is_log,
 }
 
 /* Its log goes last, as that shows what it is.  A retired one goes on saying where the voters are.
+ * Each leaves a tombstone to show its deletion, but that of a vote must stay.
  */
 bool
 delete_leftover (const struct host *host, const struct inventory *all, struct inventory_place at)
 {
-  const struct inventory_volume *v = inventory_volume (all, survey_uuid (at.replica));
+  const char *uuid = survey_uuid (at.replica);
+  const struct inventory_volume *v = inventory_volume (all, uuid);
   const char *places[DM_IO_MAX_REGIONS + 1] = { NULL }, **next = places;
 
   for (unsigned int i = 0; v != NULL && i < v->voters->len; i++)
     next += (*next = MEMBER (v->voters, i)->spec) != NULL;
 
-  g_autofree char *tombstone = leftover_kind (all, at) == LEFTOVER_RETIRED && v != NULL ?
-                                 tombstone_of_retired (v->uuid, places) :
-                                 g_strdup ("");
+  const bool keeps_old = leftover_kind (all, at) == LEFTOVER_DESTROYED &&
+                         g_hash_table_contains (at.machine->survey->tombstones, uuid);
+  g_autofree char *tombstone =
+    keeps_old ? g_strdup ("") : tombstone_of_retired (uuid, NULL, places);
   if (!leftover_has_log (all, at))
     return delete_export (host, at, false, leftover_is_beside_vote (all, at) ? "" : tombstone);
   return (!leftover_has_leg (at) || delete_export (host, at, false, "")) &&

@@ -10,7 +10,6 @@
 #include <config.h>
 
 #include <string.h>
-#include <unistd.h>
 
 #include "cluster/leftovers.h"
 #include "cluster/predecessor.h"
@@ -145,7 +144,7 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
   if ((destroyed != NULL && !is_rescued) || rescued != NULL)
     return true;
   *left = v;
-  if (v != NULL && v->server != NULL &&
+  if (v != NULL && inventory_has_living_server (v) &&
       !(is_here && term_is_of_host (v->server, g_get_host_name ())))
     return refuse (error, "host %s is serving '%s'; stop it there first", term_host (v->server),
                    name);
@@ -164,8 +163,10 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
  * stays in its tombstone, in case the other machines come back.
  */
 static bool
-delete_rescued (const struct host *host, const struct inventory_volume *v, char **error)
+delete_rescued (const struct host *host, const struct inventory *all,
+                const struct inventory_volume *v, char **error)
 {
+  g_auto (GStrv) former = former_and_members (all, v);
   g_autofree char *rescue = rescue_note (v->uuid, v->rescued_as);
 
   for (unsigned int i = 0; i < v->voters->len; i++) {
@@ -176,7 +177,7 @@ delete_rescued (const struct host *host, const struct inventory_volume *v, char 
 
     const struct inventory_place at = voter->place;
     g_autofree char *vote =
-      tombstone_of_voter (v->name, v->log, at.replica->description->copy, NULL);
+      tombstone_of_voter (v->name, v->log, at.replica->description->copy, former);
     g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
     char use[REPLICA_USE];
 
@@ -204,58 +205,25 @@ is_unseen (const struct inventory_machine *m, const char *name)
   return m->survey == NULL || (r != NULL && r->hangs);
 }
 
-/* The machines of the members of V, and its former ones. */
-static GPtrArray *
-machines_of (const struct inventory *all, const struct inventory_volume *v)
-{
-  g_auto (GStrv) former = former_addresses (v);
-  GPtrArray *machines = g_ptr_array_new ();
-
-  for (unsigned int i = 0; i < all->machines->len; i++) {
-    struct inventory_machine *m = all->machines->pdata[i];
-
-    if (inventory_has_member (v, m) || g_strv_contains ((const char *const *)former, m->address))
-      g_ptr_array_add (machines, m);
-  }
-  return machines;
-}
-
-/* The configuration may have been all that named the machines, and a prune will need them. */
+/* The configuration may have been all that named the members, and a prune will need them.  Their
+ * tombstones lead to the former machines.
+ */
 static bool
 remember_machines (const struct host *host, const struct inventory *all,
                    const struct inventory_volume *v, char **error)
 {
-  g_autoptr (GPtrArray) machines = machines_of (all, v);
+  g_auto (GStrv) addresses = former_and_members (all, v);
+  g_autoptr (GPtrArray) members = g_ptr_array_new ();
   bool is_needed = false;
 
-  for (unsigned int i = 0; i < machines->len; i++)
-    is_needed |= is_unseen (machines->pdata[i], v->name);
-  if (!is_needed)
-    return true;
+  for (char **address = addresses; *address != NULL; address++) {
+    const struct inventory_machine *m = inventory_machine (all, *address);
 
-  const int lock = host_lock_machines (host, error);
-  if (lock == -1)
-    return false;
-
-  g_autoptr (GPtrArray) list = known_machines_read (host->config, error);
-  for (unsigned int i = 0; list != NULL && i < machines->len; i++) {
-    const struct inventory_machine *m = machines->pdata[i];
-    bool is_listed = false;
-
-    for (unsigned int k = 0; k < list->len && !is_listed; k++) {
-      const struct known_machine *known = list->pdata[k];
-
-      is_listed =
-        strcmp (known->address, m->address) == 0 ||
-        (m->survey != NULL && known->id != NULL && g_strcmp0 (known->id, m->survey->id) == 0);
-    }
-    if (!is_listed)
-      known_machines_append (list, m->address, m->survey != NULL ? m->survey->id : NULL);
+    is_needed |= m == NULL || !has_replica (m, v->name, v->uuid);
+    if (inventory_has_member (v, m))
+      g_ptr_array_add (members, (void *)m);
   }
-
-  const bool ok = list != NULL && host_write_machines (host, list, error);
-  close (lock);
-  return ok;
+  return !is_needed || host_remember_machines (host, members, error);
 }
 
 /* Known machines go last, as a command that is repeated finds the others through them. */
@@ -319,11 +287,27 @@ check_all_gone (const struct host *host, const struct inventory *before,
                 const struct destroy_plan *plan)
 {
   g_autoptr (Inventory) all = inventory_take_again (before, SHARED_TIMEOUT);
-  bool is_all = true;
+  bool is_all = former_report_blank (host, all, plan->uuid, NULL) == 0;
 
   for (unsigned int i = 0; i < all->machines->len; i++)
     is_all &= check_gone (host, all, plan, all->machines->pdata[i]);
+  former_forget_deleted (host, before, all);
   return is_all;
+}
+
+/* The configuration of a host can be older than the volume that has its name now. */
+static void
+note_namesakes (const struct host *host, const struct destroy_plan *plan)
+{
+  for (unsigned int i = 0; i < plan->all->volumes->len; i++) {
+    const struct inventory_volume *v = plan->all->volumes->pdata[i];
+
+    if (strcmp (v->name, plan->name) != 0 || strcmp (v->uuid, plan->uuid) == 0)
+      continue;
+
+    g_autofree char *where = list_machines (plan->all, v->name, v->uuid);
+    host_note (host, "another volume '%s' stays%s; see 'dmioctl list'", v->name, where);
+  }
 }
 
 /* Q12.  Returns an inventory from after the claim, or NULL.  *LEFT is as in check_volume. */
@@ -394,19 +378,20 @@ bool
 destroy_prepare (const struct host *host, const struct mirror *mirror, const char *configured,
                  struct destroy_plan *plan, char **error)
 {
-  g_auto (GStrv) addresses = host_addresses (host, NULL, error);
   const struct inventory_volume *v;
 
-  *plan = (struct destroy_plan){ .all = NULL };
-  if (addresses == NULL)
+  *plan = (struct destroy_plan){ .all = host_inventory (host, NULL, SHARED_TIMEOUT, error) };
+  if (plan->all == NULL)
     return false;
-  plan->all = inventory_seek ((const char *const *)addresses, configured, SHARED_TIMEOUT);
+  if (configured == NULL && inventory_volume_called (plan->all, mirror->name) == NULL)
+    former_ask_called (plan->all, mirror->name);
   plan->uuid = configured != NULL ? g_strdup (configured) : find_uuid (plan->all, mirror, error);
   if (plan->uuid == NULL)
     return false;
   plan->name = name_on_machines (plan->all, mirror, plan->uuid);
   inventory_ask_recorded (plan->all, SHARED_TIMEOUT);
   former_ask (plan->all, plan->uuid);
+  note_namesakes (host, plan);
   plan->where = list_machines (plan->all, plan->name, plan->uuid);
   return check_volume (plan->all, plan->name, plan->uuid,
                        configured != NULL && !host->ops->is_stopped (mirror), &v, error);
@@ -426,7 +411,7 @@ destroy_run (const struct host *host, const struct destroy_plan *plan, bool *is_
   const bool is_rescued = v != NULL && v->rescued_as != NULL;
   if (v != NULL && !is_rescued && !remember_machines (host, stopped, v, error))
     return false;
-  if (is_rescued && !delete_rescued (host, v, error))
+  if (is_rescued && !delete_rescued (host, stopped, v, error))
     return false;
   if (!is_rescued && v != NULL)
     votes_delete (host, stopped, v);

@@ -186,7 +186,7 @@ await_voters (const struct step *s)
 {
   const int64_t end = g_get_monotonic_time () + RESYNC_STALL_USEC;
 
-  if (s->v->server != NULL && !needs_returning_voter (s->v, s->drain->machine))
+  if (inventory_has_living_server (s->v) && !needs_returning_voter (s->v, s->drain->machine))
     return;
   for (; g_get_monotonic_time () < end; g_usleep (POLL_USEC)) {
     g_autoptr (Inventory) now = inventory_take_again (s->drain->all, SHARED_TIMEOUT);
@@ -420,11 +420,20 @@ note_what_stays (const struct drain *d)
   for (unsigned int i = 0; i < d->all->strays->len; i++) {
     const struct inventory_place at = g_array_index (d->all->strays, struct inventory_place, i);
 
-    if (at.machine == d->machine && !at.replica->hangs &&
-        leftover_kind (d->all, at) == LEFTOVER_NONE)
+    if (at.machine != d->machine || at.replica->hangs ||
+        leftover_kind (d->all, at) != LEFTOVER_NONE)
+      continue;
+
+    const char *why = leftover_obstacle (d->all, at);
+    if (why == NULL && leftover_has_unknown_user (d->all, at) &&
+        !g_str_has_suffix (at.replica->name, MACHINE_BACKUP))
+      host_fail (d->host,
+                 "'%s' is in use there, but no majority log names it; use 'dmioctl replace' on the "
+                 "host that serves it",
+                 at.replica->name);
+    else
       host_note (d->host, "'%s' stays there: %s", at.replica->name,
-                 leftover_obstacle (d->all, at) ?:
-                   "it is a backup, or no member of a volume that is known");
+                 why ?: "it is a backup, or no member of a volume that is known");
   }
 }
 
@@ -492,6 +501,8 @@ drain_volumes (struct drain *d, char **error)
   check_latecomers (d);
   resync_check_unseen (d->host, d->all, d->machine);
   note_what_stays (d);
+  if (d->request->is_silent != NULL)
+    *d->request->is_silent = d->machine == NULL || d->machine->survey == NULL;
   return update_files (d->host, d->later ?: first, error) ? g_strdup (d->address) : NULL;
 }
 

@@ -15,6 +15,7 @@ struct drain_request {
   char **to;                 /* the addresses of the machines that may be chosen; NULL: all */
   resync_listener *listener; /* is told of each volume that has used the machine */
   void *context;
+  bool *is_silent; /* NULL, or is set if it does not answer, and so may have unknown volumes */
 };
 
 /* Returns the address of the machine, to be freed with g_free; also if some volumes have failed. */

@@ -62,7 +62,7 @@ note_obstacles (const struct host *host, const struct inventory *all,
 
   for (unsigned int i = 0; m->survey != NULL && i < m->survey->replicas->len; i++) {
     const struct inventory_place at = { m, m->survey->replicas->pdata[i] };
-    const char *why = leftover_obstacle (all, at);
+    const char *why = leftover_why_kept (all, at);
 
     if (why != NULL)
       host_note (host, "'%s' stays on %s: %s", at.replica->name, m->address, why);
@@ -125,6 +125,7 @@ prune_prepare (const struct host *host, const char *machine, struct prune_plan *
   if (only != NULL && only->survey == NULL)
     return refuse (error, "%s", only->error.text);
   plan->unseen = unseen_report (host, plan->all, only);
+  plan->unseen += former_report_blank (host, plan->all, NULL, only);
   for (unsigned int i = 0; i < plan->all->machines->len; i++)
     if (only == NULL || only == plan->all->machines->pdata[i])
       plan->kept += note_obstacles (host, plan->all, plan->all->machines->pdata[i]);

@@ -132,29 +132,28 @@ resync_is_possible (const struct inventory_volume *v, char **error)
                         "with 'dmioctl create --from'");
 }
 
-void
+bool
 resync_check_unseen (const struct host *host, const struct inventory *all,
                      const struct inventory_machine *only)
 {
-  unsigned int silent = 0;
+  const unsigned int silent = all->machines->len - all->surveys->len;
+  const unsigned int unseen = unseen_report (host, all, NULL);
 
-  unseen_report (host, all, NULL);
   unseen_check_members (host, all, only);
-  for (unsigned int i = 0; i < all->machines->len; i++)
-    silent += ((const struct inventory_machine *)all->machines->pdata[i])->survey == NULL;
   if (silent < (all->volumes->len > 0 ? DM_LOG_LEAST_VOTERS : 1))
-    return;
+    return unseen == 0;
   host_fail (
     host,
     "%u %s not answer, so whole volumes may have been missed; see 'dmioctl machine list', name "
     "other machines with 'dmioctl machine add ADDRESS', and run this command again",
     silent, silent == 1 ? "machine does" : "machines do");
+  return false;
 }
 
-void
+bool
 resync_check_silent (const struct host *host, const struct inventory *all)
 {
-  resync_check_unseen (host, all, NULL);
+  return resync_check_unseen (host, all, NULL);
 }
 
 bool

@@ -39,13 +39,13 @@ struct resync_outcome {
 };
 typedef void resync_listener (void *context, const struct resync_outcome *outcome);
 
-/* Name what ALL could not see, and call host_fail if that may hide a volume.  See
- * unseen_check_members for ONLY.
+/* Name what ALL could not see, and call host_fail if that is likely to hide a volume.  Even one
+ * machine can, so this is true only if it has seen all.  See unseen_check_members for ONLY.
  */
-extern void resync_check_unseen (const struct host *host, const struct inventory *all,
+extern bool resync_check_unseen (const struct host *host, const struct inventory *all,
                                  const struct inventory_machine *only);
 /* The same for all machines. */
-extern void resync_check_silent (const struct host *host, const struct inventory *all);
+extern bool resync_check_silent (const struct host *host, const struct inventory *all);
 
 /* True if the log of V, which may be NULL, lists blocks whose reads fail. */
 extern bool resync_has_lost_blocks (const struct inventory_volume *v);

@@ -164,11 +164,12 @@ votes_claim (const struct inventory *all, const struct inventory_volume *v)
 
 /* Returns the vote as a set, or 0 after a message. */
 static uint64_t
-delete_vote (const struct host *host, const struct inventory_volume *v, unsigned int index)
+delete_vote (const struct host *host, const struct inventory *all, const struct inventory_volume *v,
+             unsigned int index)
 {
   const struct inventory_place at = MEMBER (v->voters, index)->place;
   const uint64_t vote = vote_of (v, index);
-  g_auto (GStrv) former = former_addresses (v);
+  g_auto (GStrv) former = former_and_members (all, v);
   g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, __builtin_ctzll (vote), former);
   g_autofree char *why = NULL;
   struct term_report seen;
@@ -195,7 +196,7 @@ votes_delete (const struct host *host, const struct inventory *all,
     if (can_delete (all, v, i) && MEMBER (v->voters, i)->place.replica->description == v->log)
       newest = (int)i;
     else if (can_delete (all, v, i))
-      votes |= delete_vote (host, v, i);
+      votes |= delete_vote (host, all, v, i);
   if (newest >= 0 && is_majority (v, votes | vote_of (v, newest)))
-    delete_vote (host, v, newest);
+    delete_vote (host, all, v, newest);
 }

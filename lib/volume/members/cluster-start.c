@@ -111,8 +111,8 @@ cluster_follow (struct volume *v, struct named_members *given, struct inspection
   if (addresses == NULL || *addresses == NULL)
     return false;
 
-  g_autoptr (Inventory) all =
-    inventory_seek ((const char *const *)addresses, p->volume, p->timeout);
+  g_autoptr (Inventory) all = inventory_seek ((const char *const *)addresses,
+                                              (const char *const[]){ p->volume, NULL }, p->timeout);
   const struct inventory_volume *found = inventory_volume (all, p->volume);
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, p->volume, NULL);
 

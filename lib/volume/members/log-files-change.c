@@ -403,7 +403,8 @@ leave_forwarding_note (struct log_files *f, const struct copy *c)
     return;
 
   g_auto (GStrv) voters = dm_log_voter_places (f->log);
-  g_autofree char *note = tombstone_of_retired (dm_log_uuid (f->log), (const char *const *)voters);
+  g_autofree char *note =
+    tombstone_of_retired (dm_log_uuid (f->log), c->dev.id, (const char *const *)voters);
 
   if (!machine_note (c->dev.id, NOTE_VOTERS, note, f->params->timeout, &why))
     owner_message (f->owner, "%s; other hosts need 'dmioctl import' to find the new machines", why);

@@ -22,7 +22,9 @@ void
 command_machine_drain (char **arguments)
 {
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
-  const struct drain_request request = { arguments[0], options.to, outcome_print, &list };
+  bool is_silent = false;
+  const struct drain_request request = { arguments[0], options.to, outcome_print, &list,
+                                         &is_silent };
   g_autofree char *error = NULL;
   g_autofree char *address = drain_machine (this_host (), &request, &error);
 
@@ -30,6 +32,10 @@ command_machine_drain (char **arguments)
     die ("%s", error);
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
+  else if (options.exit_status == 0 && is_silent)
+    printf ("machine %s is drained of the volumes that were found; if it has others, 'dmioctl "
+            "machine add' their machines, and run this again\n",
+            address);
   else if (options.exit_status == 0)
     printf ("machine %s is drained; 'dmioctl machine prune' deletes its leftovers\n", address);
 }

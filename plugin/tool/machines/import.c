@@ -10,9 +10,11 @@
 #include <sys/stat.h>
 
 #include "cluster/tombstone.h"
+#include "config/config-file.h"
 #include "config/record.h"
 #include "host/commands/resync.h"
 #include "host/follow.h"
+#include "host/former.h"
 #include "host/parameters.h"
 #include "host/unseen.h"
 #include "tool/dmioctl-text.h"
@@ -21,6 +23,8 @@
 #include "tool/machines/known.h"
 #include "tool/machines/this-host.h"
 #include "tool/options.h"
+#include "tool/rpc-client.h"
+#include "tool/service/service.h"
 #include "tool/task.h"
 
 static bool
@@ -187,20 +191,73 @@ machines_import (const char *text, const char *name)
  * start --all
  */
 
-/* A host that has just lost power still has its connections.  The start decides if it is dead. */
-static bool
-lacks_server (const struct inventory_volume *v)
+/* Its configuration may be all that names the machines of the volume UUID. */
+static void
+set_aside (const struct inventory *all, const struct mirror *mirror, const char *uuid)
 {
-  return v->server == NULL || term_is_maintenance (v->server) || inventory_has_dead_server (v) ||
-         inventory_is_silent (v, SHARED_TIMEOUT * UINT64_C (1000));
+  g_autoptr (GPtrArray) machines = g_ptr_array_new ();
+  g_autofree char *kept = g_strconcat (mirror->config, ".destroyed", NULL), *error = NULL;
+
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    struct inventory_machine *m = all->machines->pdata[i];
+    g_autofree char *name =
+      m->survey != NULL ? tombstone_name (g_hash_table_lookup (m->survey->tombstones, uuid), uuid) :
+                          NULL;
+
+    if (name != NULL)
+      g_ptr_array_add (machines, m);
+  }
+  if (!host_remember_machines (this_host (), machines, &error))
+    die ("%s", error);
+  if (rename (mirror->config, kept) == -1)
+    die ("%s: %m; use 'dmioctl destroy %s'", kept, mirror->name);
+  register_forget (mirror);
+  note ("the volume of mirror %s was destroyed, so its configuration is set aside as %s",
+        mirror->name, kept);
 }
 
 static void
+set_aside_destroyed (const struct inventory *all)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list ();
+
+  for (unsigned int i = 0; i < mirrors->len; i++) {
+    const struct mirror *mirror = mirrors->pdata[i];
+    g_auto (GStrv) uuids = config_file_values (mirror->config, "volume");
+    g_autofree char *ended = *uuids != NULL ? tombstone_ended (all->surveys, *uuids) : NULL;
+
+    if (ended != NULL && inventory_volume (all, *uuids) == NULL && mirror_is_shared (mirror) &&
+        rpc_client_is_stopped (mirror) && !g_file_test (mirror->device, G_FILE_TEST_IS_SYMLINK))
+      set_aside (all, mirror, *uuids);
+  }
+}
+
+/* Nothing shows what a silent machine is for if no known volume has a member on it. */
+static void
+check_unknown_volumes (const struct inventory *all, const struct inventory_machine *m)
+{
+  if (m->survey != NULL || !m->is_given)
+    return;
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+    g_auto (GStrv) former = former_addresses (all, v->uuid);
+
+    if (inventory_has_member (v, m) || g_strv_contains ((const char *const *)former, m->address))
+      return;
+  }
+  note ("any volumes of %s are left alone; use 'dmioctl machine add' for their other machines, or "
+        "'dmioctl machine remove' for this one",
+        m->address);
+  options.exit_status = options.exit_status ?: SERVICE_EXIT_NOT_DEAD;
+}
+
+/* A host that has just lost power still has its connections.  The start decides if it is dead. */
+static void
 take_or_name (const struct inventory *all, const struct inventory_volume *v)
 {
-  g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
+  g_autoptr (Mirror) mirror = host_mirror_of (this_host (), v->uuid);
 
-  if (!lacks_server (v) || (mirror != NULL && mirror_is_of (mirror, v->uuid)))
+  if (mirror != NULL)
     return;
   if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     note ("volume '%s' is left alone, as 'dmioctl create' has not finished", v->name);
@@ -209,9 +266,9 @@ take_or_name (const struct inventory *all, const struct inventory_volume *v)
   else if (options.import)
     import_volume (all, v);
   else
-    note ("volume '%s' has no server, and is left alone, as this host has not imported it; "
+    note ("volume '%s' %s, and is left alone, as this host has not imported it; "
           "--import starts it too",
-          v->name);
+          v->name, inventory_has_living_server (v) ? "may still have a server" : "has no server");
 }
 
 void
@@ -232,6 +289,9 @@ machines_find_unserved (void)
   else {
     inventory_ask_recorded (all, SHARED_TIMEOUT);
     resync_check_silent (this_host (), all);
+    for (unsigned int i = 0; i < all->machines->len; i++)
+      check_unknown_volumes (all, all->machines->pdata[i]);
+    set_aside_destroyed (all);
     known_lock ();
   }
   for (unsigned int i = 0; i < all->volumes->len; i++)

@@ -13,8 +13,8 @@
 /* For 'import'.  If TEXT is a machine, register its volume NAME; all if NAME is NULL. */
 extern bool machines_import (const char *text, const char *name);
 
-/* For 'start --all'.  Name the known machines that do not answer, and their volumes that nobody
- * serves and this host has not imported; with --import, register those.
+/* For 'start --all'.  Name the known machines that do not answer, and their volumes that this host
+ * has not imported.  With --import, register those, and set aside mirrors of destroyed volumes.
  */
 extern void machines_find_unserved (void);
 

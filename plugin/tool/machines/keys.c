@@ -22,6 +22,8 @@
 #include "config/config-file.h"
 #include "config/record.h"
 #include "host/call.h"
+#include "host/former.h"
+#include "offline/offline.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
@@ -187,11 +189,38 @@ add_spares_and_backups (struct users *u, const struct inventory *all)
   }
 }
 
+/* No volume needs a former machine, so one that cannot take a key is only named.  True if ALL has
+ * got more machines.
+ */
+static bool
+add_former (struct users *u, struct inventory *all)
+{
+  const unsigned int known = all->machines->len;
+  g_auto (GStrv) former = former_addresses (all, NULL);
+
+  inventory_ask_more (all, (const char *const *)former, SHARED_TIMEOUT);
+  for (unsigned int i = known; i < all->machines->len; i++) {
+    const struct inventory_machine *m = all->machines->pdata[i];
+    g_autofree char *why = NULL;
+    uint32_t token;
+    g_autoptr (GPtrArray) keys =
+      m->survey != NULL ? machine_keys (m->address, NULL, NULL, TIMEOUT, &token, &why) : NULL;
+
+    if (keys != NULL)
+      add_address (u, m->address);
+    else
+      note ("%s; it is left out, and may keep leftovers under an older key: copy %s there, and use "
+            "'dmioctl machine prune'",
+            why ?: m->error.text, u->path);
+  }
+  return all->machines->len > known;
+}
+
 /* A mirror of this host may have a leg on a machine.  Spares and backups are no members, and their
  * machines may have further volumes, with spares and backups of their own.
  */
 static struct inventory *
-find_machines (const char *path, char **old_mirror)
+find_machines (const char *path, bool wants_former, char **old_mirror)
 {
   g_autoptr (GPtrArray) more = g_ptr_array_new_null_terminated (1, g_free, TRUE);
   g_autoptr (GPtrArray) mirrors = mirrors_list ();
@@ -225,20 +254,23 @@ find_machines (const char *path, char **old_mirror)
     const unsigned int asked = more->len;
 
     add_spares_and_backups (&u, all);
-    if (more->len == asked)
+    if (more->len > asked)
+      continue;
+    if (!wants_former || !add_former (&u, all))
       return g_steal_pointer (&all);
+    wants_former = false;
   }
 }
 
 static struct ring
-ring_read (const char *file)
+ring_read (const char *file, bool wants_former)
 {
   struct ring r = { file != NULL ? path_absolute (file, NULL) : nbdev_default_key (),
                     g_ptr_array_new_with_free_func (g_free),
                     .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
 
   r.tokens = g_array_new (FALSE, FALSE, sizeof (uint32_t));
-  r.all = find_machines (r.path, &r.old_mirror);
+  r.all = find_machines (r.path, wants_former, &r.old_mirror);
   for (unsigned int i = 0; i < r.all->machines->len; i++)
     add_machine (&r, r.all->machines->pdata[i]);
   if (r.addresses->len == 0)
@@ -369,7 +401,7 @@ is_served_elsewhere (const struct ring *r, const struct inventory_volume *v)
 {
   g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
 
-  if (v->server == NULL || inventory_has_dead_server (v) ||
+  if (!inventory_has_living_server (v) ||
       (mirror != NULL && mirror_is_of (mirror, v->uuid) && !rpc_client_is_stopped (mirror)))
     return false;
   for (unsigned int i = 0; i < r->addresses->len; i++)
@@ -490,7 +522,7 @@ report (const struct ring *r, const char *next)
 void
 command_key_rotate (char **arguments)
 {
-  AUTO_RING r = ring_read (arguments[0]);
+  AUTO_RING r = ring_read (arguments[0], true);
 
   check_hosts (&r);
   if (has_older (&r))
@@ -516,7 +548,7 @@ command_key_rotate (char **arguments)
 void
 command_key_fetch (char **arguments)
 {
-  AUTO_RING r = ring_read (arguments[0]);
+  AUTO_RING r = ring_read (arguments[0], false);
 
   check_all_have_newest (&r);
   change_here (&r, key_file_prefer);
@@ -532,7 +564,7 @@ command_key_retire (char **arguments)
 {
   static const char warning[] =
     "a host that is none of the machines is locked out unless it has run 'dmioctl key fetch'";
-  AUTO_RING r = ring_read (arguments[0]);
+  AUTO_RING r = ring_read (arguments[0], true);
 
   check_hosts (&r);
   check_all_have_newest (&r);

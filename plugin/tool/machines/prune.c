@@ -66,6 +66,8 @@ command_machine_prune (char **arguments)
 
   if (!prune_prepare (this_host (), arguments[0], &plan, &error))
     die ("%s", error);
+  if (plan.all->machines->len == 0)
+    note ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
   if (plan.leftovers->len > 0)
     confirm_prune (plan.all, plan.leftovers);
   prune_run (this_host (), &plan, report_deleted, list);
@@ -73,6 +75,6 @@ command_machine_prune (char **arguments)
     value_print_node (node);
   else if (plan.unseen > 0)
     printf ("what was left out may have leftovers; 'dmioctl machine remove' gives a machine up\n");
-  else if (plan.leftovers->len == 0)
+  else if (plan.leftovers->len == 0 && plan.all->machines->len > 0)
     printf ("there are no leftovers%s\n", plan.kept > 0 ? " that can be deleted now" : "");
 }

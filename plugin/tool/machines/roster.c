@@ -205,15 +205,24 @@ print_array (const struct inventory *all, const GPtrArray *machines)
   value_print (g_variant_builder_end (&array));
 }
 
+/* A former machine that does not answer gets no row, as nothing is wrong without it. */
 void
 command_machine_list (char **unused)
 {
   g_autoptr (Inventory) all = known_inventory (NULL, known_timeout ());
   g_autoptr (GPtrArray) machines = g_ptr_array_new ();
+  g_auto (GStrv) former = former_addresses (all, NULL);
+  const unsigned int known = all->machines->len;
 
-  for (unsigned int i = 0; i < all->machines->len; i++)
-    if (((const struct inventory_machine *)all->machines->pdata[i])->same == NULL)
-      g_ptr_array_add (machines, all->machines->pdata[i]);
+  inventory_ask_more (all, (const char *const *)former, known_timeout ());
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    struct inventory_machine *m = all->machines->pdata[i];
+
+    if (i >= known && m->survey == NULL)
+      note ("%s; it may have leftovers, which 'dmioctl machine remove' gives up", m->error.text);
+    else if (m->same == NULL)
+      g_ptr_array_add (machines, m);
+  }
   if (options.as_json)
     print_array (all, machines);
   else if (machines->len > 0)
@@ -316,6 +325,16 @@ refuse_if_needed (const struct inventory *all, const struct inventory_machine *m
   }
 }
 
+/* Tombstones that list ADDRESS can be on machines that only other tombstones name. */
+static void
+give_up (const struct inventory *known, const char *address)
+{
+  g_autoptr (Inventory) all = inventory_take_again (known, SHARED_TIMEOUT);
+
+  former_ask (all, NULL);
+  former_give_up (this_host (), all, address);
+}
+
 void
 command_machine_remove (char **arguments)
 {
@@ -328,7 +347,7 @@ command_machine_remove (char **arguments)
 
   AUTO_MACHINE named = { .address = NULL };
   if (m != NULL || machine_parse (&named, arguments[0]))
-    former_give_up (this_host (), all, m != NULL ? m->address : named.address);
+    give_up (all, m != NULL ? m->address : named.address);
   inventory_ask_recorded (all, SHARED_TIMEOUT);
   known_lock ();
   known_follow (all);

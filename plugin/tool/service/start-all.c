@@ -191,7 +191,7 @@ import_in_child (void)
   if (WIFSIGNALED (status))
     note ("the import has got signal %d; run the command again", WTERMSIG (status));
   if (status != 0)
-    options.exit_status = EXIT_FAILURE;
+    options.exit_status = WIFEXITED (status) ? WEXITSTATUS (status) : EXIT_FAILURE;
 }
 
 void

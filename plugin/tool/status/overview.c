@@ -17,7 +17,7 @@
 #include "tool/status/overview.h"
 
 struct asking {
-  char **addresses;
+  char **addresses, **uuids;
   unsigned int seconds;
   struct inventory *all;
 };
@@ -27,7 +27,8 @@ ask_machines (void *context)
 {
   struct asking *a = context;
 
-  a->all = inventory_take ((const char *const *)a->addresses, a->seconds);
+  a->all =
+    inventory_seek ((const char *const *)a->addresses, (const char *const *)a->uuids, a->seconds);
   return NULL;
 }
 
@@ -132,7 +133,8 @@ overview_take (GPtrArray *mirrors, const struct overview_wish *wish, char **erro
     return NULL;
 
   g_auto (GStrv) addresses = asks ? host_addresses_of (added, mirrors) : NULL;
-  struct asking asking = { addresses, wish->machine_seconds, NULL };
+  g_auto (GStrv) uuids = asks ? host_uuids_of (mirrors) : NULL;
+  struct asking asking = { addresses, uuids, wish->machine_seconds, NULL };
   const bool has_machines = asks && addresses[0] != NULL;
   pthread_t thread;
   const bool has_thread = has_machines && create_thread (&thread, ask_machines, &asking) == 0;
