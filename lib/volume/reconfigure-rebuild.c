@@ -8,6 +8,9 @@
 #include <config.h>
 
 #include "volume/members/rebuilder.h"
+#include "volume/members/returns.h"
+#include "volume/registry.h"
+#include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
@@ -23,15 +26,28 @@ volume_rebuild (struct volume *v, const struct rebuild_plan *plan, char **error)
 }
 
 /* A leg keeps its data, and gets only the writes that it has missed. */
+static bool
+follow_leg (struct volume *v, const struct inventory_member *leg, const char *to, char **error)
+{
+  AUTO_SPEC *spec = spec_parse_region (to, error);
+
+  if (spec == NULL || !legs_follow_machine (v->legs, leg->slot, leg->spec, spec, error))
+    return false;
+  log_files_pair (v->log);
+  registry_update (v->registry);
+  returns_review (v->returns);
+  snapshots_follow_legs (v->snapshots);
+  return true;
+}
+
 bool
 volume_follow_member (struct volume *v, const struct inventory_member *m, const char *to,
                       char **error)
 {
-  g_autofree char *from = g_strdup (m->spec), *spec = g_strdup (to);
-  struct volume_change change = { .what = from, .to = spec, .cmd.ask = true };
+  struct command_context cmd = { .ask = true };
 
-  if (m->slot >= 0)
-    return volume_leg_move (v, &change, error);
-  return volume_end_change (v, volume_may_change (v, true, error) &&
-                                 log_files_change (v->files, from, to, &change.cmd, error));
+  return volume_may_change (v, true, error) &&
+         volume_end_change (v, m->slot >= 0 ?
+                                 follow_leg (v, m, to, error) :
+                                 log_files_change (v->files, m->spec, to, &cmd, error));
 }

@@ -45,6 +45,26 @@ move n x 1
 move w y 2
 move s z 3
 move x n 4
+
+# The last leg in sync moves, and then trades its address with the other.
+stop_named z
+ask vol "write 4096 4096 5" flush
+stop_named n
+mv n x
+boot x
+boot z
+dmioctl machine add "$(at x)"
+wait_for uses 2 x
+move x n 4
+stop_named z
+ask vol "write 4096 4096 6" flush
+stop_named n
+swap n z
+boot n
+boot z
+dmioctl machine add "$(at n)" "$(at z)"
+wait_for uses 2 n
+ask vol "read 4096 4096 6"
 [ "$(status vol .term)" = "$term" ]
 [ "$(status vol .compared)" -lt $(( 32 << 20 )) ]
 dmioctl -m vol events --since 0 --timeout 0 | jq -es 'any(.event == "machine-moved")'

@@ -669,6 +669,7 @@ free_nbd (struct nbdev *nbd)
   g_free (nbd->export_name);
   g_free (nbd->uri);
   g_free (nbd->asking_uri);
+  g_slist_free_full (nbd->former_uris, g_free);
   g_free (nbd);
 }
 
@@ -890,4 +891,26 @@ nbdev_cancel (struct block_device *bdev)
 
   take_first_attempt (nbd, &message);
   drop (nbd);
+}
+
+void
+nbdev_redirect (struct block_device *bdev, const char *uri)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+
+  g_assert (bdev->ops == &ops);
+  pthread_mutex_lock (&open_lock);
+  nbd->former_uris = g_slist_prepend (g_slist_prepend (nbd->former_uris, nbd->uri), nbd->asking_uri);
+  nbd->uri = g_strdup (uri);
+  if (nbd->asking_uri != NULL)
+    nbd->asking_uri = nbdev_uri_with_suffix (uri, REPLICA_QUESTION);
+  g_free (nbd->export_name);
+  nbd->export_name = nbdev_export_of_uri (uri);
+  pthread_mutex_unlock (&open_lock);
+
+  pthread_mutex_lock (&nbd->lock);
+  nbd->delay = NBD_FIRST_DELAY;
+  nbd->attempt_at = 0;
+  wake (nbd);
+  pthread_mutex_unlock (&nbd->lock);
 }

@@ -27,4 +27,9 @@ nbdev_end (struct block_device *bdev, const char *uri,
            const struct dm_bdev_options *options, char **error);
 extern void nbdev_cancel (struct block_device *bdev);
 
+/* The leg server of BDEV has got a new address, so new connections go to URI, which comes from
+ * nbdev_check_uri.  As always, they are used only if they lead to the same replica.
+ */
+extern void nbdev_redirect (struct block_device *bdev, const char *uri);
+
 #endif /* DMIO_BLOCK_DEVICE_NBD_H */

@@ -120,9 +120,10 @@ struct nbdev_loan {
 
 struct nbdev {
   struct block_device common;
-  char *uri;
-  char *asking_uri;             /* of a leg server, for connections without a term; or NULL */
-  char *export_name;            /* from nbdev_export_of_uri */
+  char *_Atomic uri;
+  char *_Atomic asking_uri;     /* of a leg server, for connections without a term; or NULL */
+  char *export_name;            /* from nbdev_export_of_uri; owned by open_lock */
+  GSList *former_uris;          /* other threads may still read them; owned by open_lock */
   unsigned int timeout;         /* seconds */
   struct nbdev *next_open;      /* owned by open_lock */
   struct nbdev_export export;   /* what the server said when the device was opened or claimed; but

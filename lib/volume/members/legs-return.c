@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
+#include "block-device/nbd/block-device-nbd.h"
 #include "devices/overwrite.h"
 #include "dm-log/log-unread.h"
 #include "volume/members/legs-private.h"
@@ -422,4 +423,70 @@ legs_follow_disk (struct legs *legs, unsigned int slot, struct spec *spec,
   }
   pthread_mutex_unlock (&legs->change_lock);
   return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Machines that have another address now
+ */
+
+/* The leg in SLOT keeps its options.  Its ROW is held, or NULL. */
+static bool
+redirect (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec *to)
+{
+  AUTO_SPEC *spec = row != NULL ? spec_moved_to (row->dev.spec, to->absolute) : spec_ref (to);
+  g_autofree char *id = spec_id (spec);
+
+  if (!change_id (&(struct following){ .legs = legs }, slot, row, spec->text, id))
+    return false;
+  if (row == NULL)
+    return legs_append (legs, spec) != NULL;
+  device_relocate (legs->devices, &row->dev, spec, NULL);
+  row->retry_at = 0;
+  if (row->dev.region.bdev != NULL)
+    nbdev_redirect (row->dev.region.bdev, spec->absolute);
+  return true;
+}
+
+/* The same if the leg in OTHER is at TO.  No two legs may have one id meanwhile. */
+static bool
+trade_locations (struct legs *legs, unsigned int slot, struct leg_row *row, unsigned int other,
+                 struct spec *to)
+{
+  const char *id = dm_mirror_leg_id (legs->mirror, other);
+  struct leg_row *other_row = legs_find_id (legs, id);
+  g_autofree char *nowhere = legs_id_nowhere (id, dm_mirror_leg_number (legs->mirror, other));
+  AUTO_SPEC *from = spec_parse_region (dm_mirror_leg_id (legs->mirror, slot), NULL);
+  bool ok = false;
+
+  if (from == NULL || (other_row != NULL && !legs_await_row (legs, other_row)))
+    return false;
+  if (change_id (&(struct following){ .legs = legs }, other, other_row, nowhere, nowhere)) {
+    ok = redirect (legs, slot, row, to);
+    ok = redirect (legs, other, other_row, ok ? from : to) && ok;
+  }
+  if (other_row != NULL)
+    legs_set (legs, &other_row->held, false);
+  return ok;
+}
+
+bool
+legs_follow_machine (struct legs *legs, unsigned int slot, const char *from, struct spec *spec,
+                     char **error)
+{
+  LOCK_CHANGES (legs);
+  g_autofree char *id = spec_id (spec);
+  const int other = dm_mirror_find_leg (legs->mirror, id);
+  struct leg_row *row = legs_find_id (legs, from);
+
+  if (other == (int)slot)
+    return true;
+  if (dm_mirror_find_leg (legs->mirror, from) != (int)slot ||
+      (row != NULL && !legs_await_row (legs, row)))
+    return refuse (error, "its leg is just being changed");
+
+  const bool ok =
+    other >= 0 ? trade_locations (legs, slot, row, other, spec) : redirect (legs, slot, row, spec);
+  if (row != NULL)
+    legs_set (legs, &row->held, false);
+  return ok || refuse (error, "the new address cannot be recorded now");
 }
