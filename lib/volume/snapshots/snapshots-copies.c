@@ -19,6 +19,8 @@
 #include "volume/snapshots/snapshots-private.h"
 
 #define SURVEY_NSEC (300 * NSEC_PER_SEC)
+/* No event tells that the machine of a retired replica is back. */
+#define RETIRED_NSEC (10 * NSEC_PER_SEC)
 
 int
 copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label)
@@ -332,9 +334,10 @@ uint64_t
 copies_job (void *context)
 {
   struct snapshots *s = context;
-  g_autoptr (GArray) catalog = snapshots_catalog (s), places = places_survey (s);
+  bool is_troubled = false, awaits_retired = false;
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+  g_autoptr (GArray) places = places_survey_with_retired (s, &awaits_retired);
   g_autofree char *failure = NULL;
-  bool is_troubled = false;
 
   FOR_EACH_PLACE (p, places) {
     if (p->is_ready && !s->v->params.readonly)
@@ -352,6 +355,8 @@ copies_job (void *context)
     dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SPACE_ADVICE, NULL);
   s->retry_nsec =
     is_troubled || failure != NULL ? CLAMP (2 * s->retry_nsec, NSEC_PER_SEC, SURVEY_NSEC) : 0;
+  if (awaits_retired)
+    s->retry_nsec = RETIRED_NSEC;
   return catalog->len > 0 ? clock_now () + (s->retry_nsec ?: SURVEY_NSEC) : JOB_NEVER;
 }
 

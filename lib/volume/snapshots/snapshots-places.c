@@ -14,6 +14,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "config/retired.h"
+#include "volume/members/cluster.h"
 #include "volume/snapshots/snapshots-private.h"
 
 static void
@@ -343,6 +344,55 @@ places_survey (struct snapshots *s)
   publish (s, places, catalog);
   pthread_mutex_unlock (&s->survey_lock);
   return places_get (s);
+}
+
+/* The leg that the volume has had at ADDRESS, to be released; or NULL. */
+static struct spec *
+retired_leg (const struct snapshots *s, const char *address)
+{
+  g_autofree char *text = spec_quote (address, "");
+  AUTO_MEMBER machine;
+
+  cluster_parse (s->v->cluster, text, &machine);
+  return machine.leg != NULL ? spec_parse_region (machine.leg, NULL) : NULL;
+}
+
+/* The next survey keeps that place only if it is needed. */
+static bool
+add_retired (struct snapshots *s, const char *address)
+{
+  AUTO_SPEC *leg = retired_leg (s, address);
+  g_autoptr (Folder) f =
+    leg != NULL ? folder_new (leg->absolute, (struct folder_options){ .timeout = s->timeout }) :
+                  NULL;
+  g_auto (GStrv) files = NULL;
+
+  if (f == NULL || folder_list (f, &files) != 0)
+    return false;
+  pthread_mutex_lock (&s->survey_lock);
+  pthread_mutex_lock (&s->lock);
+  add_place (s->places, (struct place){ leg->absolute, -1, .is_former = true, .files = files });
+  pthread_mutex_unlock (&s->lock);
+  pthread_mutex_unlock (&s->survey_lock);
+  return true;
+}
+
+GArray *
+places_survey_with_retired (struct snapshots *s, bool *is_awaited)
+{
+  g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
+  g_autofree char *record = dm_log_record (s->v->log);
+  g_auto (GStrv) entries = retired_entries (record);
+  uint64_t oldest_missing = UINT64_MAX;
+  bool has_more = false;
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (catalog_is_readable (e) && places_count (places, e) == 0)
+      oldest_missing = MIN (oldest_missing, e->id);
+  for (char **entry = entries; *entry != NULL; entry++)
+    if (oldest_missing < retired_id (*entry) && snapshots_may_go_on (s, NULL))
+      *(add_retired (s, retired_address (*entry)) ? &has_more : is_awaited) = true;
+  return has_more ? places_survey (s) : g_steal_pointer (&places);
 }
 
 /*----------------------------------------------------------------------

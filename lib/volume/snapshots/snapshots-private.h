@@ -79,6 +79,10 @@ extern struct point *snapshots_open_entry (struct snapshots *s, const struct cat
 
 /* List the places, remove the files of deleted snapshots, and set the health. */
 extern GArray *places_survey (struct snapshots *s);
+/* The same, with the retired replicas that have a snapshot which all other places lack.  This may
+ * wait for dead machines.  Sets *IS_AWAITED if one that may have such a snapshot is away.
+ */
+extern GArray *places_survey_with_retired (struct snapshots *s, bool *is_awaited);
 /* As they were seen last; and their locations, those that have answered first. */
 extern GArray *places_get (struct snapshots *s);
 extern char **places_locations (struct snapshots *s);
