@@ -21,6 +21,15 @@ add_key (GPtrArray *keys, const char *name)
 }
 
 /* Each host may name another key file in an address. */
+static void
+add_address (GPtrArray *keys, const char *address)
+{
+  g_autofree char *user = NULL, *keyless = nbdev_uri_without_key (address, &user);
+  g_autofree char *canonical = machine_canonical (keyless);
+
+  add_key (keys, canonical);
+}
+
 static GPtrArray *
 keys_of (const struct inventory *all, const struct inventory_machine *m)
 {
@@ -31,12 +40,8 @@ keys_of (const struct inventory *all, const struct inventory_machine *m)
   for (unsigned int i = 0; i < all->machines->len; i++) {
     const struct inventory_machine *other = all->machines->pdata[i];
 
-    if (other == m || other->same == m) {
-      g_autofree char *user = NULL, *keyless = nbdev_uri_without_key (other->address, &user);
-      g_autofree char *address = machine_canonical (keyless);
-
-      add_key (keys, address);
-    }
+    if (other == m || other->same == m)
+      add_address (keys, other->address);
   }
   return keys;
 }
@@ -94,26 +99,47 @@ away_collect (const struct inventory *all)
   return newest;
 }
 
-bool
-inventory_is_away (const struct inventory *all, const struct inventory_machine *m,
-                   uint64_t *seconds_left)
+/* Of the machine with these KEYS; 0 if it is not announced. */
+static uint64_t
+seconds_away (const GArray *newest, const GPtrArray *keys)
 {
-  g_autoptr (GArray) newest = away_collect (all);
   struct announcement best = { .sequence = 0 };
 
-  if (newest->len == 0)
-    return false;
-
-  g_autoptr (GPtrArray) keys = keys_of (all, m);
   for (unsigned int i = 0; i < keys->len; i++) {
     const struct announcement *a = find (newest, keys->pdata[i]);
 
     if (a != NULL && outranks (a, &best))
       best = *a;
   }
+  return best.seconds;
+}
+
+bool
+inventory_is_away (const struct inventory *all, const struct inventory_machine *m,
+                   uint64_t *seconds_left)
+{
+  g_autoptr (GArray) newest = away_collect (all);
+
+  if (newest->len == 0)
+    return false;
+
+  g_autoptr (GPtrArray) keys = keys_of (all, m);
+  const uint64_t seconds = seconds_away (newest, keys);
   if (seconds_left != NULL)
-    *seconds_left = best.seconds;
-  return best.seconds > 0;
+    *seconds_left = seconds;
+  return seconds > 0;
+}
+
+bool
+away_is_announced (const GPtrArray *surveys, const char *address)
+{
+  g_autoptr (GArray) newest = g_array_new (FALSE, FALSE, sizeof (struct announcement));
+  g_autoptr (GPtrArray) keys = g_ptr_array_new_with_free_func (g_free);
+
+  for (unsigned int i = 0; i < surveys->len; i++)
+    merge_survey (newest, surveys->pdata[i]);
+  add_address (keys, address);
+  return seconds_away (newest, keys) > 0;
 }
 
 /* The host that made an announcement may have known more addresses of the machine. */
@@ -126,6 +152,23 @@ add_announced_keys (GPtrArray *keys, const GArray *newest)
     for (unsigned int k = 0; a != NULL && a->seconds > 0 && k < newest->len; k++)
       if (AT (newest, k)->sequence == a->sequence)
         g_ptr_array_add (keys, g_strdup (AT (newest, k)->key));
+  }
+}
+
+/* The log of a stopped volume keeps the address that M had when that was last served. */
+static void
+add_former_addresses (GPtrArray *keys, const struct inventory *all, const GArray *members,
+                      const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *member = &g_array_index (members, struct inventory_member, i);
+
+    if (!member->is_found || member->place.machine != m || member->address == NULL)
+      continue;
+
+    const struct inventory_machine *there = inventory_machine (all, member->address);
+    if (there == NULL || there->survey == NULL)
+      add_address (keys, member->address);
   }
 }
 
@@ -152,6 +195,12 @@ away_announce (GArray *newest, const struct inventory *all, const struct invento
   if (last_id != NULL)
     add_key (keys, last_id);
   add_announced_keys (keys, newest);
+  for (unsigned int i = 0; i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    add_former_addresses (keys, all, v->legs, m);
+    add_former_addresses (keys, all, v->voters, m);
+  }
   for (unsigned int i = 0; i < keys->len; i++) {
     g_strlcpy (a.key, keys->pdata[i], sizeof a.key);
     merge (newest, &a);

@@ -19,6 +19,9 @@
 extern bool inventory_is_away (const struct inventory *all, const struct inventory_machine *m,
                                uint64_t *seconds_left);
 
+/* The same of the machine at ADDRESS, by the SURVEYS of others. */
+extern bool away_is_announced (const GPtrArray *surveys, const char *address);
+
 /* The newest announcement for each key, as an array of struct announcement. */
 extern GArray *away_collect (const struct inventory *all);
 

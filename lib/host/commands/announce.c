@@ -49,6 +49,23 @@ store_everywhere (const struct host *host, const struct inventory *all, const GA
   return is_stored;
 }
 
+/* M is off, so nothing shows under which addresses the logs of stopped volumes have it. */
+static void
+note_unknown_addresses (const struct host *host, const struct inventory *all,
+                        const struct inventory_machine *m)
+{
+  for (unsigned int i = 0; i < all->machines->len; i++) {
+    const struct inventory_machine *other = all->machines->pdata[i];
+
+    if (other->survey == NULL && !other->is_given && other != m && has_members (all, other) &&
+        !inventory_is_away (all, other, NULL))
+      host_note (
+        host,
+        "volumes also miss %s; if that is an earlier address of this machine, announce it too",
+        other->address);
+  }
+}
+
 /* A slip in the address must not pass for a machine that is off. */
 static bool
 announce (const struct host *host, const struct inventory *all, const struct inventory_machine *m,
@@ -68,6 +85,8 @@ announce (const struct host *host, const struct inventory *all, const struct inv
     host_note (host, "no volume names %s; if they know it by another address, announce that too",
                m->address);
   }
+  if (m->survey == NULL && seconds > 0)
+    note_unknown_addresses (host, all, m);
   away_announce (newest, all, m, entry != NULL ? entry->id : NULL, seconds);
   return store_everywhere (host, all, newest, m) ||
          refuse (error, "no other machine has stored the announcement; bring one back, or name one "
