@@ -22,6 +22,7 @@
 #include "volume/members/retire.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
+#include "volume/members/voter-surveys.h"
 #include "volume/registry.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/stats.h"
@@ -332,11 +333,14 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
   if (!cluster_prepare (v->cluster, &machine, instead, error))
     return false;
 
+  g_autofree char *warning = voters_zone_warning (v, machine.log, instead);
   const bool has_leg = machine.leg != NULL && add (v, machine.leg, replaces, c, error);
   if (*error == NULL &&
       (replaces != NULL || cluster_pass_vote (v->cluster, instead, machine.log, &c->cmd, error))) {
     if (machine.leg == NULL)
       remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s is a witness now", machine.log);
+    if (warning != NULL)
+      remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s", warning);
     return true;
   }
   if (has_leg && cluster_has_vote (v->cluster, machine.log))

@@ -17,6 +17,7 @@
 #include "devices/overwrite.h"
 #include "volume/members/cluster.h"
 #include "volume/members/spares.h"
+#include "volume/members/voter-surveys.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 
@@ -39,6 +40,7 @@ struct spares {
   char *lost_witness;                     /* the address of one that does not answer, or NULL */
   uint64_t lost_since;
   uint64_t not_before;
+  bool has_tried;       /* in this round */
   GHashTable *reported; /* why spares could not be used */
 };
 
@@ -572,6 +574,24 @@ needs_spare (const struct dm_mirror_status *status, const struct dm_mirror_leg_s
   return true;
 }
 
+/* True if a member that has been down SINCE then is to be replaced now.  ADDRESS is that of its
+ * machine, or NULL.
+ */
+static bool
+is_due (struct spares *s, uint64_t since, const char *address)
+{
+  if (clock_now () - since < s->delay || clock_now () < s->not_before)
+    return false;
+  s->has_tried = true;
+  if (!voters_say_away (s->v, address))
+    return true;
+
+  char *text = g_strdup_printf ("no spare replaces %s while it is announced as away", address);
+  if (g_hash_table_add (s->reported, text))
+    owner_message (&s->v->owner, "%s", text);
+  return false;
+}
+
 /* Returns the number of a leg that has been down for the delay, or -1. A leg that fails again
  * during each resync counts as down throughout.  For a leg with writes of its own, the delay begins
  * when the user gives those up.
@@ -586,12 +606,16 @@ find_due_leg (struct spares *s, const struct dm_mirror_status *status)
        leg++) {
     const bool is_down = needs_spare (status, leg);
     const bool is_for_user = is_down && legs_has_own_history (s->v->legs, leg->slot);
+    g_autofree char *address =
+      is_down && s->v->cluster != NULL ?
+        machine_address_of (dm_mirror_leg_id (s->v->mirror, leg->slot), REPLICA_LEG) :
+        NULL;
 
     if (is_down || leg->state == DM_MIRROR_RECOVERING || leg->state == DM_MIRROR_OUT_OF_SYNC)
       since[leg->number] = s->down_since[leg->number];
     if (is_down && (since[leg->number] == 0 || is_for_user))
       since[leg->number] = clock_now ();
-    if (is_down && !is_for_user && due < 0 && clock_now () - since[leg->number] >= s->delay)
+    if (is_down && !is_for_user && due < 0 && is_due (s, since[leg->number], address))
       due = (int)leg->number;
   }
   memcpy (s->down_since, since, sizeof since);
@@ -614,7 +638,7 @@ find_due (struct spares *s, bool *is_degraded)
     s->lost_since = clock_now ();
   g_free (s->lost_witness);
   s->lost_witness = lost;
-  if (has_legs && clock_now () - s->lost_since >= s->delay)
+  if (has_legs && lost != NULL && is_due (s, s->lost_since, lost))
     due.witness = lost;
   *is_degraded = !has_legs || lost != NULL;
   dm_mirror_status_clear (status);
@@ -629,15 +653,17 @@ spares_job (void *context)
   g_autofree char *record = dm_log_record (s->v->log);
   g_auto (GStrv) spares = record_spares (record);
   bool is_degraded, used = false;
-  const struct vacancy due = find_due (s, &is_degraded);
 
   if (__atomic_exchange_n (&s->fresh, false, __ATOMIC_RELAXED))
     s->not_before = 0;
-  if ((due.leg >= 0 || due.witness != NULL) && clock_now () >= s->not_before) {
+  s->has_tried = false;
+
+  const struct vacancy due = find_due (s, &is_degraded);
+  if (due.leg >= 0 || due.witness != NULL)
     for (char **spare = spares; *spare != NULL && !used; spare++)
       used = use_spare (s, record, *spare, &due);
+  if (s->has_tried)
     s->not_before = used ? 0 : clock_now () + MIN (RETRY_NSEC, MAX (s->delay, ROUND_NSEC));
-  }
   if (spares[0] == NULL) /* nobody will see the witness return */
     g_clear_pointer (&s->lost_witness, g_free);
   return is_degraded && spares[0] != NULL ? clock_now () + ROUND_NSEC : JOB_NEVER;
