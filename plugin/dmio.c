@@ -39,6 +39,7 @@
 #include "control/control.h"
 #include "control/device.h"
 #include "control/socket-owner.h"
+#include "host/commands/rebuilds.h"
 #include "host/machines.h"
 #include "plugin-private.h"
 #include "request/listener.h"
@@ -316,6 +317,17 @@ list_machines (char **error)
   return host_addresses (host, NULL, error);
 }
 
+static void
+start_rebuilder (const struct dm_log *log)
+{
+  if (log == NULL || dm_log_voters (log) == 0)
+    return;
+
+  g_autoptr (Host) host = host_new_default ();
+  rebuilder_inherit (dmio.volume, rebuilds_load (host, dm_log_uuid (log)));
+  rebuilder_start (dmio.volume, list_machines);
+}
+
 static int
 dmio_after_fork (void)
 {
@@ -334,7 +346,7 @@ dmio_after_fork (void)
     r = control_start (dmio.socket, dmio.volume, &dmio.control);
   if (dmio.control != NULL)
     control_answer_other_hosts (dmio.volume);
-  rebuilder_start (dmio.volume, list_machines);
+  start_rebuilder (log);
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
     r = -shutdown_prepare (end_volume);
   if (r < 0)

@@ -51,6 +51,12 @@ has ()
                     | join(" ")')" = "$2 $2 $3 $3" ]
 }
 
+# is_on NAME LEGS MACHINE: it is whole, with a vote there.
+is_on ()
+{
+  has "$1" "$2" 3 && status "$1" '.log.places[].place' | grep "/$3.sock"
+}
+
 # listed NAME FILTER VALUE: that filter of jq gives VALUE for the volume in 'dmioctl list'.
 listed ()
 {

@@ -68,6 +68,22 @@ kill_named w
 dmioctl machine add "$(at e)"
 is_quiet
 exits 1 'will be replaced in (59|60) min' heal vol
+exits 1 'will be replaced in (59|60) min' -m vol status
+
+# A server goes on from that time.
+has_been_away 1800
+dmioctl start vol
+wait_for eval 'status vol .rebuild.state | grep waiting'
+[ "$(status vol .rebuild.due_in)" -le 1800 ]
+dmioctl stop vol
+
+# The configuration overrides the record.
+has_been_away 4000
+exits 1 'is due' status
+echo rebuild-after=off >> "$DMIO_ROOT/etc/dmio/vol.conf"
+is_quiet
+sed -i /^rebuild-after/d "$DMIO_ROOT/etc/dmio/vol.conf"
+is_quiet
 
 # It outlasts a reboot of this host, after which the machine gets time to boot, too.
 has_been_away 4000

@@ -27,12 +27,6 @@ events ()
   dmioctl -m "$1" events --since 0 --timeout 0 | jq -s --arg event "$2" 'map(select(.event == $event)) | length'
 }
 
-# is_on NAME LEGS MACHINE: it is whole, with a vote there.
-is_on ()
-{
-  has "$1" "$2" 3 && status "$1" '.log.places[].place' | grep "/$3.sock"
-}
-
 for m in n s w; do
   boot $m
 done

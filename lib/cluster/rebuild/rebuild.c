@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "cluster/machines/away.h"
+#include "cluster/machines/zones.h"
 #include "cluster/placement.h"
 #include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
@@ -92,14 +93,38 @@ successor_of (const struct inventory_volume *v, const struct inventory_member *m
   return NULL;
 }
 
-/* A new leg is also given up if its machine answers, and can store nothing. */
+/* True if M is the new leg of a replace that cannot end.  That waits for the snapshots only while
+ * the old leg works (Q17).
+ */
+static bool
+lacks_room (const struct inventory_volume *v, const struct inventory_member *m)
+{
+  const struct inventory_member *old = predecessor_of (v, m);
+
+  return old != NULL &&
+         (!room_can_resync (v, m) ||
+          (old->works && !room_fits (m->place.machine->survey, v->name, room_need_of (v))));
+}
+
+/* Why the machine of M counts as away, as a constant that follows its address; or NULL. */
+static const char *
+find_fault (const struct inventory_volume *v, const struct inventory_member *m)
+{
+  const struct survey_replica *r = m->place.replica;
+
+  if (m->address == NULL || m->place.machine == NULL)
+    return NULL;
+  if (m->place.machine->survey == NULL)
+    return "does not answer";
+  if (m->place.machine->survey->cannot_store || (r != NULL && (r->cannot_store || r->hangs)))
+    return "cannot write to its disk";
+  return lacks_room (v, m) ? "has too little free space" : NULL;
+}
+
 static bool
 is_absent (const struct inventory_volume *v, const struct inventory_member *m)
 {
-  const struct inventory_machine *at = m->address != NULL ? m->place.machine : NULL;
-
-  return at != NULL && (at->survey == NULL ||
-                        (at->survey->cannot_store && !m->works && predecessor_of (v, m) != NULL));
+  return find_fault (v, m) != NULL;
 }
 
 /* The absent legs, and then the absent witnesses. */
@@ -131,6 +156,12 @@ find_running (const struct inventory_volume *v)
   return NULL;
 }
 
+bool
+rebuild_is_running (const struct inventory_volume *v)
+{
+  return find_running (v) != NULL;
+}
+
 static bool
 has_majority (const struct inventory_volume *v)
 {
@@ -148,7 +179,8 @@ rebuild_observe (struct rebuild *r, const struct inventory_volume *v, GHashTable
   for (unsigned int i = 0; i < absent->len && has_majority (v); i++) {
     const struct inventory_member *m = absent->pdata[i];
 
-    if (missed == NULL || g_hash_table_contains (missed, m->address))
+    if (missed == NULL || m->place.machine->survey != NULL ||
+        g_hash_table_contains (missed, m->address))
       g_ptr_array_add (addresses, m->address);
   }
   absences_update (r->absences, addresses, clock_now ());
@@ -309,7 +341,7 @@ choose_step (struct rebuild *r, const struct inventory *all, const struct invent
   if (is_needless_witness (v, m))
     return (struct rebuild_plan){ REBUILD_REMOVE, .member = m };
   if ((old == NULL || !old->works) &&
-      (plan.target = choose_target (r, all, v, m, &plan.reason)) == NULL)
+      (plan.target = choose_target (r, all, v, old ?: m, &plan.reason)) == NULL)
     return plan;
   plan.state = old != NULL ? REBUILD_CANCEL : REBUILD_REPLACE;
   return plan;
@@ -329,11 +361,16 @@ plan_member (struct rebuild *r, const struct inventory *all, const struct invent
       seconds > UINT32_MAX ? REBUILD_NEVER : MAX (plan.time_left, MAX (seconds, 1) * NSEC_PER_SEC);
   if (plan.state != REBUILD_BLOCKED && plan.time_left > 0) {
     plan.state = REBUILD_WAITING;
-    plan.reason = is_announced ? g_strdup ("it is announced as away") : NULL;
+    if (is_announced)
+      plan.reason = g_strdup ("it is announced as away");
+    else if (m->place.machine->survey != NULL)
+      plan.reason = g_strconcat ("it ", find_fault (v, m), NULL);
   }
   else if (plan.state == REBUILD_CANCEL) {
     plan.member = predecessor_of (v, m);
-    plan.reason = g_strdup_printf ("%s has failed", m->address);
+    plan.reason = g_strdup_printf ("%s %s; 'dmioctl machine prune' frees the unfinished copy",
+                                   m->address, find_fault (v, m));
+    g_hash_table_add (r->avoided, g_strdup (m->place.machine->address));
   }
   return plan;
 }
@@ -392,6 +429,23 @@ char *
 rebuild_target_spec (const struct rebuild_plan *plan)
 {
   return spec_quote (plan->target->address, plan->member->slot >= 0 ? "" : MACHINE_WITNESS);
+}
+
+char *
+rebuild_zone_warning (const struct inventory_volume *v, const struct rebuild_plan *plan)
+{
+  g_autoptr (GPtrArray) surveys = g_ptr_array_new ();
+
+  if (plan->state != REBUILD_REPLACE)
+    return NULL;
+  g_ptr_array_add (surveys, plan->target->survey);
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = MEMBER (v->voters, i);
+
+    if (m->is_found && m->place.machine != plan->member->place.machine)
+      g_ptr_array_add (surveys, m->place.machine->survey);
+  }
+  return zones_warning (v->name, surveys);
 }
 
 /* The export E of V on the machine M may be from before a growth. */

@@ -4,7 +4,8 @@
  */
 
 /* Decides how a volume gets back the members whose machines stay away (Q19).  Its server carries
- * that out, or else 'dmioctl heal'.
+ * that out, or else 'dmioctl heal'.  A machine also counts as away if it cannot store, or has no
+ * room to end a replace.
  *
  * Each step is chosen from a new inventory, as the log records a replace that has begun.  All
  * servers and hosts see the same queue in their inventories, so they take turns without a lock.
@@ -60,8 +61,8 @@ extern struct rebuild *rebuild_new (void);
 extern void rebuild_free (struct rebuild *r);
 extern struct absences *rebuild_absences (const struct rebuild *r);
 
-/* Note which machines of V are away.  Unless MISSED is NULL, only those with an address in it
- * count, since a server may still be using a machine that takes no new connection.
+/* Note which machines of V are away.  Unless MISSED is NULL, a silent one counts only if its
+ * address is in that, since a server may still be using a machine that takes no new connection.
  */
 extern void rebuild_observe (struct rebuild *r, const struct inventory_volume *v,
                              GHashTable *missed);
@@ -69,6 +70,13 @@ extern void rebuild_observe (struct rebuild *r, const struct inventory_volume *v
 /* After rebuild_observe.  DELAY is rebuild-after= in nsec, and not 0. */
 extern struct rebuild_plan rebuild_plan (struct rebuild *r, const struct inventory *all,
                                          const struct inventory_volume *v, uint64_t delay);
+
+/* True if V has a replace that can go on. */
+extern bool rebuild_is_running (const struct inventory_volume *v);
+
+/* If PLAN leaves two replicas of V in one zone: a warning (Q18), to be freed with g_free. */
+extern char *rebuild_zone_warning (const struct inventory_volume *v,
+                                   const struct rebuild_plan *plan);
 
 /* The replace of PLAN has failed, so other machines are tried before its target. */
 extern void rebuild_avoid_target (struct rebuild *r, const struct rebuild_plan *plan);

@@ -10,9 +10,10 @@
 #include <string.h>
 
 #include "backup/replicas.h"
+#include "cluster/predecessor.h"
+#include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
 #include "config/dictionary.h"
-#include "config/rebuild-after.h"
 #include "config/record.h"
 #include "config/refuse.h"
 #include "host/commands/announce.h"
@@ -183,6 +184,22 @@ heal (const struct host *host, const struct inventory_volume *v, char **error)
   return c != NULL && resync_await (c, is_complete, NULL, error);
 }
 
+/* A server goes on using files that were deleted, so the machines have the last word (Q16). */
+static bool
+confirm (const GArray *members, char **error)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+
+    if (m->place.machine != NULL && m->place.machine->survey != NULL && !m->works)
+      return refuse (error,
+                     "its server misses nothing, but %s has no working %s of it; see 'dmioctl "
+                     "machine list', and use 'dmioctl restart' where it is served",
+                     m->place.machine->address, m->slot >= 0 ? "leg" : "log");
+  }
+  return true;
+}
+
 /* A volume may have been started or stopped while the one before it was healed. */
 static bool
 heal_if_needed (const struct host *host, const struct inventory *all,
@@ -209,8 +226,12 @@ heal_if_needed (const struct host *host, const struct inventory *all,
   g_autoptr (Inventory) after =
     why == NULL && !is_whole (v) ? inventory_take_again (now ?: all, SHARED_TIMEOUT) : NULL;
 
-  if (after != NULL)
+  if (after != NULL) {
     v = inventory_volume (after, was->uuid) ?: v;
+    if (confirm (v->legs, &why))
+      confirm (v->voters, &why);
+  }
+
   const bool has_lost = resync_note_lost_blocks (host, v);
   request->listener (
     request->context,
@@ -218,36 +239,45 @@ heal_if_needed (const struct host *host, const struct inventory *all,
   return true;
 }
 
-/* True if a server that is started now would give V something that it lacks.  A server that has not
- * stopped may only be cut off, and is not displaced for a mere resync.
- */
+/* A server for clients that has neither stopped nor counts as dead (Q12) may be restarting. */
+static bool
+has_server_ended (const struct inventory_volume *v)
+{
+  g_autofree char *stopped = run_stopped_owner (v->log->record);
+
+  return g_strcmp0 (stopped, v->log->term.owner) == 0 || term_is_maintenance (&v->log->term) ||
+         inventory_is_silent (v, predecessor_dead_after_msec (v->log->record));
+}
+
+/* True if a server that is started now would give V something that it lacks. */
 static bool
 is_resync_due (const struct inventory_volume *v)
 {
-  g_autofree char *stopped = run_stopped_owner (v->log->record), *why = NULL;
+  g_autofree char *why = NULL;
   g_autoptr (GPtrArray) without_room = find_without_room (v);
   struct lack lack = { .without_room = without_room };
 
-  if (g_strcmp0 (stopped, v->log->term.owner) != 0 || !resync_is_possible (v, &why))
+  if (!has_server_ended (v) || !resync_is_possible (v, &why))
     return false;
   for (unsigned int i = 0; i < v->log->num_legs; i++)
     if (v->log->legs[i].state == DM_LOG_FAILED)
       return false;
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
-  return lack.can_resync || (inventory_is_whole (v) && replicas_lack_snapshot (v));
+  return lack.can_resync || rebuild_is_running (v) ||
+         (inventory_is_whole (v) && replicas_lack_snapshot (v));
 }
 
 static bool
-is_wanted (const struct heal_request *request, bool is_scheduled, const struct inventory_volume *v,
-           const struct rebuilds_outcome *rebuilt)
+is_wanted (const struct host *host, const struct heal_request *request, bool is_scheduled,
+           const struct inventory_volume *v, const struct rebuilds_outcome *rebuilt)
 {
   if (request->name != NULL && strcmp (v->name, request->name) != 0)
     return false;
   if (rebuilt->error != NULL || (rebuilt->has_acted && inventory_is_whole (v)))
     return true;
   if (is_scheduled)
-    return v->server == NULL && rebuild_after_recorded (v->log->record) != 0 &&
+    return (v->server == NULL || inventory_has_dead_server (v)) && rebuilds_delay (host, v) != 0 &&
            (rebuilt->is_overdue || is_resync_due (v));
   return request->name != NULL ||
          (!is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN));
@@ -275,7 +305,7 @@ heal_wanted (const struct host *host, const struct heal_request *request, bool i
     const struct rebuilds_outcome none = { .has_acted = false };
     const struct rebuilds_outcome *rebuilt = g_hash_table_lookup (rebuilds, v->uuid) ?: &none;
 
-    if (is_wanted (request, is_scheduled, v, rebuilt)) {
+    if (is_wanted (host, request, is_scheduled, v, rebuilt)) {
       if (!heal_if_needed (host, all, v, result->volumes++ > 0, rebuilt, request, error))
         return false;
     }

@@ -11,6 +11,7 @@
 
 #include "base/small-file.h"
 #include "cluster/rebuild/rebuild.h"
+#include "config/config-file.h"
 #include "config/rebuild-after.h"
 #include "config/refuse.h"
 #include "host/commands/rebuilds.h"
@@ -33,9 +34,26 @@ struct rebuilds {
   const struct host *host;
   char *path, *boot;
   GKeyFile *saved;     /* as it was at first */
+  const char *fault;   /* why it could not be read; or NULL */
   bool is_empty;       /* the file, which then need not exist */
   GHashTable *volumes; /* struct rebuild by UUID */
 };
+
+/* A start reports a wrong value. */
+uint64_t
+rebuilds_delay (const struct host *host, const struct inventory_volume *v)
+{
+  g_autoptr (Mirror) mirror = host_mirror (host, v->name);
+  g_auto (GStrv) given = mirror != NULL && mirror_is_of (mirror, v->uuid) ?
+                           config_file_values (mirror->config, REBUILD_AFTER) :
+                           NULL;
+  g_autofree char *why = NULL;
+  uint64_t nsec;
+
+  if (given == NULL || *given == NULL)
+    return rebuild_after_recorded (v->log->record);
+  return rebuild_after_parse (*given, &nsec, &why) ? nsec : 0;
+}
 
 /*----------------------------------------------------------------------
  * The file
@@ -51,8 +69,7 @@ load (struct rebuilds *r)
   r->is_empty = err == ENOENT || (err == 0 && length == 0);
   if (!r->is_empty &&
       (err != 0 || !g_key_file_load_from_data (r->saved, text, length, G_KEY_FILE_NONE, NULL)))
-    host_fail (r->host, "%s: %s; so rebuild-after= counts from now", r->path,
-               err != 0 ? g_strerror (err) : "is damaged");
+    r->fault = err != 0 ? g_strerror (err) : "is damaged";
 }
 
 static void
@@ -89,7 +106,7 @@ observe (struct rebuilds *r, const struct inventory *all)
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
 
-    if (rebuild_after_recorded (v->log->record) == 0)
+    if (rebuilds_delay (r->host, v) == 0)
       continue;
 
     struct rebuild *rebuild = rebuild_of (r, v->uuid);
@@ -100,7 +117,7 @@ observe (struct rebuilds *r, const struct inventory *all)
 }
 
 static struct rebuilds *
-rebuilds_new (const struct host *host, const struct inventory *all)
+rebuilds_new (const struct host *host)
 {
   struct rebuilds *r = g_new0 (struct rebuilds, 1);
 
@@ -114,7 +131,6 @@ rebuilds_new (const struct host *host, const struct inventory *all)
     r->boot = g_strdup ("");
   g_strchomp (r->boot);
   load (r);
-  observe (r, all);
   return r;
 }
 
@@ -126,6 +142,17 @@ rebuilds_free (struct rebuilds *r)
   g_free (r->boot);
   g_free (r->path);
   g_free (r);
+}
+
+struct rebuild *
+rebuilds_load (const struct host *host, const char *uuid)
+{
+  struct rebuilds *r = rebuilds_new (host);
+  struct rebuild *rebuild = rebuild_new ();
+
+  absences_load (rebuild_absences (rebuild), r->saved, uuid, r->boot);
+  rebuilds_free (r);
+  return rebuild;
 }
 
 /*----------------------------------------------------------------------
@@ -154,7 +181,7 @@ do_step (const struct host *host, const struct inventory_volume *v, const struct
 {
   g_autoptr (Callee) c = callee_open (host, v, error);
   AUTO_REBUILD_STATUS status = rebuild_status_of (plan);
-  g_autofree char *text = rebuild_status_text (&status);
+  g_autofree char *text = rebuild_status_text (&status), *warning = rebuild_zone_warning (v, plan);
 
   if (c == NULL || !callee_is_own (c))
     return c != NULL;
@@ -162,15 +189,18 @@ do_step (const struct host *host, const struct inventory_volume *v, const struct
   if (*is_refused)
     return false;
   host_note (host, "volume '%s': %s", v->name, text);
+  if (warning != NULL)
+    host_note (host, "%s", warning);
   return plan->state == REBUILD_CANCEL || resync_await (c, resync_has_replaced, NULL, error);
 }
 
 static struct rebuild_plan
 plan_stopped (struct rebuilds *r, const struct inventory *all, const struct inventory_volume *v)
 {
-  const uint64_t delay = v != NULL ? rebuild_after_recorded (v->log->record) : 0;
+  const uint64_t delay = v != NULL ? rebuilds_delay (r->host, v) : 0;
 
-  if (delay == 0 || v->server != NULL || inventory_is_abandoned (v) || v->rescued_as != NULL)
+  if (delay == 0 || (v->server != NULL && !inventory_has_dead_server (v)) ||
+      inventory_is_abandoned (v) || v->rescued_as != NULL)
     return (struct rebuild_plan){ .state = REBUILD_NONE };
   return rebuild_plan (rebuild_of (r, v->uuid), all, v, delay);
 }
@@ -249,7 +279,7 @@ update_configurations (const struct host *host, const struct inventory *last, ch
   for (unsigned int i = 0; i < all->volumes->len && ok; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
 
-    if (rebuild_after_recorded (v->log->record) == 0 || !inventory_is_whole (v))
+    if (rebuilds_delay (host, v) == 0 || !inventory_is_whole (v))
       continue;
 
     const int lock = host_lock_machines (host, error);
@@ -277,9 +307,12 @@ rebuilds_run (const struct host *host, struct inventory **all, const char *name,
   g_autoptr (GHashTable) outcomes =
     g_hash_table_new_full (g_str_hash, g_str_equal, g_free, free_outcome);
   g_autoptr (GPtrArray) uuids = g_ptr_array_new_with_free_func (g_free);
-  struct rebuilds *r = rebuilds_new (host, *all);
+  struct rebuilds *r = rebuilds_new (host);
   bool ok = true;
 
+  if (r->fault != NULL)
+    host_fail (host, "%s: %s; so rebuild-after= counts from now", r->path, r->fault);
+  observe (r, *all);
   for (unsigned int i = 0; i < (*all)->volumes->len; i++) {
     const struct inventory_volume *v = (*all)->volumes->pdata[i];
 
@@ -296,4 +329,40 @@ rebuilds_run (const struct host *host, struct inventory **all, const char *name,
     ok = update_configurations (host, *all, error);
   rebuilds_free (r);
   return ok ? g_steal_pointer (&outcomes) : NULL;
+}
+
+/*----------------------------------------------------------------------
+ * The status
+ */
+
+static char *
+describe (struct rebuilds *r, const struct inventory *all, const char *uuid)
+{
+  const struct inventory_volume *v = inventory_volume (all, uuid);
+
+  if (v == NULL)
+    return NULL;
+  rebuild_observe (rebuild_of (r, uuid), v, NULL);
+
+  AUTO_REBUILD_PLAN plan = plan_stopped (r, all, v);
+  AUTO_REBUILD_STATUS status = rebuild_status_of (&plan);
+  if (plan.state > REBUILD_QUEUED)
+    return g_strdup_printf ("%s is due, and waits for 'dmioctl heal' or its timer", status.machine);
+  return plan.state != REBUILD_NONE ? rebuild_status_text (&status) : NULL;
+}
+
+char *
+rebuilds_describe (const struct host *host, const struct mirror *mirror, struct inventory **all,
+                   unsigned int timeout)
+{
+  struct rebuilds *r = rebuilds_new (host);
+  g_auto (GStrv) uuids = g_key_file_get_groups (r->saved, NULL);
+  char *text = NULL;
+
+  for (char **uuid = uuids; *uuid != NULL && text == NULL; uuid++)
+    if (mirror_is_of (mirror, *uuid) &&
+        (*all != NULL || (*all = host_inventory (host, NULL, timeout, &text)) != NULL))
+      text = describe (r, *all, *uuid);
+  rebuilds_free (r);
+  return text;
 }

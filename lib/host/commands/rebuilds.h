@@ -27,4 +27,16 @@ struct rebuilds_outcome {
 extern GHashTable *rebuilds_run (const struct host *host, struct inventory **all, const char *name,
                                  char **error);
 
+/* The rebuild-after= in nsec that a server of V would have on this host; 0 if it is off. */
+extern uint64_t rebuilds_delay (const struct host *host, const struct inventory_volume *v);
+
+/* What the file has of the volume UUID, to be freed with rebuild_free. */
+extern struct rebuild *rebuilds_load (const struct host *host, const char *uuid);
+
+/* When the stopped MIRROR will be rebuilt, or why it cannot be, to be freed with g_free; or NULL.
+ * If the file has the volume and *ALL is NULL, that is set to an inventory with this TIMEOUT.
+ */
+extern char *rebuilds_describe (const struct host *host, const struct mirror *mirror,
+                                struct inventory **all, unsigned int timeout);
+
 #endif /* DMIO_HOST_COMMANDS_REBUILDS_H */

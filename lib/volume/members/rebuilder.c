@@ -11,6 +11,7 @@
 #include "config/rebuild-after.h"
 #include "config/record.h"
 #include "volume/members/rebuilder.h"
+#include "volume/members/voter-surveys.h"
 #include "volume/volume-private.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
@@ -75,15 +76,6 @@ add_machine_of (GHashTable *addresses, const char *spec, const char *role)
     g_hash_table_add (addresses, address);
 }
 
-static bool
-reaches_voter (const struct dm_mirror_status *status, const char *location)
-{
-  for (unsigned int i = 0; i < status->log_copies_all; i++)
-    if (g_strcmp0 (status->copies[i].place, location) == 0)
-      return status->copies[i].in_use && status->copies[i].reachable;
-  return false;
-}
-
 static GHashTable *
 find_missed (const struct volume *v)
 {
@@ -99,10 +91,24 @@ find_missed (const struct volume *v)
       add_machine_of (missed, dm_mirror_leg_id (v->mirror, leg->slot), REPLICA_LEG);
   }
   for (char **voter = voters; *voter != NULL; voter++)
-    if (!reaches_voter (status, *voter))
+    if (!voter_is_reached (status, *voter))
       add_machine_of (missed, *voter, REPLICA_LOG);
   dm_mirror_status_clear (status);
   return missed;
+}
+
+/* A leg on a dead or full disk may begin one resync after another, and is not missed meanwhile. */
+static bool
+is_filling_leg (const struct volume *v)
+{
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  bool is = false;
+
+  dm_mirror_get_status (v->mirror, status);
+  for (unsigned int i = 0; i < status->num_legs; i++)
+    is |= status->legs[i].state != DM_MIRROR_IN_SYNC || status->legs[i].replaces >= 0;
+  dm_mirror_status_clear (status);
+  return is;
 }
 
 static gboolean
@@ -249,12 +255,13 @@ static void
 announce (struct rebuilder *r, const struct inventory_volume *v, const struct rebuild_plan *plan)
 {
   AUTO_REBUILD_STATUS status = rebuild_status_of (plan);
-  g_autofree char *text = rebuild_status_text (&status);
+  g_autofree char *text = rebuild_status_text (&status), *warning = rebuild_zone_warning (v, plan);
   const struct inventory_member *m = plan->member;
   const int leg = m->slot >= 0 ? (int)v->log->super.legs[m->slot].number : -1;
 
   if (plan->state == REBUILD_REPLACE)
-    notice (&r->v->owner.notices, NOTICE_REBUILD_STARTED, leg, m->spec, "%s", text);
+    notice (&r->v->owner.notices, NOTICE_REBUILD_STARTED, leg, m->spec, "%s%s%s", text,
+            warning != NULL ? "; " : "", warning ?: "");
   else if (rebuild_is_step (plan))
     owner_message (&r->v->owner, "%s", text);
   else if (plan->state == REBUILD_BLOCKED && plan->time_left == 0 && is_new_error (r, m->address))
@@ -316,7 +323,9 @@ rebuilder_job (void *context)
 {
   struct rebuilder *r = context;
   const bool has_changed = review_volume (r);
-  const bool is_idle = g_hash_table_size (r->missed) == 0 || claim_is_lost (r->v->claim);
+  const bool has_work =
+    g_hash_table_size (r->missed) > 0 || (r->delay != 0 && is_filling_leg (r->v));
+  const bool is_idle = !has_work || claim_is_lost (r->v->claim);
 
   if (is_idle || r->delay == 0) {
     g_clear_pointer (&r->rebuild, rebuild_free);
@@ -349,6 +358,15 @@ rebuilder_new (struct volume *v, rebuilder_step *step, rebuilder_move *move)
   r->job = job_new (v->scheduler, rebuilder_job, r);
   pthread_mutex_init (&r->lock, NULL);
   return r;
+}
+
+void
+rebuilder_inherit (struct volume *v, struct rebuild *seen)
+{
+  if (v->rebuilder != NULL)
+    v->rebuilder->rebuild = seen;
+  else
+    rebuild_free (seen);
 }
 
 void

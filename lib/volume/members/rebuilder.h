@@ -31,6 +31,9 @@ extern struct rebuilder *rebuilder_new (struct volume *v, rebuilder_step *step,
 extern void rebuilder_stop (struct rebuilder *r);
 extern void rebuilder_free (struct rebuilder *r);
 
+/* Before rebuilder_start: go on from the absences that the host has SEEN.  Takes that. */
+extern void rebuilder_inherit (struct volume *v, struct rebuild *seen);
+
 /* Any thread can call the rest, and none waits.  The job does nothing before rebuilder_start. */
 extern void rebuilder_start (struct volume *v, rebuilder_list *list);
 /* A member may have failed or returned, or rebuild-after= has changed. */
