@@ -536,6 +536,8 @@ libdmio_volume_la_SOURCES = \
 	volume/members/returns.h \
 	volume/members/spares.c \
 	volume/members/spares.h \
+	volume/members/voter-surveys.c \
+	volume/members/voter-surveys.h \
 	volume/scrub/scrub-file.c \
 	volume/scrub/scrub-record.c \
 	volume/scrub/scrub-record.h \

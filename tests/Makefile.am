@@ -213,6 +213,11 @@ plugin_tests = \
 	names/test-machine-moves.sh \
 	names/test-rebuild.sh \
 	names/test-rebuild-stopped.sh \
+	names/test-former.sh \
+	names/test-rebuild-away.sh \
+	names/test-rebuild-dead-disk.sh \
+	names/test-rebuild-returns.sh \
+	names/test-standby.sh \
 	names/test-machine-spellings.sh \
 	names/test-machine-stores.sh \
 	names/test-machine-unserved.sh \

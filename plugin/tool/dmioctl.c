@@ -141,7 +141,7 @@ static const GOptionEntry start_options[] = {
   { "all", 0, 0, G_OPTION_ARG_NONE, &options.start_all,
     "Start every mirror that is known here, and report each", NULL },
   { "import", 0, 0, G_OPTION_ARG_NONE, &options.import,
-    "With these two, also the machines' volumes that nobody serves", NULL },
+    "With these two, first import all volumes of the machines", NULL },
   { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run,
     "Only say what would be done with each leg", NULL },
   { "ignore-rescue", 0, 0, G_OPTION_ARG_NONE, &options.ignore_rescue,

@@ -249,7 +249,7 @@ find_queue (const struct inventory *all, const struct inventory_volume *v, uint6
     const struct inventory_volume *other = all->volumes->pdata[i];
     const struct inventory_member *leg = find_running (other);
 
-    if (other == v || other->server == NULL || inventory_has_dead_server (other))
+    if (other == v || !inventory_has_living_server (other))
       continue;
     if (leg != NULL && has_majority (other)) {
       q.running++;
@@ -469,11 +469,12 @@ rebuild_prepare_target (const struct inventory_volume *v, const struct inventory
 {
   const struct survey_replica *r = survey_find (m->survey, v->name);
   const uint64_t size = v->log->volume * DM_IO_SECTOR_SIZE;
-  struct room_need need = room_need_of (v);
+  struct room_need need =
+    is_leg ? room_need_of (v) : (struct room_need){ .leg = room_for_log_of (v) };
 
   if (!room_fits (m->survey, v->name, need)) /* it was chosen for the leg alone */
     need.points = need.cloned_points = 0;
-  if (is_leg && !room_reserve (m->address, v->name, need, false, timeout))
+  if (!room_reserve (m->address, v->name, need, false, timeout))
     return refuse (error, "%s has too little free space; see 'dmioctl machine list'", m->address);
   return r == NULL ||
          ((!is_leg || enlarge (v, m, &r->leg, REPLICA_LEG, size, timeout, error)) &&

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "backup/replicas.h"
+#include "base/clock.h"
 #include "cluster/predecessor.h"
 #include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
@@ -239,25 +240,28 @@ heal_if_needed (const struct host *host, const struct inventory *all,
   return true;
 }
 
-/* A server for clients that has neither stopped nor counts as dead (Q12) may be restarting. */
+/* A server for clients that has not stopped may only be cut off, with clients that wait.  So it
+ * gets as long as a machine does, which is DELAY, and at least until it counts as dead (Q12).
+ */
 static bool
-has_server_ended (const struct inventory_volume *v)
+has_server_ended (const struct inventory_volume *v, uint64_t delay)
 {
   g_autofree char *stopped = run_stopped_owner (v->log->record);
 
   return g_strcmp0 (stopped, v->log->term.owner) == 0 || term_is_maintenance (&v->log->term) ||
-         inventory_is_silent (v, predecessor_dead_after_msec (v->log->record));
+         inventory_is_silent (
+           v, MAX (delay / (NSEC_PER_SEC / 1000), predecessor_dead_after_msec (v->log->record)));
 }
 
 /* True if a server that is started now would give V something that it lacks. */
 static bool
-is_resync_due (const struct inventory_volume *v)
+is_resync_due (const struct inventory_volume *v, uint64_t delay)
 {
   g_autofree char *why = NULL;
   g_autoptr (GPtrArray) without_room = find_without_room (v);
   struct lack lack = { .without_room = without_room };
 
-  if (!has_server_ended (v) || !resync_is_possible (v, &why))
+  if (!has_server_ended (v, delay) || !resync_is_possible (v, &why))
     return false;
   for (unsigned int i = 0; i < v->log->num_legs; i++)
     if (v->log->legs[i].state == DM_LOG_FAILED)
@@ -277,8 +281,8 @@ is_wanted (const struct host *host, const struct heal_request *request, bool is_
   if (rebuilt->error != NULL || (rebuilt->has_acted && inventory_is_whole (v)))
     return true;
   if (is_scheduled)
-    return (v->server == NULL || inventory_has_dead_server (v)) && rebuilds_delay (host, v) != 0 &&
-           (rebuilt->is_overdue || is_resync_due (v));
+    return !inventory_has_living_server (v) && rebuilds_delay (host, v) != 0 &&
+           (rebuilt->is_overdue || is_resync_due (v, rebuilds_delay (host, v)));
   return request->name != NULL ||
          (!is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN));
 }
@@ -317,7 +321,7 @@ heal_wanted (const struct host *host, const struct heal_request *request, bool i
   if (name != NULL && result->volumes == 0)
     return refuse (error, "no machine that answers has a volume '%s'; see 'dmioctl list'", name);
   if (name == NULL)
-    resync_check_silent (host, all);
+    result->has_seen_all = resync_check_silent (host, all);
   return true;
 }
 

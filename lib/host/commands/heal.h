@@ -19,6 +19,7 @@ struct heal_request {
 struct heal_result {
   unsigned int volumes;  /* of which the listener was told */
   bool others_have_lost; /* a volume that was left alone has lost blocks */
+  bool has_seen_all;     /* else there may be more volumes */
 };
 
 /* True also if some volumes have failed. */

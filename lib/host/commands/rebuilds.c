@@ -199,8 +199,8 @@ plan_stopped (struct rebuilds *r, const struct inventory *all, const struct inve
 {
   const uint64_t delay = v != NULL ? rebuilds_delay (r->host, v) : 0;
 
-  if (delay == 0 || (v->server != NULL && !inventory_has_dead_server (v)) ||
-      inventory_is_abandoned (v) || v->rescued_as != NULL)
+  if (delay == 0 || inventory_has_living_server (v) || inventory_is_abandoned (v) ||
+      v->rescued_as != NULL)
     return (struct rebuild_plan){ .state = REBUILD_NONE };
   return rebuild_plan (rebuild_of (r, v->uuid), all, v, delay);
 }

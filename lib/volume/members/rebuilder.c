@@ -87,6 +87,8 @@ find_missed (const struct volume *v)
   for (unsigned int i = 0; i < status->num_legs; i++) {
     const struct dm_mirror_leg_status *leg = &status->legs[i];
 
+    if (leg->by_user) /* its voter shows whether the machine is away */
+      continue;
     if (leg->state == DM_MIRROR_FAILED || leg->state == DM_MIRROR_MISSING || leg->unreachable)
       add_machine_of (missed, dm_mirror_leg_id (v->mirror, leg->slot), REPLICA_LEG);
   }

@@ -33,5 +33,6 @@ command_heal (char **arguments)
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
   else if (result.volumes == 0 && options.exit_status == 0 && !options.scheduled)
-    printf ("all volumes %s\n", result.others_have_lost ? "have all their copies" : "are whole");
+    printf ("%s %s\n", result.has_seen_all ? "all volumes" : "the volumes that were found",
+            result.others_have_lost ? "have all their copies" : "are whole");
 }

@@ -13,6 +13,7 @@
 #include "base/escape.h"
 #include "cluster/room.h"
 #include "control/message.h"
+#include "host/commands/rebuilds.h"
 #include "tool/attach/attach.h"
 #include "tool/disks/file-systems.h"
 #include "tool/dmioctl-scrub.h"
@@ -20,6 +21,7 @@
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
+#include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/status/clients.h"
 #include "tool/status/overview.h"
@@ -87,6 +89,17 @@ print_answer_as_json (const struct answer *answer)
   value_print (object);
 }
 
+/* Of a MIRROR without a server.  ALL is as for rebuilds_describe. */
+static void
+note_rebuild (const struct mirror *mirror, struct inventory **all)
+{
+  g_autofree char *text = rebuilds_describe (this_host (), mirror, all, known_timeout ());
+
+  fflush (stdout);
+  if (text != NULL)
+    note ("rebuild of '%s': %s", mirror->name, text);
+}
+
 static void
 print_answer (const struct answer *answer)
 {
@@ -113,6 +126,7 @@ static void
 print_all_mirrors (void)
 {
   g_autoptr (GPtrArray) mirrors = mirrors_list_some ();
+  g_autoptr (Inventory) all = NULL;
   unsigned int silent = 0;
 
   if (mirror_option != NULL) {
@@ -127,6 +141,8 @@ print_all_mirrors (void)
     if (i > 0 && !options.as_json)
       printf ("\n");
     (options.as_json ? print_answer_as_json : print_answer) (answer);
+    if (answer->is_stopped)
+      note_rebuild (answer->mirror, &all);
     silent += answer->result == NULL;
   }
   if (silent > 0 && terminal_is_there () && !options.as_json)
@@ -138,7 +154,15 @@ print_all_mirrors (void)
 static void
 print_one_server (void)
 {
-  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (Inventory) all = NULL;
+  g_autofree char *error = NULL;
+  g_autoptr (GIOStream) stream = try_to_connect (0, &error);
+
+  if (stream == NULL && server_mirror () != NULL)
+    note_rebuild (server_mirror (), &all);
+  if (stream == NULL)
+    die ("%s", error);
+
   g_autoptr (GVariant) status = call (stream, "status", no_params ());
   g_autofree char *name = value_get_line (status, "name");
 
