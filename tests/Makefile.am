@@ -177,6 +177,7 @@ plugin_tests = \
 	space/test-account-clones.sh \
 	space/test-account.sh \
 	space/test-account-logs.sh \
+	space/test-rebuild-cancel.sh \
 	space/test-checksums.sh \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
