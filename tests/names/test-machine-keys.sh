@@ -93,6 +93,9 @@ as f dmioctl -m far spare add "$(at i)"
 as f dmioctl machine drain "$(at h)" --to "$(at a)"
 dmioctl key retire --yes
 cmp {one,h}/etc/dmio/key.psk
+mkdir h/etc/dmio/key.psk.dmnew
+exits 0 'cannot be written.*left out' key rotate
+exits 0 'h.sock.*left out' key retire --yes
 stop_named h
 exits 0 'h.sock.*left out' key rotate
 restart_named h

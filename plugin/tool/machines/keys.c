@@ -50,6 +50,7 @@ struct ring {
   GArray *tokens;  /* of each, a uint32_t: see KEYS_TOKEN */
   char *newest;
   struct inventory *all;
+  GPtrArray *former; /* the addresses of the machines that no volume needs */
   char *old_mirror; /* one of this host that needs the file, and runs an earlier release; or NULL */
 };
 
@@ -61,6 +62,7 @@ ring_clear (struct ring *r)
   g_free (r->path);
   g_ptr_array_unref (r->addresses);
   g_ptr_array_unref (r->keys);
+  g_ptr_array_unref (r->former);
   g_array_unref (r->tokens);
   g_free (r->newest);
   inventory_free (r->all);
@@ -189,11 +191,19 @@ add_spares_and_backups (struct users *u, const struct inventory *all)
   }
 }
 
+static void
+note_left_out (const char *why, const char *path)
+{
+  note ("%s; it is left out, and may keep leftovers under an older key: copy %s there, and use "
+        "'dmioctl machine prune'",
+        why, path);
+}
+
 /* No volume needs a former machine, so one that cannot take a key is only named.  True if ALL has
  * got more machines.
  */
 static bool
-add_former (struct users *u, struct inventory *all)
+add_former (struct users *u, struct inventory *all, GPtrArray *added)
 {
   const unsigned int known = all->machines->len;
   g_auto (GStrv) former = former_addresses (all, NULL);
@@ -206,21 +216,22 @@ add_former (struct users *u, struct inventory *all)
     g_autoptr (GPtrArray) keys =
       m->survey != NULL ? machine_keys (m->address, NULL, NULL, TIMEOUT, &token, &why) : NULL;
 
-    if (keys != NULL)
-      add_address (u, m->address);
-    else
-      note ("%s; it is left out, and may keep leftovers under an older key: copy %s there, and use "
-            "'dmioctl machine prune'",
-            why ?: m->error.text, u->path);
+    if (keys == NULL) {
+      note_left_out (why ?: m->error.text, u->path);
+      continue;
+    }
+    add_address (u, m->address);
+    g_ptr_array_add (added, g_strdup (m->address));
   }
   return all->machines->len > known;
 }
 
 /* A mirror of this host may have a leg on a machine.  Spares and backups are no members, and their
- * machines may have further volumes, with spares and backups of their own.
+ * machines may have further volumes, with spares and backups of their own.  Former machines count
+ * unless FORMER is NULL, and are added to it.
  */
 static struct inventory *
-find_machines (const char *path, bool wants_former, char **old_mirror)
+find_machines (const char *path, GPtrArray *former, char **old_mirror)
 {
   g_autoptr (GPtrArray) more = g_ptr_array_new_null_terminated (1, g_free, TRUE);
   g_autoptr (GPtrArray) mirrors = mirrors_list ();
@@ -256,9 +267,9 @@ find_machines (const char *path, bool wants_former, char **old_mirror)
     add_spares_and_backups (&u, all);
     if (more->len > asked)
       continue;
-    if (!wants_former || !add_former (&u, all))
+    if (former == NULL || !add_former (&u, all, former))
       return g_steal_pointer (&all);
-    wants_former = false;
+    former = NULL;
   }
 }
 
@@ -270,7 +281,8 @@ ring_read (const char *file, bool wants_former)
                     .keys = g_ptr_array_new_with_free_func ((GDestroyNotify)g_ptr_array_unref) };
 
   r.tokens = g_array_new (FALSE, FALSE, sizeof (uint32_t));
-  r.all = find_machines (r.path, wants_former, &r.old_mirror);
+  r.former = g_ptr_array_new_with_free_func (g_free);
+  r.all = find_machines (r.path, wants_former ? r.former : NULL, &r.old_mirror);
   for (unsigned int i = 0; i < r.all->machines->len; i++)
     add_machine (&r, r.all->machines->pdata[i]);
   if (r.addresses->len == 0)
@@ -401,7 +413,7 @@ is_served_elsewhere (const struct ring *r, const struct inventory_volume *v)
 {
   g_autoptr (Mirror) mirror = mirror_check_name (v->name) == NULL ? mirror_new (v->name) : NULL;
 
-  if (!inventory_has_living_server (v) ||
+  if (v->server == NULL ||
       (mirror != NULL && mirror_is_of (mirror, v->uuid) && !rpc_client_is_stopped (mirror)))
     return false;
   for (unsigned int i = 0; i < r->addresses->len; i++)
@@ -473,6 +485,30 @@ order_all (struct ring *r, const char *order)
     order_one (r, i, order);
 }
 
+/* Give the newest key to the former machines, and leave out those that cannot store it. */
+static void
+offer_to_former (struct ring *r)
+{
+  for (unsigned int i = r->addresses->len; i-- > 0;) {
+    const char *address = r->addresses->pdata[i];
+    g_autofree char *why = NULL;
+
+    if (has_newest (r, i) ||
+        !g_ptr_array_find_with_equal_func (r->former, address, g_str_equal, NULL))
+      continue;
+
+    GPtrArray *keys = machine_keys (address, KEYS_ADD, r->newest, TIMEOUT, &TOKEN (r, i), &why);
+    g_ptr_array_remove_index (r->keys, i);
+    if (keys != NULL) {
+      g_ptr_array_insert (r->keys, (int)i, keys);
+      continue;
+    }
+    note_left_out (why, r->path);
+    g_ptr_array_remove_index (r->addresses, i);
+    g_array_remove_index (r->tokens, i);
+  }
+}
+
 static void
 change_here (const struct ring *r, key_file_edit *edit)
 {
@@ -536,6 +572,7 @@ command_key_rotate (char **arguments)
       die ("there are no random numbers: %m");
   }
   change_here (&r, key_file_append);
+  offer_to_former (&r);
   order_all (&r, KEYS_ADD);
   prefer_newest (&r);
   if (r.old_mirror != NULL)
@@ -567,6 +604,7 @@ command_key_retire (char **arguments)
   AUTO_RING r = ring_read (arguments[0], true);
 
   check_hosts (&r);
+  offer_to_former (&r);
   check_all_have_newest (&r);
   for (unsigned int i = 0; has_older (&r) && i < r.all->volumes->len; i++)
     if (is_served_elsewhere (&r, r.all->volumes->pdata[i]))
