@@ -74,6 +74,17 @@ dmioctl -m vol wait
 dmioctl restart vol
 wait_for uses 2 n
 ask vol "read 0 4096 4"
+
+# A leg that the user has failed moves too, and stays failed.
+dmioctl -m vol fail "$(at z)"
+stop_named z
+mv z s
+boot s
+dmioctl machine add "$(at s)"
+wait_for eval 'status vol ".log.places[] | select(.in_use).place" | grep /s.sock'
+[ "$(status vol '.legs | any(.by_user)')" = true ]
+dmioctl -m vol add "$(at s)"
+wait_for uses 2 s
 dmioctl stop vol
-same n/vol/leg.img z/vol/leg.img
-stop_named n y z
+same n/vol/leg.img s/vol/leg.img
+stop_named n y s

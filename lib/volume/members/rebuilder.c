@@ -222,7 +222,7 @@ follow_machines (struct rebuilder *r, const struct inventory *all, const struct 
 
       if (!has_moved (r, all, m))
         continue;
-      if ((m->slot >= 0 && v->log->legs[m->slot].state == DM_LOG_FAILED) || !follow (r, v, m))
+      if (!follow (r, v, m))
         return any;
       any = true;
     }
