@@ -11,7 +11,7 @@
 #include "cluster/tombstone.h"
 
 #define RETIRED "retired"
-#define DESTROYED "destroyed"
+#define DESTROYED TOMBSTONE_DESTROYED
 #define RESCUED "rescued"
 
 /* Of all addresses together.  One is enough to find the others. */

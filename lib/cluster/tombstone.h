@@ -42,6 +42,15 @@ extern char **tombstone_former (const char *text, const char *uuid);
 /* TEXT with other addresses, and the name in TEXT.  NULL unless it is such a tombstone. */
 extern char *tombstone_with_former (const char *text, const char *uuid, char *const *former);
 extern char *tombstone_name (const char *text, const char *uuid);
+
+#define TOMBSTONE_DESTROYED "destroyed" /* the first group of such a text */
+
+static inline bool
+tombstone_is_of_voter (const char *text)
+{
+  return g_str_has_prefix (text, "[" TOMBSTONE_DESTROYED "]");
+}
+
 /* The numbers of the voters among SEATS that have left such a tombstone in SURVEYS. */
 extern uint64_t tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats);
 

@@ -16,6 +16,7 @@
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "cluster/survey-format.h"
+#include "cluster/tombstone.h"
 #include "config/refuse.h"
 #include "leg/announcements.h"
 #include "leg/notes.h"
@@ -223,10 +224,11 @@ parse_number (const char *text, uint64_t *number)
 
 /* An export that nobody has used has no label by which it could be named, so it goes with the other
  * one.  A leg has to be empty, too.  So has one that cannot be opened, as on a full file system.
- * The snapshots of a leg that was removed by hand go likewise.
+ * The snapshots of a leg that was removed by hand may be the only ones, and go only if the volume
+ * IS_DESTROYED.
  */
 static bool
-remove_unused (const struct question *q, char **error)
+remove_unused (const struct question *q, bool is_destroyed, char **error)
 {
   g_autofree char *name = other_export (q), *path = directory_path (q->directory, name);
   struct term_report report;
@@ -235,7 +237,7 @@ remove_unused (const struct question *q, char **error)
   if (path == NULL)
     return true;
   if (stat (path, &st) == -1)
-    return errno == ENOENT ? directory_remove (q->held, name, error) :
+    return errno == ENOENT ? !is_destroyed || directory_remove (q->held, name, error) :
                              refuse (error, "%s: %s", path, g_strerror (errno));
   if (st.st_blocks != 0 && g_str_has_suffix (name, REPLICA_LEG))
     return true;
@@ -272,7 +274,7 @@ delete_export (const struct question *q)
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   if (!export_condemn (export, &label, term, count))
     return ANSWER (REPLICA_REFUSED, "%s\n", "it is in use, or has another label or term by now");
-  if (!remove_unused (q, &why) || !remove_export (q, &why) ||
+  if (!remove_unused (q, tombstone_is_of_voter (tombstone), &why) || !remove_export (q, &why) ||
       (*tombstone != '\0' && !notes_set_tombstone (directory, words[0], tombstone, &why)))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   g_message ("%s: is deleted", q->path);
