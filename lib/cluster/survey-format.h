@@ -40,6 +40,7 @@
 #define SURVEY_PROMISED "promised"
 #define SURVEY_RESERVED "reserved-" /* before the name of a replica, which need not exist */
 #define SURVEY_CLONES "clones"
+#define SURVEY_DEVICE "device"
 #define SURVEY_MAX_REPLICAS "max-replicas"
 #define SURVEY_MAX_SIZE "max-size"
 #define SURVEY_TOMBSTONE "tombstone-" /* before the UUID of a volume: see machine_delete */
@@ -69,5 +70,8 @@ struct survey_export {
 /* ROLE is SURVEY_LEG or SURVEY_LOG. */
 extern struct survey_export survey_parse_export (GKeyFile *keys, const char *replica,
                                                  const char *role);
+
+/* The file that has SURVEY_BOOT. */
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 
 #endif /* DMIO_CLUSTER_SURVEY_FORMAT_H */

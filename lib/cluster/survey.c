@@ -214,6 +214,7 @@ parse (GKeyFile *keys, struct block_device *bdev, unsigned int timeout)
   s->capacity = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, NULL);
   s->free = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, NULL);
   s->promised = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_PROMISED, NULL);
+  s->device = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_DEVICE, NULL);
   s->can_clone = g_key_file_get_boolean (keys, SURVEY_MACHINE, SURVEY_CLONES, NULL);
   parse_texts (s->reserved, keys, SURVEY_MACHINE, SURVEY_RESERVED);
   s->max_replicas = g_key_file_get_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, NULL);

@@ -35,6 +35,7 @@ struct survey {
   char *write_error;       /* then why; else NULL */
   bool is_drained;         /* it is not to be chosen for new replicas */
   uint64_t capacity, free; /* of the file system of its directory, in bytes; 0 if not known */
+  uint64_t device;         /* its number in that kernel; 0 if not known */
   uint64_t promised;       /* see room.h for this and the next two */
   bool can_clone;
   GHashTable *reserved; /* the bytes, as texts, by the names of replicas */

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 
 #include "backup/usage.h"
@@ -255,7 +256,10 @@ void
 accounting_complete (struct accounting *a, GKeyFile *keys)
 {
   struct statfs fs;
+  struct stat st;
 
+  if (stat (a->options->path, &st) == 0)
+    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_DEVICE, st.st_dev);
   accounting_add_points (a, keys);
   g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_CLONES, usage_can_clone (a->options->path));
   if (statfs (a->options->path, &fs) == 0) {

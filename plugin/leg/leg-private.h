@@ -108,8 +108,6 @@ extern int export_condemn_new (struct export *e);
 extern void export_report_closed (const char *path, const struct stat *st,
                                   struct term_report *report);
 
-#define BOOT_ID "/proc/sys/kernel/random/boot_id"
-
 /* The parameters of directory.h. */
 #define DIRECTORY_MAX_REPLICAS 1000
 #define DIRECTORY_MAX_SIZE (UINT64_C (64) << 40)

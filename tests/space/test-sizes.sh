@@ -91,6 +91,7 @@ done
 
 # Beside the legs of other volumes its first batch is taken back.
 dmioctl create near --size 64K "$(at n)" "$(at s)" "$(at disk)"
+exits 1 'reserve for legs' -m big backup --overwrite disk/image
 dmioctl create local --size 64K disk/a legs/c
 dmioctl stop near
 dmioctl stop local
@@ -116,12 +117,14 @@ dmioctl create restored --from disk/image legs/r
 cmp legs/r last
 dmioctl destroy --data --yes restored
 
-# An update that has given it up with its first batch may use the reserve for the second.
+# An update that has given it up with its first batch still leaves the reserve, and ends once it fits.
 ask big "trim $(( 35 << 20 )) $(( 4 << 20 ))" flush
 rm -r disk/image*
 dmioctl -m big backup --overwrite disk/image
 ask big "write 0 $(( 20 << 20 )) 5" "write $(( 20 << 20 )) $(( 19 << 20 )) 6" flush
-exits 0 'updated in place' -m big backup --overwrite disk/image
+exits 1 'reserve for legs' -m big backup --overwrite disk/image
+ask big "trim $(( 35 << 20 )) $(( 4 << 20 ))" flush
+dmioctl -m big backup disk/image
 cmp disk/image legs/a
 fallocate -p -l 4M disk/image
 

@@ -578,18 +578,10 @@ save_batch (struct target *t)
   return backup_write_header (&t->meta, BACKUP_WRITING);
 }
 
-/* True if only the end of this update gives the target a consistent image again. */
-static bool
-has_given_up_image (const struct target *t)
-{
-  return t->clone == NULL && t->meta.header.instant != 0 &&
-         !(t->meta.header.flags & BACKUP_HAS_UNDO);
-}
-
 static bool
 check_space (struct target *t)
 {
-  if (!t->o.keeps_reserve || has_given_up_image (t) || !history_has_folder (t->history) ||
+  if (!t->o.keeps_reserve || !history_has_folder (t->history) ||
       backup_batch_fits (history_folder (t->history), t->meta.header.extents, t->batch,
                          t->batch_bytes))
     return true;

@@ -6,10 +6,15 @@
 #include <config.h>
 
 #include "cluster/survey.h"
+#include "host/machines.h"
 #include "host/places.h"
 #include "tool/disks/file-systems.h"
+#include "tool/machines/this-host.h"
 #include "tool/names.h"
 #include "tool/probe.h"
+
+/* Seconds for which a leg server on this computer may be silent. */
+#define LOCAL_TIMEOUT 2
 
 static void
 free_file_system (void *fs)
@@ -78,16 +83,41 @@ file_systems_count (const GPtrArray *mirrors, const GPtrArray *others)
 
 /* A backup has no log.  A member that is still to come has a reservation. */
 static bool
+has_members (const struct survey *s)
+{
+  for (guint i = 0; i < s->replicas->len; i++)
+    if (((const struct survey_replica *)s->replicas->pdata[i])->log.size > 0)
+      return true;
+  return room_of_survey (s).reserved > 0;
+}
+
+static bool
 machine_has_members (const char *text, unsigned int timeout)
 {
   g_autofree char *address = machine_address_of (text, REPLICA_LEG);
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   g_autoptr (Survey) s = address != NULL ? survey_take (address, timeout, &why) : NULL;
 
-  for (guint i = 0; s != NULL && i < s->replicas->len; i++)
-    if (((const struct survey_replica *)s->replicas->pdata[i])->log.size > 0)
+  return s != NULL && has_members (s);
+}
+
+/* This host may be one of its machines. */
+static bool
+has_replicas (dev_t device)
+{
+  g_autofree char *boot = NULL, *error = NULL;
+  g_autoptr (Inventory) all = host_inventory (this_host (), NULL, LOCAL_TIMEOUT, &error);
+
+  if (all == NULL || !g_file_get_contents (BOOT_ID, &boot, NULL, NULL))
+    return false;
+  g_strchomp (boot);
+  for (guint i = 0; i < all->surveys->len; i++) {
+    const struct survey *s = all->surveys->pdata[i];
+
+    if (s->device == device && g_strcmp0 (s->boot, boot) == 0 && has_members (s))
       return true;
-  return s != NULL && room_of_survey (s).reserved > 0;
+  }
+  return false;
 }
 
 bool
@@ -105,5 +135,5 @@ file_systems_have_legs_at (const char *text, const GPtrArray *others, unsigned i
 
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
   g_autoptr (GPtrArray) all = file_systems_count (mirrors, others);
-  return find_device (all, st.st_dev) != NULL;
+  return find_device (all, st.st_dev) != NULL || has_replicas (st.st_dev);
 }
