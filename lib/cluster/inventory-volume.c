@@ -134,23 +134,10 @@ inventory_has_dead_server (const struct inventory_volume *v)
   return v->server != NULL && inventory_is_silent (v, predecessor_dead_after_msec (v->log->record));
 }
 
-static bool
-is_superseded (const struct inventory_volume *v)
-{
-  unsigned int higher = 0;
-
-  for (unsigned int i = 0; i < v->voters->len; i++) {
-    const struct inventory_member *m = MEMBER (v->voters, i);
-
-    higher += m->is_found && m->place.replica->log.report.term.number > v->server->number;
-  }
-  return higher > v->log->voters / 2;
-}
-
 bool
 inventory_has_living_server (const struct inventory_volume *v)
 {
-  return v->server != NULL && !inventory_has_dead_server (v) && !is_superseded (v);
+  return v->server != NULL && !inventory_has_dead_server (v);
 }
 
 unsigned int

@@ -114,7 +114,7 @@ extern bool inventory_goes_on (const struct inventory_volume *v, const GPtrArray
 extern bool inventory_is_silent (const struct inventory_volume *v, uint64_t msec);
 /* True if its server still has connections, but is dead by Q12, as after a power loss. */
 extern bool inventory_has_dead_server (const struct inventory_volume *v);
-/* True if it has a server that is neither dead nor superseded at a majority of the voters. */
+/* True if it has a server that is not dead. */
 extern bool inventory_has_living_server (const struct inventory_volume *v);
 /* The kinds of damage that its log lists (H3), as a set like DAMAGE_ANY. */
 extern unsigned int inventory_damage (const struct inventory_volume *v);

@@ -40,7 +40,9 @@ struct callee {
   unsigned int voter; /* the one to try first */
 };
 
-/* True if a server other than that of this process has the volume. */
+/* True if a server other than that of this process has the volume.  One that still has connections
+ * may only pause, so no command but a takeover ends it (U2).
+ */
 static bool
 find_server (struct callee *c)
 {
@@ -48,7 +50,7 @@ find_server (struct callee *c)
 
   if (mirror != NULL && !c->host->ops->is_stopped (mirror))
     c->mirror = g_steal_pointer (&mirror);
-  return c->mirror != NULL || inventory_has_living_server (c->v);
+  return c->mirror != NULL || c->v->server != NULL;
 }
 
 /* The same, by a new inventory.  *ERROR is set only if none can be taken. */

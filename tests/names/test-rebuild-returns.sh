@@ -32,6 +32,14 @@ wait_for is_on a 2 e
 boot s
 wait_for eval 'status a ".snapshots.list[0].copies" | grep -x 2'
 
+# Without its leg nothing shows which snapshots it has, so they stay.
+dmioctl -m a wait
+kill_named s
+rm s/a/leg.img
+boot s
+dmioctl machine prune --yes
+[ -n "$(ls s/a/leg.img.dmpoints)" ]
+
 # A server does not notice that its files are deleted.
 dmioctl -m a wait
 rm -r e/a
@@ -52,4 +60,15 @@ kill -KILL "$(< "$DMIO_ROOT/run/dmio/b/pid")"
 boot w
 wait_for eval 'dmioctl heal --scheduled && listed b .whole true'
 same data e/b/leg.img
-stop_named n s w e
+
+# A server that is silent for less than rebuild-after= may only be cut off.
+dmioctl create c --from data --rebuild-after 1h "$(at n)" "$(at s)" "$(at w)"
+dmioctl -m c set dead-after=5
+dmioctl -m c pause
+kill_named w
+dmioctl -m c replace "$(at w)" "$(at e)"
+signal_server KILL c
+sleep 6
+dmioctl heal --scheduled c
+listed c .whole false
+stop_named n s e

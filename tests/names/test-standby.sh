@@ -56,7 +56,7 @@ dmioctl stop db
 on one
 exits 0 'db +started' start --all --takeover-if-dead --import
 
-# That host loses power, so its connections stay.
+# That host pauses, so its connections stay.  No command ends its servers.
 for name in vol db; do
   dmioctl -m $name wait
   dmioctl -m $name set dead-after=5s
@@ -69,11 +69,15 @@ is_dead ()
 on three
 dmioctl machine add "$(at a)" "$(at d)"
 wait_for is_dead
-exits 0 'data is deleted' destroy --data --yes db
-exits 0 'vol has moved' machine drain "$(at f)" --to "$(at a)"
+exits 1 'takeover' destroy --data --yes db
+exits 1 'takeover' snapshot list vol
 on one
-signal_server KILL vol
-signal_server KILL db
+for name in vol db; do
+  signal_server CONT $name
+  ask $name "read 0 4096 1" "write 0 4096 2" flush
+  dmioctl stop $name
+done
+dmioctl destroy --data --yes db
 
 # A machine that is announced as away is still up.
 on three

@@ -144,10 +144,13 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
   if ((destroyed != NULL && !is_rescued) || rescued != NULL)
     return true;
   *left = v;
-  if (v != NULL && inventory_has_living_server (v) &&
+  if (v != NULL && v->server != NULL &&
       !(is_here && term_is_of_host (v->server, g_get_host_name ())))
-    return refuse (error, "host %s is serving '%s'; stop it there first", term_host (v->server),
-                   name);
+    return refuse (error, "host %s is serving '%s'; stop it there first%s", term_host (v->server),
+                   name,
+                   inventory_has_dead_server (v) ?
+                     ", or use 'dmioctl start --takeover' here if that host is down" :
+                     "");
   if (is_rescued)
     return check_rescue_finished (all, v, error);
   if (v == NULL || !votes_can_delete (all, v))

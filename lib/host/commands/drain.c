@@ -186,7 +186,7 @@ await_voters (const struct step *s)
 {
   const int64_t end = g_get_monotonic_time () + RESYNC_STALL_USEC;
 
-  if (inventory_has_living_server (s->v) && !needs_returning_voter (s->v, s->drain->machine))
+  if (s->v->server != NULL && !needs_returning_voter (s->v, s->drain->machine))
     return;
   for (; g_get_monotonic_time () < end; g_usleep (POLL_USEC)) {
     g_autoptr (Inventory) now = inventory_take_again (s->drain->all, SHARED_TIMEOUT);

@@ -10,8 +10,6 @@
 #include <string.h>
 
 #include "backup/replicas.h"
-#include "base/clock.h"
-#include "cluster/predecessor.h"
 #include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
 #include "config/dictionary.h"
@@ -22,7 +20,6 @@
 #include "host/commands/rebuilds.h"
 #include "host/machines.h"
 #include "offline/offline.h"
-#include "volume/run.h"
 
 struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
@@ -240,28 +237,15 @@ heal_if_needed (const struct host *host, const struct inventory *all,
   return true;
 }
 
-/* A server for clients that has not stopped may only be cut off, with clients that wait.  So it
- * gets as long as a machine does, which is DELAY, and at least until it counts as dead (Q12).
- */
-static bool
-has_server_ended (const struct inventory_volume *v, uint64_t delay)
-{
-  g_autofree char *stopped = run_stopped_owner (v->log->record);
-
-  return g_strcmp0 (stopped, v->log->term.owner) == 0 || term_is_maintenance (&v->log->term) ||
-         inventory_is_silent (
-           v, MAX (delay / (NSEC_PER_SEC / 1000), predecessor_dead_after_msec (v->log->record)));
-}
-
 /* True if a server that is started now would give V something that it lacks. */
 static bool
-is_resync_due (const struct inventory_volume *v, uint64_t delay)
+is_resync_due (const struct inventory_volume *v)
 {
   g_autofree char *why = NULL;
   g_autoptr (GPtrArray) without_room = find_without_room (v);
   struct lack lack = { .without_room = without_room };
 
-  if (!has_server_ended (v, delay) || !resync_is_possible (v, &why))
+  if (!resync_is_possible (v, &why))
     return false;
   for (unsigned int i = 0; i < v->log->num_legs; i++)
     if (v->log->legs[i].state == DM_LOG_FAILED)
@@ -281,8 +265,7 @@ is_wanted (const struct host *host, const struct heal_request *request, bool is_
   if (rebuilt->error != NULL || (rebuilt->has_acted && inventory_is_whole (v)))
     return true;
   if (is_scheduled)
-    return !inventory_has_living_server (v) && rebuilds_delay (host, v) != 0 &&
-           (rebuilt->is_overdue || is_resync_due (v, rebuilds_delay (host, v)));
+    return rebuilds_may_take (host, v) && (rebuilt->is_overdue || is_resync_due (v));
   return request->name != NULL ||
          (!is_whole (v) && !record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN));
 }

@@ -9,7 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/small-file.h"
+#include "cluster/predecessor.h"
 #include "cluster/rebuild/rebuild.h"
 #include "config/config-file.h"
 #include "config/rebuild-after.h"
@@ -20,8 +22,8 @@
 #include "host/follow.h"
 #include "host/machines.h"
 #include "offline/offline.h"
+#include "volume/run.h"
 
-#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 #define MAX_FILE_BYTES (16 << 20)
 
 /* A volume is given up after so many replaces that could not begin. */
@@ -39,8 +41,9 @@ struct rebuilds {
   GHashTable *volumes; /* struct rebuild by UUID */
 };
 
-/* A start reports a wrong value. */
-uint64_t
+/* The rebuild-after= in nsec that a server of V would have on this host; 0 if it is off.  A start
+ * reports a wrong value. */
+static uint64_t
 rebuilds_delay (const struct host *host, const struct inventory_volume *v)
 {
   g_autoptr (Mirror) mirror = host_mirror (host, v->name);
@@ -53,6 +56,22 @@ rebuilds_delay (const struct host *host, const struct inventory_volume *v)
   if (given == NULL || *given == NULL)
     return rebuild_after_recorded (v->log->record);
   return rebuild_after_parse (*given, &nsec, &why) ? nsec : 0;
+}
+
+/* A server for clients that has not stopped may only be cut off, with clients that wait.  So it
+ * gets as long as a machine does, and at least until it counts as dead (Q12).
+ */
+bool
+rebuilds_may_take (const struct host *host, const struct inventory_volume *v)
+{
+  const uint64_t delay = rebuilds_delay (host, v);
+  const uint64_t msec =
+    MAX (delay / (NSEC_PER_SEC / 1000), predecessor_dead_after_msec (v->log->record));
+  g_autofree char *stopped = run_stopped_owner (v->log->record);
+
+  return delay != 0 && v->server == NULL &&
+         (g_strcmp0 (stopped, v->log->term.owner) == 0 || term_is_maintenance (&v->log->term) ||
+          inventory_is_silent (v, msec));
 }
 
 /*----------------------------------------------------------------------
@@ -197,12 +216,10 @@ do_step (const struct host *host, const struct inventory_volume *v, const struct
 static struct rebuild_plan
 plan_stopped (struct rebuilds *r, const struct inventory *all, const struct inventory_volume *v)
 {
-  const uint64_t delay = v != NULL ? rebuilds_delay (r->host, v) : 0;
-
-  if (delay == 0 || inventory_has_living_server (v) || inventory_is_abandoned (v) ||
+  if (v == NULL || !rebuilds_may_take (r->host, v) || inventory_is_abandoned (v) ||
       v->rescued_as != NULL)
     return (struct rebuild_plan){ .state = REBUILD_NONE };
-  return rebuild_plan (rebuild_of (r, v->uuid), all, v, delay);
+  return rebuild_plan (rebuild_of (r, v->uuid), all, v, rebuilds_delay (r->host, v));
 }
 
 static void

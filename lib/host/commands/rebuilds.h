@@ -27,8 +27,9 @@ struct rebuilds_outcome {
 extern GHashTable *rebuilds_run (const struct host *host, struct inventory **all, const char *name,
                                  char **error);
 
-/* The rebuild-after= in nsec that a server of V would have on this host; 0 if it is off. */
-extern uint64_t rebuilds_delay (const struct host *host, const struct inventory_volume *v);
+/* True if V has rebuild-after=, and its last server has ended, so that one may be started unasked.
+ */
+extern bool rebuilds_may_take (const struct host *host, const struct inventory_volume *v);
 
 /* What the file has of the volume UUID, to be freed with rebuild_free. */
 extern struct rebuild *rebuilds_load (const struct host *host, const char *uuid);

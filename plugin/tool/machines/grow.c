@@ -85,7 +85,7 @@ grow_elsewhere (const struct mirror *mirror, uint64_t size, GVariant *params)
     if (!resync_await (callee, is_filled, NULL, &why))
       note ("the new part is compared at the next start: %s", why);
   }
-  else if (inventory_has_living_server (v))
+  else if (v->server != NULL)
     note ("if it is attached on host %s, 'dmioctl attach %s' there enlarges the device",
           term_host (v->server), v->name);
   return status;
