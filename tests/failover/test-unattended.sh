@@ -151,7 +151,7 @@ await_whole
 [ -z "$(ls 1/legs)" ] || die "a machine that was announced as away is replaced"
 
 end_clients
-! grep 'No space left' ./*.log || die "a file system has run full"
+! grep -qs 'No space left' ./*.log || die "a file system has run full"
 for name in "${volumes[@]}"; do
   check_data "$name"
 done
