@@ -41,7 +41,7 @@ struct callee {
 };
 
 /* True if a server other than that of this process has the volume.  One that still has connections
- * may only pause, so no command but a takeover ends it (U2).
+ * may only pause, so no command but a takeover ends it.
  */
 static bool
 find_server (struct callee *c)

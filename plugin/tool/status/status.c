@@ -302,7 +302,7 @@ append_excess (GString *line, const char *kind, const char *name, struct room ro
                             left);
 }
 
-/* Thin volumes may promise too much for good, so this does not change the exit status (U2). */
+/* Thin volumes may promise too much for good, so this does not change the exit status. */
 static void
 append_promises (GString *line, const struct overview *o, const GPtrArray *mirrors)
 {
