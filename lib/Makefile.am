@@ -526,18 +526,18 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files-room.c \
 	volume/members/log-files-start.c \
 	volume/members/log-files.h \
-	volume/members/retire.c \
-	volume/members/retire.h \
-	volume/members/reservations.c \
-	volume/members/reservations.h \
-	volume/members/rebuilder.c \
-	volume/members/rebuilder.h \
+	volume/machines/retire.c \
+	volume/machines/retire.h \
+	volume/machines/reservations.c \
+	volume/machines/reservations.h \
+	volume/machines/rebuilder.c \
+	volume/machines/rebuilder.h \
 	volume/members/returns.c \
 	volume/members/returns.h \
 	volume/members/spares.c \
 	volume/members/spares.h \
-	volume/members/voter-surveys.c \
-	volume/members/voter-surveys.h \
+	volume/machines/voter-surveys.c \
+	volume/machines/voter-surveys.h \
 	volume/scrub/scrub-file.c \
 	volume/scrub/scrub-record.c \
 	volume/scrub/scrub-record.h \

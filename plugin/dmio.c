@@ -46,7 +46,7 @@
 #include "request/reply.h"
 #include "request/request.h"
 #include "inspect/stack.h"
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume.h"
 

@@ -79,3 +79,9 @@ host_write_file (const char *path, const char *text, char **error)
     close (fd);
   return err == 0 || refuse (error, "%s: cannot be written: %s", path, g_strerror (err));
 }
+
+bool
+host_rename_file (const char *from, const char *to, char **error)
+{
+  return rename (from, to) == 0 || refuse (error, "%s: cannot be renamed to %s: %m", from, to);
+}

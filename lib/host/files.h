@@ -15,4 +15,6 @@ extern bool host_make_directory_of (const char *path, char **error);
 /* Replace the file at PATH, atomically and durably. */
 extern bool host_write_file (const char *path, const char *text, char **error);
 
+extern bool host_rename_file (const char *from, const char *to, char **error);
+
 #endif /* DMIO_HOST_FILES_H */

@@ -7,7 +7,7 @@
 
 #include <config.h>
 
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 #include "volume/members/returns.h"
 #include "volume/registry.h"
 #include "volume/snapshots/snapshots.h"

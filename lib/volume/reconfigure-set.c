@@ -11,7 +11,7 @@
 
 #include "config/rebuild-after.h"
 #include "config/record.h"
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"

@@ -14,7 +14,7 @@
 #include "dm-log/log-unread.h"
 #include "inspect/mounted.h"
 #include "volume/members/cluster.h"
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"

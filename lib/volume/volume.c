@@ -15,7 +15,7 @@
 #include "inspect/stack.h"
 #include "volume/backup-targets.h"
 #include "volume/members/cluster.h"
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"

@@ -20,7 +20,7 @@
 #include "volume/backup-targets.h"
 #include "config/params.h"
 #include "config/record.h"
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 #include "volume/run.h"
 #include "volume/scrub/scrub.h"
 #include "volume/snapshots/snapshots.h"

@@ -43,7 +43,7 @@ FOLDERS = {
     "lib/cluster": "machines rebuild",
     "lib/dm-mirror": "members io repair monitor",
     "lib/host": "commands",
-    "lib/volume": "members scrub snapshots",
+    "lib/volume": "machines members scrub snapshots",
     "plugin/tool": "attach backup create disks machines service status",
 }
 MOST_FILES = 30  # in a directory, beside those of tests/lint/exempt

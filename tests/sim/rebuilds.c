@@ -13,7 +13,7 @@
 #include "host/machines.h"
 #include "oracle.h"
 #include "rebuilds.h"
-#include "volume/members/rebuilder.h"
+#include "volume/machines/rebuilder.h"
 
 static struct rebuilds {
   unsigned int least_delay; /* seconds, of all that were set; 0: none was */

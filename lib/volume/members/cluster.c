@@ -15,7 +15,7 @@
 #include "inspect/sidecar.h"
 #include "cluster/placement.h"
 #include "volume/members/cluster.h"
-#include "volume/members/reservations.h"
+#include "volume/machines/reservations.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 

@@ -17,7 +17,7 @@
 #include "devices/overwrite.h"
 #include "volume/members/cluster.h"
 #include "volume/members/spares.h"
-#include "volume/members/voter-surveys.h"
+#include "volume/machines/voter-surveys.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 

@@ -13,6 +13,7 @@
 #include "config/config-file.h"
 #include "config/record.h"
 #include "host/commands/resync.h"
+#include "host/files.h"
 #include "host/follow.h"
 #include "host/former.h"
 #include "host/parameters.h"
@@ -209,8 +210,8 @@ set_aside (const struct inventory *all, const struct mirror *mirror, const char 
   }
   if (!host_remember_machines (this_host (), machines, &error))
     die ("%s", error);
-  if (rename (mirror->config, kept) == -1)
-    die ("%s: %m; use 'dmioctl destroy %s'", kept, mirror->name);
+  if (!host_rename_file (mirror->config, kept, &error))
+    die ("%s; use 'dmioctl destroy %s'", error, mirror->name);
   register_forget (mirror);
   note ("the volume of mirror %s was destroyed, so its configuration is set aside as %s",
         mirror->name, kept);

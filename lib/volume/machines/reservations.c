@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "cluster/machine.h"
-#include "volume/members/reservations.h"
+#include "volume/machines/reservations.h"
 #include "volume/volume-private.h"
 
 #define RENEW_NSEC (ROOM_LEASE_SECONDS / 6 * NSEC_PER_SEC)

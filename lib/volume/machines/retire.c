@@ -8,7 +8,7 @@
 #include "backup/catalog.h"
 #include "cluster/machine.h"
 #include "config/retired.h"
-#include "volume/members/retire.h"
+#include "volume/machines/retire.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 

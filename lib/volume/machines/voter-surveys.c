@@ -8,7 +8,7 @@
 #include "cluster/machines/away.h"
 #include "cluster/machines/zones.h"
 #include "volume/members/cluster.h"
-#include "volume/members/voter-surveys.h"
+#include "volume/machines/voter-surveys.h"
 #include "volume/volume-private.h"
 
 /* Seconds. */

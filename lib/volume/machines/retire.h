@@ -5,8 +5,8 @@
 
 /* Records the machines that the members of a running volume leave: see config/retired.h. */
 
-#ifndef DMIO_VOLUME_MEMBERS_RETIRE_H
-#define DMIO_VOLUME_MEMBERS_RETIRE_H
+#ifndef DMIO_VOLUME_MACHINES_RETIRE_H
+#define DMIO_VOLUME_MACHINES_RETIRE_H
 
 struct volume;
 
@@ -15,4 +15,4 @@ struct volume;
  */
 extern void retire_record (struct volume *v, const char *location);
 
-#endif /* DMIO_VOLUME_MEMBERS_RETIRE_H */
+#endif /* DMIO_VOLUME_MACHINES_RETIRE_H */

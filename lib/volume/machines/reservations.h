@@ -7,8 +7,8 @@
  * server asks again.  Any thread can call these functions, which wait for machines.
  */
 
-#ifndef DMIO_VOLUME_MEMBERS_RESERVATIONS_H
-#define DMIO_VOLUME_MEMBERS_RESERVATIONS_H
+#ifndef DMIO_VOLUME_MACHINES_RESERVATIONS_H
+#define DMIO_VOLUME_MACHINES_RESERVATIONS_H
 
 #include "cluster/room.h"
 #include "config/owner.h"
@@ -32,4 +32,4 @@ extern void reservations_add (struct reservations *r, struct volume *v, unsigned
 extern void reservations_review (struct reservations *r);
 extern void reservations_release (struct reservations *r);
 
-#endif /* DMIO_VOLUME_MEMBERS_RESERVATIONS_H */
+#endif /* DMIO_VOLUME_MACHINES_RESERVATIONS_H */

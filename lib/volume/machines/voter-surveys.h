@@ -7,8 +7,8 @@
  * those that it reaches, and may wait for a few seconds.  Any thread can call these functions.
  */
 
-#ifndef DMIO_VOLUME_MEMBERS_VOTER_SURVEYS_H
-#define DMIO_VOLUME_MEMBERS_VOTER_SURVEYS_H
+#ifndef DMIO_VOLUME_MACHINES_VOTER_SURVEYS_H
+#define DMIO_VOLUME_MACHINES_VOTER_SURVEYS_H
 
 #include <stdbool.h>
 
@@ -26,4 +26,4 @@ extern bool voters_say_away (const struct volume *v, const char *address);
 extern char *voters_zone_warning (const struct volume *v, const char *location,
                                   const char *instead);
 
-#endif /* DMIO_VOLUME_MEMBERS_VOTER_SURVEYS_H */
+#endif /* DMIO_VOLUME_MACHINES_VOTER_SURVEYS_H */

@@ -8,8 +8,8 @@
  * work.
  */
 
-#ifndef DMIO_VOLUME_MEMBERS_REBUILDER_H
-#define DMIO_VOLUME_MEMBERS_REBUILDER_H
+#ifndef DMIO_VOLUME_MACHINES_REBUILDER_H
+#define DMIO_VOLUME_MACHINES_REBUILDER_H
 
 #include "cluster/rebuild/rebuild.h"
 
@@ -40,4 +40,4 @@ extern void rebuilder_start (struct volume *v, rebuilder_list *list);
 extern void rebuilder_wake (struct rebuilder *r);
 extern struct rebuild_status rebuilder_get_status (const struct volume *v);
 
-#endif /* DMIO_VOLUME_MEMBERS_REBUILDER_H */
+#endif /* DMIO_VOLUME_MACHINES_REBUILDER_H */

@@ -10,8 +10,8 @@
 #include "base/clock.h"
 #include "config/rebuild-after.h"
 #include "config/record.h"
-#include "volume/members/rebuilder.h"
-#include "volume/members/voter-surveys.h"
+#include "volume/machines/rebuilder.h"
+#include "volume/machines/voter-surveys.h"
 #include "volume/volume-private.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
