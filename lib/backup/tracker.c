@@ -144,6 +144,12 @@ tracker_unmark (struct tracker *t, uint64_t index)
 }
 
 bool
+tracker_is_marked (const struct tracker *t, uint64_t index)
+{
+  return __atomic_load_n (&t->marks[index], __ATOMIC_RELAXED) != 0;
+}
+
+bool
 tracker_was_written (struct tracker *t)
 {
   return __atomic_exchange_n (&t->is_written, false, __ATOMIC_RELAXED);
@@ -155,6 +161,6 @@ tracker_count_marks (const struct tracker *t)
   uint64_t marks = 0;
 
   for (uint64_t i = 0, n = extents_count (t->extents); i < n; i++)
-    marks += __atomic_load_n (&t->marks[i], __ATOMIC_RELAXED);
+    marks += tracker_is_marked (t, i);
   return marks;
 }

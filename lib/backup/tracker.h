@@ -64,6 +64,7 @@ extern void tracker_end_snapshot (struct tracker *t);
 extern void tracker_mark (struct tracker *t, uint64_t index);
 /* False if it had no mark.  Any write that a later read of the extent misses will mark it again. */
 extern bool tracker_unmark (struct tracker *t, uint64_t index);
+extern bool tracker_is_marked (const struct tracker *t, uint64_t index);
 /* During a snapshot: true if a write has ended since the last call. */
 extern bool tracker_was_written (struct tracker *t);
 extern uint64_t tracker_count_marks (const struct tracker *t);

@@ -138,6 +138,19 @@ delta_marked_bytes (const struct delta *d)
   return tracker_count_marks (d->tracker) * d->extents.each * DM_IO_SECTOR_SIZE;
 }
 
+uint64_t
+delta_growth (const struct delta *d)
+{
+  uint64_t bytes = 0;
+
+  for (uint64_t i = 0, n = extents_count (d->extents); i < n; i++)
+    if (tracker_is_marked (d->tracker, i) &&
+        (d->table[i] == DIGEST_UNKNOWN ||
+         d->table[i] == digest_of (NULL, extents_sectors (d->extents, i))))
+      bytes += extents_sectors (d->extents, i) * DM_IO_SECTOR_SIZE;
+  return bytes;
+}
+
 bool
 delta_freeze (struct delta *d, char **error)
 {

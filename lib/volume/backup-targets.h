@@ -39,6 +39,8 @@ extern bool delta_begin (struct delta *d, struct extents extents, uint64_t *dige
 /* Compare the marked extents.  Any that differ go to SINK if SENT is true, or else stay marked. */
 extern bool delta_sweep (struct delta *d, bool sent, delta_sink *sink, void *context, char **error);
 extern uint64_t delta_marked_bytes (const struct delta *d);
+/* Those of them that may be holes in the target. */
+extern uint64_t delta_growth (const struct delta *d);
 
 /* Take the snapshot; and pass to SINK every extent of the snapshot that the target lacks. */
 extern bool delta_freeze (struct delta *d, char **error);

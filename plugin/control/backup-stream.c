@@ -132,7 +132,7 @@ sweep (struct stream *s, bool sent, char **error)
   struct delta *delta = backup_delta (s->backup);
 
   return delta_sweep (delta, sent, send_extent, s, error) &&
-         answer (s, delta_marked_bytes (delta), 0, error);
+         answer (s, delta_marked_bytes (delta), delta_growth (delta), error);
 }
 
 static bool

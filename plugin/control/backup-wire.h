@@ -22,7 +22,7 @@ enum wire_kind {
 
   WIRE_BEGIN,    /* data: the target */
   WIRE_TABLE,    /* a, b: struct extents; data: digests.  OK: a: marked bytes; b: see delta_begin */
-  WIRE_SCAN,     /* OK: a: marked bytes */
+  WIRE_SCAN,     /* OK: a: marked bytes; b: see delta_growth; 0 from 0.6.0 or earlier */
   WIRE_COPY,     /* extents, then an OK as for WIRE_SCAN */
   WIRE_FREEZE,   /* OK: a: the snapshot time.  Then its extents, and another OK */
   WIRE_BROKEN,   /* the target has no consistent image any more */

@@ -117,14 +117,18 @@ dmioctl create restored --from disk/image legs/r
 cmp legs/r last
 dmioctl destroy --data --yes restored
 
-# An update that has given it up with its first batch still leaves the reserve, and ends once it fits.
+# Also if only its second batch is too much.  It ends once it fits.
 ask big "trim $(( 35 << 20 )) $(( 4 << 20 ))" flush
 rm -r disk/image*
 dmioctl -m big backup --overwrite disk/image
+cp legs/a last
 ask big "write 0 $(( 20 << 20 )) 5" "write $(( 20 << 20 )) $(( 19 << 20 )) 6" flush
 exits 1 'reserve for legs' -m big backup --overwrite disk/image
+dmioctl create restored --from disk/image legs/r
+cmp legs/r last
+dmioctl destroy --data --yes restored
 ask big "trim $(( 35 << 20 )) $(( 4 << 20 ))" flush
-dmioctl -m big backup disk/image
+dmioctl -m big backup --overwrite disk/image
 cmp disk/image legs/a
 fallocate -p -l 4M disk/image
 

@@ -518,11 +518,30 @@ keeps_points (const struct target *t)
          folder_is_pinned (history_folder (t->history), t->meta.header.number);
 }
 
+static bool
+has_last_image (const struct target *t)
+{
+  return t->meta.header.state == BACKUP_CONSISTENT || t->meta.header.flags & BACKUP_HAS_UNDO;
+}
+
+bool
+target_needs_growth (const struct target *t)
+{
+  return t->o.overwrite && t->o.keeps_reserve && history_has_folder (t->history) &&
+         has_last_image (t);
+}
+
+void
+target_expect_growth (struct target *t, uint64_t bytes)
+{
+  history_expect_growth (t->history, bytes);
+}
+
 bool
 target_begin (struct target *t)
 {
   const enum backup_state state = t->meta.header.state;
-  const bool had_one = state == BACKUP_CONSISTENT || t->meta.header.flags & BACKUP_HAS_UNDO;
+  const bool had_one = has_last_image (t);
 
   if (t->is_begun)
     return true;

@@ -52,6 +52,11 @@ extern const struct backup_metadata *target_metadata (const struct target *t);
 /* The bytes of data that the target has got. */
 extern uint64_t target_sent (const struct target *t);
 
+/* True if the update may give up the last image.  It does that only if the new one fits, so it has
+ * to know first by how many BYTES the image may grow. */
+extern bool target_needs_growth (const struct target *t);
+extern void target_expect_growth (struct target *t, uint64_t bytes);
+
 /* Extents will follow.  May be repeated. */
 extern bool target_begin (struct target *t);
 /* Takes EXTENT.  No extent may come twice between two calls of target_flush. */

@@ -291,6 +291,8 @@ copy_ahead (const struct run *r)
   const uint64_t little = MIN (SPOOL_BYTES, spool_room (r->spool) / 2);
   uint64_t left = source_compare (r->source, meta->header.extents, meta->digests, is_consistent);
 
+  if (target_needs_growth (r->target))
+    target_expect_growth (r->target, source_growth (r->source));
   if (!is_consistent)
     left = copy_once (r, left);
   for (uint64_t before = UINT64_MAX; left > little && left < before / 4 * 3;

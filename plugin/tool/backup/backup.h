@@ -66,6 +66,8 @@ extern void source_report_broken (struct source *s);
 /* Send the digests of the target.  Returns how many bytes may differ; with SCAN, no rough guess. */
 extern uint64_t source_compare (struct source *s, struct extents extents, const uint64_t *digests,
                                 bool scan);
+/* By how many bytes those extents may enlarge the image. */
+extern uint64_t source_growth (struct source *s);
 /* Get those extents, each as it is at that moment.  Returns how many bytes may differ again. */
 extern uint64_t source_copy (struct source *s, source_sink *sink, void *context);
 

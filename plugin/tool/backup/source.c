@@ -184,6 +184,12 @@ source_compare (struct source *s, struct extents extents, const uint64_t *digest
 }
 
 uint64_t
+source_growth (struct source *s)
+{
+  return ask (s, (struct wire_message){ .kind = WIRE_SCAN }, NULL).b;
+}
+
+uint64_t
 source_copy (struct source *s, source_sink *sink, void *context)
 {
   send_request (s, (struct wire_message){ .kind = WIRE_COPY }, NULL);
