@@ -905,9 +905,10 @@ extern uint32_t dm_log_identify (const struct io_region *region, char *uuid);
 
 /* A disk has got another name: take the ID for the leg on it, and for its copy, or the strings of COPY for the one on
  * that device.  That is recorded as soon as a copy can be written, which may be only on this disk.  Errors are those of
- * dm_log_rename, without -EIO.
+ * dm_log_rename, without -EIO.  Two legs move in one commit, so they can trade their IDS.
  */
 extern int dm_log_move_leg (struct dm_log *log, unsigned int leg, const char *id);
+extern int dm_log_move_two_legs (struct dm_log *log, const unsigned int legs[2], const char *const ids[2]);
 extern void dm_log_move_copy (struct dm_log *log, const struct dm_log_copy *copy);
 
 /* Bring copies that are not in use up to date and into use, if they can be written (again).

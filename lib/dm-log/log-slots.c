@@ -34,12 +34,12 @@ used_numbers (const struct dm_log *log)
 }
 
 /* Locked, and no commit is under way.  Choose a block for a new description: neither a leg nor a
- * superblock of the copies in use names it.  -ENOSPC if there is none.
+ * superblock of the copies in use names it, and it is not among those TAKEN.  -ENOSPC if there is none.
  */
 static int
-free_block (struct dm_log *log)
+free_block (struct dm_log *log, uint64_t taken)
 {
-  uint64_t used = 0;
+  uint64_t used = taken;
   unsigned int i;
 
   for (i = 0; i < log->num_legs; i++)
@@ -107,7 +107,7 @@ holds_skipped (const struct dm_log *log, unsigned int slot)
 static int
 take_slot (struct dm_log *log, const struct dm_log_leg *given, int replaces)
 {
-  int block = free_block (log), slot = block < 0 ? block : free_slot (log);
+  int block = free_block (log, 0), slot = block < 0 ? block : free_slot (log);
   struct log_leg *leg;
 
   if (slot < 0)
@@ -323,6 +323,26 @@ merge_names (const struct dm_log_leg *given, const struct log_names *old)
   };
 }
 
+/* Locked, and no commit is under way.  A free block for which all copies in use have room. */
+static int
+reserve_block (struct dm_log *log, uint64_t taken)
+{
+  const int block = free_block (log, taken);
+
+  return block < 0 || log->starting || log_room_for (log, block, 0) == log->current ? block : -EDQUOT;
+}
+
+/* Locked.  The next commit records NAMES for L in that BLOCK. */
+static void
+describe (struct dm_log *log, struct log_leg *l, const struct log_names *names, int block)
+{
+  l->names = *names;
+  l->info.described = block;
+  l->info.revision = new_revision ();
+  log_flag_block (log->sets, log_leg_at (&log->g, block));
+  log->super_wanted++;
+}
+
 /* Locked, and nobody else uses the strings.  Takes NAMES if it returns 0. */
 static int
 take_names (struct dm_log *log, unsigned int leg, const struct log_names *names, bool has_moved)
@@ -331,20 +351,14 @@ take_names (struct dm_log *log, unsigned int leg, const struct log_names *names,
   struct log_names old = l->names;
   unsigned int described = l->info.described, revision = l->info.revision;
   const bool was_renamed = l->is_renamed;
-  int block = free_block (log);
+  int block = reserve_block (log, 0);
 
   if (block < 0)
     return block;
-  if (!log->starting && log_room_for (log, block, 0) != log->current)
-    return -EDQUOT;
   if (log->starting && log->super.version != 0 && !l->is_renamed)
     l->recorded = old;
   l->is_renamed = log->starting && log->super.version != 0;
-  l->names = *names;
-  l->info.described = block;
-  l->info.revision = new_revision ();
-  log_flag_block (log->sets, log_leg_at (&log->g, block));
-  log->super_wanted++;
+  describe (log, l, names, block);
   for (unsigned int i = 0; has_moved && i < log->num_copies; i++)
     if (g_strcmp0 (log->copies[i].leg, old.id) == 0)
       log_replace_string (log, &log->copies[i].leg, names->id);
@@ -393,6 +407,51 @@ int
 dm_log_move_leg (struct dm_log *log, unsigned int leg, const char *id)
 {
   return rename_leg (log, leg, &(struct dm_log_leg){ .id = (char *)id }, true);
+}
+
+/* As take_names, for two LEGS that have moved. */
+static int
+take_both_names (struct dm_log *log, const unsigned int legs[2], const struct log_names names[2])
+{
+  struct log_leg *a = &log->legs[legs[0]], *b = &log->legs[legs[1]];
+  const int first = reserve_block (log, 0);
+  const int second = first < 0 ? first : reserve_block (log, UINT64_C (1) << first);
+
+  if (second < 0)
+    return second;
+  for (struct log_copy *c = log->copies; c < log->copies + log->num_copies; c++)
+    if (g_strcmp0 (c->leg, a->names.id) == 0)
+      log_replace_string (log, &c->leg, names[0].id);
+    else if (g_strcmp0 (c->leg, b->names.id) == 0)
+      log_replace_string (log, &c->leg, names[1].id);
+  keep_old_names (log, &a->names);
+  keep_old_names (log, &b->names);
+  describe (log, a, &names[0], first);
+  describe (log, b, &names[1], second);
+  if (!log->dead)
+    commit_change (log);        /* if that fails, a later commit records it */
+  return 0;
+}
+
+int
+dm_log_move_two_legs (struct dm_log *log, const unsigned int legs[2], const char *const ids[2])
+{
+  struct log_names names[2];
+  int r = -ENAMETOOLONG;
+
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  log_wait_to_lead (log);
+  for (unsigned int i = 0; i < 2; i++)
+    names[i] = merge_names (&(struct dm_log_leg){ .id = (char *)ids[i] }, &log->legs[legs[i]].names);
+  if (log_names_fit (&names[0]) && log_names_fit (&names[1]))
+    r = take_both_names (log, legs, names);
+  for (unsigned int i = 0; i < 2 && r < 0; i++)
+    log_names_clear (&names[i]);
+  log_end_to_lead (log);
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+  return r;
 }
 
 int

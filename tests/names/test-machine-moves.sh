@@ -65,6 +65,8 @@ boot z
 dmioctl machine add "$(at n)" "$(at z)"
 wait_for uses 2 n
 ask vol "read 4096 4096 6"
+# No commit has recorded a leg without an address, so the server could have died at any time.
+[ "$(grep -ac 'not found)' y/vol/log.img)" -eq 0 ]
 [ "$(status vol .term)" = "$term" ]
 [ "$(status vol .compared)" -lt $(( 32 << 20 )) ]
 dmioctl -m vol events --since 0 --timeout 0 | jq -es 'any(.event == "machine-moved")'

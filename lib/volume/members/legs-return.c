@@ -289,16 +289,23 @@ struct following {
   bool stays_closed; /* the leg */
 };
 
-/* Give the leg in SLOT this ID.  Its ROW may be NULL. */
+/* Give the leg in SLOT this ID, in memory.  Its ROW may be NULL. */
+static void
+set_id (struct legs *legs, unsigned int slot, struct leg_row *row, const char *name, const char *id)
+{
+  dm_mirror_set_place (legs->mirror, slot, name, id);
+  if (row != NULL)
+    device_relocate (legs->devices, &row->dev, NULL, id);
+}
+
+/* The same, and in the log. */
 static bool
 change_id (const struct following *f, unsigned int slot, struct leg_row *row, const char *name,
            const char *id)
 {
   if (dm_log_move_leg (f->legs->log, slot, id) < 0)
     return false;
-  dm_mirror_set_place (f->legs->mirror, slot, name, id);
-  if (row != NULL)
-    device_relocate (f->legs->devices, &row->dev, NULL, id);
+  set_id (f->legs, slot, row, name, id);
   return true;
 }
 
@@ -429,15 +436,20 @@ legs_follow_disk (struct legs *legs, unsigned int slot, struct spec *spec,
  * Machines that have another address now
  */
 
-/* The leg in SLOT keeps its options.  Its ROW is held, or NULL. */
-static bool
-redirect (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec *to)
+/* A leg keeps its options.  Its ROW is held, or NULL. */
+static struct spec *
+moved_spec (const struct leg_row *row, struct spec *to)
 {
-  AUTO_SPEC *spec = row != NULL ? spec_moved_to (row->dev.spec, to->absolute) : spec_ref (to);
+  return row != NULL ? spec_moved_to (row->dev.spec, to->absolute) : spec_ref (to);
+}
+
+/* The log has the leg in SLOT at SPEC now. */
+static bool
+redirect (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec *spec)
+{
   g_autofree char *id = spec_id (spec);
 
-  if (!change_id (&(struct following){ .legs = legs }, slot, row, spec->text, id))
-    return false;
+  set_id (legs, slot, row, spec->text, id);
   if (row == NULL)
     return legs_append (legs, spec) != NULL;
   device_relocate (legs->devices, &row->dev, spec, NULL);
@@ -445,6 +457,15 @@ redirect (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec
   if (row->dev.region.bdev != NULL)
     nbdev_redirect (row->dev.region.bdev, spec->absolute);
   return true;
+}
+
+static bool
+move_leg (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec *to)
+{
+  AUTO_SPEC *spec = moved_spec (row, to);
+  g_autofree char *id = spec_id (spec);
+
+  return dm_log_move_leg (legs->log, slot, id) == 0 && redirect (legs, slot, row, spec);
 }
 
 /* The same if the leg in OTHER is at TO.  No two legs may have one id meanwhile. */
@@ -460,9 +481,15 @@ trade_locations (struct legs *legs, unsigned int slot, struct leg_row *row, unsi
 
   if (from == NULL || (other_row != NULL && !legs_await_row (legs, other_row)))
     return false;
-  if (change_id (&(struct following){ .legs = legs }, other, other_row, nowhere, nowhere)) {
-    ok = redirect (legs, slot, row, to);
-    ok = redirect (legs, other, other_row, ok ? from : to) && ok;
+
+  AUTO_SPEC *spec = moved_spec (row, to);
+  AUTO_SPEC *other_spec = moved_spec (other_row, from);
+  g_autofree char *new_id = spec_id (spec), *other_id = spec_id (other_spec);
+  if (dm_log_move_two_legs (legs->log, (unsigned int[]){ slot, other },
+                            (const char *[]){ new_id, other_id }) == 0) {
+    set_id (legs, other, other_row, nowhere, nowhere);
+    ok = redirect (legs, slot, row, spec);
+    ok &= redirect (legs, other, other_row, other_spec);
   }
   if (other_row != NULL)
     legs_set (legs, &other_row->held, false);
@@ -485,7 +512,7 @@ legs_follow_machine (struct legs *legs, unsigned int slot, const char *from, str
     return refuse (error, "its leg is just being changed");
 
   const bool ok =
-    other >= 0 ? trade_locations (legs, slot, row, other, spec) : redirect (legs, slot, row, spec);
+    other >= 0 ? trade_locations (legs, slot, row, other, spec) : move_leg (legs, slot, row, spec);
   if (row != NULL)
     legs_set (legs, &row->held, false);
   return ok || refuse (error, "the new address cannot be recorded now");
