@@ -87,6 +87,21 @@ wait_for eval 'status vol ".log.places[] | select(.in_use).place" | grep /s.sock
 [ "$(status vol '.legs | any(.by_user)')" = true ]
 dmioctl -m vol add "$(at s)"
 wait_for uses 2 s
+
+# A machine that is no member has got the address of the last leg in sync, and is up first.
+stop_named s
+ask vol "write 4096 4096 7" flush
+stop_named n
+mv n e
+boot s
+boot n
+wait_for grep -aq /y.sock n/vol/log.img
+wait_for eval 'status vol .log.copies | grep -x 3'
+boot e
+dmioctl machine add "$(at n)" "$(at e)"
+wait_for uses 2 e
+ask vol "read 4096 4096 7"
 dmioctl stop vol
-same n/vol/leg.img s/vol/leg.img
-stop_named n y s
+same e/vol/leg.img s/vol/leg.img
+exits 0 "'vol' stays on .*/n.sock" machine prune --yes # its empty leg has no label
+stop_named n y s e

@@ -207,6 +207,37 @@ follow (struct rebuilder *r, const struct inventory_volume *v, const struct inve
   return ok;
 }
 
+/* The first of the MEMBERS that was found on MACHINE; or NULL. */
+static const struct inventory_member *
+find_on (const GArray *members, const struct inventory_machine *machine)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+
+    if (m->is_found && m->place.machine == machine)
+      return m;
+  }
+  return NULL;
+}
+
+/* Another machine at the old address of LEG has looked like its own with an empty disk, and may
+ * have got its vote.  False if that cannot be given back. */
+static bool
+bring_vote (struct rebuilder *r, const struct inventory *all, const struct inventory_volume *v,
+            const struct inventory_member *leg)
+{
+  const struct inventory_machine *other = inventory_machine (all, leg->address);
+  const struct inventory_member *voter = find_on (v->voters, other);
+
+  if (voter == NULL || g_strcmp0 (voter->address, leg->address) != 0 ||
+      find_on (v->legs, other) != NULL || find_on (v->voters, leg->place.machine) != NULL)
+    return true;
+
+  struct inventory_member moved = *voter;
+  moved.place = leg->place;
+  return follow (r, v, &moved);
+}
+
 /* Follow the legs, and then the voters.  A leg that fails to move keeps its vote beside it.  True
  * if any has moved.
  */
@@ -225,6 +256,8 @@ follow_machines (struct rebuilder *r, const struct inventory *all, const struct 
       if (!follow (r, v, m))
         return any;
       any = true;
+      if (m->slot >= 0 && !bring_vote (r, all, v, m))
+        return true;
     }
   return any;
 }
