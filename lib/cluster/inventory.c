@@ -444,22 +444,29 @@ find_members (const struct inventory *all, struct inventory_volume *v, const GAr
                                                                              0);
 }
 
-/* A split brain that has outlived a destruction needs a note of its own. */
+/* A split brain that has outlived a destruction needs a note of its own.  With a majority, only
+ * what a start would see counts: see cluster_check_rescue. */
 static char *
 find_rescue (const struct inventory *all, const struct inventory_volume *v)
 {
+  const bool is_certain = inventory_is_certain (v);
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, v->uuid, NULL);
   char *name = NULL;
 
-  if (inventory_is_certain (v))
+  if (is_certain && v->server != NULL)
     return NULL;
   for (unsigned int i = 0; i < v->voters->len && name == NULL; i++) {
     const struct inventory_member *m = MEMBER (v->voters, i);
+    const struct survey *s = m->place.machine != NULL ? m->place.machine->survey : NULL;
 
     if (m->is_found)
       name = rescue_name (g_hash_table_lookup (m->place.replica->notes, NOTE_RESCUED), v->uuid);
+    else if (is_certain && s != NULL && m->place.replica == NULL)
+      name = rescue_name (g_hash_table_lookup (s->tombstones, v->uuid), v->uuid);
   }
-  return name != NULL || destroyed != NULL ? name : tombstone_rescued (all->surveys, v->uuid);
+  return name != NULL || destroyed != NULL || is_certain ?
+           name :
+           tombstone_rescued (all->surveys, v->uuid);
 }
 
 static int
@@ -538,6 +545,7 @@ find_volumes (struct inventory *all)
         g_array_append_val (named, PLACE (places, k));
     find_members (all, v, named);
     v->rescued_as = find_rescue (all, v);
+    v->is_given_up = v->rescued_as != NULL && !inventory_is_certain (v);
     claim_replicas (all, v, v->voters, claimed);
     claim_replicas (all, v, v->legs, claimed);
   }
@@ -622,7 +630,7 @@ is_given_up (const struct inventory *all, const struct inventory_machine *m)
 
     if (!inventory_has_member (v, m))
       continue;
-    if (v->rescued_as == NULL)
+    if (!v->is_given_up)
       return false;
     is_named = true;
   }

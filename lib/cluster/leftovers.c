@@ -352,9 +352,15 @@ leftover_obstacle (const struct inventory *all, struct inventory_place at)
 const char *
 leftover_why_kept (const struct inventory *all, struct inventory_place at)
 {
+  const char *uuid = survey_uuid (at.replica);
+  const struct inventory_volume *v = uuid != NULL ? inventory_volume (all, uuid) : NULL;
+
   if (former_volume (all, at) != NULL)
     return leftover_obstacle (all, at);
-  if (survey_uuid (at.replica) == NULL || !is_stray (all, at.replica) || is_destroyed (all, at))
+  if (v != NULL && v->rescued_as != NULL && !is_stray (all, at.replica))
+    return "its volume was rescued, but it may have writes that the new one lacks; save them with "
+           "'dmioctl create NEW --from', or give them up with 'dmioctl destroy --data'";
+  if (uuid == NULL || !is_stray (all, at.replica) || is_destroyed (all, at))
     return NULL;
   return "it is no member of a volume that is known; use 'dmioctl machine add' for the other "
          "machines of its volume, or remove its directory there if no mirror needs it";

@@ -156,7 +156,7 @@ former_and_members (const struct inventory *all, const struct inventory_volume *
   for (unsigned int i = 0; i < all->machines->len; i++) {
     const struct inventory_machine *m = all->machines->pdata[i];
 
-    if (inventory_has_member (v, m) && (v->rescued_as == NULL || m->survey != NULL))
+    if (inventory_has_member (v, m) && (!v->is_given_up || m->survey != NULL))
       add_once (addresses, m->address);
   }
   add_former (addresses, all, v->uuid);

@@ -136,7 +136,13 @@ boot n
 boot s
 on four
 exits 1 "rescued as 'rescued' and then destroyed" start lost
-exits 0 'no leftovers' machine prune --yes
+exits 0 "'lost' stays on .*n.sock.*was rescued" machine prune --yes
+on five
+dmioctl machine add "$(at n)" "$(at s)"
+exits 0 "'lost' is left alone" start --all --takeover-if-dead --import
+exits 1 'lost was rescued' status --check
+dmioctl stop rescued
+on four
 exits 0 'data is deleted' destroy --data --yes lost
 [ -z "$(find n s w -name lost)" ]
 stop_named n s w n2 s2

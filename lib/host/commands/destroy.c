@@ -140,7 +140,7 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
     return false;
 
   g_autofree char *rescued = v == NULL ? tombstone_rescued (all->surveys, uuid) : NULL;
-  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  const bool is_rescued = v != NULL && v->is_given_up;
   if ((destroyed != NULL && !is_rescued) || rescued != NULL)
     return true;
   *left = v;
@@ -328,7 +328,7 @@ claim_volume (const struct host *host, const struct destroy_plan *plan,
       return NULL;
 
     const struct inventory_volume *v = *left;
-    if (v == NULL || v->rescued_as != NULL || (is_claimed && votes_say_dead (all, v)))
+    if (v == NULL || v->is_given_up || (is_claimed && votes_say_dead (all, v)))
       return g_steal_pointer (&all);
     is_claimed = votes_say_dead (all, v) && votes_claim (all, v);
     if (is_claimed)
@@ -411,7 +411,7 @@ destroy_run (const struct host *host, const struct destroy_plan *plan, bool *is_
   if (stopped == NULL)
     return false;
 
-  const bool is_rescued = v != NULL && v->rescued_as != NULL;
+  const bool is_rescued = v != NULL && v->is_given_up;
   if (v != NULL && !is_rescued && !remember_machines (host, stopped, v, error))
     return false;
   if (is_rescued && !delete_rescued (host, stopped, v, error))
