@@ -177,11 +177,20 @@ on_takeover (void *unused, const char *text)
   _exit (dmio.volume != NULL && volume_may_start_later (dmio.volume) ? EX_TEMPFAIL : EXIT_FAILURE);
 }
 
+static char **
+list_machines (char **error)
+{
+  g_autoptr (Host) host = host_new_default ();
+
+  return host_addresses (host, NULL, error);
+}
+
 static void
 dmio_load (void)
 {
   const struct volume_owner owner = {
     .notices.fn = log_notice, .message = on_message, .taken_over = on_takeover, .pause = shutdown_pause,
+    .list_machines = list_machines,
   };
 
   log_route ();
@@ -309,14 +318,6 @@ dmio_get_ready (void)
   return 0;
 }
 
-static char **
-list_machines (char **error)
-{
-  g_autoptr (Host) host = host_new_default ();
-
-  return host_addresses (host, NULL, error);
-}
-
 static void
 start_rebuilder (const struct dm_log *log)
 {
@@ -325,7 +326,7 @@ start_rebuilder (const struct dm_log *log)
 
   g_autoptr (Host) host = host_new_default ();
   rebuilder_inherit (dmio.volume, rebuilds_load (host, dm_log_uuid (log)));
-  rebuilder_start (dmio.volume, list_machines);
+  rebuilder_start (dmio.volume);
 }
 
 static int

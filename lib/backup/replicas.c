@@ -61,14 +61,36 @@ count_copies (const GPtrArray *lists, const struct catalog_entry *e)
 }
 
 bool
+replicas_is_former_leg (const struct inventory_volume *v, struct inventory_place at)
+{
+  for (guint i = 0; i < v->legs->len; i++)
+    if (g_array_index (v->legs, struct inventory_member, i).place.replica == at.replica)
+      return false;
+  return at.replica->leg.size > 0 && g_strcmp0 (survey_uuid (at.replica), v->uuid) == 0;
+}
+
+static bool
+is_on_former_leg (const struct inventory_volume *v, const struct catalog_entry *e)
+{
+  for (guint i = 0; i < v->replicas->len; i++) {
+    const struct inventory_place at = g_array_index (v->replicas, struct inventory_place, i);
+    g_auto (GStrv) files = NULL;
+
+    if (replicas_is_former_leg (v, at) && list_files (at, &files) && catalog_has_copy (e, files))
+      return true;
+  }
+  return false;
+}
+
+bool
 replicas_lack_snapshot (const struct inventory_volume *v)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
   g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (catalog_is_readable (e) && count_copies (lists, e) > 0 &&
-        count_copies (lists, e) < lists->len)
+    if (catalog_is_readable (e) && count_copies (lists, e) < lists->len &&
+        (count_copies (lists, e) > 0 || is_on_former_leg (v, e)))
       return true;
   return false;
 }

@@ -15,7 +15,10 @@
 /* For folder_new. */
 extern char *replicas_location (struct inventory_place at);
 
-/* True if a leg that was found lacks a snapshot that another has. */
+/* True if AT has a leg that V no longer counts.  This does not wait. */
+extern bool replicas_is_former_leg (const struct inventory_volume *v, struct inventory_place at);
+
+/* True if a leg that was found lacks a snapshot that another has, or a former one. */
 extern bool replicas_lack_snapshot (const struct inventory_volume *v);
 
 /* The name of a snapshot that may be AT, and is on no other leg of V; or NULL. */

@@ -172,6 +172,7 @@ free_volume (void *data)
 
   g_array_unref (v->voters);
   g_array_unref (v->legs);
+  g_array_unref (v->replicas);
   g_free (v->rescued_as);
   g_free (v->name);
   g_free (v);
@@ -243,6 +244,7 @@ note_log (struct inventory *all, const struct survey_replica *r)
       .clones = g_hash_table_lookup (all->clones, r->description->uuid),
       .voters = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
       .legs = g_array_new (FALSE, FALSE, sizeof (struct inventory_member)),
+      .replicas = g_array_new (FALSE, FALSE, sizeof (struct inventory_place)),
     };
     g_array_set_clear_func (v->voters, clear_member);
     g_array_set_clear_func (v->legs, clear_member);
@@ -285,12 +287,12 @@ inventory_export (const struct inventory_member *m, const struct survey_replica 
   return m->slot < 0 ? &r->log : &r->leg;
 }
 
-/* NAMED has the replicas with the name of the volume.  Of several that fit, the one at the recorded
- * address counts; but a clone that was given outranks what a search has found (L8).
+/* Of several replicas that fit, the one at the recorded address counts; but a clone that was given
+ * outranks what a search has found (L8).
  */
 static void
-locate (const struct inventory *all, struct inventory_volume *v, const GArray *named,
-        struct inventory_member *m, int copy)
+locate (const struct inventory *all, struct inventory_volume *v, struct inventory_member *m,
+        int copy)
 {
   const struct inventory_machine *recorded =
     m->address != NULL ? inventory_machine (all, m->address) : NULL;
@@ -298,8 +300,8 @@ locate (const struct inventory *all, struct inventory_volume *v, const GArray *n
   m->place.machine = recorded;
   if (recorded != NULL && recorded->survey != NULL)
     m->place.replica = survey_find (recorded->survey, v->name);
-  for (unsigned int i = 0; i < named->len; i++) {
-    const struct inventory_place at = PLACE (named, i);
+  for (unsigned int i = 0; i < v->replicas->len; i++) {
+    const struct inventory_place at = PLACE (v->replicas, i);
 
     if ((m->slot < 0 ? is_voter (v, copy, at.replica) : is_leg (v, m, at)) &&
         (!m->is_found ||
@@ -407,12 +409,12 @@ default_quorum (const struct log_description *log)
 
 /* A commit does not wait for the places, so a copy on a full machine may lack one.  Or NULL. */
 static const char *
-place_of (const struct inventory_volume *v, const GArray *named, int copy)
+place_of (const struct inventory_volume *v, int copy)
 {
   const char *place = v->log->places[copy];
 
-  for (unsigned int i = 0; i < named->len && place == NULL; i++) {
-    const struct log_description *d = PLACE (named, i).replica->description;
+  for (unsigned int i = 0; i < v->replicas->len && place == NULL; i++) {
+    const struct log_description *d = PLACE (v->replicas, i).replica->description;
 
     if (d != NULL && strcmp (d->uuid, v->uuid) == 0 && d->super.seats == v->log->super.seats &&
         !log_descriptions_conflict (d, v->log))
@@ -422,17 +424,17 @@ place_of (const struct inventory_volume *v, const GArray *named, int copy)
 }
 
 static void
-find_members (const struct inventory *all, struct inventory_volume *v, const GArray *named)
+find_members (const struct inventory *all, struct inventory_volume *v)
 {
   const struct log_description *log = v->log;
   const uint64_t seats = log->super.seats != 0 ? log->super.seats : log->copies;
 
   for (int i = 0; i < (int)DM_IO_MAX_REGIONS; i++)
     if (seats >> i & 1)
-      locate (all, v, named, add_member (v->voters, place_of (v, named, i), -1), i);
+      locate (all, v, add_member (v->voters, place_of (v, i), -1), i);
   for (int i = 0; i < (int)log->num_legs; i++)
     if (log->legs[i].state != DM_LOG_VACANT)
-      locate (all, v, named, add_member (v->legs, log->legs[i].names.id, i), -1);
+      locate (all, v, add_member (v->legs, log->legs[i].names.id, i), -1);
   for (unsigned int i = 0; i < v->voters->len; i++)
     judge (v, MEMBER (v->voters, i));
   for (unsigned int i = 0; i < v->legs->len; i++)
@@ -537,13 +539,12 @@ find_volumes (struct inventory *all)
   g_ptr_array_sort (all->volumes, by_name);
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     struct inventory_volume *v = all->volumes->pdata[i];
-    g_autoptr (GArray) named = g_array_new (FALSE, FALSE, sizeof (struct inventory_place));
 
     for (unsigned int k = 0; k < places->len; k++)
       if (strcmp (PLACE (places, k).replica->name, v->name) == 0 &&
           !was_destroyed (all, v, PLACE (places, k)))
-        g_array_append_val (named, PLACE (places, k));
-    find_members (all, v, named);
+        g_array_append_val (v->replicas, PLACE (places, k));
+    find_members (all, v);
     v->rescued_as = find_rescue (all, v);
     v->is_given_up = v->rescued_as != NULL && !inventory_is_certain (v);
     claim_replicas (all, v, v->voters, claimed);

@@ -44,6 +44,7 @@ struct inventory_volume {
   char *name;
   const struct log_description *log; /* the newest copy that was seen */
   GArray *voters, *legs;             /* struct inventory_member */
+  GArray *replicas;                  /* struct inventory_place: all that have its name */
   unsigned int quorum;               /* as recorded, or the default */
   unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */

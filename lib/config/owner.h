@@ -28,6 +28,9 @@ struct volume_owner {
   /* A request has to wait for a majority (Q6): its thread calls this, with no lock held that others
    * need, to wait for a moment.  If it returns false the request fails.  NULL: none waits. */
   bool (*pause) (void *context);
+  /* The addresses of the machines that this host knows, to be freed with g_strfreev; or NULL with
+   * *ERROR.  Without this, the volume looks for no machine. */
+  char **(*list_machines) (char **error);
   void *context;
   bool fills;      /* a new volume cannot be started again before volume_filled */
   bool is_reader;  /* with readonly=yes: the program has said that, and not the user */

@@ -32,6 +32,22 @@ wait_for is_on a 2 e
 boot s
 wait_for eval 'status a ".snapshots.list[0].copies" | grep -x 2'
 
+# Also at another address, while the volume is stopped.
+dmioctl -m a wait
+dmioctl stop a
+find {n,e}/a -mindepth 2 -type f -delete
+kill_named s
+mv s moved
+boot moved
+dmioctl machine add "$(at moved)"
+dmioctl heal --scheduled
+diff -r {moved,e}/a/leg.img.dmpoints
+kill_named moved
+mv moved s
+boot s
+dmioctl machine add "$(at s)"
+dmioctl start a
+
 # Without its leg nothing shows which snapshots it has, so they stay.
 dmioctl -m a wait
 kill_named s

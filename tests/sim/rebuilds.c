@@ -30,8 +30,8 @@ rebuilds_reset (void)
  * Servers
  */
 
-static char **
-list_machines (char **error)
+char **
+rebuilds_list_machines (char **error)
 {
   char **addresses = g_new0 (char *, MAX_MEMBERS + 1);
 
@@ -44,7 +44,7 @@ void
 rebuilds_start (struct server *s)
 {
   if (rebuilds.least_delay != 0 && !world.is_doomed)
-    rebuilder_start (s->volume, list_machines);
+    rebuilder_start (s->volume);
 }
 
 struct step {

@@ -14,6 +14,9 @@ extern const struct act_kind rebuild_acts[];
 
 extern void rebuilds_reset (void);
 
+/* For struct volume_owner. */
+extern char **rebuilds_list_machines (char **error);
+
 /* In a fiber of a new server.  It looks for machines only once a history has set rebuild-after=. */
 extern void rebuilds_start (struct server *s);
 

@@ -15,6 +15,7 @@
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
+#include "rebuilds.h"
 #include "volume/run.h"
 
 struct user {
@@ -280,7 +281,8 @@ static struct volume *
 assemble (struct server *s, GPtrArray *line, char **error)
 {
   const struct volume_owner owner = {
-    { status_notice, s }, on_message, on_takeover, client_pause, .context = s
+    { status_notice, s },   on_message,  on_takeover, client_pause,
+    rebuilds_list_machines, .context = s
   };
 
   g_ptr_array_add (line, NULL);

@@ -82,11 +82,10 @@ has_only_snapshot (const struct host *host, const struct inventory *all, struct 
   g_autofree char *damaged = v != NULL && name == NULL ? replicas_find_damaged (v, at) : NULL;
 
   if (name != NULL)
-    host_note (
-      host,
-      "%s on %s stays, as no leg has its snapshot '%s'; copy its directory leg.img" POINTS_FOLDER
-      " to a leg, or delete that snapshot",
-      at.replica->name, at.machine->address, name);
+    host_note (host,
+               "%s on %s stays, as no leg has its snapshot '%s'; use 'dmioctl heal' to copy that, "
+               "or delete it",
+               at.replica->name, at.machine->address, name);
   if (damaged != NULL)
     host_note (
       host,

@@ -12,6 +12,7 @@
 #include "config/record.h"
 #include "volume/machines/rebuilder.h"
 #include "volume/machines/voter-surveys.h"
+#include "volume/members/cluster.h"
 #include "volume/volume-private.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
@@ -25,9 +26,8 @@ struct rebuilder {
   struct volume *v;
   rebuilder_step *step;
   rebuilder_move *move;
-  rebuilder_list *list; /* atomic; NULL until it is started */
   struct job *job;
-  bool stopping; /* atomic */
+  bool is_started, stopping; /* atomic */
 
   pthread_mutex_t lock; /* a leaf, for the next field */
   struct rebuild_status status;
@@ -151,30 +151,12 @@ review_list (struct rebuilder *r)
   g_auto (GStrv) before = r->known;
   g_autofree char *why = NULL;
 
-  r->known = __atomic_load_n (&r->list, __ATOMIC_RELAXED) (&why);
+  r->known = r->v->owner.list_machines (&why);
   r->list_at = clock_now () + LIST_NSEC;
   if (r->known == NULL && is_new_error (r, why))
     owner_error (&r->v->owner, "this server knows no other machines than its own: %s", why);
   return r->known != NULL && (before == NULL || !g_strv_equal ((const char *const *)before,
                                                                (const char *const *)r->known));
-}
-
-/* The machines of the voters, and those that the host knows. */
-static char **
-list_machines (const struct rebuilder *r)
-{
-  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
-  g_auto (GStrv) voters = dm_log_voter_places (r->v->log);
-
-  for (char **voter = voters; *voter != NULL; voter++) {
-    g_autofree char *address = machine_address_of (*voter, REPLICA_LOG);
-
-    if (address != NULL)
-      g_strv_builder_add (addresses, address);
-  }
-  if (r->known != NULL)
-    g_strv_builder_addv (addresses, (const char **)r->known);
-  return g_strv_builder_end (addresses);
 }
 
 /*----------------------------------------------------------------------
@@ -338,7 +320,7 @@ note_isolation (struct rebuilder *r, const char *machine)
 static uint64_t
 look_for_machines (struct rebuilder *r)
 {
-  g_auto (GStrv) addresses = list_machines (r);
+  g_auto (GStrv) addresses = cluster_list_machines (r->v->cluster, r->known);
   g_autoptr (Inventory) all = inventory_take ((const char *const *)addresses, SURVEY_TIMEOUT);
   const struct inventory_volume *v = inventory_volume (all, dm_log_uuid (r->v->log));
 
@@ -405,17 +387,17 @@ rebuilder_inherit (struct volume *v, struct rebuild *seen)
 }
 
 void
-rebuilder_start (struct volume *v, rebuilder_list *list)
+rebuilder_start (struct volume *v)
 {
   if (v->rebuilder != NULL)
-    __atomic_store_n (&v->rebuilder->list, list, __ATOMIC_RELAXED);
+    __atomic_store_n (&v->rebuilder->is_started, true, __ATOMIC_RELAXED);
   rebuilder_wake (v->rebuilder);
 }
 
 void
 rebuilder_wake (struct rebuilder *r)
 {
-  if (r != NULL && __atomic_load_n (&r->list, __ATOMIC_RELAXED) != NULL)
+  if (r != NULL && __atomic_load_n (&r->is_started, __ATOMIC_RELAXED))
     job_schedule (r->job, clock_now () + ROUND_NSEC);
 }
 

@@ -22,8 +22,6 @@ struct volume;
 typedef bool rebuilder_step (struct volume *v, const struct rebuild_plan *plan, char **error);
 typedef bool rebuilder_move (struct volume *v, const struct inventory_member *m, const char *to,
                              char **error);
-/* The addresses of the machines that this host knows, to be freed with g_strfreev; or NULL. */
-typedef char **rebuilder_list (char **error);
 
 /* NULL unless V is on machines, and serves clients.  R may be NULL, except in rebuilder_free. */
 extern struct rebuilder *rebuilder_new (struct volume *v, rebuilder_step *step,
@@ -35,7 +33,7 @@ extern void rebuilder_free (struct rebuilder *r);
 extern void rebuilder_inherit (struct volume *v, struct rebuild *seen);
 
 /* Any thread can call the rest, and none waits.  The job does nothing before rebuilder_start. */
-extern void rebuilder_start (struct volume *v, rebuilder_list *list);
+extern void rebuilder_start (struct volume *v);
 /* A member may have failed or returned, or rebuild-after= has changed. */
 extern void rebuilder_wake (struct rebuilder *r);
 extern struct rebuild_status rebuilder_get_status (const struct volume *v);

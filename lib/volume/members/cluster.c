@@ -391,6 +391,23 @@ cluster_has_vote (const struct cluster *c, const char *location)
   return location != NULL && g_strv_contains ((const char *const *)locations, location);
 }
 
+char **
+cluster_list_machines (const struct cluster *c, char *const *more)
+{
+  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
+  g_auto (GStrv) voters = dm_log_voter_places (c->v->log);
+
+  for (char **voter = voters; *voter != NULL; voter++) {
+    g_autofree char *address = machine_address_of (*voter, REPLICA_LOG);
+
+    if (address != NULL)
+      g_strv_builder_add (addresses, address);
+  }
+  if (more != NULL)
+    g_strv_builder_addv (addresses, (const char **)more);
+  return g_strv_builder_end (addresses);
+}
+
 char *
 cluster_vote_of (const struct cluster *c, const char *id)
 {

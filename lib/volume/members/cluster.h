@@ -46,6 +46,8 @@ extern void cluster_member_clear (struct cluster_member *member);
 
 /* True if the copy of the log at LOCATION, which may be NULL, is a voter.  C must not be NULL. */
 extern bool cluster_has_vote (const struct cluster *c, const char *location);
+/* The addresses of the voters, and then MORE, which may be NULL.  To be freed with g_strfreev. */
+extern char **cluster_list_machines (const struct cluster *c, char *const *more);
 
 /* The SPEC of the copy of the log on the machine of the leg with this ID, if it has a vote. */
 extern char *cluster_vote_of (const struct cluster *c, const char *id);

@@ -11,11 +11,15 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/replicas.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "config/retired.h"
 #include "volume/members/cluster.h"
 #include "volume/snapshots/snapshots-private.h"
+
+/* Seconds.  The end of the server waits for a search. */
+#define SEARCH_TIMEOUT 3
 
 static void
 clear_place (void *place)
@@ -226,6 +230,12 @@ is_needed (const struct place *former, const GArray *places, const GArray *catal
   return false;
 }
 
+static bool
+can_search (const struct snapshots *s)
+{
+  return s->v->cluster != NULL && s->v->owner.list_machines != NULL;
+}
+
 /* The first thing that the user has to act on, or NULL. */
 static char *
 describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog, bool *is_lacking)
@@ -236,6 +246,8 @@ describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog
   FOR_EACH_SNAPSHOT (e, catalog) {
     if (!catalog_is_readable (e))
       continue;
+    *is_lacking |= places_count (places, e) == 0 && can_search (s) &&
+                   __atomic_load_n (&s->is_search_due, __ATOMIC_RELAXED);
     if (fault == NULL && places_count (places, e) == 0)
       refuse (&fault,
               "no copy of snapshot '%s' is found: bring back its leg or directory " POINTS_FOLDER
@@ -346,53 +358,73 @@ places_survey (struct snapshots *s)
   return places_get (s);
 }
 
-/* The leg that the volume has had at ADDRESS, to be released; or NULL. */
-static struct spec *
-retired_leg (const struct snapshots *s, const char *address)
+/* Of the voters, the retired replicas, and the machines that this host knows.  The rebuilder and
+ * all commands report a list that cannot be read. */
+static struct inventory *
+take_inventory (const struct volume *v)
 {
-  g_autofree char *text = spec_quote (address, "");
-  AUTO_MEMBER machine;
+  g_autofree char *record = dm_log_record (v->log), *why = NULL;
+  g_auto (GStrv) entries = retired_entries (record), known = v->owner.list_machines (&why);
+  g_auto (GStrv) present = cluster_list_machines (v->cluster, known);
+  g_autoptr (GStrvBuilder) all = g_strv_builder_new ();
 
-  cluster_parse (s->v->cluster, text, &machine);
-  return machine.leg != NULL ? spec_parse_region (machine.leg, NULL) : NULL;
+  g_strv_builder_addv (all, (const char **)present);
+  for (char **entry = entries; *entry != NULL; entry++)
+    g_strv_builder_add (all, retired_address (*entry));
+
+  g_auto (GStrv) addresses = g_strv_builder_end (all);
+  return inventory_take ((const char *const *)addresses, SEARCH_TIMEOUT);
 }
 
 /* The next survey keeps that place only if it is needed. */
 static bool
-add_retired (struct snapshots *s, const char *address)
+add_former_leg (struct snapshots *s, struct inventory_place at)
 {
-  AUTO_SPEC *leg = retired_leg (s, address);
-  g_autoptr (Folder) f =
-    leg != NULL ? folder_new (leg->absolute, (struct folder_options){ .timeout = s->timeout }) :
-                  NULL;
+  g_autofree char *location = replicas_location (at);
+  g_autoptr (Folder) f = folder_new (location, (struct folder_options){ .timeout = s->timeout });
   g_auto (GStrv) files = NULL;
 
-  if (f == NULL || folder_list (f, &files) != 0)
+  if (folder_list (f, &files) != 0)
     return false;
   pthread_mutex_lock (&s->survey_lock);
   pthread_mutex_lock (&s->lock);
-  add_place (s->places, (struct place){ leg->absolute, -1, .is_former = true, .files = files });
+  add_place (s->places, (struct place){ location, -1, .is_former = true, .files = files });
   pthread_mutex_unlock (&s->lock);
   pthread_mutex_unlock (&s->survey_lock);
   return true;
+}
+
+/* False if any machine has not answered. */
+static bool
+add_former_legs (struct snapshots *s)
+{
+  g_autoptr (Inventory) all = take_inventory (s->v);
+  const struct inventory_volume *v = inventory_volume (all, dm_log_uuid (s->v->log));
+  bool is_all = all->surveys->len == all->machines->len;
+
+  for (guint i = 0; v != NULL && i < v->replicas->len; i++) {
+    const struct inventory_place at = g_array_index (v->replicas, struct inventory_place, i);
+
+    if (replicas_is_former_leg (v, at))
+      is_all &= add_former_leg (s, at);
+  }
+  return is_all;
 }
 
 GArray *
 places_survey_with_retired (struct snapshots *s, bool *is_awaited)
 {
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
-  g_autofree char *record = dm_log_record (s->v->log);
-  g_auto (GStrv) entries = retired_entries (record);
-  uint64_t oldest_missing = UINT64_MAX;
-  bool has_more = false;
+  bool is_missing = false;
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (catalog_is_readable (e) && places_count (places, e) == 0)
-      oldest_missing = MIN (oldest_missing, e->id);
-  for (char **entry = entries; *entry != NULL; entry++)
-    if (oldest_missing < retired_id (*entry) && snapshots_may_go_on (s, NULL))
-      *(add_retired (s, retired_address (*entry)) ? &has_more : is_awaited) = true;
-  return has_more ? places_survey (s) : g_steal_pointer (&places);
+    is_missing |= catalog_is_readable (e) && places_count (places, e) == 0;
+
+  const bool searches = is_missing && can_search (s) && snapshots_may_go_on (s, NULL);
+  if (searches)
+    *is_awaited = !add_former_legs (s);
+  __atomic_store_n (&s->is_search_due, false, __ATOMIC_RELAXED);
+  return searches ? places_survey (s) : g_steal_pointer (&places);
 }
 
 /*----------------------------------------------------------------------

@@ -37,7 +37,8 @@ struct snapshots {
   unsigned int timeout; /* seconds for which a client may wait for a place */
   struct job *maker, *copier, *roller;
 
-  bool is_stopping; /* atomic, as are the next three */
+  bool is_stopping;   /* atomic, as are the next four */
+  bool is_search_due; /* a command waits for the copier to look on former legs */
   uint64_t left, copied;
   struct making *making;       /* handed to the maker */
   struct scrubbing *scrubbing; /* the scrub's */
@@ -80,7 +81,7 @@ extern struct point *snapshots_open_entry (struct snapshots *s, const struct cat
 /* List the places, remove the files of deleted snapshots, and set the health. */
 extern GArray *places_survey (struct snapshots *s);
 /* The same, with the retired replicas that have a snapshot which all other places lack.  This may
- * wait for dead machines.  Sets *IS_AWAITED if one that may have such a snapshot is away.
+ * wait for dead machines.  Sets *IS_AWAITED if any that was asked is away.
  */
 extern GArray *places_survey_with_retired (struct snapshots *s, bool *is_awaited);
 /* As they were seen last; and their locations, those that have answered first. */

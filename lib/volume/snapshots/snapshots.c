@@ -219,6 +219,7 @@ snapshots_measure (struct snapshots *s)
 void
 snapshots_refresh (struct snapshots *s)
 {
+  __atomic_store_n (&s->is_search_due, true, __ATOMIC_RELAXED);
   snapshots_measure (s);
   job_schedule (s->copier, JOB_NOW);
 }
