@@ -43,6 +43,9 @@ extern char **tombstone_former (const char *text, const char *uuid);
 extern char *tombstone_with_former (const char *text, const char *uuid, char *const *former);
 extern char *tombstone_name (const char *text, const char *uuid);
 
+/* A format for a UUID: a tombstone that only says that a replica of that volume was deleted. */
+#define TOMBSTONE_PLAIN "[retired]\nvolume=%s\n"
+
 #define TOMBSTONE_DESTROYED "destroyed" /* the first group of such a text */
 
 static inline bool

@@ -163,6 +163,26 @@ former_and_members (const struct inventory *all, const struct inventory_volume *
   return (char **)g_ptr_array_free (addresses, FALSE);
 }
 
+/* A leg server that is too old for announcements cannot change a tombstone either.  So it gets only
+ * the machines whose replicas are not about to be deleted. */
+char *
+former_tombstone (const struct inventory *all, const struct inventory_volume *v,
+                  struct inventory_place at)
+{
+  g_auto (GStrv) addresses = former_and_members (all, v);
+  g_autoptr (GPtrArray) listed = new_texts ();
+
+  for (char **address = addresses; *address != NULL; address++) {
+    const struct inventory_machine *m = inventory_machine (all, *address);
+
+    if (at.machine->survey->announcements != NULL ||
+        (replica_of (m, v->uuid) == NULL && tombstone_on (m, v->uuid) == NULL))
+      add_once (listed, *address);
+  }
+  return tombstone_of_voter (v->name, v->log, at.replica->description->copy,
+                             (char **)listed->pdata);
+}
+
 /* If the known machines are clones, their record leads to originals; the recorded addresses of the
  * members then show that.
  */
@@ -360,7 +380,7 @@ is_same_machine (const struct inventory *all, const char *a, const char *b)
   return m != NULL ? inventory_machine (all, b) == m : machine_same_address (a, b);
 }
 
-/* This and the next are true if ADDRESS was listed. */
+/* This and the next are true if they have taken ADDRESS off the list. */
 static bool
 give_up_in_record (const struct host *host, const struct inventory *all,
                    const struct inventory_volume *v, const char *address)
@@ -394,12 +414,13 @@ give_up_in_tombstones (const struct host *host, const struct inventory *all, con
       add_once (rest, *each);
   if (rest->len == g_strv_length (listed))
     return false;
-  if (!store_list (all, uuid, (char **)rest->pdata, &why))
-    host_note (host,
-               "a tombstone goes on listing %s: %s; mend or upgrade that leg server, and give this "
-               "command again",
-               address, why);
-  return true;
+  if (store_list (all, uuid, (char **)rest->pdata, &why))
+    return true;
+  host_note (host,
+             "a tombstone goes on listing %s: %s; mend or upgrade that leg server, and give this "
+             "command again",
+             address, why);
+  return false;
 }
 
 void

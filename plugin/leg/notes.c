@@ -99,6 +99,14 @@ make_directory (const char *path)
 }
 
 bool
+notes_has_tombstone (const char *directory, const char *uuid)
+{
+  g_autofree char *file = g_build_filename (directory, TOMBSTONES, uuid, NULL);
+
+  return access (file, F_OK) == 0 || errno != ENOENT;
+}
+
+bool
 notes_check_tombstone (const char *directory, char **error)
 {
   g_autofree char *all = g_build_filename (directory, TOMBSTONES, NULL);

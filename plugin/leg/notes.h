@@ -25,6 +25,7 @@ extern bool notes_remove_all (const char *path, char **error);
  * notes_check_tombstone is false if one could not be written, even with more room.
  * notes_list_tombstones adds them to SURVEY_MACHINE of KEYS.
  */
+extern bool notes_has_tombstone (const char *directory, const char *uuid);
 extern bool notes_check_tombstone (const char *directory, char **error);
 extern bool notes_set_tombstone (const char *directory, const char *uuid, const char *text,
                                  char **error);

@@ -250,6 +250,20 @@ remove_unused (const struct question *q, bool is_destroyed, char **error)
          directory_remove (q->held, name, error);
 }
 
+/* Only a tombstone tells a deleted replica from a disk that is not mounted (Q16), and hosts of
+ * 0.6.0 or earlier may send none. */
+static bool
+leave_tombstone (const struct question *q, const char *uuid, const char *sent, char **error)
+{
+  const char *directory = directory_options (q->directory)->path;
+  g_autofree char *other = other_export (q), *plain = g_strdup_printf (TOMBSTONE_PLAIN, uuid);
+
+  if (*sent != '\0')
+    return notes_set_tombstone (directory, uuid, sent, error);
+  return directory_size (q->directory, other) != 0 || notes_has_tombstone (directory, uuid) ||
+         notes_set_tombstone (directory, uuid, plain, error);
+}
+
 /* A tombstone says that the export is gone, so it is written last. */
 static char *
 delete_export (const struct question *q)
@@ -275,7 +289,7 @@ delete_export (const struct question *q)
   if (!export_condemn (export, &label, term, count))
     return ANSWER (REPLICA_REFUSED, "%s\n", "it is in use, or has another label or term by now");
   if (!remove_unused (q, tombstone_is_of_voter (tombstone), &why) || !remove_export (q, &why) ||
-      (*tombstone != '\0' && !notes_set_tombstone (directory, words[0], tombstone, &why)))
+      !leave_tombstone (q, words[0], tombstone, &why))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   g_message ("%s: is deleted", q->path);
   return ANSWER (REPLICA_DONE, "%s\n", q->export);

@@ -70,4 +70,22 @@ dmioctl machine prune --yes
 [ ! -e s/vm/leg.img ]
 [ "$(dmioctl destroy --data --yes --json vm | jq .complete)" = true ]
 [ -z "$(find n s w e f -name leg.img)" ]
-stop_named n s w e f
+
+# The tombstones on earlier leg servers do not hold on to an empty machine.
+stop_named e
+dmioctl machine remove "$(at e)"
+exits 0 'no leftovers$' machine prune --yes
+
+# An earlier host prunes the last replica of a destroyed volume.
+use_release $earlier
+dmioctl create last --size 4M "$(at n)" "$(at s)" "$(at f)"
+use_release today
+kill_named f
+exits 0 'may be left' destroy --data --yes last
+boot f
+use_release $earlier
+dmioctl machine prune --yes
+use_release today
+[ ! -e f/last ]
+exits 0 'no leftovers$' machine prune --yes
+stop_named n s w f

@@ -169,7 +169,6 @@ static bool
 delete_rescued (const struct host *host, const struct inventory *all,
                 const struct inventory_volume *v, char **error)
 {
-  g_auto (GStrv) former = former_and_members (all, v);
   g_autofree char *rescue = rescue_note (v->uuid, v->rescued_as);
 
   for (unsigned int i = 0; i < v->voters->len; i++) {
@@ -179,8 +178,7 @@ delete_rescued (const struct host *host, const struct inventory *all,
       continue;
 
     const struct inventory_place at = voter->place;
-    g_autofree char *vote =
-      tombstone_of_voter (v->name, v->log, at.replica->description->copy, former);
+    g_autofree char *vote = former_tombstone (all, v, at);
     g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
     char use[REPLICA_USE];
 

@@ -169,8 +169,7 @@ delete_vote (const struct host *host, const struct inventory *all, const struct 
 {
   const struct inventory_place at = MEMBER (v->voters, index)->place;
   const uint64_t vote = vote_of (v, index);
-  g_auto (GStrv) former = former_and_members (all, v);
-  g_autofree char *tombstone = tombstone_of_voter (v->name, v->log, __builtin_ctzll (vote), former);
+  g_autofree char *tombstone = former_tombstone (all, v, at);
   g_autofree char *why = NULL;
   struct term_report seen;
 
