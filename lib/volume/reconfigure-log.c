@@ -11,6 +11,8 @@
 
 #include "block-device/nbd/nbd-uri.h"
 #include "devices/overwrite.h"
+#include "volume/machines/retire.h"
+#include "volume/members/cluster.h"
 #include "volume/members/returns.h"
 #include "volume/members/spares.h"
 #include "volume/registry.h"
@@ -32,6 +34,15 @@ may_be_log (struct volume *v, const char *text, char **error)
   return spares_allow_log (v->spares, text, error) && labelling_allows_log (v->log, spec, error);
 }
 
+/* Record those of the VOTERS that have lost their votes. */
+static void
+retire_voters (struct volume *v, char *const *voters)
+{
+  for (char *const *voter = voters; v->cluster != NULL && *voter != NULL; voter++)
+    if (!cluster_has_vote (v->cluster, *voter))
+      retire_record (v, *voter);
+}
+
 /* As log_files_change.  A whole disk gets a disk label only if the volume has that feature, since
  * older releases could not read it (U1).
  */
@@ -46,6 +57,7 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
   AUTO_SPEC *part = is_disk ? labelling_add (&labels, v->devices, v->log, given, cmd, error) : NULL;
   g_autofree char *location = part != NULL ? spec_absolute_text (part) : g_strdup (to);
   const uint64_t named = registry_named_copies (v->registry);
+  g_auto (GStrv) voters = dm_log_voter_places (v->log);
 
   if (part != NULL && labels.undo != NULL)
     registry_expect_disk (v->registry, part);
@@ -55,6 +67,7 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
   if (ok) {
     overwrite_report (&v->owner, cmd, given, labels.lost);
     registry_retire_copies (v->registry, named);
+    retire_voters (v, voters);
     registry_update (v->registry);
     returns_review (v->returns);
   }

@@ -75,6 +75,15 @@ exits 0 'given up' machine remove "$(at f)"
 on two
 exits 0 'no leftovers$' machine prune --yes
 
+# Only the volume knows a machine whose vote was removed.
+make_volume vote a b c
+boot h
+dmioctl -m vote add "$(at h),witness"
+dmioctl -m vote log remove "nbds+unix:///vote/log?socket=$tmp/h.sock"
+exits 0 'data is deleted' destroy --data --yes vote
+[ ! -e h/vote ]
+stop_named h
+
 # A drained machine gets a new address.
 make_volume vol a b d
 dmioctl machine drain "$(at d)" --to "$(at c)"
