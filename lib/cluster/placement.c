@@ -128,6 +128,18 @@ shared_risk (const struct inventory_machine *m, const struct placement_wish *wis
          count_near (wish->voters, m, zones_same_computer);
 }
 
+static bool
+is_better (const struct inventory_machine *m, const struct inventory_machine *than,
+           const struct placement_wish *wish, const GPtrArray *chosen)
+{
+  const struct room_need need = { .leg =
+                                    wish->expected + room_for_log (wish->size, wish->expected) };
+
+  if (wish->expected > 0 && has_room (m->survey, wish, need) != has_room (than->survey, wish, need))
+    return has_room (m->survey, wish, need);
+  return shared_risk (m, wish, chosen) < shared_risk (than, wish, chosen);
+}
+
 GPtrArray *
 placement_choose (const struct inventory *all, const struct placement_wish *wish, unsigned int n)
 {
@@ -143,8 +155,7 @@ placement_choose (const struct inventory *all, const struct placement_wish *wish
     unsigned int best = 0;
 
     for (unsigned int i = 1; i < able->len; i++)
-      if (shared_risk (able->pdata[i], wish, chosen) <
-          shared_risk (able->pdata[best], wish, chosen))
+      if (is_better (able->pdata[i], able->pdata[best], wish, chosen))
         best = i;
     g_ptr_array_add (chosen, g_ptr_array_steal_index (able, best));
   }

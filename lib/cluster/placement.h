@@ -20,6 +20,7 @@ struct placement_wish {
   const GPtrArray *legs, *voters;
   uint64_t points, cloned_points; /* are needed too, as in struct room_need */
   uint64_t log;                   /* likewise, for the log; 0: as SIZE and NEEDED suggest */
+  uint64_t expected;              /* bytes that it may need; machines that lack them come last */
   bool is_unasked;                /* it leaves headroom for other legs */
 };
 

@@ -41,4 +41,13 @@ dmioctl create c --from image "$(at n)" "$(at s)" "$(at e)"
 grep -E '@reserve=2[0-9]{6}\.0\.0\.1\.c' requests
 machine_has e .reserved 0
 dmioctl stop c
+
+# The only machine in another zone is too small for the image.
+stop_named e
+boot e zone=other
+dmioctl machine add "$(at s)" "$(at w)"
+head -c 16M /dev/urandom > image
+dmioctl create d --from image --copies 2
+[ ! -e e/d/leg.img ]
+dmioctl stop d
 stop_named n s w e

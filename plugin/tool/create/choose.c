@@ -12,6 +12,7 @@
 #include "cluster/room.h"
 #include "config/record.h"
 #include "tool/create/choose.h"
+#include "tool/create/reserve.h"
 #include "tool/machines/known.h"
 #include "tool/options.h"
 #include "tool/task.h"
@@ -82,10 +83,11 @@ choose (const struct inventory *all, struct placement_wish wish, unsigned int n,
 }
 
 char **
-choose_machines (const char *name, uint64_t size, uint64_t data)
+choose_machines (const char *name, uint64_t size, const struct source_image *image)
 {
   const unsigned int copies = parse_copies ();
-  const uint64_t needed = options.thick ? size : data;
+  const uint64_t data = reserve_data_of (image); /* only a restore point tells it exactly */
+  const uint64_t needed = options.thick ? size : image->point != NULL ? data : 0;
 
   if (size == 0)
     die ("say how large the volume is to be, such as --size 10G, or give an image with --from");
@@ -95,7 +97,9 @@ choose_machines (const char *name, uint64_t size, uint64_t data)
   g_autoptr (GStrvBuilder) arguments = g_strv_builder_new ();
 
   check_name_is_free (all, name);
-  choose (all, (struct placement_wish){ name, size, .needed = needed, .is_thick = options.thick },
+  choose (all,
+          (struct placement_wish){ name, size, .needed = needed, .is_thick = options.thick,
+                                   .expected = data },
           copies, taken, arguments);
   choose (all, (struct placement_wish){ .name = name, .log = room_for_log (size, needed) },
           DM_LOG_LEAST_VOTERS - MIN (copies, DM_LOG_LEAST_VOTERS), taken, arguments);

@@ -10,9 +10,11 @@
 
 #include <stdint.h>
 
-/* The known machines for the volume NAME of SIZE bytes with so much DATA, as the user would name
+struct source_image;
+
+/* The known machines for the volume NAME of SIZE bytes, with any IMAGE, as the user would name
  * them; to be freed with g_strfreev.  Exits with a message if there are too few.
  */
-extern char **choose_machines (const char *name, uint64_t size, uint64_t data);
+extern char **choose_machines (const char *name, uint64_t size, const struct source_image *image);
 
 #endif /* DMIO_TOOL_CREATE_CHOOSE_H */

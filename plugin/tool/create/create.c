@@ -141,9 +141,7 @@ add_machines (struct creation *c, char **arguments)
   const uint64_t blocks = (MAX (c->wanted, c->image.size) + DM_SUM_BYTES - 1) / DM_SUM_BYTES;
   g_auto (Registration) exports = registration_new ();
   g_auto (GStrv) chosen =
-    options.copies != NULL ?
-      choose_machines (c->name, blocks * DM_SUM_BYTES, reserve_data_of (c->image.point)) :
-      NULL;
+    options.copies != NULL ? choose_machines (c->name, blocks * DM_SUM_BYTES, &c->image) : NULL;
 
   c->is_shared =
     machines_create (c->name, chosen != NULL ? chosen : arguments, blocks * DM_SUM_BYTES, &exports);

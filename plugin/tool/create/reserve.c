@@ -25,8 +25,8 @@ static struct {
   void (*show_progress) (uint64_t done, uint64_t all);
 } held;
 
-uint64_t
-reserve_data_of (const struct point *from)
+static uint64_t
+data_of_point (const struct point *from)
 {
   uint64_t bytes = 0;
 
@@ -36,14 +36,15 @@ reserve_data_of (const struct point *from)
 }
 
 /* A file may have allocated zeroes, which are not copied.  A disk or an export does not tell. */
-static uint64_t
-estimate_data (const struct source_image *image)
+uint64_t
+reserve_data_of (const struct source_image *image)
 {
   struct stat st;
 
-  if (image->point == NULL && !image->spec->is_uri && stat (image->spec->absolute, &st) == 0)
+  if (image->point == NULL && image->spec != NULL && !image->spec->is_uri &&
+      stat (image->spec->absolute, &st) == 0)
     return MIN ((uint64_t)st.st_blocks * S_BLKSIZE, image->size);
-  return reserve_data_of (image->point);
+  return data_of_point (image->point);
 }
 
 static void
@@ -78,7 +79,7 @@ void
 reserve_begin (const struct creation *c)
 {
   const uint64_t size = MAX (c->wanted, c->image.size);
-  const uint64_t data = c->is_thick ? size : estimate_data (&c->image);
+  const uint64_t data = c->is_thick ? size : reserve_data_of (&c->image);
 
   held.name = c->name;
   held.need.leg = data + room_for_log (size, data);

@@ -10,8 +10,8 @@
 
 #include "create/create.h"
 
-/* The bytes of data of the restore point FROM; 0 if that is NULL. */
-extern uint64_t reserve_data_of (const struct point *from);
+/* The bytes of data that IMAGE may have; 0 if it is not open, or does not tell. */
+extern uint64_t reserve_data_of (const struct source_image *image);
 
 /* Reserve it, and warn of each machine that lacks it.  The progress of the task renews the
  * reservations, until reserve_end or die.
