@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/placement.h"
 #include "config/rebuild-after.h"
 #include "config/record.h"
 #include "volume/machines/rebuilder.h"
@@ -189,19 +190,6 @@ follow (struct rebuilder *r, const struct inventory_volume *v, const struct inve
   return ok;
 }
 
-/* The first of the MEMBERS that was found on MACHINE; or NULL. */
-static const struct inventory_member *
-find_on (const GArray *members, const struct inventory_machine *machine)
-{
-  for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
-
-    if (m->is_found && m->place.machine == machine)
-      return m;
-  }
-  return NULL;
-}
-
 /* Another machine at the old address of LEG has looked like its own with an empty disk, and may
  * have got its vote.  False if that cannot be given back. */
 static bool
@@ -209,10 +197,11 @@ bring_vote (struct rebuilder *r, const struct inventory *all, const struct inven
             const struct inventory_member *leg)
 {
   const struct inventory_machine *other = inventory_machine (all, leg->address);
-  const struct inventory_member *voter = find_on (v->voters, other);
+  const struct inventory_member *voter = placement_member_on (v->voters, other);
 
-  if (voter == NULL || g_strcmp0 (voter->address, leg->address) != 0 ||
-      find_on (v->legs, other) != NULL || find_on (v->voters, leg->place.machine) != NULL)
+  if (voter == NULL || !voter->is_found || g_strcmp0 (voter->address, leg->address) != 0 ||
+      placement_member_on (v->legs, other) != NULL ||
+      placement_member_on (v->voters, leg->place.machine) != NULL)
     return true;
 
   struct inventory_member moved = *voter;
