@@ -116,4 +116,9 @@ extern void watch_end (const struct watch *w);
 extern bool watch_poll (struct watch *w);
 extern void watch_resume (struct watch *w);
 
+/* verify.c: The damaged blocks of EXTENT get what the image has, if that is intact and not just a
+ * hole (B9). */
+extern void backup_keep_last_good (const struct backup_metadata *m, const struct io_region *image,
+                                   struct extent *extent);
+
 #endif /* DMIO_BACKUP_TARGET_PRIVATE_H */

@@ -650,26 +650,6 @@ is_intact (const struct extent *extent, struct extents extents)
          extent->digest == digest_of (extent->bytes > 0 ? extent->data : NULL, count);
 }
 
-/* Damaged blocks keep what the image has, if that is intact and not just a hole (B9). */
-static void
-keep_last_good (struct target *t, struct extent *extent)
-{
-  const struct extents extents = t->meta.header.extents;
-  const sector_t count = extents_sectors (extents, extent->index);
-  const uint64_t known = t->meta.digests[extent->index];
-  g_autofree char *old = g_malloc (extent->bytes);
-
-  if (backup_io_run (t->image, DM_IO_READ, extent->index * extents.each, count, old) != 0 ||
-      (known != DIGEST_UNKNOWN ? known != digest_of (old, count) : t->meta.header.instant == 0))
-    return;
-  for (size_t at = 0, n; at < extent->bytes; at += n) {
-    n = MIN (DM_SUM_BYTES, extent->bytes - at);
-    if (extent_is_damaged_at (extent, at / DM_IO_SECTOR_SIZE) && !memory_is_zero (old + at, n))
-      memcpy (extent->data + at, old + at, n);
-  }
-  extent->digest = digest_of (extent->data, count);
-}
-
 /* An extent that matches the sure checksums of the volume is right, wherever its blocks are from.
  */
 static bool
@@ -686,7 +666,7 @@ target_put (struct target *t, struct extent *extent)
     return location_fail (
       t->location, "data was damaged on its way there; check the memory, and the disk of TMPDIR");
   if (is_in_doubt (extent))
-    keep_last_good (t, extent);
+    backup_keep_last_good (&t->meta, t->image, extent);
   if (is_in_doubt (extent))
     backup_damage_add (&t->damage, t->meta.header.extents, extent);
   backup_set_digest (&t->meta, extent->index, DIGEST_UNKNOWN);

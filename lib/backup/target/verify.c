@@ -8,11 +8,13 @@
 #include <config.h>
 
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "backup/point.h"
 #include "backup/target/target-private.h"
 #include "base/clock.h"
+#include "base/memory.h"
 #include "block-device/file/open-file.h"
 
 #define RANDOM_SAMPLES 16
@@ -132,4 +134,24 @@ backup_is_consistent (struct backup_metadata *m, const struct io_region *image, 
       (full || backup_is_suspect (m, image)) && backup_verify (m, image, &changed) && changed > 0)
     m->header.state = BACKUP_CHANGED;
   return task_is_ok (m->task) && m->header.state == BACKUP_CONSISTENT;
+}
+
+void
+backup_keep_last_good (const struct backup_metadata *m, const struct io_region *image,
+                       struct extent *extent)
+{
+  const struct extents extents = m->header.extents;
+  const sector_t count = extents_sectors (extents, extent->index);
+  const uint64_t known = m->digests[extent->index];
+  g_autofree char *old = g_malloc (extent->bytes);
+
+  if (backup_io_run (image, DM_IO_READ, extent->index * extents.each, count, old) != 0 ||
+      (known != DIGEST_UNKNOWN ? known != digest_of (old, count) : m->header.instant == 0))
+    return;
+  for (size_t at = 0, n; at < extent->bytes; at += n) {
+    n = MIN (DM_SUM_BYTES, extent->bytes - at);
+    if (extent_is_damaged_at (extent, at / DM_IO_SECTOR_SIZE) && !memory_is_zero (old + at, n))
+      memcpy (extent->data + at, old + at, n);
+  }
+  extent->digest = digest_of (extent->data, count);
 }
