@@ -31,6 +31,7 @@ struct surveyor {
   struct directory *directory;
   struct accounting *accounting;
   char *process;          /* see SURVEY_PROCESS */
+  const char *host;       /* fetched before any thread, as TSan cannot see how GLib shares it */
   pthread_mutex_t naming; /* held while the machine's id is read or made */
   pthread_mutex_t lock;   /* owns the queue, and what struct look and struct batch say; a leaf */
   pthread_cond_t ended;
@@ -72,6 +73,7 @@ surveyor_new (struct directory *d)
 
   s->directory = d;
   s->accounting = accounting_new (directory_options (d));
+  s->host = g_get_host_name ();
   s->process = g_uuid_string_random ();
   pthread_mutex_init (&s->naming, NULL);
   pthread_mutex_init (&s->lock, NULL);
@@ -325,7 +327,7 @@ surveyor_survey (struct surveyor *s)
   g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_VERSION, PACKAGE_VERSION);
   g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_PROCESS, s->process);
   g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_DRAINED, notes_is_drained (o->path));
-  g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_HOST, g_get_host_name ());
+  g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_HOST, s->host);
   if (g_file_get_contents (BOOT_ID, &boot, NULL, NULL))
     g_key_file_set_string (keys, SURVEY_MACHINE, SURVEY_BOOT, g_strchomp (boot));
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_MAX_REPLICAS, o->max_replicas);
