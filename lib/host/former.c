@@ -167,7 +167,7 @@ former_and_members (const struct inventory *all, const struct inventory_volume *
  * the machines whose replicas are not about to be deleted. */
 char *
 former_tombstone (const struct inventory *all, const struct inventory_volume *v,
-                  struct inventory_place at)
+                  const struct inventory_machine *on, int number)
 {
   g_auto (GStrv) addresses = former_and_members (all, v);
   g_autoptr (GPtrArray) listed = new_texts ();
@@ -175,12 +175,11 @@ former_tombstone (const struct inventory *all, const struct inventory_volume *v,
   for (char **address = addresses; *address != NULL; address++) {
     const struct inventory_machine *m = inventory_machine (all, *address);
 
-    if (at.machine->survey->announcements != NULL ||
+    if (on->survey->announcements != NULL ||
         (replica_of (m, v->uuid) == NULL && tombstone_on (m, v->uuid) == NULL))
       add_once (listed, *address);
   }
-  return tombstone_of_voter (v->name, v->log, at.replica->description->copy,
-                             (char **)listed->pdata);
+  return tombstone_of_voter (v->name, v->log, number, (char **)listed->pdata);
 }
 
 /* If the known machines are clones, their record leads to originals; the recorded addresses of the

@@ -18,9 +18,10 @@
 extern char **former_addresses (const struct inventory *all, const char *uuid);
 /* Likewise those that V will have once it is destroyed. */
 extern char **former_and_members (const struct inventory *all, const struct inventory_volume *v);
-/* The tombstone for the deletion of the voter AT, to be freed with g_free. */
+/* The tombstone for the deletion of the voter with this NUMBER on the machine ON, to be freed with
+ * g_free. */
 extern char *former_tombstone (const struct inventory *all, const struct inventory_volume *v,
-                               struct inventory_place at);
+                               const struct inventory_machine *on, int number);
 
 /* Add them to ALL, whose volumes are made anew. */
 extern void former_ask (struct inventory *all, const char *uuid);

@@ -169,7 +169,7 @@ delete_vote (const struct host *host, const struct inventory *all, const struct 
 {
   const struct inventory_place at = MEMBER (v->voters, index)->place;
   const uint64_t vote = vote_of (v, index);
-  g_autofree char *tombstone = former_tombstone (all, v, at);
+  g_autofree char *tombstone = former_tombstone (all, v, at.machine, __builtin_ctzll (vote));
   g_autofree char *why = NULL;
   struct term_report seen;
 
