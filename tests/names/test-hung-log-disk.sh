@@ -34,12 +34,18 @@ wait_for eval '! grep -h ^State: "/proc/${to_hang[-1]}"/task/*/status | grep -qv
 # This read finds nothing in the cache.
 dd if="$leg" of=/dev/null bs=4k skip=20000 count=1 &
 wait_for grep -q '^State:.D' /proc/$!/status
+reader=$!
+# A search for disks seeks, as blkid does.  Behind that, even a read from the cache waits.
+"$python" -c "open('$leg', 'rb').seek(0, 2)" &
+seeker=$!
+wait_for eval "grep -q '^State:.D' /proc/$seeker/status || has_ended $seeker"
 client "write 0 4096 1" flush
 dmioctl -m m set slow=keep
 dmioctl fail 1
 dmioctl add 1
 client "write 4096 4096 2" flush
 go_on
-wait $!
+wait $reader
+wait $seeker
 dmioctl wait
 dmioctl stop m

@@ -154,19 +154,21 @@ timeout_way (const struct bdev_io *io)
            BDEV_START;
 }
 
-/* A read that never waits.  False unless all of the data is in the page cache. */
+/* A read that never waits.  False unless all of the data is in the page cache.  A disk has no such
+ * read: even with RWF_NOWAIT the kernel waits for the lock of its inode, which others can hold up.
+ */
 static bool
 try_read (struct timeout_layer *layer, const struct bdev_io *io)
 {
-  if (io->data.type != DM_IO_VM || __atomic_load_n (&layer->lacks_nowait, __ATOMIC_RELAXED) ||
-      bdev_is_given_up (io->bdev))
+  if (layer->is_disk || io->data.type != DM_IO_VM ||
+      __atomic_load_n (&layer->lacks_nowait, __ATOMIC_RELAXED) || bdev_is_given_up (io->bdev))
     return false;
   const struct iovec iov = { io->data.at.vm + io->data.offset, io->length };
   const ssize_t n = preadv2 (layer->file->fd, &iov, 1, (off_t)io->offset, RWF_NOWAIT);
 
   if (n == -1 && errno == EOPNOTSUPP)
     __atomic_store_n (&layer->lacks_nowait, true, __ATOMIC_RELAXED);
-  return n == (ssize_t)io->length && (layer->is_disk || file_check_after_read (layer->file) == 0);
+  return n == (ssize_t)io->length && file_check_after_read (layer->file) == 0;
 }
 
 /* The file may have left memory since timeout_way, so IO can be of any kind. */
