@@ -35,7 +35,7 @@ relaunch_named ()
 
 await_named ()
 {
-  wait_for is_up "$1"
+  wait_for is_up "$1" || die "$1 neither starts nor ends"
   ! has_ended "${named_pid[$1]}" || { reap_named "$1"; return 1; }
 }
 
