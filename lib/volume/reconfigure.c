@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
 #include "config/record.h"
@@ -28,6 +29,9 @@
 #include "volume/stats.h"
 #include "volume/volume-private.h"
 #include "volume/volume.h"
+
+/* So long a cancel waits for an attempt to end its replace. */
+#define CANCEL_NSEC (20 * NSEC_PER_SEC)
 
 bool
 volume_is_writable (const struct volume *v, char **error)
@@ -494,17 +498,21 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
   return volume_end_change (v, true);
 }
 
-/* Keep the leg, and remove its successor.  That is refused while the leg itself is being removed,
- * as both would lose their copies of the log.
+/* Keep the leg, and remove its successor.  That waits for each attempt to remove the leg itself, as
+ * both would lose their copies of the log.
  */
 static bool
 cancel_replace (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
+  const uint64_t until = clock_now () + CANCEL_NSEC;
 
-  if (__atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST))
-    return refuse (
-      error, "region '%s': a replace is just ending; see 'dmioctl status', and try again", id);
+  while (__atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST)) {
+    if (clock_now () > until)
+      return refuse (
+        error, "region '%s': a replace is just ending; see 'dmioctl status', and try again", id);
+    g_usleep (G_USEC_PER_SEC / 100);
+  }
 
   const int other = dm_mirror_find_replacement (v->mirror, slot);
   const bool ok = other >= 0 ? remove_slot (v, other, cmd, error) :
