@@ -14,8 +14,8 @@ cd "$(dirname "$0")/.."
 usage ()
 {
   cat <<EOF
-usage: tests/run.sh                     the short run: at most 12 minutes on two cores
-       tests/run.sh long                the gate, with the short run: at most 50 minutes
+usage: tests/run.sh                     the short run: at most 15 minutes on two cores
+       tests/run.sh long                the gate, with the short run: one to two hours
        tests/run.sh release [STAGE...]  all the rest, in stages of under an hour each
        tests/run.sh NAME...             only these tests, such as test-log or test-crash.sh
        tests/run.sh lint                only the linters

@@ -25,14 +25,15 @@ def packages(scenarios):
 
 
 SHORT = [
-    Stage("short", 12,
+    Stage("short", 15,
           [Tests("plain", "short_plain", 5, FEW_ROUNDS),
-           Tests("asan", "short_asan", 3, FEW_ROUNDS),
-           Tests("tsan", "short_tsan", 3, FEW_ROUNDS)],
+           Tests("asan", "short_asan", 3, FEW_ROUNDS)],
           [Check("lint", FEW_ROUNDS, niceness=19)]),
 ]
 
 LONG = SHORT + [
+    Stage("medium", 4, [Tests("plain", "medium_plain", 5, FEW_ROUNDS),
+                        Tests("tsan", "medium_tsan", 3, FEW_ROUNDS)]),
     Stage("scripts", 18, [Tests("plain", "backup/test-faults.sh", 5, EACH_FAULT_ONCE),
                           Tests("plain", "long_rounds", 5, FEW_ROUNDS),
                           Tests("plain", "long_scripts", 5, FIXED_SEED)]),
