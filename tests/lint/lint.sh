@@ -89,11 +89,9 @@ read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 libmicrohttpd \
 flags=(-xc -std=gnu11 -fno-caret-diagnostics "${flags[@]/#-I/-isystem}" "-I$build"
        "-I$PWD/"{lib,plugin,tests/lib} '-DPLUGINDIR=""' '-DHISTORIES=""')
 # The check that is left out wants memcpy_s and its kin.
-analyser='clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
+analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
 # In the short run it follows fewer paths through each function, which takes a sixth of the time.
 [ -z "${DMIO_SHORT:-}" ] || flags+=(-Xclang -analyzer-config -Xclang max-nodes=8000)
-# That run also leaves out a check that takes as long as all others, over the names in GLib's headers.
-checks=--checks=${DMIO_SHORT:+-bugprone-reserved-identifier}
 
 printf '%s\n' "${flags[@]}" >"$build/compile_flags.txt"
 tidy=("clang-tidy-$clang" --quiet -p "$build")
@@ -110,9 +108,9 @@ fi
 
 check_list
 lint c 100 "clang-format-$clang" --dry-run -Werror
-lint other_c 20 "${tidy[@]}" "$checks"
-lint product 20 "${tidy[@]}" "$checks,$analyser"
-lint variadic 1 "${tidy[@]}" "$checks,$analyser"
+lint other_c 20 "${tidy[@]}"
+lint product 20 "${tidy[@]}" "$analyser"
+lint variadic 1 "${tidy[@]}" "$analyser"
 lint doubtful 1 shellcheck --external-sources --source-path=SCRIPTDIR:tests
 lint python 100 flake8
 echo "lint: ${#c[@]} C files ($((${#c[@]} - ${#other_c[@]})) analysed), ${#shell[@]} shell," \
