@@ -41,3 +41,15 @@ forget_server "$child"
 kill "$daemon"
 wait_for has_ended "$daemon"
 ! kill "$child" || die "a child that has been reaped was signalled"
+
+# The exit status of a server is kept although its id is the next that the kernel gives out.
+if unshare -pf --mount-proc sh -c 'echo 9 > /proc/sys/kernel/ns_last_pid'; then
+  cd "$builddir"
+  # shellcheck disable=SC2016
+  bounded unshare -pf --mount-proc bash -c '. "$1/lib/functions.sh"
+    true &
+    wait_for has_ended $!
+    echo $(( $! - 1 )) > /proc/sys/kernel/ns_last_pid
+    has_ended $!
+    wait $!' test "$srcdir"
+fi

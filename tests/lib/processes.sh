@@ -19,11 +19,12 @@ read_stat ()
 }
 
 # is_ours PID: the process descends from this test.  One that is exiting counts, too: it has no
-# environment any more, but may still hold its locks, and no signal can harm it.
+# environment any more, but may still hold its locks, and no signal can harm it.  For one that
+# has ended no program is started: if that got its id, the shell would forget its exit status.
 is_ours ()
 {
   local ppid=$1 flags exiting=4
-  [[ $1 =~ ^[1-9][0-9]*$ ]] || return 1
+  [[ $1 =~ ^[1-9][0-9]*$ && -e /proc/$1 ]] || return 1
   while read_stat "$ppid"; do
     [ "$ppid" -ne $$ ] || return 0
   done
