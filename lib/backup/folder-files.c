@@ -202,7 +202,7 @@ clone_range (int fd, int source, struct folder_range range)
 }
 
 static int
-measure_space (const struct paths *p, struct folder_space *space)
+measure_space (const struct paths *p, bool with_reserve, struct folder_space *space)
 {
   g_autofree char *directory =
     access (p->folder, F_OK) == 0 ? g_strdup (p->folder) : g_path_get_dirname (p->folder);
@@ -214,7 +214,9 @@ measure_space (const struct paths *p, struct folder_space *space)
   if (statvfs (directory, &fs) == -1 || stat (directory, &st) == -1)
     return errno;
   folder_files_match (trial, base);
-  *space = (struct folder_space){ GUINT64_TO_LE (beyond_reserve (&fs)), GUINT64_TO_LE (st.st_dev),
+
+  const uint64_t bytes = with_reserve ? fs.f_bavail * fs.f_frsize : beyond_reserve (&fs);
+  *space = (struct folder_space){ GUINT64_TO_LE (bytes), GUINT64_TO_LE (st.st_dev),
                                   clone_range (trial, base,
                                                (struct folder_range){ .length = fs.f_bsize }) };
   return 0;
@@ -498,7 +500,8 @@ folder_files_run (const char *location, struct folder_mount *mount, const struct
   case FOLDER_LIST:
     return check_mounted (&p) ?: list (&p, data, r->length);
   case FOLDER_SPACE:
-    return r->length == sizeof (struct folder_space) ? measure_space (&p, data) : EINVAL;
+    return r->length == sizeof (struct folder_space) ? measure_space (&p, r->offset != 0, data) :
+                                                       EINVAL;
   case FOLDER_TEST_PIN:
     return test_pin (location, r->offset);
   case FOLDER_CREATE:

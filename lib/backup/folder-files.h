@@ -29,7 +29,7 @@
 /* The protocol has these numbers.  All numbers in the data are little endian. */
 enum folder_op {
   FOLDER_LIST = 1, /* returns the names, each with a newline */
-  FOLDER_SPACE,    /* returns struct folder_space */
+  FOLDER_SPACE,    /* returns struct folder_space; with an OFFSET, the reserve counts as free */
   FOLDER_ROOM,     /* returns the bytes that only this file has; or of UNIT bytes at OFFSET */
   FOLDER_READ,
   FOLDER_DIGESTS,  /* of extents of UNIT bytes from OFFSET on, as the medium has them */

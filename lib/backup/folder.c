@@ -259,15 +259,28 @@ folder_list (struct folder *f, char ***names)
   return err;
 }
 
-int
-folder_space (struct folder *f, struct folder_space *space)
+static int
+ask_space (struct folder *f, bool with_reserve, struct folder_space *space)
 {
   *space = (struct folder_space){ .free = 0 };
 
   const int err =
-    run (f, (struct folder_request){ FOLDER_SPACE, .length = sizeof *space }, "", "", space);
+    run (f, (struct folder_request){ FOLDER_SPACE, with_reserve, .length = sizeof *space }, "", "",
+         space);
   space->free = GUINT64_FROM_LE (space->free);
   return err;
+}
+
+int
+folder_space (struct folder *f, struct folder_space *space)
+{
+  return ask_space (f, false, space);
+}
+
+int
+folder_space_with_reserve (struct folder *f, struct folder_space *space)
+{
+  return ask_space (f, true, space);
 }
 
 int

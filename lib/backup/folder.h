@@ -44,6 +44,8 @@ extern const char *folder_strerror (int err);
 /* *NAMES is sorted, and to be freed with g_strfreev in any case. */
 extern int folder_list (struct folder *f, char ***names);
 extern int folder_space (struct folder *f, struct folder_space *space);
+/* A leg server of 0.6.0 leaves the reserve out anyway. */
+extern int folder_space_with_reserve (struct folder *f, struct folder_space *space);
 
 /* With LENGTH 0, of the whole file. */
 extern int folder_room (struct folder *f, const char *name, uint64_t length, uint64_t offset,

@@ -89,6 +89,19 @@ for target in "$(at disk)" disk/image; do
   boot disk
 done
 
+# There, too, --overwrite gives up the last image only for one that fits.
+dmioctl create grown --size 48M legs/g
+ask grown "write 0 $(( 30 << 20 )) 1" flush
+dmioctl -m grown backup disk/image
+cp legs/g last
+ask grown "write 0 $(( 24 << 20 )) 2" "write $(( 24 << 20 )) $(( 24 << 20 )) 3" flush
+exits 1 'last one stays' -m grown backup --overwrite disk/image
+dmioctl create restored --from disk/image legs/r
+cmp legs/r last
+dmioctl destroy --data --yes restored
+dmioctl destroy --data --yes grown
+rm -r disk/image*
+
 # Beside the legs of other volumes its first batch is taken back.
 dmioctl create near --size 64K "$(at n)" "$(at s)" "$(at disk)"
 exits 1 'reserve for legs' -m big backup --overwrite disk/image

@@ -233,14 +233,14 @@ is_image (const struct history *h, guint i)
 
 /* If the folder cannot be asked, the writes find out why. */
 void
-history_expect_growth (struct history *h, uint64_t bytes)
+history_expect_growth (struct history *h, uint64_t bytes, bool keeps_reserve)
 {
   const uint64_t size = h->area.meta->header.extents.volume * DM_IO_SECTOR_SIZE;
   struct folder_space space;
   uint64_t image, point = 0;
 
   h->is_too_large =
-    folder_space (h->folder, &space) == 0 &&
+    (keeps_reserve ? folder_space : folder_space_with_reserve) (h->folder, &space) == 0 &&
     folder_room (h->folder, FOLDER_BASE, 0, 0, &image) == 0 &&
     (h->entries->len == 0 || folder_room (h->folder, ENTRY (h, 0)->file, 0, 0, &point) == 0) &&
     MIN (bytes, size - MIN (image, size)) > space.free + point;
@@ -253,10 +253,11 @@ conclude_saving (struct history *h, int err)
   const bool is_only = h->entries->len == 1 && !backup_keeps_points (header);
 
   if (bdev_lacks_room (err) && h->is_too_large)
-    task_fail (h->task,
-               "%s: the new image would take the reserve for legs, so the last one stays; free "
-               "some space there, or name another place",
-               folder_location (h->folder));
+    task_fail (
+      h->task,
+      "%s: the new image does not fit, or would take the reserve for legs, so the last one "
+      "stays; free some space there, or name another place",
+      folder_location (h->folder));
   else if (h->has_folder ? bdev_lacks_room (err) && is_only && h->may_lose : err == EFBIG) {
     g_clear_pointer (&h->newest, qcow2_free);
     err = folder_remove (h->folder, ENTRY (h, 0)->file) ?: history_reload (h);

@@ -44,7 +44,7 @@ extern int history_reload (struct history *h);
 
 /* The image will grow by up to BYTES.  Unless that leaves the reserve, MAY_LOSE does not give up
  * the last image. */
-extern void history_expect_growth (struct history *h, uint64_t bytes);
+extern void history_expect_growth (struct history *h, uint64_t bytes, bool keeps_reserve);
 
 /* Before an update.  LAST is the label of the image if that was consistent, and else NULL.  Both
  * keep BACKUP_HAS_UNDO true in the header, in memory.  On a disk or export, or with MAY_LOSE and no

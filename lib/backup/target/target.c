@@ -527,14 +527,13 @@ has_last_image (const struct target *t)
 bool
 target_needs_growth (const struct target *t)
 {
-  return t->o.overwrite && t->o.keeps_reserve && history_has_folder (t->history) &&
-         has_last_image (t);
+  return t->o.overwrite && history_has_folder (t->history) && has_last_image (t);
 }
 
 void
 target_expect_growth (struct target *t, uint64_t bytes)
 {
-  history_expect_growth (t->history, bytes);
+  history_expect_growth (t->history, bytes, t->o.keeps_reserve);
 }
 
 bool
