@@ -13,8 +13,11 @@
 #include "volume/volume-private.h"
 
 #define RENEW_NSEC (ROOM_LEASE_SECONDS / 6 * NSEC_PER_SEC)
-/* Seconds.  The end of the server waits for a question. */
+/* Seconds.  The end of the server waits for a question of its job, which is repeated.  A command
+ * asks only once, and a busy machine must not cost the user its warning.
+ */
 #define TIMEOUT 1
+#define COMMAND_TIMEOUT 5
 
 struct reservations {
   struct volume *v;
@@ -85,12 +88,12 @@ need_with_log (struct volume *v)
 
 /* False if the machine of the leg with this ID has too little room. */
 static bool
-ask (const char *id, struct room_need need)
+ask (const char *id, struct room_need need, unsigned int timeout)
 {
   g_autofree char *address = machine_address_of (id, REPLICA_LEG);
   g_autofree char *name = machine_volume_of (id, REPLICA_LEG);
 
-  return address == NULL || room_reserve (address, name, need, true, TIMEOUT);
+  return address == NULL || room_reserve (address, name, need, true, timeout);
 }
 
 /* From now on SLOT has the reservation of the leg with this ID, or none with NULL. */
@@ -103,7 +106,7 @@ hold (struct reservations *r, unsigned int slot, const char *id)
   r->due[slot] = id != NULL ? clock_now () + RENEW_NSEC : 0;
   pthread_mutex_unlock (&r->lock);
   if (former != NULL && g_strcmp0 (former, id) != 0)
-    ask (former, (struct room_need){ .leg = 0 });
+    ask (former, (struct room_need){ .leg = 0 }, TIMEOUT);
 }
 
 void
@@ -122,7 +125,8 @@ reservations_add (struct reservations *r, struct volume *v, unsigned int slot,
   const struct survey_export no_log = { .used = 0 };
   if (!is_file)
     hold (r, slot, id);
-  if (!(is_file ? room_holds (&room, room_rest (&room, need, &has, &no_log)) : ask (id, need)))
+  if (!(is_file ? room_holds (&room, room_rest (&room, need, &has, &no_log)) :
+                  ask (id, need, COMMAND_TIMEOUT)))
     remark (&v->owner, cmd, G_LOG_LEVEL_MESSAGE,
             "region '%s': its file system has too little room for the volume's data%s; free some "
             "space there, or remove this leg and name another place",
@@ -161,7 +165,7 @@ reservations_review (struct reservations *r)
       const struct room_need need = need_with_log (r->v);
 
       hold (r, i, id);
-      ask (id, need);
+      ask (id, need, TIMEOUT);
     }
     else if (!is_wanted && due != 0 && due < now + RENEW_NSEC) /* it is older than the status */
       hold (r, i, NULL);
