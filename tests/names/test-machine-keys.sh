@@ -57,6 +57,20 @@ for m in c d e; do
   restart_named $m
 done
 
+# Also if only tombstones say where its volume has gone.
+as a dmioctl create moved --size 1M "$(at a)" "$(at b)" "$(at i)"
+cp a/etc/dmio/moved.conf first.conf
+for pair in a:f b:g i:h; do
+  as a dmioctl machine drain "$(at ${pair%:*})" --to "$(at ${pair#*:})"
+done
+as a dmioctl machine prune --yes
+cp first.conf a/etc/dmio/moved.conf
+rm -f a/etc/dmio/machines
+exits 1 "a.sock.* uses .*/[fgh].sock.*machine add" key rotate
+as a dmioctl destroy --data --yes moved
+as a dmioctl machine add "$(at a)" "$(at b)" "$(at i)"
+rm a/etc/dmio/machines
+
 # Host b does not know that it is a machine, which others use.
 as b exits 1 'leg server of this host.*machine add' key rotate
 for m in "${machines[@]}"; do

@@ -19,6 +19,7 @@
 #include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine-keys.h"
+#include "cluster/tombstone.h"
 #include "config/config-file.h"
 #include "config/record.h"
 #include "host/call.h"
@@ -320,10 +321,25 @@ is_unknown_machine (const struct ring *r)
 static bool
 is_accounted_for (const struct inventory *all, const char *uuid)
 {
-  for (unsigned int i = 0; i < all->surveys->len; i++)
-    if (g_hash_table_contains (((const struct survey *)all->surveys->pdata[i])->tombstones, uuid))
-      return true;
-  return inventory_volume (all, uuid) != NULL;
+  g_autofree char *ended = tombstone_ended (all->surveys, uuid);
+
+  return ended != NULL || inventory_volume (all, uuid) != NULL;
+}
+
+/* An address outside ALL to which a tombstone says that the volume UUID has gone; or NULL. */
+static char *
+find_new_address (const struct inventory *all, const char *uuid)
+{
+  for (unsigned int i = 0; i < all->surveys->len; i++) {
+    const struct survey *s = all->surveys->pdata[i];
+    g_auto (GStrv) addresses =
+      tombstone_addresses (g_hash_table_lookup (s->tombstones, uuid), uuid);
+
+    for (char **address = addresses; *address != NULL; address++)
+      if (inventory_machine (all, *address) == NULL)
+        return g_strdup (*address);
+  }
+  return NULL;
 }
 
 /* URI names no key file. */
@@ -351,8 +367,9 @@ check_use (const struct ring *r, const char *machine, const char *line, GHashTab
     return;
 
   const bool is_listed = strcmp (words[MIRROR], KEYS_NONE) == 0;
-  g_autofree char *address = address_of (words[URI]);
-  if (address == NULL)
+  g_autofree char *named = address_of (words[URI]), *moved = find_new_address (r->all, words[UUID]);
+  const char *address = moved ?: named;
+  if (named == NULL)
     die ("%s is also a host, whose mirror '%s' uses this key for %s, which is no machine and "
          "cannot get a new one; give it a key file of its own there with ?tls-psk-file=FILE",
          machine, words[MIRROR], words[URI]);
