@@ -187,8 +187,8 @@ findings_learn_holes (struct dm_mirror *m, uint64_t ticket, unsigned long legs, 
  * Damage
  */
 
-/* The damage of a finding that is not repaired.  DAMAGE_NONE if there is none, or if it is not
- * known, since a leg that is away or hangs may have the block.
+/* The damage of a finding that is not repaired; DAMAGE_NONE if none is known.  A leg that is away
+ * or hangs may have the block, but one that fails a sure checksum is wrong in any case (H3).
  */
 static enum damage_kind
 damage_of (const struct comparison *s, const struct finding *f)
@@ -199,7 +199,9 @@ damage_of (const struct comparison *s, const struct finding *f)
   case VERDICT_UNPROVED:
   case VERDICT_UNREAD:
     if ((s->away & s->legs) != 0 || !s->bad_sector)
-      return DAMAGE_NONE;
+      return f->wrong != 0 && f->trust == DM_SUM_SURE && f->listed == DAMAGE_NONE ?
+               DAMAGE_REPAIRABLE :
+               DAMAGE_NONE;
     return f->wrong != 0 ? DAMAGE_LOST : DAMAGE_UNREADABLE;
   case VERDICT_UNDECIDED:
     return DAMAGE_UNDECIDED;

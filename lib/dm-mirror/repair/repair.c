@@ -152,17 +152,32 @@ drop_away (const struct comparison *s)
   return members_drop (s->mirror, &failure) == 0 ? -EAGAIN : -EIO;
 }
 
-/* A block is skipped only if all legs in sync have answered.  One that is away does not fail by
- * itself while the quorum needs it, but writes must not wait for it because of one block.
+static bool
+are_being_replaced (struct dm_mirror *m, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    if (dm_mirror_find_replacement (m, i) < 0)
+      return false;
+  return true;
+}
+
+/* A damaged block is passed only if all legs in sync have answered.  One that is away does not fail
+ * by itself while the quorum needs it, or nobody writes.  But neither writes nor its own replace
+ * must wait for it because of one block.
  */
 static bool
-blocks_the_quorum (const struct repair *r)
+must_not_await (const struct repair *r)
 {
   const struct comparison *s = &r->comparison;
+  const bool is_bad = s->bad_sector && s->n == 1 && !findings_is_conclusive (s->findings);
+  bool is_wrong = false;
 
-  return r->kind == REPAIR_RESYNC && s->bad_sector && s->n == 1 &&
-         !findings_is_conclusive (s->findings) &&
-         mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror);
+  if (r->kind != REPAIR_RESYNC)
+    return false;
+  for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
+    is_wrong |= f->verdict == VERDICT_UNPROVED && f->wrong != 0;
+  return (is_bad && mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror)) ||
+         ((is_bad || is_wrong) && are_being_replaced (r->mirror, s->legs & s->away));
 }
 
 static int
@@ -173,7 +188,7 @@ repair_part (struct repair *r, sector_t sector, sector_t count)
 
   r->failed_at = sector;
   for (unsigned int i = 0; i < (scans (r) ? 1 : TRIES) && result == -EAGAIN; i++) {
-    if ((result = compare_run (s, sector, count)) == 0 && (equalizes (r) || blocks_the_quorum (r)))
+    if ((result = compare_run (s, sector, count)) == 0 && (equalizes (r) || must_not_await (r)))
       result = drop_away (s);
     if (result == 0 && equalizes (r) && i < TRIES / 2 && undo_unfinished (s))
       result = -EAGAIN;
