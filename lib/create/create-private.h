@@ -26,8 +26,8 @@ extern bool source_image_copy (const struct source_image *image, struct volume *
 /* source-leg.c: The own log copy of the image, to be released; NULL if the image is no leg. */
 extern struct spec *source_leg_find_log (struct source_image *image);
 /* Assemble image->source.  False if the leg is to be copied as it is, unverified, apart from
- * image->lost. */
-extern bool source_leg_open (struct source_image *image, const struct spec *log,
+ * image->lost.  REPLICA is the id of its replica label, or 0. */
+extern bool source_leg_open (struct source_image *image, uint64_t replica, const struct spec *log,
                              char *const *targets);
 /* After the copy: report which legs have not taken part, and what did not match checksums that may
  * be outdated (E8).

@@ -154,8 +154,11 @@ use_leg_or_raw (struct source_image *image, char *const *targets)
   image->is_raw = log == NULL;
   if (log == NULL)
     return task_is_ok (image->task) && check_raw (image);
+
+  const struct term_report *server = image->region.bdev->leg_server;
+  const uint64_t replica = server != NULL ? server->replica.id : 0;
   dm_bdev_close (g_steal_pointer (&image->region.bdev));
-  if (!source_leg_open (image, log, targets))
+  if (!source_leg_open (image, replica, log, targets))
     return task_is_ok (image->task) && (open_locked (image, NULL) || image_fail (image, "%m"));
   image->size = dm_mirror_sectors (volume_mirror (image->source.volume)) * DM_IO_SECTOR_SIZE;
   image->has_4k_sectors =

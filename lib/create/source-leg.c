@@ -160,17 +160,24 @@ is_current (struct volume *volume, const struct spec *leg)
   return slot >= 0 && dm_mirror_get_slots (volume_mirror (volume)).current_at_start & 1UL << slot;
 }
 
-/* The slot of LEG in its own LOG, or -1. */
+/* The slot of LEG in its own LOG, or -1.  The id of its REPLICA label holds at any address (Q1). */
 static int
-find_slot (const struct membership *log, const struct spec *leg)
+find_slot (const struct membership *log, const struct spec *leg, uint64_t replica)
 {
   g_autoptr (Inspections) all = inspections_new ();
   g_autofree char *id = spec_id (leg);
 
+  if (!leg->is_uri)
+    return inspection_own_slot (inspect, all, log);
+
+  const struct identity there = identity_of_export (id, leg->sector, replica);
   FOR_EACH_SLOT (i, log)
-    if (leg->is_uri && strcmp (log->log.legs[i].names.id, id) == 0)
+    if (identity_is_replica (&there) && identity_is_same (&log->legs[i].identity, &there))
       return (int)i;
-  return leg->is_uri ? -1 : inspection_own_slot (inspect, all, log);
+  FOR_EACH_SLOT (i, log)
+    if (strcmp (log->log.legs[i].names.id, id) == 0)
+      return (int)i;
+  return -1;
 }
 
 static char *
@@ -238,12 +245,13 @@ may_use_others (const struct membership *log, int slot)
 }
 
 bool
-source_leg_open (struct source_image *image, const struct spec *log, char *const *targets)
+source_leg_open (struct source_image *image, uint64_t replica, const struct spec *log,
+                 char *const *targets)
 {
   struct own_volume *own = &image->source;
   const struct spec *leg = image->spec;
   g_autoptr (Membership) membership = member_read_membership (log);
-  const int slot = membership != NULL ? find_slot (membership, leg) : -1;
+  const int slot = membership != NULL ? find_slot (membership, leg, replica) : -1;
   g_autofree char *date = text_of_date (membership != NULL ? membership->log.date : 0);
   const char *flaw = NULL;
 
