@@ -146,17 +146,6 @@ tombstone_of_voter (const char *name, const struct log_description *log, int num
 }
 
 char *
-tombstone_with_former (const char *text, const char *uuid, char *const *former)
-{
-  g_autoptr (GKeyFile) keys = parse (text, DESTROYED, uuid);
-
-  if (keys == NULL)
-    return NULL;
-  set_former (keys, former);
-  return g_key_file_to_data (keys, NULL, NULL);
-}
-
-char *
 tombstone_name (const char *text, const char *uuid)
 {
   g_autoptr (GKeyFile) keys = parse (text, DESTROYED, uuid);
@@ -201,6 +190,28 @@ tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats)
 }
 
 static bool
+is_majority (uint64_t votes, uint64_t seats)
+{
+  return __builtin_popcountll (votes) > __builtin_popcountll (seats) / 2;
+}
+
+char *
+tombstone_update (const GPtrArray *surveys, const char *text, const char *uuid, char *const *former)
+{
+  g_autoptr (GKeyFile) keys = parse (text, DESTROYED, uuid);
+
+  if (keys == NULL)
+    return NULL;
+
+  const uint64_t seats = get_number (keys, "voters"),
+                 votes = tombstone_votes (surveys, uuid, seats);
+  if (is_majority (votes, seats))
+    g_key_file_set_uint64 (keys, DESTROYED, "vote", votes);
+  set_former (keys, former);
+  return g_key_file_to_data (keys, NULL, NULL);
+}
+
+static bool
 knows_no_more (const struct log_description *own, GKeyFile *keys)
 {
   struct log_description d = { .record = NULL };
@@ -225,9 +236,7 @@ tombstone_destroyed (const GPtrArray *surveys, const char *uuid, const struct lo
     g_autoptr (GKeyFile) keys = find (surveys, i, uuid);
     const uint64_t seats = keys != NULL ? get_number (keys, "voters") : 0;
 
-    if (seats != 0 &&
-        __builtin_popcountll (tombstone_votes (surveys, uuid, seats)) >
-          __builtin_popcountll (seats) / 2 &&
+    if (seats != 0 && is_majority (tombstone_votes (surveys, uuid, seats), seats) &&
         (own == NULL || knows_no_more (own, keys)))
       return get_name (keys, DESTROYED);
   }

@@ -39,8 +39,12 @@ extern char *tombstone_of_voter (const char *name, const struct log_description 
                                  char *const *former);
 /* Those addresses, as in tombstone_addresses. */
 extern char **tombstone_former (const char *text, const char *uuid);
-/* TEXT with other addresses, and the name in TEXT.  NULL unless it is such a tombstone. */
-extern char *tombstone_with_former (const char *text, const char *uuid, char *const *former);
+/* TEXT with other addresses; NULL unless it is such a tombstone.  If the votes in SURVEYS are a
+ * majority, it names them all, so that no other machine is needed to show the destruction.
+ */
+extern char *tombstone_update (const GPtrArray *surveys, const char *text, const char *uuid,
+                               char *const *former);
+/* The name in TEXT, or likewise NULL. */
 extern char *tombstone_name (const char *text, const char *uuid);
 
 /* A format for a UUID: a tombstone that only says that a replica of that volume was deleted. */

@@ -318,19 +318,20 @@ store_list (const struct inventory *all, const char *uuid, char *const *addresse
     g_auto (GStrv) listed = tombstone_former (tombstone_on (m, uuid), uuid);
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
-    if (*listed == NULL || m->same != NULL || (r != NULL && r->log.size > 0) ||
-        g_strv_equal ((const char *const *)listed, (const char *const *)addresses))
+    if (*listed == NULL || m->same != NULL || (r != NULL && r->log.size > 0))
       continue;
 
-    g_autofree char *text = tombstone_with_former (tombstone_on (m, uuid), uuid, addresses);
-    if (!machine_set_tombstone (m->address, uuid, text, SHARED_TIMEOUT, &why))
+    g_autofree char *text =
+      tombstone_update (all->surveys, tombstone_on (m, uuid), uuid, addresses);
+    if (g_strcmp0 (text, tombstone_on (m, uuid)) != 0 &&
+        !machine_set_tombstone (m->address, uuid, text, SHARED_TIMEOUT, &why))
       ok = refuse (error, "%s", why.text);
   }
   return ok;
 }
 
-/* All machines stay listed until the last replica is deleted, since that needs the tombstones of a
- * majority.  After a failure they are only asked once more.
+/* All machines stay listed until the last replica is deleted, since that may need the tombstones of
+ * a majority.  After a failure they are only asked once more.
  */
 static void
 update_tombstones (const struct inventory *before, const struct inventory *now, const char *uuid)
