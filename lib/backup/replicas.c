@@ -95,6 +95,18 @@ replicas_lack_snapshot (const struct inventory_volume *v)
   return false;
 }
 
+bool
+replicas_have_lost_snapshot (const struct inventory_volume *v)
+{
+  g_autoptr (GArray) catalog = catalog_read (v->log->record);
+  g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (catalog_is_readable (e) && count_copies (lists, e) == 0)
+      return true;
+  return false;
+}
+
 static bool
 may_have (struct inventory_place at, const struct catalog_entry *e)
 {

@@ -20,6 +20,8 @@ extern bool replicas_is_former_leg (const struct inventory_volume *v, struct inv
 
 /* True if a leg that was found lacks a snapshot that another has, or a former one. */
 extern bool replicas_lack_snapshot (const struct inventory_volume *v);
+/* True if a snapshot is on no leg that was found. */
+extern bool replicas_have_lost_snapshot (const struct inventory_volume *v);
 
 /* The name of a snapshot that may be AT, and is on no other leg of V; or NULL. */
 extern char *replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at);

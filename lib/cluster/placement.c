@@ -217,8 +217,8 @@ find_retired (const struct inventory *all, const struct inventory_volume *v,
     const struct inventory_place at = g_array_index (all->strays, struct inventory_place, i);
 
     if (at.machine->is_given && !g_ptr_array_find ((GPtrArray *)wish->without, at.machine, NULL) &&
-        takes_members (all, at.machine) && (at.replica->leg.size > 0) == (wish->size > 0) &&
-        leftover_may_rejoin (all, v, at) && has_room (at.machine->survey, wish, need_of (wish)))
+        takes_members (all, at.machine) && leftover_may_rejoin (all, v, at) &&
+        has_room (at.machine->survey, wish, need_of (wish)))
       return at.machine;
   }
   return NULL;

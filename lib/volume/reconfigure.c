@@ -378,8 +378,24 @@ find_predecessor (struct volume *v, unsigned int slot)
   return leg.replaces >= 0 && answering & 1UL << leg.replaces ? leg.replaces : -1;
 }
 
+/* True if the leg in SLOT was to replace one whose vote has not begun to move.  An interrupted move
+ * leaves an even number of voters.
+ */
+static bool
+has_got_no_vote (struct volume *v, unsigned int slot)
+{
+  struct dm_log_leg leg;
+
+  dm_log_get_leg (v->log, slot, &leg);
+
+  g_autofree char *vote =
+    leg.replaces >= 0 ? cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, leg.replaces)) :
+                        NULL;
+  return vote != NULL && dm_log_voters (v->log) % 2 == 1;
+}
+
 /* The machine of a leg that is removed gives its vote to that of the leg's successor.  If a replace
- * is cancelled after that, the vote goes back.
+ * is cancelled after that, the vote goes back; a witness keeps its own.
  */
 static bool
 pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
@@ -390,6 +406,8 @@ pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, cha
   g_autofree char *to = next >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, next)) : NULL;
   struct command_context nobody = { .remarks = NULL };
 
+  if (successor < 0 && from != NULL && has_got_no_vote (v, slot))
+    return true;
   return cluster_pass_vote (v->cluster, from, to, cmd != NULL ? cmd : &nobody, error);
 }
 

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/replicas.h"
 #include "cluster/leftovers.h"
 #include "cluster/machines/zones.h"
 #include "cluster/placement.h"
@@ -437,6 +438,26 @@ note_what_stays (const struct drain *d)
   }
 }
 
+/* B10.  A leg that was replaced while its machine was away has not passed its snapshots on. */
+static void
+check_snapshots (const struct drain *d)
+{
+  const struct survey *s = d->machine != NULL ? d->machine->survey : NULL;
+
+  for (unsigned int i = 0; s != NULL && i < d->all->volumes->len; i++) {
+    const struct inventory_volume *v = d->all->volumes->pdata[i];
+    const struct inventory_place at = { d->machine, survey_find (s, v->name) };
+    g_autofree char *name =
+      at.replica != NULL && replicas_is_former_leg (v, at) ? replicas_find_only_copy (v, at) : NULL;
+
+    if (name != NULL)
+      host_fail (d->host,
+                 "%s has the only copy of snapshot '%s' of volume '%s'; use 'dmioctl heal', and "
+                 "run this command again",
+                 d->address, name, v->name);
+  }
+}
+
 /* A volume may have been out of sight at first, or have got a member there since. */
 static void
 check_latecomers (const struct drain *d)
@@ -499,6 +520,7 @@ drain_volumes (struct drain *d, char **error)
         !drain_volume (d, first->volumes->pdata[i], error))
       return NULL;
   check_latecomers (d);
+  check_snapshots (d);
   resync_check_unseen (d->host, d->all, d->machine);
   note_what_stays (d);
   if (d->request->is_silent != NULL)

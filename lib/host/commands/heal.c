@@ -18,6 +18,7 @@
 #include "host/commands/announce.h"
 #include "host/commands/heal.h"
 #include "host/commands/rebuilds.h"
+#include "host/former.h"
 #include "host/machines.h"
 #include "offline/offline.h"
 
@@ -198,6 +199,22 @@ confirm (const GArray *members, char **error)
   return true;
 }
 
+/* Former machines are waited for only if they may have the last copy of a snapshot. */
+static void
+seek_snapshots (struct inventory *all)
+{
+  bool is_needed = false;
+
+  for (unsigned int i = 0; all != NULL && i < all->volumes->len && !is_needed; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+    g_auto (GStrv) former = former_addresses (all, v->uuid);
+
+    is_needed = *former != NULL && replicas_have_lost_snapshot (v);
+  }
+  if (is_needed)
+    former_ask (all, NULL);
+}
+
 /* A volume may have been started or stopped while the one before it was healed. */
 static bool
 heal_if_needed (const struct host *host, const struct inventory *all,
@@ -206,6 +223,9 @@ heal_if_needed (const struct host *host, const struct inventory *all,
                 char **error)
 {
   g_autoptr (Inventory) now = is_stale ? host_inventory (host, NULL, SHARED_TIMEOUT, error) : NULL;
+
+  seek_snapshots (now);
+
   const struct inventory_volume *v = now != NULL ? inventory_volume (now, was->uuid) : was;
   g_autofree char *why = NULL;
 
@@ -287,6 +307,7 @@ heal_wanted (const struct host *host, const struct heal_request *request, bool i
   g_autoptr (GHashTable) rebuilds = rebuilds_run (host, &all, name, error);
   if (rebuilds == NULL)
     return false;
+  seek_snapshots (all);
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];
     const struct rebuilds_outcome none = { .has_acted = false };

@@ -507,8 +507,9 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
   }
 
   const bool waits = next < 0 || (old != NULL && old->is_listed);
-  /* A dead machine must not keep its vote.  'machine prune' spares what only it has. */
-  if (!waits && (old == NULL || nbdev_is_uri (old->location)))
+  const bool is_dead_successor = old != NULL && old->is_successor && !old->is_listed;
+  /* A dead machine must not hold up a replace.  'machine prune' spares what only it has. */
+  if ((!waits || is_dead_successor) && (old == NULL || nbdev_is_uri (old->location)))
     return true;
   pthread_mutex_lock (&s->lock);
   g_autofree char *failure = g_strdup (s->copy_failure);
