@@ -396,6 +396,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/machines/away-format.h \
 	cluster/machines/away.c \
 	cluster/machines/away.h \
+	cluster/machines/rescued.c \
+	cluster/machines/rescued.h \
 	cluster/machines/zones.c \
 	cluster/machines/zones.h \
 	cluster/predecessor.c \

@@ -218,6 +218,8 @@ plugin_tests = \
 	names/test-rebuild-away.sh \
 	names/test-rebuild-dead-disk.sh \
 	names/test-rebuild-returns.sh \
+	names/test-rebuild-obstacles.sh \
+	names/test-rescues.sh \
 	names/test-standby.sh \
 	names/test-machine-spellings.sh \
 	names/test-machine-stores.sh \

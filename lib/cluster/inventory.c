@@ -9,6 +9,7 @@
 
 #include "base/io-thread.h"
 #include "cluster/inventory.h"
+#include "cluster/machines/rescued.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
 #include "dm-log/log-rivals.h"
@@ -174,6 +175,7 @@ free_volume (void *data)
   g_array_unref (v->legs);
   g_array_unref (v->replicas);
   g_free (v->rescued_as);
+  g_free (v->rescue_advice);
   g_free (v->name);
   g_free (v);
 }
@@ -446,31 +448,6 @@ find_members (const struct inventory *all, struct inventory_volume *v)
                                                                              0);
 }
 
-/* A split brain that has outlived a destruction needs a note of its own.  With a majority, only
- * what a start would see counts: see cluster_check_rescue. */
-static char *
-find_rescue (const struct inventory *all, const struct inventory_volume *v)
-{
-  const bool is_certain = inventory_is_certain (v);
-  g_autofree char *destroyed = tombstone_destroyed (all->surveys, v->uuid, NULL);
-  char *name = NULL;
-
-  if (is_certain && v->server != NULL)
-    return NULL;
-  for (unsigned int i = 0; i < v->voters->len && name == NULL; i++) {
-    const struct inventory_member *m = MEMBER (v->voters, i);
-    const struct survey *s = m->place.machine != NULL ? m->place.machine->survey : NULL;
-
-    if (m->is_found)
-      name = rescue_name (g_hash_table_lookup (m->place.replica->notes, NOTE_RESCUED), v->uuid);
-    else if (is_certain && s != NULL && m->place.replica == NULL)
-      name = rescue_name (g_hash_table_lookup (s->tombstones, v->uuid), v->uuid);
-  }
-  return name != NULL || destroyed != NULL || is_certain ?
-           name :
-           tombstone_rescued (all->surveys, v->uuid);
-}
-
 static int
 by_name (const void *a, const void *b)
 {
@@ -545,8 +522,7 @@ find_volumes (struct inventory *all)
           !was_destroyed (all, v, PLACE (places, k)))
         g_array_append_val (v->replicas, PLACE (places, k));
     find_members (all, v);
-    v->rescued_as = find_rescue (all, v);
-    v->is_given_up = v->rescued_as != NULL && !inventory_is_certain (v);
+    rescued_judge (all, v);
     claim_replicas (all, v, v->voters, claimed);
     claim_replicas (all, v, v->legs, claimed);
   }

@@ -49,6 +49,8 @@ struct inventory_volume {
   unsigned int run_quorum;           /* that of its last server, if that is higher */
   const struct term *server;         /* the highest term that is in use on a member; or NULL */
   char *rescued_as;                  /* if it was rescued, and cannot be started; else NULL */
+  char *rescue_advice;               /* then what to tell the user, after its name */
+  bool is_rescue_done;               /* that copy was completed */
   bool is_given_up;                  /* it was rescued, and still has no majority */
   const char *clones;                /* see struct inventory; or NULL */
 };

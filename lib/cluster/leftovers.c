@@ -358,8 +358,8 @@ leftover_why_kept (const struct inventory *all, struct inventory_place at)
   if (former_volume (all, at) != NULL)
     return leftover_obstacle (all, at);
   if (v != NULL && v->rescued_as != NULL && !is_stray (all, at.replica))
-    return "its volume was rescued, but it may have writes that the new one lacks; save them with "
-           "'dmioctl create NEW --from', or give them up with 'dmioctl destroy --data'";
+    return "its volume was rescued, but it may have writes that the new one lacks; see 'dmioctl "
+           "status --check'";
   if (uuid == NULL || !is_stray (all, at.replica) || is_destroyed (all, at))
     return NULL;
   return "it is no member of a volume that is known; use 'dmioctl machine add' for the other "

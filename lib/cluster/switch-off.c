@@ -165,7 +165,7 @@ check_members (struct check *c, const struct inventory_volume *v)
             v->name);
     return;
   }
-  if (!may_have_one || inventory_is_abandoned (v))
+  if (!may_have_one || inventory_is_abandoned (v) || (v->is_given_up && v->is_rescue_done))
     return;
   if (inventory_goes_on (v, c->off, quorum)) {
     check_other_legs (c, v, quorum);

@@ -73,4 +73,6 @@ wait_for listed vol .served nowhere
 exits 2 . status --check
 on one
 signal_server KILL vol
+on two
+exits 2 'dead server' status --check
 stop_named n s w e b

@@ -56,14 +56,14 @@ list_machines (const struct inventory *all, const char *name, const char *uuid)
   return g_string_free (text, FALSE);
 }
 
-/* The UUID of the volume with that name; or of a destroyed one that has leftovers. */
+/* The UUID of the volume with that name or UUID; or of a destroyed one that has leftovers. */
 static char *
 find_uuid (const struct inventory *all, const struct mirror *mirror, char **error)
 {
   g_autoptr (GArray) leftovers = leftovers_find (all, NULL);
-  const struct inventory_volume *v;
+  const struct inventory_volume *v = inventory_volume (all, mirror->name);
 
-  if (!host_find_volume (all, mirror, &v, error))
+  if (v == NULL && !host_find_volume (all, mirror, &v, error))
     return NULL;
 
   const char *name = mirror->name, *uuid = v != NULL ? v->uuid : NULL;
@@ -107,24 +107,6 @@ check_named (const struct inventory *all, const struct inventory_volume *v, char
   return true;
 }
 
-/* A tombstone with the note shows that an earlier command has found the rescue complete. */
-static bool
-check_rescue_finished (const struct inventory *all, const struct inventory_volume *v, char **error)
-{
-  g_autofree char *done = tombstone_rescued (all->surveys, v->uuid);
-
-  for (unsigned int i = 0; i < v->voters->len && done == NULL; i++)
-    if (MEMBER (v->voters, i)->is_found)
-      done = rescue_name (
-        g_hash_table_lookup (MEMBER (v->voters, i)->place.replica->notes, NOTE_RESCUE_DONE),
-        v->uuid);
-  if (done == NULL)
-    return refuse (error,
-                   "the rescue of '%s' as '%s' has not finished; run that 'dmioctl create' again",
-                   v->name, v->rescued_as);
-  return true;
-}
-
 /* Check that the volume UUID can be destroyed, and set *LEFT to it; to NULL if it is destroyed
  * already.  With IS_HERE, this host may still be serving it.
  */
@@ -152,7 +134,7 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
                      ", or use 'dmioctl start --takeover' here if that host is down" :
                      "");
   if (is_rescued)
-    return check_rescue_finished (all, v, error);
+    return v->is_rescue_done || refuse (error, "'%s' %s", name, v->rescue_advice);
   if (v == NULL || !votes_can_delete (all, v))
     return refuse (
       error,
@@ -283,6 +265,25 @@ check_gone (const struct host *host, const struct inventory *all, const struct d
   return false;
 }
 
+/* Such a leg may be a file of another host, or a disk. */
+static bool
+check_other_legs (const struct host *host, const struct destroy_plan *plan)
+{
+  const struct inventory_volume *v = inventory_volume (plan->all, plan->uuid);
+  bool is_all = true;
+
+  for (unsigned int i = 0; v != NULL && i < v->legs->len; i++) {
+    const struct inventory_member *leg = MEMBER (v->legs, i);
+
+    if (leg->spec == NULL || leg->address != NULL)
+      continue;
+    host_note (host, "the leg %s stays, as it is on no machine; delete or erase it yourself",
+               leg->spec);
+    is_all = false;
+  }
+  return is_all;
+}
+
 static bool
 check_all_gone (const struct host *host, const struct inventory *before,
                 const struct destroy_plan *plan)
@@ -290,6 +291,7 @@ check_all_gone (const struct host *host, const struct inventory *before,
   g_autoptr (Inventory) all = inventory_take_again (before, SHARED_TIMEOUT);
   bool is_all = former_report_blank (host, all, plan->uuid, NULL) == 0;
 
+  is_all &= check_other_legs (host, plan);
   for (unsigned int i = 0; i < all->machines->len; i++)
     is_all &= check_gone (host, all, plan, all->machines->pdata[i]);
   former_forget_deleted (host, before, all);

@@ -24,6 +24,38 @@ resync_lacks_sums (GVariant *status)
   return value_get_number (integrity, "copies") < value_get_number (integrity, "all");
 }
 
+static uint64_t
+snapshots_to_copy (GVariant *status)
+{
+  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
+
+  return value_get_number (snapshots, "to_copy");
+}
+
+static bool
+has_problem (GVariant *status, const char *cause)
+{
+  g_autoptr (GVariant) health = value_get_object (status, "health");
+  g_autoptr (GPtrArray) problems = value_get_list (health, "problems");
+
+  for (unsigned int i = 0; i < problems->len; i++)
+    if (g_strcmp0 (value_get_string (problems->pdata[i], "cause"), cause) == 0)
+      return true;
+  return false;
+}
+
+/* They follow a dead leg only after its replace, and only while all legs are in sync. */
+static bool
+is_copying_snapshots (GVariant *status, const GPtrArray *legs)
+{
+  for (unsigned int i = 0; i < legs->len; i++)
+    if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "in sync") != 0 ||
+        !value_get_bool (legs->pdata[i], "reachable"))
+      return false;
+  return snapshots_to_copy (status) > 0 &&
+         (has_problem (status, "snapshot-copying") || !has_problem (status, "snapshot-degraded"));
+}
+
 bool
 resync_has_replaced (GVariant *status, const void *unused)
 {
@@ -32,15 +64,7 @@ resync_has_replaced (GVariant *status, const void *unused)
   for (unsigned int i = 0; i < legs->len; i++)
     if (g_variant_lookup (legs->pdata[i], "replaces", "x", NULL))
       return false;
-  return !resync_lacks_sums (status);
-}
-
-static uint64_t
-snapshots_to_copy (GVariant *status)
-{
-  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
-
-  return value_get_number (snapshots, "to_copy");
+  return !resync_lacks_sums (status) && !is_copying_snapshots (status, legs);
 }
 
 /* The status shows no progress while a copy of the checksums is made. */
@@ -124,9 +148,8 @@ resync_is_possible (const struct inventory_volume *v, char **error)
 {
   if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     return refuse (error, "'dmioctl create' has not finished; run that command again");
-  if (v->rescued_as != NULL)
-    return refuse (error, "it was rescued as '%s'; 'dmioctl destroy --data %s' deletes the rest",
-                   v->rescued_as, v->name);
+  if (v->rescued_as != NULL && (v->is_given_up || v->server == NULL))
+    return refuse (error, "it %s", v->rescue_advice);
   return inventory_count (v, v->voters, NULL) > v->log->voters / 2 ||
          refuse (error, "no majority of its machines has it; bring more of them back, or rescue it "
                         "with 'dmioctl create --from'");

@@ -70,6 +70,13 @@ has_ended (const struct inventory_volume *v, const struct term *obeyed)
            strcmp (obeyed->owner, v->log->term.owner) == 0));
 }
 
+bool
+votes_show_crash (const struct inventory_volume *v)
+{
+  return v->server == NULL && !has_ended (v, &v->log->term) &&
+         inventory_is_silent (v, predecessor_dead_after_msec (v->log->record));
+}
+
 static bool
 says_dead (const struct inventory *all, const struct inventory_volume *v, unsigned int index)
 {

@@ -26,4 +26,7 @@ extern bool votes_claim (const struct inventory *all, const struct inventory_vol
 extern void votes_delete (const struct host *host, const struct inventory *all,
                           const struct inventory_volume *v);
 
+/* True if the last server of V is gone and dead, and has recorded no stop (Q12). */
+extern bool votes_show_crash (const struct inventory_volume *v);
+
 #endif /* DMIO_HOST_COMMANDS_VOTES_H */

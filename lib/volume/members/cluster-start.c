@@ -128,7 +128,20 @@ cluster_follow (struct volume *v, struct named_members *given, struct inspection
   return true;
 }
 
-/* The log copy D is absent.  Its machine may have kept the note of a rescue. */
+/* True if the machine of the log copy D answers, and has no such export of the volume UUID. */
+static bool
+is_gone (const struct device *d, const char *uuid)
+{
+  char use[REPLICA_USE];
+
+  if (d->region.bdev == NULL)
+    return d->is_absent;
+  replica_set_use (use, true, uuid);
+  return d->region.bdev->leg_server != NULL &&
+         strcmp (d->region.bdev->leg_server->replica.use, use) != 0;
+}
+
+/* The log copy D is gone.  Its machine may have kept the note of a rescue. */
 static bool
 check_tombstone (const struct volume *v, const struct device *d, const char *uuid, char **error)
 {
@@ -163,7 +176,7 @@ cluster_check_rescue (struct volume *v, const char *uuid, char **error)
                      "the volume was rescued as '%s' while most of its machines were away, says "
                      "%s; use that one, or serve both with 'dmioctl start %s --ignore-rescue'",
                      other, d->id, name);
-    if (d->region.bdev == NULL && d->is_absent && !check_tombstone (v, d, uuid, error))
+    if (is_gone (d, uuid) && !check_tombstone (v, d, uuid, error))
       return false;
   }
   return true;

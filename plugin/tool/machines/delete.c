@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "cluster/machines/rescued.h"
 #include "config/config-file.h"
 #include "host/commands/destroy.h"
 #include "tool/attach/attach.h"
@@ -36,8 +37,20 @@ confirm_and_stop (const struct mirror *mirror, const char *where)
   service_stop (mirror);
 }
 
+/* Whoever tidies up after a rescue means the old volume, but the name leads to the new one. */
+static void
+check_unambiguous (const struct destroy_plan *plan)
+{
+  const struct inventory_volume *old = rescued_namesake (plan->all, plan->name, plan->uuid);
+
+  if (old != NULL)
+    die ("a rescued volume is also called '%s'; instead of the name, give %s for that old one, or "
+         "%s for the new one",
+         plan->name, old->uuid, plan->uuid);
+}
+
 static bool
-delete_on_machines (const struct mirror *mirror, const char *configured)
+delete_on_machines (const struct mirror *mirror, const char *configured, bool is_by_uuid)
 {
   g_auto (DestroyPlan) plan = { .all = NULL };
   g_autofree char *error = NULL;
@@ -45,14 +58,16 @@ delete_on_machines (const struct mirror *mirror, const char *configured)
 
   if (!destroy_prepare (this_host (), mirror, configured, &plan, &error))
     die ("%s", error);
+  if (!is_by_uuid)
+    check_unambiguous (&plan);
   confirm_and_stop (mirror, plan.where);
   if (!destroy_run (this_host (), &plan, &is_complete, &error))
     die ("%s", error);
   return is_complete;
 }
 
-void
-delete_volume (const struct mirror *mirror)
+static void
+delete_locked (const struct mirror *mirror, bool is_by_uuid)
 {
   g_auto (GStrv) uuids =
     mirror_is_known (mirror) ? config_file_values (mirror->config, "volume") : NULL;
@@ -63,7 +78,7 @@ delete_volume (const struct mirror *mirror)
          "out --data",
          mirror->config, mirror->name);
   if (uuids == NULL || mirror_is_shared (mirror))
-    is_all = delete_on_machines (mirror, uuids != NULL ? *uuids : NULL);
+    is_all = delete_on_machines (mirror, uuids != NULL ? *uuids : NULL, is_by_uuid);
   else {
     delete_files_check (mirror);
     confirm_and_stop (mirror, "");
@@ -76,4 +91,14 @@ delete_volume (const struct mirror *mirror)
   else
     printf ("mirror %s is destroyed, %s\n", mirror->name,
             is_all ? "and its data is deleted" : "but some of its data may be left");
+}
+
+void
+delete_volume (const struct mirror *named)
+{
+  const bool is_by_uuid = !mirror_is_known (named) && g_uuid_string_is_valid (named->name);
+  g_autoptr (Mirror) own = is_by_uuid ? host_mirror_of (this_host (), named->name) : NULL;
+
+  mirror_lock (own ?: named);
+  delete_locked (own ?: named, is_by_uuid);
 }

@@ -10,9 +10,9 @@
 
 #include "tool/names.h"
 
-/* Destroy the volume of MIRROR, which is locked.  One on machines need not be known on this host.
- * Its configuration goes last, so that the command can be repeated.
+/* Lock and destroy the volume that is NAMED, possibly by its UUID.  One on machines need not be
+ * known on this host.  Its configuration goes last, so that the command can be repeated.
  */
-extern void delete_volume (const struct mirror *mirror);
+extern void delete_volume (const struct mirror *named);
 
 #endif /* DMIO_TOOL_MACHINES_DELETE_H */

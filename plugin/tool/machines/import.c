@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/machines/rescued.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
 #include "config/record.h"
@@ -226,9 +227,11 @@ set_aside_destroyed (const struct inventory *all)
     const struct mirror *mirror = mirrors->pdata[i];
     g_auto (GStrv) uuids = config_file_values (mirror->config, "volume");
     g_autofree char *ended = *uuids != NULL ? tombstone_ended (all->surveys, *uuids) : NULL;
+    const struct inventory_volume *v = ended != NULL ? inventory_volume (all, *uuids) : NULL;
 
-    if (ended != NULL && inventory_volume (all, *uuids) == NULL && mirror_is_shared (mirror) &&
-        rpc_client_is_stopped (mirror) && !g_file_test (mirror->device, G_FILE_TEST_IS_SYMLINK))
+    if (ended != NULL && (v == NULL || rescued_is_superseded (all, v)) &&
+        mirror_is_shared (mirror) && rpc_client_is_stopped (mirror) &&
+        !g_file_test (mirror->device, G_FILE_TEST_IS_SYMLINK))
       set_aside (all, mirror, *uuids);
   }
 }
@@ -262,8 +265,11 @@ take_or_name (const struct inventory *all, const struct inventory_volume *v)
     return;
   if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     note ("volume '%s' is left alone, as 'dmioctl create' has not finished", v->name);
-  else if (v->rescued_as != NULL)
-    note ("volume '%s' is left alone, as it was rescued as '%s'", v->name, v->rescued_as);
+  else if (v->rescued_as != NULL) {
+    note ("volume '%s' is left alone, as it %s", v->name, v->rescue_advice);
+    if (options.import && !rescued_is_superseded (all, v))
+      options.exit_status = options.exit_status ?: SERVICE_EXIT_NOT_DEAD;
+  }
   else if (options.import)
     import_volume (all, v);
   else

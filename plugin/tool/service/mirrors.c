@@ -139,6 +139,8 @@ command_start (char **arguments)
   if (options.import && !(options.start_all && options.takeover_if_dead))
     die ("--import needs --all and --takeover-if-dead; for one volume, use 'dmioctl import'");
   if (options.start_all) {
+    if (options.ignore_rescue)
+      note ("--ignore-rescue has no effect with --all; start a rescued volume by its name");
     start_all (start_one_of_all);
     return;
   }
@@ -207,7 +209,6 @@ command_destroy (char **arguments)
     mirror = arguments[0] != NULL && mirror_option != NULL ?
                mirror_choose (arguments[0]) :
                mirror_new (arguments[0] != NULL ? arguments[0] : mirror_option);
-    mirror_lock (mirror);
     delete_volume (mirror);
     return;
   }

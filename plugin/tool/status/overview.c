@@ -59,8 +59,8 @@ add_row (struct overview *o, struct overview_row row)
 {
   row.served = where_served (&row);
   row.is_whole = row.volume != NULL && inventory_is_whole (row.volume);
-  row.can_take_over =
-    row.volume != NULL && inventory_can_serve (row.volume, NULL) && !waits_for_record (row.volume);
+  row.can_take_over = row.volume != NULL && row.volume->rescued_as == NULL &&
+                      inventory_can_serve (row.volume, NULL) && !waits_for_record (row.volume);
   g_array_append_val (o->rows, row);
 }
 

@@ -14,6 +14,7 @@
 #include "cluster/room.h"
 #include "control/message.h"
 #include "host/commands/rebuilds.h"
+#include "host/commands/votes.h"
 #include "tool/attach/attach.h"
 #include "tool/disks/file-systems.h"
 #include "tool/dmioctl-scrub.h"
@@ -221,6 +222,13 @@ static void G_GNUC_PRINTF (3, 4)
   f->n[level]++;
 }
 
+static void
+add_rescue (struct findings *f, const struct overview_row *row)
+{
+  if (row->volume != NULL && row->volume->rescued_as != NULL)
+    add_finding (f, HEALTH_WARNING, "%s %s", row->name, row->volume->rescue_advice);
+}
+
 /* Of a volume on machines that has no server on this host. */
 static void
 check_volume (struct findings *f, const struct overview_row *row)
@@ -231,16 +239,17 @@ check_volume (struct findings *f, const struct overview_row *row)
       g_strconcat ("is served on ", term_host (v->server), NULL) :
       g_strdup (row->served == SERVED_NOWHERE ? "is served nowhere" : "has no server in sight");
 
-  if (v->rescued_as != NULL)
-    add_finding (f, HEALTH_WARNING, "%s was rescued as %s; 'dmioctl destroy --data %s' deletes it",
-                 row->name, v->rescued_as, row->name);
+  if (v->rescued_as != NULL && (v->is_given_up || v->server == NULL))
+    add_rescue (f, row);
   else if (!inventory_goes_on (v, NULL, 0))
     add_finding (f, HEALTH_CRITICAL, "%s %s, and too few of its members work", row->name, where);
-  else if (inventory_has_dead_server (v))
+  else if (inventory_has_dead_server (v) || votes_show_crash (v))
     add_finding (f, HEALTH_CRITICAL, "%s has a dead server on %s", row->name,
-                 term_host (v->server));
+                 term_host (v->server ?: &v->log->term));
   else if (inventory_damage (v) & DAMAGE_FAILS_READS)
     add_finding (f, HEALTH_CRITICAL, "%s %s, and has damage", row->name, where);
+  else if (v->rescued_as != NULL)
+    add_rescue (f, row);
   else if (!row->is_whole)
     add_finding (f, HEALTH_WARNING, "%s %s, and lacks copies", row->name, where);
   else if (inventory_damage (v) != 0)
@@ -261,6 +270,7 @@ check_row (struct findings *f, const struct overview_row *row)
     g_autofree char *summary = status_summarize (answer->result);
 
     add_finding (f, status_health_level (answer->result), "%s: %s", row->name, summary);
+    add_rescue (f, row);
   }
   else if (answer == NULL || (answer->is_stopped && row->served == SERVED_ELSEWHERE &&
                               !attach_has_processes (answer->mirror)))
