@@ -382,6 +382,7 @@ libdmio_volume_la_SOURCES = \
 	cluster/claim.c \
 	cluster/claim.h \
 	cluster/heard-format.h \
+	cluster/inventory-rescue.c \
 	cluster/inventory-volume.c \
 	cluster/inventory.c \
 	cluster/inventory.h \
@@ -396,8 +397,8 @@ libdmio_volume_la_SOURCES = \
 	cluster/machines/away-format.h \
 	cluster/machines/away.c \
 	cluster/machines/away.h \
-	cluster/machines/rescued.c \
-	cluster/machines/rescued.h \
+	cluster/machines/switch-off.c \
+	cluster/machines/switch-off.h \
 	cluster/machines/zones.c \
 	cluster/machines/zones.h \
 	cluster/predecessor.c \
@@ -412,8 +413,6 @@ libdmio_volume_la_SOURCES = \
 	cluster/room.c \
 	cluster/survey.c \
 	cluster/survey.h \
-	cluster/switch-off.c \
-	cluster/switch-off.h \
 	cluster/tombstone.c \
 	cluster/tombstone.h \
 	config/account.c \

@@ -9,7 +9,6 @@
 
 #include "base/io-thread.h"
 #include "cluster/inventory.h"
-#include "cluster/machines/rescued.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
 #include "dm-log/log-rivals.h"
@@ -522,7 +521,7 @@ find_volumes (struct inventory *all)
           !was_destroyed (all, v, PLACE (places, k)))
         g_array_append_val (v->replicas, PLACE (places, k));
     find_members (all, v);
-    rescued_judge (all, v);
+    inventory_judge_rescue (all, v);
     claim_replicas (all, v, v->voters, claimed);
     claim_replicas (all, v, v->legs, claimed);
   }

@@ -133,4 +133,15 @@ extern bool inventory_has_member (const struct inventory_volume *v,
 /* True if all members are used, and no leg is being replaced. */
 extern bool inventory_is_whole (const struct inventory_volume *v);
 
+/* For the inventory itself: set what V says of its rescue.  ALL has the logs of all volumes, and V
+ * has its members. */
+extern void inventory_judge_rescue (const struct inventory *all, struct inventory_volume *v);
+
+/* True if the rescue of V is complete, and its new volume is in ALL or V was destroyed. */
+extern bool inventory_is_superseded (const struct inventory *all, const struct inventory_volume *v);
+
+/* A rescued volume with that NAME and another UUID; or NULL. */
+extern const struct inventory_volume *
+inventory_rescued_namesake (const struct inventory *all, const char *name, const char *uuid);
+
 #endif /* DMIO_CLUSTER_INVENTORY_H */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "backup/replicas.h"
-#include "cluster/switch-off.h"
+#include "cluster/machines/switch-off.h"
 #include "config/config-file.h"
 #include "config/record.h"
 #include "csi/host.h"

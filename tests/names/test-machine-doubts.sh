@@ -73,6 +73,7 @@ wait_for listed vol .served nowhere
 exits 2 . status --check
 on one
 signal_server KILL vol
-on two
+on monitor
+dmioctl machine add "$(at n)"
 exits 2 'dead server' status --check
 stop_named n s w e b

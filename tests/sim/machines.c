@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "cluster/switch-off.h"
+#include "cluster/machines/switch-off.h"
 #include "dmioctl.h"
 #include "host/commands/destroy.h"
 #include "host/commands/drain.h"

@@ -33,7 +33,7 @@ H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return tru
 H4 cluster/inventory.c inventory_can_serve dead_server_is_taken_over return false;
 H4 cluster/inventory.c inventory_goes_on needed_machine_stays_on return true;
 H4 cluster/inventory.c inventory_goes_on dead_server_is_taken_over return false;
-H4 cluster/switch-off.c check_server serving_machine_stays_on return;
+H4 cluster/machines/switch-off.c check_server serving_machine_stays_on return;
 L7 devices/write-gate.c permit_of_log stranger_comes_during_a_start return permit_of_user (NULL);
 L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
 L8 assemble/plan-history.c is_wrong_disk start_leaves_a_clone_alone return false;

@@ -3,7 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'dmioctl machine check': can these machines be switched off now?  See cluster/switch-off.h. */
+/* 'dmioctl machine check': can these machines be switched off now?  See
+ * cluster/machines/switch-off.h. */
 
 #include <config.h>
 
@@ -13,7 +14,7 @@
 #include "base/escape.h"
 #include "cluster/machines/away.h"
 #include "cluster/machines/zones.h"
-#include "cluster/switch-off.h"
+#include "cluster/machines/switch-off.h"
 #include "config/config-file.h"
 #include "control/message.h"
 #include "tool/dmioctl-value.h"

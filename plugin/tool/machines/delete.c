@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "cluster/machines/rescued.h"
 #include "config/config-file.h"
 #include "host/commands/destroy.h"
 #include "tool/attach/attach.h"
@@ -41,7 +40,8 @@ confirm_and_stop (const struct mirror *mirror, const char *where)
 static void
 check_unambiguous (const struct destroy_plan *plan)
 {
-  const struct inventory_volume *old = rescued_namesake (plan->all, plan->name, plan->uuid);
+  const struct inventory_volume *old =
+    inventory_rescued_namesake (plan->all, plan->name, plan->uuid);
 
   if (old != NULL)
     die ("a rescued volume is also called '%s'; instead of the name, give %s for that old one, or "

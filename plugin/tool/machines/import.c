@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cluster/machines/rescued.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
 #include "config/record.h"
@@ -229,7 +228,7 @@ set_aside_destroyed (const struct inventory *all)
     g_autofree char *ended = *uuids != NULL ? tombstone_ended (all->surveys, *uuids) : NULL;
     const struct inventory_volume *v = ended != NULL ? inventory_volume (all, *uuids) : NULL;
 
-    if (ended != NULL && (v == NULL || rescued_is_superseded (all, v)) &&
+    if (ended != NULL && (v == NULL || inventory_is_superseded (all, v)) &&
         mirror_is_shared (mirror) && rpc_client_is_stopped (mirror) &&
         !g_file_test (mirror->device, G_FILE_TEST_IS_SYMLINK))
       set_aside (all, mirror, *uuids);
@@ -267,7 +266,7 @@ take_or_name (const struct inventory *all, const struct inventory_volume *v)
     note ("volume '%s' is left alone, as 'dmioctl create' has not finished", v->name);
   else if (v->rescued_as != NULL) {
     note ("volume '%s' is left alone, as it %s", v->name, v->rescue_advice);
-    if (options.import && !rescued_is_superseded (all, v))
+    if (options.import && !inventory_is_superseded (all, v))
       options.exit_status = options.exit_status ?: SERVICE_EXIT_NOT_DEAD;
   }
   else if (options.import)

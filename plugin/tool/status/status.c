@@ -239,17 +239,16 @@ check_volume (struct findings *f, const struct overview_row *row)
       g_strconcat ("is served on ", term_host (v->server), NULL) :
       g_strdup (row->served == SERVED_NOWHERE ? "is served nowhere" : "has no server in sight");
 
+  add_rescue (f, row);
   if (v->rescued_as != NULL && (v->is_given_up || v->server == NULL))
-    add_rescue (f, row);
-  else if (!inventory_goes_on (v, NULL, 0))
+    return;
+  if (!inventory_goes_on (v, NULL, 0))
     add_finding (f, HEALTH_CRITICAL, "%s %s, and too few of its members work", row->name, where);
   else if (inventory_has_dead_server (v) || votes_show_crash (v))
     add_finding (f, HEALTH_CRITICAL, "%s has a dead server on %s", row->name,
                  term_host (v->server ?: &v->log->term));
   else if (inventory_damage (v) & DAMAGE_FAILS_READS)
     add_finding (f, HEALTH_CRITICAL, "%s %s, and has damage", row->name, where);
-  else if (v->rescued_as != NULL)
-    add_rescue (f, row);
   else if (!row->is_whole)
     add_finding (f, HEALTH_WARNING, "%s %s, and lacks copies", row->name, where);
   else if (inventory_damage (v) != 0)

@@ -3,11 +3,15 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
+/* What the machines show of a volume that 'create --from' has copied while it had no majority
+ * (Q13).  These functions do no I/O.
+ */
+
 #include <config.h>
 
 #include <string.h>
 
-#include "cluster/machines/rescued.h"
+#include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "config/record.h"
 
@@ -52,7 +56,7 @@ has_other_called (const struct inventory *all, const struct inventory_volume *v,
 }
 
 bool
-rescued_is_superseded (const struct inventory *all, const struct inventory_volume *v)
+inventory_is_superseded (const struct inventory *all, const struct inventory_volume *v)
 {
   g_autofree char *destroyed = tombstone_rescued (all->surveys, v->uuid);
 
@@ -65,7 +69,7 @@ advise (const struct inventory *all, const struct inventory_volume *v)
 {
   const bool is_ambiguous =
     strcmp (v->name, v->rescued_as) == 0 || has_other_called (all, v, v->name);
-  const bool is_superseded = rescued_is_superseded (all, v);
+  const bool is_superseded = inventory_is_superseded (all, v);
   g_autofree char *destroyed = tombstone_rescued (all->surveys, v->uuid);
   GString *text = g_string_new (NULL);
 
@@ -88,7 +92,7 @@ advise (const struct inventory *all, const struct inventory_volume *v)
 }
 
 void
-rescued_judge (const struct inventory *all, struct inventory_volume *v)
+inventory_judge_rescue (const struct inventory *all, struct inventory_volume *v)
 {
   v->rescued_as = find_name (all, v, NOTE_RESCUED);
   if (v->rescued_as == NULL)
@@ -102,7 +106,7 @@ rescued_judge (const struct inventory *all, struct inventory_volume *v)
 }
 
 const struct inventory_volume *
-rescued_namesake (const struct inventory *all, const char *name, const char *uuid)
+inventory_rescued_namesake (const struct inventory *all, const char *name, const char *uuid)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
     const struct inventory_volume *v = all->volumes->pdata[i];

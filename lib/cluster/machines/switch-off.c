@@ -10,7 +10,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/room.h"
 #include "cluster/machines/zones.h"
-#include "cluster/switch-off.h"
+#include "cluster/machines/switch-off.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 

@@ -7,8 +7,8 @@
  * wherever something cannot be judged.  This does no I/O.
  */
 
-#ifndef DMIO_CLUSTER_SWITCH_OFF_H
-#define DMIO_CLUSTER_SWITCH_OFF_H
+#ifndef DMIO_CLUSTER_MACHINES_SWITCH_OFF_H
+#define DMIO_CLUSTER_MACHINES_SWITCH_OFF_H
 
 #include "cluster/inventory.h"
 
@@ -31,4 +31,4 @@ extern GPtrArray *switch_off_check_with (const struct inventory *all,
                                          const GPtrArray *off,
                                          switch_off_quorum *configured_quorum);
 
-#endif /* DMIO_CLUSTER_SWITCH_OFF_H */
+#endif /* DMIO_CLUSTER_MACHINES_SWITCH_OFF_H */
