@@ -93,6 +93,7 @@ disturb_some (struct io_uring *ring)
     disturb (&ring->sq.sqes[i & *ring->sq.kring_mask]);
 }
 
+/* A shortened transfer may have ended unseen, so there can be several entries for one result. */
 static void
 change_results (struct io_uring *ring)
 {
@@ -100,12 +101,11 @@ change_results (struct io_uring *ring)
   unsigned int head, i;
 
   io_uring_for_each_cqe (ring, head, cqe)
-    for (i = 0; i < num_changed; i++)
+    for (i = num_changed; i-- > 0;)
       if (changed[i].data == io_uring_cqe_get_data (cqe)) {
         if (changed[i].result != 0)
           cqe->res = changed[i].result;
         changed[i] = changed[--num_changed];
-        break;
       }
 }
 
@@ -149,6 +149,8 @@ __wrap_io_uring_submit_and_wait (struct io_uring *ring, unsigned int n)
   r = __real_io_uring_submit_and_wait (ring, n);
   ring->sq.sqe_tail += hide;
   change_results (ring);
+  if (inject.disturb && rng_below (&inject.rng, 2) == 0) /* more may end before the caller looks */
+    g_usleep (1000);
   return r;
 }
 
