@@ -42,8 +42,8 @@ extern struct folder *history_folder (const struct history *h);
 extern const GArray *history_entries (const struct history *h);
 extern int history_reload (struct history *h);
 
-/* The image will grow by up to BYTES.  Unless that leaves the reserve, MAY_LOSE does not give up
- * the last image. */
+/* The image will grow by up to BYTES.  MAY_LOSE gives up the last image only if that fits, and with
+ * KEEPS_RESERVE leaves the reserve. */
 extern void history_expect_growth (struct history *h, uint64_t bytes, bool keeps_reserve);
 
 /* Before an update.  LAST is the label of the image if that was consistent, and else NULL.  Both
