@@ -31,29 +31,6 @@
 #define TOO_OLD                                                                                    \
   "its leg server is too old for that, or has no dir=; upgrade dmio there, and restart it"
 
-/* The export name in URI, which is *LENGTH bytes long. */
-static const char *
-find_export (const char *uri, size_t *length)
-{
-  const char *scheme_end = strstr (uri, "://"),
-             *authority = scheme_end != NULL ? scheme_end + 3 : "";
-  const char *path = authority + strcspn (authority, "/?");
-
-  path += *path == '/';
-  *length = strcspn (path, "?");
-  return path;
-}
-
-/* URI without its export name.  It has a slash only before a query. */
-static char *
-without_export (const char *uri)
-{
-  const char *authority = strstr (uri, "://") + 3, *query = uri + strcspn (uri, "?");
-
-  return g_strdup_printf ("%.*s%s%s", (int)(authority + strcspn (authority, "/?") - uri), uri,
-                          *query != '\0' ? "/" : "", query);
-}
-
 static char *
 canonical_host (const char *host)
 {
@@ -89,24 +66,28 @@ machine_same_address (const char *a, const char *b)
   return strcmp (first, second) == 0;
 }
 
+/* NULL unless the SPEC TEXT is a URI. */
+static struct spec *
+parse_uri (const char *text)
+{
+  return nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
+}
+
 bool
 machine_parse (struct machine *m, const char *text)
 {
   const size_t n = strlen (text), tail = strlen (MACHINE_WITNESS);
   const bool is_witness = n > tail && value_is (text + n - tail, MACHINE_WITNESS);
   g_autofree char *rest = g_strndup (text, is_witness ? n - tail : n);
-  AUTO_SPEC *spec = nbdev_is_uri (text) ? spec_parse_region (rest, NULL) : NULL;
-  size_t length = 1;
+  AUTO_SPEC *spec = parse_uri (rest);
 
   *m = (struct machine){ .is_witness = is_witness };
-  if (spec != NULL && strstr (spec->absolute, "://") != NULL)
-    find_export (spec->absolute, &length);
-  if (length > 0 || spec->has_sector || spec->has_count)
+  if (spec == NULL || spec->machine == NULL || spec->role != NULL || spec->has_sector ||
+      spec->has_count)
     return false;
 
   g_autoptr (GRegex) port = g_regex_new ("^(nbds?://[^/?]*):10809(?=[/?]|$)", G_REGEX_RAW, 0, NULL);
-  g_autofree char *address = without_export (spec->absolute);
-  m->address = g_regex_replace (port, address, -1, 0, "\\1", 0, NULL); /* it is the default */
+  m->address = g_regex_replace (port, spec->machine, -1, 0, "\\1", 0, NULL); /* it is the default */
   m->options = g_strdup (spec->options);
   return true;
 }
@@ -130,14 +111,9 @@ machine_spec (const struct machine *m, const char *name, const char *role)
 char *
 machine_volume_of (const char *text, const char *role)
 {
-  AUTO_SPEC *spec = nbdev_is_uri (text) ? spec_parse_region (text, NULL) : NULL;
-  size_t length = 0;
-  const char *export = spec != NULL ? find_export (spec->absolute, &length) : "";
-  const size_t n = replica_name_length (export);
+  AUTO_SPEC *spec = parse_uri (text);
 
-  return n > 0 && n + strlen (role) == length && g_str_has_prefix (export + n, role) ?
-           g_strndup (export, n) :
-           NULL;
+  return spec_has_role (spec, role) ? g_strdup (spec->volume) : NULL;
 }
 
 /* A name that would be too long for a replica ends in a digest. */
@@ -153,36 +129,27 @@ machine_backup_name (const char *name)
 }
 
 bool
-machine_is_backup (const char *text)
+machine_is_backup (const struct spec *spec)
 {
-  g_autofree char *name = machine_volume_of (text, REPLICA_LEG);
-
-  return name != NULL && g_str_has_suffix (name, MACHINE_BACKUP);
+  return spec_has_role (spec, REPLICA_LEG) && g_str_has_suffix (spec->volume, MACHINE_BACKUP);
 }
 
 char *
 machine_address_of (const char *text, const char *role)
 {
-  g_autofree char *name = machine_volume_of (text, role);
-  AUTO_SPEC *spec = name != NULL ? spec_parse_region (text, NULL) : NULL;
+  AUTO_SPEC *spec = parse_uri (text);
 
-  return spec != NULL ? without_export (spec->absolute) : NULL;
+  return spec_has_role (spec, role) ? g_strdup (spec->machine) : NULL;
 }
 
 char *
 machine_log_of (const char *text)
 {
-  g_autofree char *name = machine_volume_of (text, REPLICA_LEG);
-  AUTO_SPEC *spec = name != NULL ? spec_parse_region (text, NULL) : NULL;
-  size_t length;
+  AUTO_SPEC *spec = parse_uri (text);
 
-  if (spec == NULL)
+  if (!spec_has_role (spec, REPLICA_LEG))
     return NULL;
-
-  const char *export = find_export (spec->absolute, &length);
-  g_autofree char *uri = g_strdup_printf ("%.*s%s" REPLICA_LOG "%s", (int)(export - spec->absolute),
-                                          spec->absolute, name, export + length);
-  return spec_quote (uri, "");
+  return machine_spec (&(struct machine){ .address = spec->machine }, spec->volume, REPLICA_LOG);
 }
 
 uint64_t

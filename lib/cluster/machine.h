@@ -54,11 +54,11 @@ extern char *machine_spec (const struct machine *m, const char *name, const char
 /* The name of the volume, if the SPEC TEXT is such an export with that ROLE; else NULL. */
 extern char *machine_volume_of (const char *text, const char *role);
 
-/* The name of the replica that holds the backup of the volume NAME; and whether the SPEC TEXT is
+/* The name of the replica that holds the backup of the volume NAME; and whether SPEC is
  * the export of such a replica.
  */
 extern char *machine_backup_name (const char *name);
-extern bool machine_is_backup (const char *text);
+extern bool machine_is_backup (const struct spec *spec);
 
 /* The address of the machine that has the export with the SPEC TEXT and that ROLE; else NULL. */
 extern char *machine_address_of (const char *text, const char *role);

@@ -18,6 +18,7 @@
 #include "block-device/file/timeout/timeout.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-log/dm-log.h"
+#include "block-device/replica.h"
 #include "config/spec.h"
 #include "config/tag.h"
 
@@ -223,6 +224,34 @@ parse_fields (struct spec *spec, const char *text, char **error)
                             refuse (error, "count=0: a region must have at least one sector"));
 }
 
+static void
+find_machine (struct spec *spec)
+{
+  static const char *const roles[] = { REPLICA_LEG, REPLICA_LOG };
+  const char *uri = spec->absolute, *scheme_end = spec->is_uri ? strstr (uri, "://") : NULL;
+
+  if (scheme_end == NULL)
+    return;
+
+  const char *path = scheme_end + 3 + strcspn (scheme_end + 3, "/?");
+  const char *export = path + (*path == '/'), *query = export + strcspn (export, "?");
+  const size_t n = replica_name_length (export);
+  for (size_t i = 0; i < G_N_ELEMENTS (roles) && n > 0; i++)
+    if (g_str_has_prefix (export + n, roles[i]) && export + n + strlen (roles[i]) == query) {
+      spec->volume = g_strndup (export, n);
+      spec->role = roles[i];
+    }
+  if (spec->role != NULL || export == query) /* an address has a slash only before a query */
+    spec->machine =
+      g_strdup_printf ("%.*s%s%s", (int)(path - uri), uri, *query != '\0' ? "/" : "", query);
+}
+
+bool
+spec_has_role (const struct spec *spec, const char *role)
+{
+  return spec != NULL && g_strcmp0 (spec->role, role) == 0;
+}
+
 static struct spec *
 parse (bool is_log, bool at_start, const char *text, char **error)
 {
@@ -232,8 +261,10 @@ parse (bool is_log, bool at_start, const char *text, char **error)
   spec->refs = 1;
   spec->what = is_log ? "log copy" : "region";
   spec->is_log = is_log;
-  if (parse_fields (spec, text, &why) && find_device (spec, at_start, &why))
+  if (parse_fields (spec, text, &why) && find_device (spec, at_start, &why)) {
+    find_machine (spec);
     return spec;
+  }
   refuse (error, "%s '%s': %s", spec->what, text, why);
   spec_unref (spec);
   return NULL;
@@ -269,6 +300,8 @@ spec_unref (struct spec *spec)
 {
   if (spec == NULL || !g_atomic_int_dec_and_test (&spec->refs))
     return;
+  g_free (spec->volume);
+  g_free (spec->machine);
   g_free (spec->name);
   g_free (spec->options);
   g_free (spec->absolute);

@@ -31,7 +31,13 @@ struct spec {
   unsigned int timeout;   /* seconds; 0: that of the volume */
   bool write_mostly;
   char *name; /* NULL if not given */
-  int refs;   /* not GLib's counted box, whose ordering ThreadSanitizer cannot see */
+
+  /* If it is a replica on a machine (machine.h); else NULL. */
+  char *machine;    /* its address; also set if the URI has no export name */
+  char *volume;     /* the name of the replica */
+  const char *role; /* REPLICA_LEG or REPLICA_LOG */
+
+  int refs; /* not GLib's counted box, whose ordering ThreadSanitizer cannot see */
 };
 
 /* Parse TEXT.  The result is to be released with spec_unref.  Returns NULL if TEXT is
@@ -79,6 +85,9 @@ extern bool spec_names_clash (const struct spec *a, const struct spec *b);
  * g_free.
  */
 extern char *spec_canonical_path (const struct spec *spec);
+
+/* True if SPEC, which may be NULL, is a replica with that ROLE. */
+extern bool spec_has_role (const struct spec *spec, const char *role);
 
 /* True if both are paths, and the same when symbolic links are resolved. */
 extern bool spec_is_same_path (const struct spec *a, const struct spec *b);

@@ -80,7 +80,7 @@ use_backup (struct source_image *image)
   const char *flaw =
     !found && (meta.is_sidecar ||
                backup_header_read (&image->region, false, &meta.header) == BACKUP_DAMAGED ||
-               (machine_is_backup (image->spec->text) && !image->spec->has_count &&
+               (machine_is_backup (image->spec) && !image->spec->has_count &&
                 !backup_is_replica (&image->region))) ?
       "its label is damaged" :
       NULL;

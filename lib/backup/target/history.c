@@ -108,7 +108,7 @@ history_open (struct backup_metadata *m, const struct spec *spec, const struct i
                          .entries = g_array_new (FALSE, FALSE, sizeof (struct history_entry)) };
   h->folder =
     folder_new (location, (struct folder_options){ spec->is_uri ? timeout : 0, .owner = owner });
-  if (is_whole && m->header.undo_at == 0 && (!spec->is_uri || machine_is_backup (spec->text)))
+  if (is_whole && m->header.undo_at == 0 && (!spec->is_uri || machine_is_backup (spec)))
     err = history_reload (h);
   h->has_folder = err != EMEDIUMTYPE && err != EPROTONOSUPPORT;
   m->machine = h->has_folder && spec->is_uri ? h->folder : NULL;

@@ -77,7 +77,7 @@ make_room (struct target *t, struct extents extents, uint64_t tail)
   const uint64_t needed = backup_least_bytes (extents);
   g_autofree char *why = NULL;
 
-  if (t->location->size >= needed || !machine_is_backup (spec->text) || spec->has_sector ||
+  if (t->location->size >= needed || !machine_is_backup (spec) || spec->has_sector ||
       spec->has_count || t->location->size % BACKUP_BLOCK != 0)
     return true;
   location_close (t->location, t->devices);
@@ -266,7 +266,7 @@ is_untouched (const struct target *t)
   if (t->meta.is_sidecar)
     return t->meta.header.state == BACKUP_CONSISTENT &&
            backup_has_recorded_mtime (&t->meta, t->image);
-  return t->meta.header.state != BACKUP_CHANGED && machine_is_backup (t->location->dev.spec->text);
+  return t->meta.header.state != BACKUP_CHANGED && machine_is_backup (t->location->dev.spec);
 }
 
 /* The header records an outside write, since the samples of the next backup may miss it. */
@@ -337,7 +337,7 @@ open_history (struct target *t)
       !history_has_folder (t->history))
     return location_fail (l, "only a file, or a machine with this release, can keep older points; "
                              "name one, or leave out --keep");
-  if (!history_has_folder (t->history) && machine_is_backup (l->dev.spec->text) &&
+  if (!history_has_folder (t->history) && machine_is_backup (l->dev.spec) &&
       t->meta.header.undo_at == 0 &&
       (backup_keeps_points (&t->meta.header) || t->meta.header.flags & BACKUP_HAS_UNDO))
     return location_fail (l, "%s", folder_strerror (EPROTONOSUPPORT));
