@@ -215,6 +215,8 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-wide.h \
 	dm-log/log-words.c \
 	dm-log/log-write.c \
+	dm-log/record.c \
+	dm-log/record.h \
 	dm-mirror/admin.c \
 	dm-mirror/choice.c \
 	dm-mirror/choice.h \
@@ -429,8 +431,8 @@ libdmio_volume_la_SOURCES = \
 	config/params.h \
 	config/rebuild-after.c \
 	config/rebuild-after.h \
-	config/record.c \
-	config/record.h \
+	config/record-room.c \
+	config/record-room.h \
 	config/retired.c \
 	config/retired.h \
 	config/sandbox.c \

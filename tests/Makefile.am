@@ -116,7 +116,7 @@ unit_tests = \
 	unit/test-uring \
 	$(sim_tests) \
 	unit/test-placement \
-	unit/test-retired \
+	unit/test-record \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
@@ -129,6 +129,7 @@ plugin_tests = \
 	backup/test-disks.sh \
 	backup/test-faults.sh \
 	backup/test-files.sh \
+	backup/test-full-record.sh \
 	backup/test-history.sh \
 	backup/test-hung-leg.sh \
 	backup/test-instant.sh \
@@ -471,8 +472,8 @@ unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/da
 spec_libs = ../lib/libdmio-volume.la $(LDADD)
 unit_test_spec_SOURCES = unit/test-spec.c
 unit_test_spec_LDADD = $(spec_libs)
-unit_test_retired_SOURCES = unit/test-retired.c
-unit_test_retired_LDADD = $(spec_libs)
+unit_test_record_SOURCES = unit/test-record.c
+unit_test_record_LDADD = $(spec_libs)
 unit_test_placement_SOURCES = unit/test-placement.c
 unit_test_placement_LDADD = $(spec_libs)
 unit_test_path_SOURCES = unit/test-path.c

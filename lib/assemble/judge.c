@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "assemble/judge.h"
-#include "config/record.h"
 #include "dm-io/samples.h"
+#include "dm-log/record.h"
 
 struct facts {
   const struct membership *log;
@@ -182,14 +182,14 @@ judge_is_superseded (struct inspections *all, const struct membership *old,
 struct identity
 judge_recorded_copy (const struct membership *log, const struct spec *location)
 {
-  g_autofree char *id = spec_id (location),
-                  *text = record_identity (log->log.record, RECORD_COPY, id);
+  g_autofree char *id = spec_id (location);
+  const char *text = record_identity (log->log.record, RECORD_COPY, id);
 
   return identity_parse (text);
 }
 
 bool
-judge_is_clone (const char *record, const struct inspection *seen)
+judge_is_clone (const struct record *record, const struct inspection *seen)
 {
   const struct identity label = identity_of_label (seen->medium->label.id);
 
@@ -199,7 +199,8 @@ judge_is_clone (const char *record, const struct inspection *seen)
 
 struct spec *
 judge_find_disk (inspector *look, struct inspections *all, const GPtrArray *disks,
-                 const struct spec *location, const struct identity *known, const char *record)
+                 const struct spec *location, const struct identity *known,
+                 const struct record *record)
 {
   AUTO_SPEC *found = NULL;
 
@@ -257,7 +258,8 @@ static char *
 claim_of_own_log (const struct facts *f)
 {
   const bool is_new = f->c->slot < 0 || f->c->is_moving;
-  const char *text = f->seen->own_log->text, *record = f->log->log.record;
+  const char *text = f->seen->own_log->text;
+  const struct record *record = f->log->log.record;
   g_autofree char *id = spec_id (f->c->spec);
 
   if (f->own_seen->later_version != 0 && (is_new || f->needs_own_log))

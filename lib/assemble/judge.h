@@ -84,14 +84,14 @@ extern struct identity judge_recorded_copy (const struct membership *log,
 /* True if the disk that is SEEN has a disk label for which RECORD, which may be NULL, lists other
  * hardware.
  */
-extern bool judge_is_clone (const char *record, const struct inspection *seen);
+extern bool judge_is_clone (const struct record *record, const struct inspection *seen);
 
 /* Find the copy or spare that was at LOCATION: it is on the only one of DISKS that has the identity
  * KNOWN and is no clone according to RECORD.  To be released; or NULL.
  */
 extern struct spec *judge_find_disk (inspector *look, struct inspections *all,
                                      const GPtrArray *disks, const struct spec *location,
-                                     const struct identity *known, const char *record);
+                                     const struct identity *known, const struct record *record);
 
 /* True if another server has used the copy OWN since the running server of LOG has started. */
 extern bool judge_was_served_since (const struct membership *log, const struct membership *own);

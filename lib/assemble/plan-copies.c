@@ -184,7 +184,7 @@ find_added (struct planner *p)
 {
   const bool are_used =
     !p->is_copied && !has_majority (p) && (p->plan->in_sidecars || !p->said_degraded);
-  g_auto (GStrv) texts = record_copies (are_used ? p->plan->log->log.record : NULL);
+  g_auto (GStrv) texts = record_values (are_used ? p->plan->log->log.record : NULL, RECORD_COPY);
   GPtrArray *added = g_ptr_array_new ();
 
   for (char **text = texts; *text != NULL; text++) {
@@ -336,9 +336,9 @@ add_named (struct planner *p, struct spec *named)
 {
   const struct membership *log = p->is_copied ? NULL : p->plan->log;
   struct spec *location = log != NULL ? follow_disk (p, named) : named;
-  g_autofree char *removed = log != NULL && p->given->state.uuid != NULL ?
-                               record_identity (log->log.record, RECORD_REMOVED, named->absolute) :
-                               NULL;
+  const char *removed = log != NULL && p->given->state.uuid != NULL ?
+                          record_identity (log->log.record, RECORD_REMOVED, named->absolute) :
+                          NULL;
 
   if (removed != NULL || (log != NULL && is_on_disk_of_leg (p, location)))
     return;
@@ -462,8 +462,8 @@ static void
 add_log_disks (struct planner *p)
 {
   const struct membership *log = p->plan->log;
-  g_auto (GStrv) locations =
-    record_copies (log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL);
+  g_auto (GStrv) locations = record_values (
+    log != NULL && !p->is_copied && !p->are_clones ? log->log.record : NULL, RECORD_COPY);
 
   for (char **text = locations; *text != NULL && !has_majority (p) && !p->said_degraded; text++) {
     struct spec *recorded = plan_keep (p, spec_parse_log (*text, NULL));

@@ -57,7 +57,7 @@ history_log_at (struct planner *p, const struct spec *location)
 static bool
 labels_disks (const struct membership *log)
 {
-  g_autofree char *value = log != NULL ? record_get (log->log.record, "label-disks") : NULL;
+  const char *value = log != NULL ? record_get (log->log.record, RECORD_LABEL_DISKS) : NULL;
   bool yes = false;
 
   return value != NULL && value_parse_bool (value, &yes) == NULL && yes;
@@ -111,14 +111,12 @@ history_disks (struct planner *p)
  * Clones of disks (L8)
  */
 
-static const char *
+static const struct record *
 hardware_record (const struct planner *p)
 {
   const struct state_file *state = &p->given->state;
 
-  return state->hardware->len > 0 ? state->hardware->str :
-         p->side != NULL          ? p->side->log.record :
-                                    NULL;
+  return state->hardware != NULL ? state->hardware : p->side != NULL ? p->side->log.record : NULL;
 }
 
 enum record_hardware
@@ -163,7 +161,7 @@ has_original (struct planner *p, const struct identity *like)
   return false;
 }
 
-const char *
+const struct record *
 history_hardware_record (struct planner *p)
 {
   return has_original (p, NULL) ? hardware_record (p) : NULL;
@@ -497,7 +495,7 @@ asks_exports_first (const struct planner *p)
 
   for (guint i = 0; i < logs->len; i++)
     if (plan_is_unasked (p, logs->pdata[i]))
-      return !had_disks (p) && p->given->state.hardware->len == 0;
+      return !had_disks (p) && p->given->state.hardware == NULL;
   return false;
 }
 

@@ -18,7 +18,7 @@
 #define DMIO_ASSEMBLE_PLAN_PRIVATE_H
 
 #include "assemble/plan.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "inspect/identity.h"
 
 /* A copy of a log that the plan has come across. */
@@ -124,7 +124,7 @@ extern enum record_hardware history_hardware (const struct planner *p,
                                               const struct inspection *seen);
 
 /* The record that distinguishes clones from our disks; NULL if no original disk is present. */
-extern const char *history_hardware_record (struct planner *p);
+extern const struct record *history_hardware_record (struct planner *p);
 
 /* The newest find of the chosen side. */
 extern const struct find *history_ruling (struct planner *p);

@@ -10,7 +10,7 @@
 #include "assemble/scan.h"
 #include "base/clock.h"
 #include "block-device/file/timeout/probe.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 
 /* degraded=auto waits so long for disks that are still appearing, as at boot. */
 #define WAIT_NSEC (10 * NSEC_PER_SEC)
@@ -69,8 +69,8 @@ scan (const struct named_members *given, struct inspections *seen)
 static unsigned int
 find_timeout (const struct params *params, const struct plan *plan)
 {
-  g_autofree char *recorded =
-    plan->log != NULL ? record_get (plan->log->log.record, "timeout") : NULL;
+  const char *recorded =
+    plan->log != NULL ? record_get (plan->log->log.record, RECORD_TIMEOUT) : NULL;
   unsigned int seconds;
 
   if (params->timeout != 0)

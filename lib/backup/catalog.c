@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "backup/catalog.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 
 #define ID "%011" PRIx64
 #define IMAGE ".img"
@@ -27,7 +27,7 @@ by_id (const void *a, const void *b)
 
 /* A line is "ID STATE SECTORS NAME". */
 GArray *
-catalog_read (const char *record)
+catalog_read (const struct record *record)
 {
   GArray *catalog = g_array_new (TRUE, TRUE, sizeof (struct catalog_entry));
   g_auto (GStrv) lines = record_values (record, RECORD_SNAPSHOT);
@@ -56,9 +56,9 @@ line_of (const struct catalog_entry *e)
 }
 
 void
-catalog_write (char **record, const struct catalog_entry *e)
+catalog_write (struct record *record, const struct catalog_entry *e)
 {
-  const struct catalog_entry was = catalog_find (*record, NULL, e->id);
+  const struct catalog_entry was = catalog_find (record, NULL, e->id);
   g_autofree char *old = line_of (&was), *line = line_of (e);
 
   record_remove (record, RECORD_SNAPSHOT, old);
@@ -67,7 +67,7 @@ catalog_write (char **record, const struct catalog_entry *e)
 }
 
 struct catalog_entry
-catalog_find (const char *record, const char *name, uint64_t id)
+catalog_find (const struct record *record, const char *name, uint64_t id)
 {
   g_autoptr (GArray) catalog = catalog_read (record);
 

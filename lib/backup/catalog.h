@@ -43,12 +43,13 @@ catalog_is_readable (const struct catalog_entry *e)
 }
 
 /* The entries, the oldest first. */
-extern GArray *catalog_read (const char *record);
+extern GArray *catalog_read (const struct record *record);
 /* Replace the entry with that id; with CATALOG_NONE, by none. */
-extern void catalog_write (char **record, const struct catalog_entry *e);
+extern void catalog_write (struct record *record, const struct catalog_entry *e);
 
 /* The entry with that name, or with that id if NAME is NULL.  All zero if there is none. */
-extern struct catalog_entry catalog_find (const char *record, const char *name, uint64_t id);
+extern struct catalog_entry catalog_find (const struct record *record, const char *name,
+                                          uint64_t id);
 extern bool catalog_check_name (const char *name, char **error);
 
 /* The stem is NAME.ID. */

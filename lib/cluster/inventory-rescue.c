@@ -13,7 +13,7 @@
 
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 

@@ -10,8 +10,8 @@
 #include "base/io-thread.h"
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
-#include "config/record.h"
 #include "dm-log/log-rivals.h"
+#include "dm-log/record.h"
 #include "inspect/identity.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
@@ -381,9 +381,9 @@ add_member (GArray *members, const char *spec, int slot)
 
 /* 0 if there is none. */
 static unsigned int
-recorded_quorum (const struct log_description *log, const char *key)
+recorded_quorum (const struct log_description *log, enum record_key key)
 {
-  g_autofree char *text = record_get (log->record, key);
+  const char *text = record_get (log->record, key);
   guint64 quorum = 0;
 
   if (text != NULL)
@@ -440,7 +440,7 @@ find_members (const struct inventory *all, struct inventory_volume *v)
     judge (v, MEMBER (v->voters, i));
   for (unsigned int i = 0; i < v->legs->len; i++)
     judge (v, MEMBER (v->legs, i));
-  v->quorum = recorded_quorum (log, "quorum") ?: default_quorum (log);
+  v->quorum = recorded_quorum (log, RECORD_QUORUM) ?: default_quorum (log);
   /* A server that has recorded none runs with the default, whatever was set since. */
   v->run_quorum = MAX (v->quorum, recorded_quorum (log, RECORD_RUN_QUORUM) ?:
                                     v->server != NULL                      ? default_quorum (log) :

@@ -10,8 +10,8 @@
 
 #include "cluster/leftovers.h"
 #include "cluster/tombstone.h"
-#include "config/record.h"
 #include "config/retired.h"
+#include "dm-log/record.h"
 #include "inspect/identity.h"
 
 /* True if E does not exist, or has a label of the volume. */
@@ -115,7 +115,7 @@ may_be_leg (const struct inventory_volume *v, const struct survey_replica *r)
 static bool
 is_spare (const struct inventory *all, const struct inventory_volume *v, struct inventory_place at)
 {
-  g_auto (GStrv) spares = record_spares (v->log->record);
+  g_auto (GStrv) spares = record_values (v->log->record, RECORD_SPARE);
 
   for (char **spare = spares; *spare != NULL; spare++) {
     g_autofree char *address = machine_address_of (*spare, REPLICA_LEG);

@@ -12,7 +12,7 @@
 #include "cluster/machines/zones.h"
 #include "cluster/placement.h"
 #include "cluster/room.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
 

@@ -24,9 +24,9 @@
 #include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
-#include "config/record.h"
 #include "config/refuse.h"
 #include "dm-log/log-rivals.h"
+#include "dm-log/record.h"
 #include "inspect/inspect.h"
 
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
@@ -75,9 +75,9 @@ struct vote {
 };
 
 uint64_t
-predecessor_dead_after_msec (const char *record)
+predecessor_dead_after_msec (const struct record *record)
 {
-  g_autofree char *recorded = record_get (record, "dead-after");
+  const char *recorded = record_get (record, RECORD_DEAD_AFTER);
   uint64_t usec;
 
   if (recorded == NULL || value_parse_duration (recorded, &usec) != NULL)
@@ -418,7 +418,7 @@ predecessor_reclaim (struct dm_log *log, struct term *term, unsigned int timeout
 {
   unsigned int num_outbid;
   g_auto (GStrv) places = log_rivals_voters (log, &num_outbid);
-  g_autofree char *record = dm_log_record (log);
+  g_autoptr (Record) record = dm_log_record (log);
   /* Nobody hears a server that waits, so it has to be back before other hosts take it for dead. */
   const uint64_t most = predecessor_dead_after_msec (record) / 3 * 2;
   const uint64_t msec = timeout * (NSEC_PER_SEC / NSEC_PER_MSEC);

@@ -23,7 +23,7 @@ struct predecessor_rule {
 };
 
 /* The dead-after= that the RECORD of a log has, or the default.  RECORD may be NULL. */
-extern uint64_t predecessor_dead_after_msec (const char *record);
+extern uint64_t predecessor_dead_after_msec (const struct record *record);
 
 /* Have a majority of the voters among the N COPIES obey TERM, if the server that they obey is dead.
  * Else false, with *ERROR.  No term is raised unless a majority has just said that it is dead.

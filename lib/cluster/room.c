@@ -12,7 +12,7 @@
 
 #include "cluster/leftovers.h"
 #include "cluster/room.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "dm-mirror/monitor/low-space.h"
 #include "dm-sum/dm-sum.h"
 

@@ -18,8 +18,8 @@
 #include "config/account.h"
 #include "config/params.h"
 #include "config/rebuild-after.h"
-#include "config/record.h"
 #include "config/tag.h"
+#include "dm-log/record.h"
 
 #define MIN_CACHE_KIB 16
 #define MIN_CHUNK (DM_LOG_MIN_CHUNK * DM_IO_SECTOR_SIZE)
@@ -402,8 +402,10 @@ params_set (struct params *p, const char *key, const char *value, char **error)
   if (p->given & 1U << i)
     return refuse (error, "%s= is given twice", key);
   p->given |= 1U << i;
-  if (known[i].is_setting)
-    record_add (&p->settings, known[i].key, value);
+  if (known[i].is_setting) {
+    p->settings = p->settings ?: record_new ();
+    record_add (p->settings, record_key_of (known[i].key), value);
+  }
   return set_value (&known[i], p, value, error) ||
          refuse (error, "%s=%s: %s", known[i].key, value, *error);
 }
@@ -420,7 +422,7 @@ are_present (struct spec *const *specs, unsigned int n, char **error)
 bool
 params_check_members (const struct params *p, unsigned int regions, char **error)
 {
-  g_autofree char *quorum = record_get (p->settings, "quorum");
+  const char *quorum = record_get (p->settings, RECORD_QUORUM);
 
   if (regions == 0)
     return refuse (error, "no region was given; name at least one file, block device or NBD "
@@ -479,26 +481,28 @@ params_setting (unsigned int i)
   return NULL;
 }
 
-char *
-params_first_record (const struct params *p, bool is_upgrade)
+void
+params_first_record (const struct params *p, bool is_upgrade, struct record *record)
 {
   /* With a log that had no record, these settings held for one start only, and command lines rely
    * on that. */
-  static const char *const transient[] = { "quorum", "read", "timeout", "integrity-cache" };
-  char *record = g_strdup (p->settings != NULL ? p->settings : "");
+  static const enum record_key transient[] = { RECORD_QUORUM, RECORD_READ, RECORD_TIMEOUT,
+                                               RECORD_INTEGRITY_CACHE };
 
-  record_remove (&record, "resync-rate", NULL); /* mostly meant for the resync at hand */
+  for (unsigned int key = RECORD_UNKNOWN + 1; key < RECORD_KEYS; key++)
+    record_set (record, key, record_get (p->settings, key));
+  record_remove (record, RECORD_RESYNC_RATE, NULL); /* mostly meant for the resync at hand */
   for (size_t i = 0; is_upgrade && i < G_N_ELEMENTS (transient); i++)
-    record_remove (&record, transient[i], NULL);
-  return record;
+    record_remove (record, transient[i], NULL);
 }
 
 void
-params_inherit (struct params *p, const char *record, const struct volume_owner *owner)
+params_inherit (struct params *p, const struct record *record, const struct volume_owner *owner)
 {
   for (unsigned int i = 0; i < G_N_ELEMENTS (known); i++) {
     const bool is_open = known[i].is_setting && !(p->given & 1U << i);
-    g_autofree char *value = is_open ? record_get (record, known[i].key) : NULL, *why = NULL;
+    const char *value = is_open ? record_get (record, record_key_of (known[i].key)) : NULL;
+    g_autofree char *why = NULL;
     struct params trial = { .given = 0 };
 
     if (value != NULL && set_value (&known[i], &trial, value, &why))
@@ -511,7 +515,7 @@ params_inherit (struct params *p, const char *record, const struct volume_owner 
 }
 
 bool
-params_change_record (char **record, const char *setting, char **error)
+params_change_record (struct record *record, const char *setting, char **error)
 {
   g_auto (GStrv) words = g_strsplit (setting, "=", 2);
   g_autoptr (GString) keys = g_string_new (NULL);
@@ -527,13 +531,8 @@ params_change_record (char **record, const char *setting, char **error)
     return refuse (error,
                    "'%s' is no setting; give KEY=VALUE, or KEY= for the default, with one of %s",
                    setting, keys->str);
-  if (words[1][0] == '\0' || params_set (&trial, key, words[1], error)) {
-    record_remove (record, key, NULL);
-
-    g_autofree char *old = *record;
-
-    *record = g_strconcat (old != NULL ? old : "", trial.settings, NULL);
-  }
+  if (words[1][0] == '\0' || params_set (&trial, key, words[1], error))
+    record_set (record, record_key_of (key), words[1][0] != '\0' ? words[1] : NULL);
   params_clear (&trial);
   return *error == NULL;
 }
@@ -551,5 +550,5 @@ params_clear (struct params *p)
   g_free (p->volume);
   g_free (p->state);
   g_free (p->voters);
-  g_free (p->settings);
+  record_free (p->settings);
 }

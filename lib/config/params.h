@@ -50,7 +50,7 @@ struct params {
   uint64_t spare_after;      /* nsec; 0: not said */
   uint64_t dead_after;       /* nsec; 0: not said */
   uint64_t reconnect_window; /* nsec */
-  char *settings;            /* a record (record.h) of those that were given */
+  struct record *settings;   /* those that were given, or NULL */
 };
 
 /* Check and store one parameter; and when all have been set, check that they go together. */
@@ -59,15 +59,16 @@ extern bool params_check (const struct params *params, char **error);
 /* The same for what depends on the number of legs, when all members have been looked for. */
 extern bool params_check_members (const struct params *params, unsigned int regions, char **error);
 
-/* Settings are the parameters that the log records (M1).  params_first_record has those that were
+/* Settings are the parameters that the log records (M1).  params_first_record adds those that were
  * given, for a new log or one that IS_UPGRADE of an older format; params_inherit takes the others
  * from the RECORD, and reports wrong ones to OWNER, unless that is NULL.  params_change_record
  * checks the SETTING, which is KEY=VALUE, or KEY= for none, and puts it into *RECORD.
  */
-extern char *params_first_record (const struct params *params, bool is_upgrade);
-extern void params_inherit (struct params *params, const char *record,
+extern void params_first_record (const struct params *params, bool is_upgrade,
+                                 struct record *record);
+extern void params_inherit (struct params *params, const struct record *record,
                             const struct volume_owner *owner);
-extern bool params_change_record (char **record, const char *setting, char **error);
+extern bool params_change_record (struct record *record, const char *setting, char **error);
 /* The key of setting I, from 0; NULL if there are no more. */
 extern const char *params_setting (unsigned int i);
 

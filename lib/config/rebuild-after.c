@@ -10,8 +10,8 @@
 
 #include "base/value.h"
 #include "config/rebuild-after.h"
-#include "config/record.h"
 #include "config/refuse.h"
+#include "dm-log/record.h"
 
 /* 0 is refused, since it could mean "at once" or "never". */
 bool
@@ -33,9 +33,10 @@ rebuild_after_parse (const char *text, uint64_t *nsec, char **error)
 
 /* A start reports a wrong value. */
 uint64_t
-rebuild_after_recorded (const char *record)
+rebuild_after_recorded (const struct record *record)
 {
-  g_autofree char *text = record_get (record, REBUILD_AFTER), *why = NULL;
+  const char *text = record_get (record, RECORD_REBUILD_AFTER);
+  g_autofree char *why = NULL;
   uint64_t nsec;
 
   return text != NULL && rebuild_after_parse (text, &nsec, &why) ? nsec : 0;

@@ -8,14 +8,12 @@
 #ifndef DMIO_CONFIG_REBUILD_AFTER_H
 #define DMIO_CONFIG_REBUILD_AFTER_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "dm-log/record.h"
 
 #define REBUILD_AFTER "rebuild-after"
 
 extern bool rebuild_after_parse (const char *text, uint64_t *nsec, char **error);
-/* That of a RECORD (record.h). */
-extern uint64_t rebuild_after_recorded (const char *record);
+extern uint64_t rebuild_after_recorded (const struct record *record);
 /* True if SETTING, which is KEY=VALUE, has this key. */
 extern bool rebuild_after_is_key_of (const char *setting);
 

@@ -9,15 +9,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "config/record.h"
 #include "config/retired.h"
 
-#define RETIRED "retired"
-
 char **
-retired_entries (const char *record)
+retired_entries (const struct record *record)
 {
-  return record_values (record, RETIRED);
+  return record_values (record, RECORD_RETIRED);
 }
 
 uint64_t
@@ -35,19 +32,19 @@ retired_address (const char *entry)
 }
 
 void
-retired_add (char **record, const char *address, uint64_t least)
+retired_add (struct record *record, const char *address, uint64_t least)
 {
-  g_auto (GStrv) entries = retired_entries (*record);
+  g_auto (GStrv) entries = retired_entries (record);
   uint64_t id = least;
 
   for (char **entry = entries; *entry != NULL; entry++) {
     id = MAX (id, retired_id (*entry) + 1);
     if (strcmp (retired_address (*entry), address) == 0)
-      record_remove (record, RETIRED, *entry);
+      record_remove (record, RECORD_RETIRED, *entry);
   }
 
   g_autofree char *added = g_strdup_printf ("%" PRIx64 " %s", id, address);
-  record_add (record, RETIRED, added);
+  record_add (record, RECORD_RETIRED, added);
 }
 
 char *
@@ -65,36 +62,11 @@ retired_is_forgotten (const char *entry, const char *note)
 }
 
 void
-retired_forget (char **record, const char *note)
+retired_forget (struct record *record, const char *note)
 {
-  g_auto (GStrv) entries = retired_entries (*record);
+  g_auto (GStrv) entries = retired_entries (record);
 
   for (char **entry = entries; *entry != NULL; entry++)
     if (retired_is_forgotten (*entry, note))
-      record_remove (record, RETIRED, *entry);
-}
-
-size_t
-retired_length_without (const char *record)
-{
-  g_autofree char *rest = g_strdup (record);
-
-  record_remove (&rest, RETIRED, NULL);
-  return strlen (rest);
-}
-
-char *
-retired_make_room (char **record, size_t most)
-{
-  if (*record == NULL || strlen (*record) <= most || retired_length_without (*record) > most)
-    return NULL;
-
-  g_auto (GStrv) entries = retired_entries (*record);
-  GString *addresses = g_string_new (NULL);
-  for (char **entry = entries; *entry != NULL && strlen (*record) > most; entry++) {
-    record_remove (record, RETIRED, *entry);
-    g_string_append_printf (addresses, "%s%s", entry == entries ? "" : " and ",
-                            retired_address (*entry));
-  }
-  return g_string_free (addresses, FALSE);
+      record_remove (record, RECORD_RETIRED, *entry);
 }

@@ -14,29 +14,21 @@
 #ifndef DMIO_CONFIG_RETIRED_H
 #define DMIO_CONFIG_RETIRED_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "dm-log/record.h"
 
 /* IDs, each between two commas. */
 #define NOTE_FORGOTTEN "forgotten"
 
 /* The oldest first, to be freed with g_strfreev. */
-extern char **retired_entries (const char *record);
+extern char **retired_entries (const struct record *record);
 extern uint64_t retired_id (const char *entry);
 /* A part of ENTRY. */
 extern const char *retired_address (const char *entry);
 
 /* Give ADDRESS a new entry, whose ID is at least LEAST. */
-extern void retired_add (char **record, const char *address, uint64_t least);
+extern void retired_add (struct record *record, const char *address, uint64_t least);
 /* Remove the entries that NOTE names.  It may be NULL. */
-extern void retired_forget (char **record, const char *note);
-/* If *RECORD has more than MOST bytes, and need not without entries: remove the oldest ones, and
- * return their addresses, to be freed with g_free.  Else NULL.
- */
-extern char *retired_make_room (char **record, size_t most);
-/* The length of RECORD without its entries. */
-extern size_t retired_length_without (const char *record);
+extern void retired_forget (struct record *record, const char *note);
 
 /* The part of NOTE_FORGOTTEN that names ENTRY, to be freed with g_free. */
 extern char *retired_note (const char *entry);

@@ -15,8 +15,8 @@
 
 #include "base/clock.h"
 #include "cluster/machine.h"
-#include "config/record.h"
 #include "create/create-private.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
 
 #define READ_SECTORS UINT64_C (2048)
@@ -26,7 +26,7 @@
 static struct spec *
 find_log_on_machine (const struct source_image *image, const struct term_report *server)
 {
-  g_autofree char *volume = machine_volume_of (image->spec->text, REPLICA_LEG);
+  const char *volume = spec_has_role (image->spec, REPLICA_LEG) ? image->spec->volume : NULL;
   g_autofree char *log = machine_log_of (image->spec->text);
   g_autofree char *what = replica_describe (&server->replica);
 

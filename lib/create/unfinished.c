@@ -12,8 +12,8 @@
 
 #include <string.h>
 
-#include "config/record.h"
 #include "create/create-private.h"
+#include "dm-log/record.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
 

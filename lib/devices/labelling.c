@@ -9,9 +9,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
+#include "dm-log/record.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
 

@@ -9,9 +9,9 @@
 
 #include <string.h>
 
-#include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-log/log-format.h"
+#include "dm-log/record.h"
 #include "inspect/backup-header.h"
 #include "inspect/contents.h"
 #include "inspect/foreign.h"

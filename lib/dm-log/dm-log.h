@@ -33,6 +33,7 @@
 #include "base/notice.h"
 #include "block-device/block-device.h"
 #include "dm-io.h"
+#include "dm-log/record.h"
 
 struct dm_log;
 
@@ -123,7 +124,7 @@ extern sector_t dm_log_new_copy_sectors (sector_t volume, sector_t chunk);
  * *ERROR to be freed with g_free.
  */
 extern struct dm_log *dm_log_new (const unsigned char *uuid, /* of 16 bytes; NULL: a random one */
-                                  const char *record,        /* see dm_log_record; or NULL */
+                                  const char *record,        /* from record_format; or NULL */
                                   unsigned int num_copies,
                                   const struct dm_log_copy *copies,
                                   sector_t volume, sector_t chunk,
@@ -229,10 +230,10 @@ struct dm_log_progress {
 };
 extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 
-/* The record is a text about the volume, which the log keeps and does not look at (M1).  Returns it, to be freed with
- * g_free; or NULL.  After dm_log_start, a new text shows only when it is durable.
+/* The log keeps a record about the volume, and does not act on it (M1).  Returns it, to be freed with
+ * record_free; or NULL.  After dm_log_start, a new record shows only when it is durable.
  */
-extern char *dm_log_record (struct dm_log *log);
+extern struct record *dm_log_record (struct dm_log *log);
 /* TEXT has 1 to DM_LOG_MAX_ID bytes.  As dm_log_rename; -ENOSPC: see DM_LOG_RECORD_LEGS. */
 extern int dm_log_set_record (struct dm_log *log, const char *text);
 

@@ -198,7 +198,7 @@ describe_record (struct describer *r)
   if (!log_read_names (r->region, &r->g, &r->find.super, LOG_RECORD, r->writer.buffer, r->writer.checksum, &names))
     complain (r, "record of the volume: torn or corrupt");
   r->d->lacks_names |= names.id == NULL;
-  r->d->record = g_steal_pointer (&names.id);
+  r->d->record = record_parse (names.id);
   log_names_clear (&names);
 }
 
@@ -304,7 +304,7 @@ log_description_clear (struct log_description *d)
     log_names_clear (&d->legs[i].names);
   for (i = 0; i < G_N_ELEMENTS (d->places); i++)
     g_free (d->places[i]);
-  g_free (d->record);
+  record_free (d->record);
   g_strfreev (d->invalid);
   memset (d, 0, sizeof *d);
 }

@@ -38,7 +38,7 @@ struct log_description {
   int copy;                     /* number of this copy, or -1 if its label is invalid */
   int leg;                      /* the slot of the leg whose label this copy is, or -1 */
   uint64_t date;                /* of the last change, in nsec since 1970; 0: not known */
-  char *record;                 /* see dm_log_record; NULL: there is none */
+  struct record *record;        /* see dm_log_record; NULL: there is none */
   uint64_t copies;              /* those in use: bit i is copy number i */
   char *places[DM_IO_MAX_REGIONS]; /* of copies by number; NULL: not known */
   unsigned int num_legs;

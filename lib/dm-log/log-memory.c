@@ -430,15 +430,15 @@ dm_log_get_leg (struct dm_log *log, unsigned int leg,
   pthread_mutex_unlock (&log->lock);
 }
 
-char *
+struct record *
 dm_log_record (struct dm_log *log)
 {
-  char *text;
+  g_autofree char *text = NULL;
 
   pthread_mutex_lock (&log->lock);
   text = g_strdup ((log->legs[LOG_RECORD].former ?: &log->legs[LOG_RECORD].names)->id);
   pthread_mutex_unlock (&log->lock);
-  return text;
+  return record_parse (text);
 }
 
 struct dm_log_progress

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "config/config-file.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "host/call.h"
 #include "host/files.h"
 #include "host/follow.h"
@@ -284,9 +284,10 @@ id_at (const struct inventory *all, GHashTable *ids, const char *address)
 
 /* The address that the machine of SPARE has moved to, a part of ALL; or NULL. */
 static const char *
-new_address (const struct inventory *all, GHashTable *ids, const char *record, const char *spare)
+new_address (const struct inventory *all, GHashTable *ids, const struct record *record,
+             const char *spare)
 {
-  g_autofree char *id = record_identity (record, RECORD_MACHINE, spare);
+  const char *id = record_identity (record, RECORD_MACHINE, spare);
   const struct inventory_machine *now = id != NULL ? inventory_machine (all, id) : NULL;
   AUTO_MACHINE was = { .address = NULL };
 
@@ -298,13 +299,13 @@ new_address (const struct inventory *all, GHashTable *ids, const char *record, c
 
 /* True if the machine of SPARE has an entry at ADDRESS as well. */
 static bool
-has_arrived (const char *record, const char *spare, const char *address)
+has_arrived (const struct record *record, const char *spare, const char *address)
 {
-  g_autofree char *id = record_identity (record, RECORD_MACHINE, spare);
-  g_auto (GStrv) spares = record_spares (record);
+  const char *id = record_identity (record, RECORD_MACHINE, spare);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
 
   for (char **other = spares; *other != NULL; other++) {
-    g_autofree char *there = record_identity (record, RECORD_MACHINE, *other);
+    const char *there = record_identity (record, RECORD_MACHINE, *other);
     AUTO_MACHINE m;
 
     if (machine_parse (&m, *other) && strcmp (m.address, address) == 0)
@@ -342,12 +343,12 @@ static bool
 follow_spares_of (const struct host *host, const struct inventory *all, GHashTable *ids,
                   const struct inventory_volume *first)
 {
-  g_auto (GStrv) at_first = record_spares (first->log->record);
+  g_auto (GStrv) at_first = record_values (first->log->record, RECORD_SPARE);
   g_autoptr (Inventory) now = NULL;
   const struct inventory_volume *v = first;
 
   for (unsigned int calls = 0; v != NULL && inventory_is_certain (v); calls++) {
-    g_auto (GStrv) spares = record_spares (v->log->record);
+    g_auto (GStrv) spares = record_values (v->log->record, RECORD_SPARE);
     const char *address = NULL;
     char **spare = spares;
 

@@ -16,7 +16,7 @@
 #include "block-device/file/open-file.h"
 #include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "inspect/contents.h"
 #include "inspect/inspect-private.h"
 #include "inspect/inspect.h"

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/small-file.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "inspect/state-file.h"
 
 #define GENERATION "generation "
@@ -29,7 +29,7 @@ add_spec (GPtrArray *specs, struct spec *spec)
 }
 
 static void
-take_line (struct state_file *state, const char *line)
+take_line (struct state_file *state, GString *hardware, const char *line)
 {
   g_autofree char *text = g_strcompress (line);
 
@@ -41,8 +41,8 @@ take_line (struct state_file *state, const char *line)
     state->progress.sequence = g_ascii_strtoull (text + strlen (SEQUENCE), NULL, 10);
   else if (g_str_has_prefix (text, OWNER))
     g_strlcpy (state->progress.owner, text + strlen (OWNER), sizeof state->progress.owner);
-  else if (g_str_has_prefix (text, RECORD_DISK "-"))
-    g_string_append_printf (state->hardware, "%s\n", line);
+  else if (record_key_of (line) == RECORD_DISK)
+    g_string_append_printf (hardware, "%s\n", line);
   else if (g_str_has_prefix (text, LOG))
     add_spec (state->logs, spec_parse_log (text + strlen (LOG), NULL));
   else
@@ -55,13 +55,13 @@ state_file_read (const char *path, struct state_file *state, char **error)
 {
   g_autofree char *text = NULL;
   g_auto (GStrv) lines = NULL;
+  g_autoptr (GString) hardware = g_string_new (NULL);
   size_t length = 0;
   const int r = path != NULL ? small_file_read (path, MAX_BYTES, &text, &length) : -ENOENT;
 
   *state = (struct state_file){
     .regions = spec_array_new (),
     .logs = spec_array_new (),
-    .hardware = g_string_new (NULL),
   };
   if (r == -ENOENT || r == -ENOTDIR || (r == 0 && length == 0))
     return true;
@@ -74,7 +74,8 @@ state_file_read (const char *path, struct state_file *state, char **error)
   lines = g_strsplit (text, "\n", -1);
   state->uuid = g_strdup (lines[0] + strlen (STATE_FILE_VOLUME));
   for (char **line = lines + 1; *line != NULL; line++)
-    take_line (state, *line);
+    take_line (state, hardware, *line);
+  state->hardware = hardware->len > 0 ? record_parse (hardware->str) : NULL;
   return true;
 }
 
@@ -84,7 +85,7 @@ state_file_clear (struct state_file *state)
   g_free (state->uuid);
   g_ptr_array_unref (state->regions);
   g_ptr_array_unref (state->logs);
-  g_string_free (state->hardware, TRUE);
+  record_free (state->hardware);
 }
 
 static void
@@ -114,7 +115,8 @@ state_file_is_reached (const struct state_file *state, const struct log_descript
 char *
 state_file_compose (struct dm_log *log, struct dm_log_progress progress)
 {
-  g_autofree char *record = dm_log_record (log), *hardware = record_all_hardware (record);
+  g_autoptr (Record) record = dm_log_record (log);
+  g_autofree char *hardware = record_all_hardware (record);
   GString *text = g_string_new (NULL);
   struct dm_log_copy_status copy;
   struct dm_log_leg leg;

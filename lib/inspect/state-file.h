@@ -18,7 +18,7 @@ struct state_file {
   char *uuid; /* NULL: there is no such file */
   struct dm_log_progress progress;
   GPtrArray *regions, *logs; /* struct spec */
-  GString *hardware;         /* of its disks, as in a record (record.h) */
+  struct record *hardware;   /* of its disks, or NULL */
 };
 
 /* A file that does not exist is no error.  *STATE is to be cleared in any case. */

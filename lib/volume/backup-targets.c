@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/backup-targets.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"
@@ -104,11 +104,11 @@ static bool
 store (const struct backup *b, const struct backup_status *new, char **error)
 {
   g_autofree char *old = line_of (&b->status), *line = new != NULL ? line_of (new) : NULL;
-  char *record = registry_begin (b->all->v->registry);
+  struct record *record = registry_begin (b->all->v->registry);
 
-  record_remove (&record, RECORD_BACKUP, old);
+  record_remove (record, RECORD_BACKUP, old);
   if (line != NULL)
-    record_add (&record, RECORD_BACKUP, line);
+    record_add (record, RECORD_BACKUP, line);
   return registry_end (b->all->v->registry, record, error);
 }
 
@@ -116,7 +116,7 @@ struct backups *
 backups_new (struct volume *v)
 {
   struct backups *all = g_new (struct backups, 1);
-  g_autofree char *record = dm_log_record (v->log);
+  g_autoptr (Record) record = dm_log_record (v->log);
   g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
 
   *all = (struct backups){ v, .list = g_ptr_array_new () };
@@ -242,8 +242,8 @@ bool
 backup_note_instant (struct backup *b, uint64_t instant, char **error)
 {
   const struct period now = { instant / NSEC_PER_MSEC, instant / NSEC_PER_MSEC };
-  char *record = registry_begin (b->all->v->registry);
-  g_autofree char *old = record_get (record, RECORD_BACKUP_HISTORY);
+  struct record *record = registry_begin (b->all->v->registry);
+  const char *old = record_get (record, RECORD_BACKUP_HISTORY);
   g_autoptr (GString) text = g_string_new (NULL);
   struct periods p = parse_periods (old);
 
@@ -255,8 +255,7 @@ backup_note_instant (struct backup *b, uint64_t instant, char **error)
   for (size_t i = 0; i < PERIODS; i++)
     g_string_append_printf (text, "%011" PRIx64 " %011" PRIx64 " ", p.each[i].first,
                             p.each[i].last);
-  record_remove (&record, RECORD_BACKUP_HISTORY, NULL);
-  record_add (&record, RECORD_BACKUP_HISTORY, g_strchomp (text->str));
+  record_set (record, RECORD_BACKUP_HISTORY, g_strchomp (text->str));
   b->all->has_period = true;
   return registry_end (b->all->v->registry, record, error);
 }

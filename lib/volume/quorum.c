@@ -13,7 +13,7 @@
 
 #include <inttypes.h>
 
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 
@@ -39,7 +39,7 @@ find_legs (const struct volume *v, bool on_leg_servers)
 void
 quorum_follow_record (struct volume *v)
 {
-  g_autofree char *record = dm_log_record (v->log);
+  g_autoptr (Record) record = dm_log_record (v->log);
 
   if (dm_log_voters (v->log) != 0 && record_has (record, RECORD_COUNTED, RECORD_COUNTED_SERVERS))
     dm_log_count_only (v->log, is_on_leg_server);
@@ -51,10 +51,9 @@ quorum_expect_stranger (struct volume *v, char **error)
   if (dm_log_voters (v->log) == 0 || find_legs (v, false) != 0)
     return true;
 
-  char *record = registry_begin (v->registry);
+  struct record *record = registry_begin (v->registry);
 
-  record_remove (&record, RECORD_COUNTED, NULL);
-  record_add (&record, RECORD_COUNTED, RECORD_COUNTED_SERVERS);
+  record_set (record, RECORD_COUNTED, RECORD_COUNTED_SERVERS);
 
   const bool ok = registry_end (v->registry, record, error);
 
@@ -84,11 +83,9 @@ quorum_remark_on_leg (struct volume *v, unsigned int slot, struct command_contex
 }
 
 static uint64_t
-quorum_in (const char *record)
+quorum_in (const struct record *record)
 {
-  g_autofree char *quorum = record_get (record, "quorum");
-
-  return quorum != NULL ? g_ascii_strtoull (quorum, NULL, 10) : 0;
+  return record_number (record, RECORD_QUORUM, 0);
 }
 
 /* With a majority log, writes wait for legs that do not answer; else a start can do without. */
@@ -103,7 +100,7 @@ count_answering (struct volume *v, unsigned long legs)
 static bool
 leaves_recorded (struct volume *v, unsigned int slot, unsigned int left, char **error)
 {
-  g_autofree char *record = dm_log_record (v->log);
+  g_autoptr (Record) record = dm_log_record (v->log);
 
   return left == 0 || quorum_in (record) <= left ||
          refuse (error,
@@ -140,7 +137,7 @@ quorum_may_remove (struct volume *v, unsigned int slot, char **error)
 }
 
 bool
-quorum_may_record (struct volume *v, const char *record, char **error)
+quorum_may_record (struct volume *v, const struct record *record, char **error)
 {
   const uint64_t quorum = quorum_in (record);
   const unsigned int all = dm_log_count_lasting (v->log, ~0UL),

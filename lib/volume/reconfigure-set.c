@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "config/rebuild-after.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/machines/rebuilder.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
@@ -18,7 +18,7 @@
 
 /* RECORD has a new value for KEY. */
 static bool
-may_record (struct volume *v, const char *key, const char *record, char **error)
+may_record (struct volume *v, const char *key, const struct record *record, char **error)
 {
   if (strcmp (key, REBUILD_AFTER) == 0 && v->cluster == NULL &&
       rebuild_after_recorded (record) != 0)
@@ -30,7 +30,7 @@ may_record (struct volume *v, const char *key, const char *record, char **error)
 static void
 remark_on_effect (const struct volume *v, const char *key, struct volume_change *c)
 {
-  g_autofree char *given = record_get (v->params.settings, key);
+  const char *given = record_get (v->params.settings, record_key_of (key));
   const bool applies_at_once = strcmp (key, "owner") == 0 || strcmp (key, REBUILD_AFTER) == 0;
 
   if (given != NULL)
@@ -49,10 +49,10 @@ volume_set (struct volume *v, struct volume_change *c, char **error)
     return false;
 
   g_autofree char *key = g_ascii_strdown (c->what, (gssize)strcspn (c->what, "="));
-  char *record = registry_begin (v->registry);
+  struct record *record = registry_begin (v->registry);
 
-  if (!params_change_record (&record, c->what, error) || !may_record (v, key, record, error))
-    g_clear_pointer (&record, g_free);
+  if (!params_change_record (record, c->what, error) || !may_record (v, key, record, error))
+    g_clear_pointer (&record, record_free);
   if (!registry_end (v->registry, record, error) || *error != NULL)
     return false;
   rebuilder_wake (v->rebuilder);

@@ -7,13 +7,12 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "block-device/file/timeout/closer.h"
-#include "config/record.h"
-#include "config/retired.h"
+#include "config/record-room.h"
+#include "dm-log/record.h"
 #include "inspect/state-file.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
@@ -46,7 +45,7 @@ struct registry {
 };
 
 static void
-add_location (char **record, const char *id, const struct spec *spec,
+add_location (struct record *record, const char *id, const struct spec *spec,
               const struct identity *identity)
 {
   g_autofree char *disk = spec != NULL ? spec_quote (spec->absolute, "") : NULL;
@@ -57,7 +56,7 @@ add_location (char **record, const char *id, const struct spec *spec,
 }
 
 static void
-add_locations (const struct registry *r, char **record, const struct membership *log)
+add_locations (const struct registry *r, struct record *record, const struct membership *log)
 {
   FOR_EACH_SLOT (i, log) {
     const struct log_names *names = &log->log.legs[i].names;
@@ -82,16 +81,16 @@ registry_add_alias (struct registry *r, unsigned int slot, const char *text, cha
   if (id == NULL || g_strcmp0 (id, log->log.legs[slot].names.id) == 0)
     return true;
 
-  char *record = registry_begin (r);
+  struct record *record = registry_begin (r);
 
-  add_location (&record, id, spec, &log->legs[slot].identity);
+  add_location (record, id, spec, &log->legs[slot].identity);
   return registry_end (r, record, error);
 }
 
 /* If a file was renamed to where it is SEEN, forget its identity at the old location. */
 static void
-forget_former_location (char **record, const struct membership *log, struct inspections *all,
-                        const struct inspection *seen)
+forget_former_location (struct record *record, const struct membership *log,
+                        struct inspections *all, const struct inspection *seen)
 {
   FOR_EACH_SLOT (i, log)
     if (membership_has_duplicate_id (log, i))
@@ -112,9 +111,9 @@ forget_former_location (char **record, const struct membership *log, struct insp
 
 /* Copy the hardware that OLD records for LABEL, which may be NULL or any other identity. */
 static void
-keep_hardware (char **record, const char *old, const char *label)
+keep_hardware (struct record *record, const struct record *old, const char *label)
 {
-  g_autofree char *known = label != NULL ? record_identity (old, RECORD_DISK, label) : NULL;
+  const char *known = label != NULL ? record_identity (old, RECORD_DISK, label) : NULL;
 
   if (known != NULL)
     record_set_identity (record, RECORD_DISK, label, known);
@@ -130,21 +129,20 @@ registry_expect_disk (struct registry *r, const struct spec *part)
   if (seen->identity.kind != IDENTITY_LABEL)
     return;
 
-  char *record = registry_begin (r);
+  struct record *record = registry_begin (r);
 
   r->expected = seen->identity;
-  record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
+  record_set_hardware (record, seen->identity.text, identity_text (&seen->medium->hardware));
   if (!registry_end (r, record, &why)) /* a new disk may be the remedy for that */
     owner_debug (r->owner, "the hardware of %s: %s", part->text, why);
 }
 
 /* Record the hardware of labelled legs, and the sector size.  Absent legs keep their entries. */
 static void
-add_hardware (const struct registry *r, char **record, const char *old,
+add_hardware (const struct registry *r, struct record *record, const struct record *old,
               const struct membership *log)
 {
-  g_autofree char *text = record_get (old, RECORD_SECTOR_SIZE);
-  uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : DM_IO_SECTOR_SIZE;
+  uint64_t size = record_number (old, RECORD_SECTOR_SIZE, DM_IO_SECTOR_SIZE);
   bool has_disk = false;
 
   FOR_EACH_SLOT (i, log) {
@@ -164,17 +162,17 @@ add_hardware (const struct registry *r, char **record, const char *old,
   if (has_disk) {
     g_autofree char *value = g_strdup_printf ("%" G_GUINT64_FORMAT, size);
 
-    record_remove (record, RECORD_SECTOR_SIZE, NULL);
-    record_add (record, RECORD_SECTOR_SIZE, value);
+    record_set (record, RECORD_SECTOR_SIZE, value);
   }
 }
 
 /* With IDENTITY NULL the copy keeps its entry from OLD. */
 static void
-add_copy (char **record, const char *old, const char *path, sector_t sector, const char *identity)
+add_copy (struct record *record, const struct record *old, const char *path, sector_t sector,
+          const char *identity)
 {
   g_autofree char *id = spec_id (&(struct spec){ .absolute = (char *)path, .sector = sector });
-  g_autofree char *known = record_identity (old, RECORD_COPY, id);
+  const char *known = record_identity (old, RECORD_COPY, id);
 
   if (identity != NULL || known != NULL)
     record_set_identity (record, RECORD_COPY, id, identity != NULL ? identity : known);
@@ -186,7 +184,7 @@ add_copy (char **record, const char *old, const char *path, sector_t sector, con
  * device name.  So these entries are kept, too.
  */
 static void
-add_copies (const struct registry *r, char **record, const char *old)
+add_copies (const struct registry *r, struct record *record, const struct record *old)
 {
   struct dm_log_copy_status copy;
 
@@ -219,7 +217,7 @@ add_copies (const struct registry *r, char **record, const char *old)
  * copy that is out of use.
  */
 static void
-add_awaited_copies (const struct registry *r, char **record, const char *old)
+add_awaited_copies (const struct registry *r, struct record *record, const struct record *old)
 {
   record_remove (record, RECORD_COPY, NULL);
   FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY) {
@@ -238,34 +236,16 @@ add_awaited_copies (const struct registry *r, char **record, const char *old)
   }
 }
 
-static int
-compare_lines (const void *a, const void *b)
-{
-  return strcmp (*(char *const *)a, *(char *const *)b);
-}
-
-/* A record that only has its lines in another order is not written. */
-static bool
-has_same_lines (const char *a, const char *b)
-{
-  g_auto (GStrv) x = g_strsplit (a != NULL ? a : "", "\n", -1),
-                 y = g_strsplit (b != NULL ? b : "", "\n", -1);
-
-  qsort (x, g_strv_length (x), sizeof *x, compare_lines);
-  qsort (y, g_strv_length (y), sizeof *y, compare_lines);
-  return g_strv_equal ((const char *const *)x, (const char *const *)y);
-}
-
 static void
-add_members (const struct registry *r, char **record, const struct membership *log)
+add_members (const struct registry *r, struct record *record, const struct membership *log)
 {
-  g_autofree char *old = g_strdup (*record);
-  g_auto (GStrv) spares = record_spares (old);
+  g_autoptr (Record) old = record_copy (record);
+  g_auto (GStrv) spares = record_values (old, RECORD_SPARE);
 
   record_forget_identities (record, RECORD_DISK);
   record_forget_identities (record, RECORD_COPY);
   for (char **spare = spares; *spare != NULL; spare++) {
-    g_autofree char *label = record_identity (old, RECORD_SPARE, *spare);
+    const char *label = record_identity (old, RECORD_SPARE, *spare);
 
     keep_hardware (record, old, label);
   }
@@ -273,10 +253,6 @@ add_members (const struct registry *r, char **record, const struct membership *l
   add_copies (r, record, old);
   add_awaited_copies (r, record, old);
   add_hardware (r, record, old, log);
-  if (has_same_lines (*record, old)) {
-    g_free (*record);
-    *record = g_steal_pointer (&old);
-  }
 }
 
 unsigned int
@@ -284,44 +260,52 @@ registry_note_members (struct registry *r)
 {
   g_autoptr (Membership) log = membership_of_log (r->log);
   g_autofree char *why = NULL;
-  char *record = registry_begin (r);
+  struct record *record = registry_begin (r);
 
-  add_members (r, &record, log);
+  add_members (r, record, log);
 
-  g_autofree char *size = record_get (record, RECORD_SECTOR_SIZE);
+  const uint64_t size = record_number (record, RECORD_SECTOR_SIZE, 0);
 
   if (!registry_end (r, record, &why))
     owner_debug (r->owner, "what the members are: %s", why);
-  return size != NULL && g_ascii_strtoull (size, NULL, 10) == DM_IO_PAGE_SIZE ? DM_IO_PAGE_SIZE : 0;
+  return size == DM_IO_PAGE_SIZE ? DM_IO_PAGE_SIZE : 0;
 }
 
 /*----------------------------------------------------------------------
  * The record and the file
  */
 
-char *
+struct record *
 registry_begin (struct registry *r)
 {
   pthread_mutex_lock (&r->record_lock);
-  return dm_log_record (r->log);
+  return dm_log_record (r->log) ?: record_new ();
 }
 
-bool
-registry_end (struct registry *r, char *record, char **error)
+/* As record_room_make; NULL if RECORD fits as it is. */
+static char **
+make_room (const struct registry *r, struct record *record, const struct record *old)
 {
-  g_autofree char *dropped = retired_make_room (&record, DM_LOG_MAX_ID);
-  g_autofree char *new = record, *old = dm_log_record (r->log);
-  const bool is_changed = record != NULL && g_strcmp0 (record, old) != 0;
-  const int err = is_changed ? -dm_log_set_record (r->log, new) : 0;
+  if (record_length (record) <= DM_LOG_MAX_ID)
+    return NULL;
 
-  pthread_mutex_unlock (&r->record_lock);
-  if (is_changed && err == 0) /* the commit has woken the job before the new record showed */
-    registry_wake (r);
-  if (dropped != NULL && err == 0)
-    owner_error (r->owner,
-                 "the log has no room to list the retired replicas on %s; name that address to "
-                 "'dmioctl machine prune'",
-                 dropped);
+  g_autoptr (Membership) log = membership_of_log (r->log);
+  g_autoptr (Record) present = record_new ();
+  add_locations (r, present, log);
+  return record_room_make (record, old, present);
+}
+
+/* With record_lock.  *LOSSES is set as by make_room. */
+static bool
+store (struct registry *r, struct record *record, const struct record *old, char ***losses,
+       char **error)
+{
+  if (!record_room_check (record, old, error))
+    return false;
+  *losses = make_room (r, record, old);
+
+  g_autofree char *text = record_format (record);
+  const int err = -dm_log_set_record (r->log, text);
   if (err == ENOSPC)
     return refuse (error,
                    "with more than %d legs the log has no room for settings, spares and "
@@ -332,10 +316,26 @@ registry_end (struct registry *r, char *record, char **error)
                    "settings and spares cannot be recorded, as the file system of a copy of the "
                    "log is full; free some space there");
   if (err == ENAMETOOLONG)
-    return refuse (
-      error,
-      "the log has no room for more settings and spares; remove a spare, or forget a backup");
+    return refuse (error, "the log has no room for more settings and spares; remove a spare, "
+                          "delete a snapshot, or forget a backup");
   return err == 0 || refuse (error, "that cannot be recorded, as the log cannot be written");
+}
+
+bool
+registry_end (struct registry *r, struct record *record, char **error)
+{
+  g_autoptr (Record) old = dm_log_record (r->log);
+  g_auto (GStrv) losses = NULL;
+  const bool is_changed = record != NULL && !record_is_equivalent (record, old);
+  const bool ok = !is_changed || store (r, record, old, &losses, error);
+
+  pthread_mutex_unlock (&r->record_lock);
+  record_free (record);
+  if (is_changed && ok) /* the commit has woken the job before the new record showed */
+    registry_wake (r);
+  for (char **loss = losses; ok && loss != NULL && *loss != NULL; loss++)
+    owner_error (r->owner, "%s", *loss);
+  return ok;
 }
 
 /* With watch_lock.  WHY is NULL if the file is written. */
@@ -441,7 +441,7 @@ registry_new (struct volume *v, const struct application *a)
   struct registry *r = g_new (struct registry, 1);
   g_autoptr (Membership) membership = membership_of_log (v->log);
   g_autofree char *why = NULL;
-  char *record;
+  struct record *record;
 
   *r = (struct registry){ v->log,
                           &v->owner,
@@ -458,21 +458,21 @@ registry_new (struct volume *v, const struct application *a)
     r->watchdog = job_new (v->scheduler, watchdog_job, r);
   }
   record = registry_begin (r);
-  if (record == NULL)
-    record = params_first_record (p, plan->log != NULL);
+  if (record_length (record) == 0)
+    params_first_record (p, plan->log != NULL, record);
   if (plan->log != NULL)
-    record_remove (&record, RECORD_CREATE, NULL);
+    record_remove (record, RECORD_CREATE, NULL);
   if (plan->is_copy)
-    record_disinherit (&record, p->state != NULL ? p->name : NULL);
+    record_disinherit (record, p->state != NULL ? p->name : NULL);
   else
-    add_locations (r, &record, membership);
+    add_locations (r, record, membership);
   FOR_EACH_PLANNED (leg, plan->legs) {
     const struct inspection *seen = inspect (a->seen, leg->spec);
     g_autofree char *id = spec_id (leg->spec);
 
-    add_location (&record, id, leg->spec, &seen->identity);
+    add_location (record, id, leg->spec, &seen->identity);
     if (r->is_log_elsewhere)
-      forget_former_location (&record, membership, a->seen, seen);
+      forget_former_location (record, membership, a->seen, seen);
   }
   if (!registry_end (r, record, &why))
     owner_message (r->owner, "%s", why);
@@ -484,10 +484,10 @@ registry_update (struct registry *r)
 {
   g_autoptr (Membership) log = membership_of_log (r->log);
   g_autofree char *why = NULL;
-  char *record = registry_begin (r);
+  struct record *record = registry_begin (r);
 
-  add_locations (r, &record, log);
-  add_members (r, &record, log);
+  add_locations (r, record, log);
+  add_members (r, record, log);
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
   if (r->path != NULL)
@@ -497,12 +497,13 @@ registry_update (struct registry *r)
 uint64_t
 registry_named_copies (struct registry *r)
 {
-  g_autofree char *record = dm_log_record (r->log);
+  g_autoptr (Record) record = dm_log_record (r->log);
   uint64_t set = 0;
 
   for (guint i = 0; i < r->named_logs->len; i++) {
     const struct spec *named = r->named_logs->pdata[i];
-    g_autofree char *id = spec_id (named), *known = record_identity (record, RECORD_COPY, id);
+    g_autofree char *id = spec_id (named);
+    const char *known = record_identity (record, RECORD_COPY, id);
 
     FOR_EACH_DEVICE (struct device, d, r->devices, DEVICE_COPY)
       if (strcmp (d->spec->absolute, named->absolute) == 0 ||
@@ -517,11 +518,11 @@ registry_retire_copies (struct registry *r, uint64_t before)
 {
   const uint64_t now = registry_named_copies (r);
   g_autofree char *why = NULL;
-  char *record = registry_begin (r);
+  struct record *record = registry_begin (r);
 
   for (guint i = 0; i < r->named_logs->len && r->path != NULL; i++)
     if ((before ^ now) >> i & 1)
-      record_set_identity (&record, RECORD_REMOVED,
+      record_set_identity (record, RECORD_REMOVED,
                            ((const struct spec *)r->named_logs->pdata[i])->absolute,
                            now >> i & 1 ? NULL : "yes");
   if (!registry_end (r, record, &why))

@@ -16,6 +16,7 @@
 
 struct application;
 struct dm_mirror;
+struct record;
 struct registry;
 struct spec;
 struct volume;
@@ -51,10 +52,11 @@ extern void registry_expect_disk (struct registry *r, const struct spec *part);
 extern unsigned int registry_note_members (struct registry *r);
 
 /* registry_begin locks the record and returns a copy to edit. registry_end stores and frees the
- * copy, and returns true if it is durable.  With RECORD NULL it only unlocks.
+ * copy, and returns true if it is durable.  With RECORD NULL it only unlocks.  A change of
+ * only the order of lines is not stored.
  */
-extern char *registry_begin (struct registry *r);
-extern bool registry_end (struct registry *r, char *record, char **error);
+extern struct record *registry_begin (struct registry *r);
+extern bool registry_end (struct registry *r, struct record *record, char **error);
 
 /* registry_stop writes the file once more, before the log is freed.  R may be NULL. */
 extern void registry_stop (struct registry *r);

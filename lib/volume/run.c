@@ -13,13 +13,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/registry.h"
 #include "volume/run.h"
 #include "volume/volume-private.h"
-
-#define RECORD_STOPPED "stopped"
-#define RECORD_RESTARTING "restarting"
 
 enum { ID, LOCATION, FIRST, HOST, WORDS };
 
@@ -36,34 +33,22 @@ struct run {
 
 /* Other hosts cannot see the configuration of this one, but have to judge the volume by it. */
 static void
-note_quorum (struct volume *v, char **record)
+note_quorum (struct volume *v, struct record *record)
 {
   g_autofree char *text = g_strdup_printf ("%u", v->params.quorum);
   const bool has_one = v->params.quorum != 0 && dm_log_voters (v->log) != 0;
 
-  if (v->params.maintenance || record_has (*record, RECORD_RUN_QUORUM, text))
-    return;
-  record_remove (record, RECORD_RUN_QUORUM, NULL);
-  if (has_one)
-    record_add (record, RECORD_RUN_QUORUM, text);
-}
-
-static void
-set_text (char **record, const char *text)
-{
-  if (record_has (*record, RECORD_RUN, text))
-    return;
-  record_remove (record, RECORD_RUN, NULL);
-  record_add (record, RECORD_RUN, text);
+  if (!v->params.maintenance)
+    record_set (record, RECORD_RUN_QUORUM, has_one ? text : NULL);
 }
 
 static bool
 store (const struct run *run, const char *text, char **why)
 {
-  char *record = registry_begin (run->v->registry);
+  struct record *record = registry_begin (run->v->registry);
 
-  set_text (&record, text);
-  note_quorum (run->v, &record);
+  record_set (record, RECORD_RUN, text);
+  note_quorum (run->v, record);
   return registry_end (run->v->registry, record, why);
 }
 
@@ -80,7 +65,8 @@ found_run (const struct run *run)
 struct run *
 run_new (struct volume *v, const struct term *last)
 {
-  g_autofree char *record = dm_log_record (v->log), *text = record_get (record, RECORD_RUN);
+  g_autoptr (Record) record = dm_log_record (v->log);
+  const char *text = record_get (record, RECORD_RUN);
   g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
   struct run *run = g_new (struct run, 1);
 
@@ -91,9 +77,9 @@ run_new (struct volume *v, const struct term *last)
   run->found = g_steal_pointer (&words);
 
   g_autofree char *kept = found_run (run), *why = NULL;
-  char *changed = registry_begin (v->registry);
+  struct record *changed = registry_begin (v->registry);
 
-  set_text (&changed, kept);
+  record_set (changed, RECORD_RUN, kept);
   if (!registry_end (v->registry, changed, &why))
     owner_debug (&v->owner, "the run: %s", why);
   return run;
@@ -199,25 +185,26 @@ run_note_stop (struct run *run)
   const bool restarts = __atomic_load_n (&run->restarts, __ATOMIC_RELAXED);
   g_autofree char *prefix = restarts ? restart_prefix (run->v) : NULL;
   g_autofree char *value = g_strconcat (prefix ?: "", claim_term (run->v->claim)->owner, NULL);
-  char *record = registry_begin (run->v->registry);
+  struct record *record = registry_begin (run->v->registry);
 
-  record_remove (&record, RECORD_STOPPED, NULL);
-  record_remove (&record, RECORD_RESTARTING, NULL);
-  record_add (&record, restarts ? RECORD_RESTARTING : RECORD_STOPPED, value);
+  record_remove (record, RECORD_STOPPED, NULL);
+  record_remove (record, RECORD_RESTARTING, NULL);
+  record_add (record, restarts ? RECORD_RESTARTING : RECORD_STOPPED, value);
   if (!registry_end (run->v->registry, record, &why))
     owner_message (&run->v->owner, "this server counts as dead only after dead-after=, as %s", why);
 }
 
 char *
-run_stopped_owner (const char *record)
+run_stopped_owner (const struct record *record)
 {
-  return record_get (record, RECORD_STOPPED);
+  return g_strdup (record_get (record, RECORD_STOPPED));
 }
 
 char *
-run_ended_owner (const struct volume *v, const char *record)
+run_ended_owner (const struct volume *v, const struct record *record)
 {
-  g_autofree char *prefix = restart_prefix (v), *value = record_get (record, RECORD_RESTARTING);
+  g_autofree char *prefix = restart_prefix (v);
+  const char *value = record_get (record, RECORD_RESTARTING);
   const bool follows = value != NULL && g_str_has_prefix (value, prefix);
 
   return run_stopped_owner (record) ?: g_strdup (follows ? value + strlen (prefix) : NULL);

@@ -13,6 +13,7 @@
 
 #include "block-device/term.h"
 
+struct record;
 struct run;
 struct volume;
 
@@ -48,8 +49,8 @@ extern void run_note_stop (struct run *run);
 /* The owner of the term of the last server that did so, by the log's RECORD, to be freed with
  * g_free; or NULL.
  */
-extern char *run_stopped_owner (const char *record);
+extern char *run_stopped_owner (const struct record *record);
 /* The same, or of the one that has ended for the restart that V completes. */
-extern char *run_ended_owner (const struct volume *v, const char *record);
+extern char *run_ended_owner (const struct volume *v, const struct record *record);
 
 #endif /* DMIO_VOLUME_RUN_H */

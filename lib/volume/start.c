@@ -19,11 +19,11 @@
 
 #include "base/clock.h"
 #include "cluster/predecessor.h"
-#include "config/record.h"
 #include "devices/overwrite.h"
 #include "dm-io/samples.h"
 #include "dm-log/log-rivals.h"
 #include "dm-log/log-unread.h"
+#include "dm-log/record.h"
 #include "volume/members/cluster.h"
 #include "volume/registry.h"
 #include "volume/run.h"
@@ -330,11 +330,14 @@ make_log (struct volume *v, struct findings *found, char **error)
   n = log_files_get (v->files, false, copies);
   n += log_files_get (v->files, true, copies + n);
 
-  g_autofree char *record = params_first_record (&v->params, false);
+  g_autoptr (Record) record = record_new ();
 
+  params_first_record (&v->params, false, record);
   if (v->owner.fills)
-    record_add (&record, RECORD_CREATE, RECORD_CREATE_BEGUN);
-  v->log = dm_log_new (found->outlook->has_leg_servers ? found->outlook->uuid : NULL, record, n,
+    record_add (record, RECORD_CREATE, RECORD_CREATE_BEGUN);
+
+  g_autofree char *text = record_format (record);
+  v->log = dm_log_new (found->outlook->has_leg_servers ? found->outlook->uuid : NULL, text, n,
                        copies, sectors, chunk, legs_count (v->legs), legs, error);
   if (v->log == NULL)
     return false;

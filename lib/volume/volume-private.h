@@ -129,7 +129,7 @@ extern void quorum_remark_on_leg (struct volume *v, unsigned int slot, struct co
  */
 extern bool quorum_may_fail (struct volume *v, unsigned int slot, char **error);
 extern bool quorum_may_remove (struct volume *v, unsigned int slot, char **error);
-extern bool quorum_may_record (struct volume *v, const char *record, char **error);
+extern bool quorum_may_record (struct volume *v, const struct record *record, char **error);
 
 /* reach.c: Finds out whether leg servers take new connections: see bdev_reach. */
 

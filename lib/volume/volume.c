@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/worker.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "inspect/stack.h"
 #include "volume/backup-targets.h"
 #include "volume/members/cluster.h"
@@ -123,18 +123,14 @@ volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **erro
   if (!labels_write_scrub (v->labels, ""))
     return refuse (error, "the label of a disk cannot be written; name another disk");
 
-  char *record = registry_begin (v->registry);
+  struct record *record = registry_begin (v->registry);
 
-  if (record_has (record, RECORD_CREATE, NULL)) {
-    record_remove (&record, RECORD_CREATE, NULL);
-    record_add (&record, RECORD_CREATE, RECORD_CREATE_DONE);
-  }
+  if (record_has (record, RECORD_CREATE, NULL))
+    record_set (record, RECORD_CREATE, RECORD_CREATE_DONE);
   if (is_thick)
-    record_add (&record, RECORD_THICK, "yes");
-  if (has_4k_sectors) {
-    record_remove (&record, RECORD_SECTOR_SIZE, NULL);
-    record_add (&record, RECORD_SECTOR_SIZE, "4096");
-  }
+    record_add (record, RECORD_THICK, "yes");
+  if (has_4k_sectors)
+    record_set (record, RECORD_SECTOR_SIZE, "4096");
   return registry_end (v->registry, record, error);
 }
 
@@ -250,10 +246,10 @@ volume_run (const struct volume *v)
 char *
 volume_socket_owner (const struct volume *v)
 {
-  g_autofree char *record = v->log != NULL ? dm_log_record (v->log) : NULL;
-  char *given = record_get (v->params.settings, "owner");
+  g_autoptr (Record) record = v->log != NULL ? dm_log_record (v->log) : NULL;
 
-  return given != NULL ? given : record_get (record, "owner");
+  return g_strdup (record_get (v->params.settings, RECORD_OWNER) ?:
+                                                                   record_get (record, RECORD_OWNER));
 }
 
 char *

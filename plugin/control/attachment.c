@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "config/record.h"
 #include "control/attachment.h"
 
 char *
@@ -23,11 +22,12 @@ attachment_path (const char *control)
 static char *
 last_value (char *const *lines, const char *key)
 {
-  char *value = NULL;
+  const size_t n = strlen (key);
 
-  for (guint i = g_strv_length ((char **)lines); i > 0 && value == NULL; i--)
-    value = record_get (lines[i - 1], key);
-  return value;
+  for (guint i = g_strv_length ((char **)lines); i-- > 0;)
+    if (strncmp (lines[i], key, n) == 0 && lines[i][n] == '=')
+      return g_strcompress (lines[i] + n + 1);
+  return NULL;
 }
 
 static char *
@@ -61,13 +61,14 @@ attachment_read (const char *control, struct attachment *a)
   const bool is_served = lock.l_type != F_UNLCK;
   g_auto (GStrv) lines = g_strsplit (text, "\n", 0);
   g_autofree char *instance = last_value (lines, ATTACHMENT_INSTANCE);
+  g_autofree char *ending = last_value (lines, ATTACHMENT_ENDING);
 
   close (fd);
   a->last_device = last_value (lines, ATTACHMENT_DEVICE);
   a->instance = g_ascii_strtoull (instance ?: "0", NULL, 10);
   a->is_served = is_served;
   a->relay = is_served ? MAX (lock.l_pid, 0) : 0;
-  a->is_ending = record_has (text, ATTACHMENT_ENDING, NULL);
+  a->is_ending = ending != NULL;
   if (!is_served && a->is_ending)
     return;
   a->device = g_strdup (a->last_device);

@@ -19,7 +19,7 @@
 #include "dm-mirror/monitor/health.h"
 #include "volume/backup-targets.h"
 #include "config/params.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/machines/rebuilder.h"
 #include "volume/run.h"
 #include "volume/scrub/scrub.h"
@@ -358,15 +358,15 @@ rebuild_as_variant (const struct volume *volume)
 static void
 put_record (GVariantBuilder *object, struct volume *volume)
 {
-  g_autofree char *record = volume_log (volume) != NULL ? dm_log_record (volume_log (volume)) : NULL;
-  g_auto (GStrv) spares = record_spares (record);
-  g_autofree char *history = record_get (record, RECORD_BACKUP_HISTORY);
+  g_autoptr (Record) record = volume_log (volume) != NULL ? dm_log_record (volume_log (volume)) : NULL;
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
+  const char *history = record_get (record, RECORD_BACKUP_HISTORY);
   GVariantBuilder list = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE ("av")), settings = MESSAGE_OBJECT;
 
   for (char **spare = spares; *spare != NULL; spare++)
     g_variant_builder_add (&list, "v", message_name (*spare));
   for (unsigned int i = 0; params_setting (i) != NULL; i++) {
-    g_autofree char *value = record_get (record, params_setting (i));
+    const char *value = record_get (record, record_key_of (params_setting (i)));
 
     if (value != NULL)
       message_put (&settings, params_setting (i), message_string (value));

@@ -9,12 +9,12 @@
 #include <sys/stat.h>
 #include <utime.h>
 
-#include "config/record.h"
 #include "csi/agent.h"
 #include "csi/host.h"
 #include "csi/mounts.h"
 #include "csi/process.h"
 #include "csi/volumes.h"
+#include "dm-log/record.h"
 
 #define MAX_THREADS 128
 #define SCRUB_SECONDS (30 * 86400)
@@ -212,7 +212,7 @@ restart (struct call *c, const char *name)
   if (!volumes_look_up (c, seen, name, &v))
     return false;
 
-  g_autofree char *run = v != NULL ? record_get (v->log->record, RECORD_RUN) : NULL;
+  const char *run = v != NULL ? record_get (v->log->record, RECORD_RUN) : NULL;
   if (run != NULL && g_str_has_prefix (run, a.run_id ?: ""))
     return volumes_configure (c, seen, v) &&
            process_must (

@@ -23,7 +23,7 @@
 #include "inspect/inspect.h"
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 
 /* How often, and how many microseconds apart, a copy that a server has open is read until it is
  * valid.
@@ -85,7 +85,8 @@ print_description (const struct log_description *d)
   g_autofree char *chunk = text_size (d->chunk * DM_IO_SECTOR_SIZE);
   g_autofree char *dirty = text_size (MIN (d->dirty * d->chunk, d->volume) *
                                       DM_IO_SECTOR_SIZE);
-  g_autofree char *recorded = record_get (d->record, "name"), *name = shown (recorded, "");
+  const char *recorded = record_get (d->record, RECORD_NAME);
+  g_autofree char *name = shown (recorded, "");
   unsigned int i;
 
   printf ("log: %s, version %u\n", d->uuid, d->version);

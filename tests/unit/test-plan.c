@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "assemble/scan.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 
 #define OURS "11111111-1111-4111-8111-111111111111"
 #define THEIRS "22222222-2222-4222-8222-222222222222"
@@ -136,27 +136,26 @@ label_of (unsigned int member, bool is_theirs)
   return on_disks ? identity_of_label (id) : thing_of (member, false, is_theirs);
 }
 
-static char *
+static struct record *
 make_record (bool is_theirs)
 {
   g_autofree char *plain = path_of ('g', "");
   g_autofree char *part = path_of ('g', ",sector=" G_STRINGIFY (DISK_LABEL_LOG_SECTOR));
-  char *record = NULL;
+  struct record *record = record_new ();
 
   for (const char *place = "ab"; *place != '\0'; place++) {
     g_autofree char *whole = path_of (*place, ""), *leg = leg_at (*place);
 
-    record_add_location (&record, whole);
-    record_add_location (&record, leg);
+    record_add_location (record, whole);
+    record_add_location (record, leg);
   }
   if (!on_disks)
     return record;
-  record_add (&record, "label-disks", "yes");
-  record_set_identity (&record, RECORD_COPY, plain, label_of (LOG_ONLY, is_theirs).text);
-  record_set_identity (&record, RECORD_COPY, part, label_of (LOG_ONLY, is_theirs).text);
+  record_add (record, RECORD_LABEL_DISKS, "yes");
+  record_set_identity (record, RECORD_COPY, plain, label_of (LOG_ONLY, is_theirs).text);
+  record_set_identity (record, RECORD_COPY, part, label_of (LOG_ONLY, is_theirs).text);
   for (unsigned int i = 0; i <= LOG_ONLY; i++)
-    record_set_hardware (&record, label_of (i, is_theirs).text,
-                         thing_of (i, false, is_theirs).text);
+    record_set_hardware (record, label_of (i, is_theirs).text, thing_of (i, false, is_theirs).text);
   return record;
 }
 
@@ -242,14 +241,15 @@ assume (struct inspections *all, const char *word)
 static void
 give_state (struct named_members *given, struct params *params)
 {
-  g_autofree char *record = make_record (false), *hardware = record_all_hardware (record);
+  g_autoptr (Record) record = make_record (false);
+  g_autofree char *hardware = record_all_hardware (record);
 
   params->state = g_strdup ("/state");
   params->degraded_auto = true;
   given->state.uuid = g_strdup (OURS);
   given->state.progress =
     (struct dm_log_progress){ .generation = 1, .epoch = 1, .sequence = SEQUENCE, .owner = OWNER };
-  g_string_append (given->state.hardware, hardware);
+  given->state.hardware = *hardware != '\0' ? record_parse (hardware) : NULL;
   for (const char *place = "ab"; *place != '\0'; place++) {
     g_autofree char *leg = leg_at (*place);
 

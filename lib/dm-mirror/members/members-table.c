@@ -322,8 +322,8 @@ may_add (const struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replac
 
 /* Called with both locks; releases the inner one meanwhile.  Returns the slot or -1. */
 static int
-record_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, const char *label, int replaced,
-            char **error)
+record_new_leg (struct dm_mirror *m, const struct dm_mirror_leg *leg, const char *label,
+                int replaced, char **error)
 {
   const struct dm_log_leg names = for_log (leg, label);
 
@@ -347,7 +347,7 @@ members_add (struct dm_mirror *m, const struct dm_mirror_leg *leg, int replaced,
 {
   const struct members *ms = members_admit (m);
   const int slot =
-    may_add (m, leg, &replaced, error) ? record_new (m, leg, leg->label, replaced, error) : -1;
+    may_add (m, leg, &replaced, error) ? record_new_leg (m, leg, leg->label, replaced, error) : -1;
 
   if (slot >= 0)
     take_new (m, leg, slot, "it is new");
@@ -651,7 +651,7 @@ members_move (struct dm_mirror *m, unsigned int leg, const struct leg_move *how,
   const bool may = members_written (m) & 1UL << leg ?
                      REFUSE (error, "region %u (%s) is in use", NAMED (&legs[leg])) :
                      may_move (m, leg, how->busy, to, error);
-  const int slot = may ? record_new (m, to, label, leg, error) : -1;
+  const int slot = may ? record_new_leg (m, to, label, leg, error) : -1;
 
   members_unlock (m);
   const bool taken_over = slot >= 0 && (how->verified ? dm_log_take_over (m->log, slot, leg) :

@@ -19,8 +19,8 @@
 #include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
 #include "config/dictionary.h"
-#include "config/record.h"
 #include "config/refuse.h"
+#include "dm-log/record.h"
 #include "host/commands/drain.h"
 #include "host/follow.h"
 #include "host/machines.h"
@@ -78,7 +78,7 @@ take_inventory (struct drain *d, char **error)
 static char *
 spare_on (const struct drain *d, const struct inventory_volume *v)
 {
-  g_auto (GStrv) spares = record_spares (v->log->record);
+  g_auto (GStrv) spares = record_values (v->log->record, RECORD_SPARE);
 
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_MACHINE m;

@@ -6,8 +6,8 @@
 #include <config.h>
 
 #include "config/dictionary.h"
-#include "config/record.h"
 #include "config/refuse.h"
+#include "dm-log/record.h"
 #include "host/commands/resync.h"
 #include "host/unseen.h"
 

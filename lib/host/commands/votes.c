@@ -11,7 +11,7 @@
 #include "cluster/heard-format.h"
 #include "cluster/predecessor.h"
 #include "cluster/tombstone.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "host/commands/delete.h"
 #include "host/commands/votes.h"
 #include "host/former.h"

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "cluster/placement.h"
 #include "config/rebuild-after.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/machines/rebuilder.h"
 #include "volume/machines/voter-surveys.h"
 #include "volume/members/cluster.h"
@@ -123,10 +123,10 @@ is_not_in (void *key, void *unused, void *set)
 static uint64_t
 present_delay (const struct volume *v)
 {
-  g_autofree char *record = dm_log_record (v->log);
-  const char *given = v->params.settings;
+  g_autoptr (Record) record = dm_log_record (v->log);
+  const struct record *given = v->params.settings;
 
-  return rebuild_after_recorded (record_has (given, REBUILD_AFTER, NULL) ? given : record);
+  return rebuild_after_recorded (record_has (given, RECORD_REBUILD_AFTER, NULL) ? given : record);
 }
 
 /* True if other members are missed than before, or the setting has changed. */

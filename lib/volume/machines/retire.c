@@ -18,7 +18,7 @@
 static char *
 read_forgotten (const struct volume *v)
 {
-  g_autofree char *record = dm_log_record (v->log);
+  g_autoptr (Record) record = dm_log_record (v->log);
   g_auto (GStrv) entries = retired_entries (record);
 
   if (*entries == NULL)
@@ -39,7 +39,7 @@ read_forgotten (const struct volume *v)
 }
 
 static uint64_t
-next_id (const char *record)
+next_id (const struct record *record)
 {
   g_autoptr (GArray) catalog = catalog_read (record);
   uint64_t id = g_get_real_time () / G_TIME_SPAN_MILLISECOND;
@@ -59,9 +59,9 @@ retire_record (struct volume *v, const char *location)
     return;
 
   g_autofree char *forgotten = read_forgotten (v), *why = NULL;
-  char *record = registry_begin (v->registry);
-  retired_add (&record, address, next_id (record));
-  retired_forget (&record, forgotten);
+  struct record *record = registry_begin (v->registry);
+  retired_add (record, address, next_id (record));
+  retired_forget (record, forgotten);
   if (!registry_end (v->registry, record, &why))
     owner_message (&v->owner,
                    "'dmioctl machine prune' may need the address %s to find the replica there: %s",

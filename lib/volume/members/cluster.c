@@ -10,8 +10,8 @@
 
 #include "base/clock.h"
 #include "cluster/tombstone.h"
-#include "config/record.h"
 #include "devices/write-gate.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "cluster/placement.h"
 #include "volume/members/cluster.h"
@@ -154,15 +154,16 @@ ask_about_rescue (struct cluster *c, const char *location)
 static void
 end_growth (struct cluster *c, uint64_t size, const struct dm_mirror_status *status)
 {
-  g_autofree char *now = dm_log_record (c->v->log), *sizes = record_get (now, RECORD_SHORT);
+  g_autoptr (Record) now = dm_log_record (c->v->log);
+  const char *sizes = record_get (now, RECORD_SHORT);
   g_autofree char *why = NULL;
 
   if (sizes == NULL || status->in_sync < status->num_legs ||
       size < g_ascii_strtoull (sizes + strcspn (sizes, " "), NULL, 10))
     return;
 
-  char *record = registry_begin (c->v->registry);
-  record_remove (&record, RECORD_SHORT, sizes);
+  struct record *record = registry_begin (c->v->registry);
+  record_remove (record, RECORD_SHORT, sizes);
   if (!registry_end (c->v->registry, record, &why))
     owner_debug (&c->v->owner, "%s", why);
 }
@@ -529,14 +530,13 @@ cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct c
 static bool
 record_growth (struct cluster *c, sector_t wanted, char **error)
 {
-  char *record = registry_begin (c->v->registry);
-  g_autofree char *old = record_get (record, RECORD_SHORT);
+  struct record *record = registry_begin (c->v->registry);
+  const char *old = record_get (record, RECORD_SHORT);
   g_autofree char *sizes = g_strdup_printf (
     "%" PRIu64 " %" PRIu64, old != NULL ? g_ascii_strtoull (old, NULL, 10) : size_of_volume (c),
     wanted * DM_IO_SECTOR_SIZE);
 
-  record_remove (&record, RECORD_SHORT, NULL);
-  record_add (&record, RECORD_SHORT, sizes);
+  record_set (record, RECORD_SHORT, sizes);
   return registry_end (c->v->registry, record, error);
 }
 

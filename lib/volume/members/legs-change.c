@@ -15,9 +15,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "volume/members/legs-private.h"
 
@@ -250,9 +250,9 @@ announce (struct legs *legs, struct leg_row *row, uint64_t replica)
 static bool
 keeps_quorum (struct legs *legs, const struct leg_row *row, int slot, char **error)
 {
-  g_autofree char *record = dm_log_record (legs->log), *next = record_get (record, "quorum");
+  g_autoptr (Record) record = dm_log_record (legs->log);
   const unsigned int quorum =
-    MAX (dm_log_quorum (legs->log), next != NULL ? g_ascii_strtoull (next, NULL, 10) : 0);
+    MAX (dm_log_quorum (legs->log), record_number (record, RECORD_QUORUM, 0));
 
   if (slot < 0 || row->dev.region.bdev->leg_server != NULL || dm_log_voters (legs->log) == 0 ||
       !record_has (record, RECORD_COUNTED, NULL) || dm_log_counted (legs->log, 1UL << slot) == 0)
@@ -620,7 +620,7 @@ add_or_move (struct legs *legs, struct leg_row *row, const struct legs_addition 
         permit_of_log (a->recorded, seen) :
         labelling_permit (seen, spec, s.slot < 0 && legs->params->label_disks, a->cmd);
 
-  g_autofree char *record = dm_log_record (legs->log);
+  g_autoptr (Record) record = dm_log_record (legs->log);
   /* A leg's number is no consent to overwrite another device at that leg's location (L8). */
   const bool is_named =
     a->recorded == NULL && (g_path_is_absolute (a->text) || a->add != DM_MIRROR_ADD);

@@ -15,7 +15,7 @@
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "cluster/room.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/members/legs-private.h"
 
 sector_t
@@ -51,7 +51,7 @@ can_be_enlarged (const struct device *d)
 bool
 legs_are_thick (struct dm_log *log)
 {
-  g_autofree char *record = dm_log_record (log);
+  g_autoptr (Record) record = dm_log_record (log);
 
   return record_has (record, RECORD_THICK, NULL);
 }
@@ -135,15 +135,13 @@ has_room (const struct device *d, sector_t sectors, uint64_t *taken, char **erro
 
 /* 0 if there are none. */
 static uint64_t
-least_size (const char *record)
+least_size (const struct record *record)
 {
-  g_autofree char *text = record_get (record, RECORD_SHORT);
-
-  return text != NULL ? g_ascii_strtoull (text, NULL, 10) : 0;
+  return record_number (record, RECORD_SHORT, 0);
 }
 
 bool
-legs_is_short (const struct device *d, const char *record, sector_t volume)
+legs_is_short (const struct device *d, const struct record *record, sector_t volume)
 {
   const uint64_t least = least_size (record);
 
@@ -157,7 +155,7 @@ is_short_member (struct legs *legs, const struct device *d)
   if (legs->mirror == NULL || legs->log == NULL || d->region.count >= dm_log_volume (legs->log))
     return false;
 
-  g_autofree char *record = dm_log_record (legs->log);
+  g_autoptr (Record) record = dm_log_record (legs->log);
   return dm_mirror_find_leg (legs->mirror, d->id) >= 0 &&
          legs_is_short (d, record, dm_log_volume (legs->log));
 }

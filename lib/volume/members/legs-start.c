@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/members/legs-private.h"
 
 static struct leg_row *
@@ -299,8 +299,7 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
 static void
 keep_sector_size (const struct adoption *a)
 {
-  g_autofree char *text = record_get (a->log->log.record, RECORD_SECTOR_SIZE);
-  const uint64_t size = text != NULL ? g_ascii_strtoull (text, NULL, 10) : UINT64_MAX;
+  const uint64_t size = record_number (a->log->log.record, RECORD_SECTOR_SIZE, UINT64_MAX);
   bool has_other = false;
 
   for (guint i = 0; i < a->plan->legs->len; i++) {
@@ -318,7 +317,8 @@ keep_sector_size (const struct adoption *a)
         a->legs->owner,
         "region '%s': has sectors of %u bytes now, and the volume of %s, so it is not used; "
         "attach it as before, or use 'dmioctl replace'",
-        row->dev.spec->text, dm_bdev_block_size (row->dev.region.bdev), text);
+        row->dev.spec->text, dm_bdev_block_size (row->dev.region.bdev),
+        record_get (a->log->log.record, RECORD_SECTOR_SIZE));
       row->dev.fault = "its sectors are larger than those of the volume";
       device_close (a->legs->devices, &row->dev);
     }

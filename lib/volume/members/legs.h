@@ -195,9 +195,6 @@ typedef sector_t legs_make_room (void *context, sector_t wanted, struct command_
  */
 extern sector_t legs_usable_sectors (const struct device *leg);
 
-/* In the record, while legs on machines may have missed a growth: "LEAST WANTED", in bytes. */
-#define RECORD_SHORT "short"
-
 /* See RECORD_THICK. */
 extern bool legs_are_thick (struct dm_log *log);
 /* True if too few legs answer that are in sync or about to be, so that writes would go on waiting.
@@ -212,7 +209,7 @@ extern void legs_report_unallocated (const struct volume_owner *owner, const cha
 extern bool legs_may_grow (struct legs *legs, sector_t wanted, char **error);
 
 /* True if the open leg D is such a leg, going by the RECORD of a log for a VOLUME of that size. */
-extern bool legs_is_short (const struct device *d, const char *record, sector_t volume);
+extern bool legs_is_short (const struct device *d, const struct record *record, sector_t volume);
 /* If the leg with this ID is such a leg, have its machine enlarge it.  It must be open.  A
  * failure also sets *REASON, to a constant for the status of the leg.
  */

@@ -14,7 +14,7 @@
 #include "base/path.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
 

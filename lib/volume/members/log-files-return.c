@@ -17,8 +17,8 @@
 #include "block-device/file/open-file.h"
 #include "block-device/file/timeout/timeout.h"
 #include "cluster/machine.h"
-#include "config/record.h"
 #include "devices/overwrite.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "volume/members/log-files-private.h"
 
@@ -536,7 +536,7 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
   if (c->leg != NULL || c->dev.spec->is_uri || !is_away (c))
     return false;
 
-  g_autofree char *record = dm_log_record (f->log);
+  g_autoptr (Record) record = dm_log_record (f->log) ?: record_new ();
   const struct admitted disk = write_gate_admitted (c->dev.region.bdev);
   const struct identity known = IS_OPEN (c) ? disk.identity : c->dev.known;
 
@@ -547,7 +547,7 @@ follow_disk (struct log_files *f, struct copy *c, struct inspections *all)
     return false;
   }
   if (disk.identity.kind == IDENTITY_LABEL) /* the log may have been unable to record that */
-    record_set_hardware (&record, known.text, identity_text (&disk.hardware));
+    record_set_hardware (record, known.text, identity_text (&disk.hardware));
 
   AUTO_SPEC *spec =
     all != NULL ? judge_find_disk (inspect, all, inspect_disks (all), c->dev.spec, &known, record) :

@@ -12,9 +12,9 @@
 #include "assemble/judge.h"
 #include "base/clock.h"
 #include "block-device/file/timeout/timeout.h"
-#include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
+#include "dm-log/record.h"
 #include "volume/members/cluster.h"
 #include "volume/members/spares.h"
 #include "volume/machines/voter-surveys.h"
@@ -45,16 +45,16 @@ struct spares {
 };
 
 static struct identity
-recorded_identity (const char *record, const char *spare)
+recorded_identity (const struct record *record, const char *spare)
 {
-  g_autofree char *text = record_identity (record, RECORD_SPARE, spare);
+  const char *text = record_identity (record, RECORD_SPARE, spare);
 
   return identity_parse (text);
 }
 
 /* Where the SPARE is now, to be released; or NULL. */
 static struct spec *
-locate (struct inspections *all, const char *record, const char *spare, char **error)
+locate (struct inspections *all, const struct record *record, const char *spare, char **error)
 {
   const struct identity known = recorded_identity (record, spare);
   AUTO_SPEC *spec = spec_parse_region (spare, error);
@@ -89,9 +89,9 @@ locate (struct inspections *all, const char *record, const char *spare, char **e
 
 /* The spare that is recorded under the name of SPEC; to be freed with g_free. */
 static char *
-find_by_name (const char *record, const struct spec *spec)
+find_by_name (const struct record *record, const struct spec *spec)
 {
-  g_auto (GStrv) spares = record_spares (record);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
 
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_SPEC *was = spec_parse_region (*spare, NULL);
@@ -106,9 +106,10 @@ find_by_name (const char *record, const struct spec *spec)
  * other spare is read, as it may hang.  On other hardware the label counts only if IS_ACCEPTED.
  */
 static char *
-find_named (struct inspections *all, const char *record, const struct spec *spec, bool is_accepted)
+find_named (struct inspections *all, const struct record *record, const struct spec *spec,
+            bool is_accepted)
 {
-  g_auto (GStrv) spares = record_spares (record);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
 
   for (char **spare = spares; *spare != NULL; spare++) {
     const struct identity known = recorded_identity (record, *spare);
@@ -127,9 +128,9 @@ find_named (struct inspections *all, const char *record, const struct spec *spec
 
 /* The recorded spare that is or was at SPEC, or on its hardware; to be freed with g_free. */
 static char *
-find (const char *record, const struct spec *spec, bool is_accepted)
+find (const struct record *record, const struct spec *spec, bool is_accepted)
 {
-  g_auto (GStrv) spares = record_spares (record);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
   g_autoptr (Inspections) all = inspections_new ();
   char *named = find_named (all, record, spec, is_accepted);
 
@@ -228,7 +229,7 @@ is_member (const struct spares *s, const struct spec *spec, const struct identit
 }
 
 static void
-remove_from (char **record, const char *spare)
+remove_from (struct record *record, const char *spare)
 {
   record_remove (record, RECORD_SPARE, spare);
   record_set_identity (record, RECORD_SPARE, spare, NULL);
@@ -238,9 +239,9 @@ remove_from (char **record, const char *spare)
 static bool
 forget (struct spares *s, const char *spare, char **error)
 {
-  char *record = registry_begin (s->v->registry);
+  struct record *record = registry_begin (s->v->registry);
 
-  remove_from (&record, spare);
+  remove_from (record, spare);
   job_schedule (s->check, clock_now () + ROUND_NSEC);
   return registry_end (s->v->registry, record, error);
 }
@@ -251,8 +252,8 @@ forget (struct spares *s, const char *spare, char **error)
 static void
 probe_all (const struct spares *s)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
-  g_auto (GStrv) spares = record_spares (record);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
 
   for (char **spare = spares; *spare != NULL; spare++) {
     AUTO_SPEC *spec = spec_parse_region (*spare, NULL);
@@ -274,8 +275,8 @@ check (struct spares *s, struct command_context *cmd)
   probe_all (s);
   pthread_mutex_lock (&s->opening);
 
-  g_autofree char *record = dm_log_record (s->v->log);
-  g_auto (GStrv) spares = record_spares (record);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
 
   for (char **spare = spares; *spare != NULL; spare++) {
     const struct identity known = recorded_identity (record, *spare);
@@ -324,15 +325,15 @@ spares_review (struct spares *s)
  * gets the old address of that machine, so that it can still be followed by its id (Q8).
  */
 static void
-trade_addresses (char **record, const char *displaced, const char *id)
+trade_addresses (struct record *record, const char *displaced, const char *id)
 {
-  g_autofree char *other = record_identity (*record, RECORD_MACHINE, displaced);
-  g_auto (GStrv) spares = record_spares (*record);
+  const char *other = record_identity (record, RECORD_MACHINE, displaced);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
 
   if (other == NULL || id == NULL || strcmp (other, id) == 0)
     return;
   for (char **spare = spares; *spare != NULL; spare++) {
-    g_autofree char *known = record_identity (*record, RECORD_MACHINE, *spare);
+    const char *known = record_identity (record, RECORD_MACHINE, *spare);
     AUTO_MACHINE left = { .address = NULL };
     AUTO_MACHINE taken = { .address = NULL };
 
@@ -349,7 +350,7 @@ trade_addresses (char **record, const char *displaced, const char *id)
 }
 
 static void
-add_to (char **record, const struct spec *spec, const struct identity *identity)
+add_to (struct record *record, const struct spec *spec, const struct identity *identity)
 {
   g_autofree char *text = spec_absolute_text (spec);
 
@@ -360,7 +361,7 @@ add_to (char **record, const struct spec *spec, const struct identity *identity)
 
 /* True if SPARE is a labelled disk, and has only its name in common with SPEC. */
 static bool
-is_other_disk (struct inspections *all, const char *record, const char *spare,
+is_other_disk (struct inspections *all, const struct record *record, const char *spare,
                const struct spec *spec)
 {
   const struct identity known = recorded_identity (record, spare);
@@ -376,16 +377,16 @@ is_other_disk (struct inspections *all, const char *record, const char *spare,
  */
 static void
 /* NOLINTNEXTLINE(misc-no-recursion) */
-vacate_name (struct inspections *all, char **record, const struct spec *spec,
+vacate_name (struct inspections *all, struct record *record, const struct spec *spec,
              const struct command_context *cmd)
 {
-  g_autofree char *spare = find_by_name (*record, spec);
+  g_autofree char *spare = find_by_name (record, spec);
 
   if (spare == NULL)
     return;
 
-  const struct identity known = recorded_identity (*record, spare);
-  AUTO_SPEC *now = known.kind == IDENTITY_LABEL ? locate (all, *record, spare, NULL) : NULL;
+  const struct identity known = recorded_identity (record, spare);
+  AUTO_SPEC *now = known.kind == IDENTITY_LABEL ? locate (all, record, spare, NULL) : NULL;
 
   remove_from (record, spare);
   if (now != NULL) {
@@ -404,7 +405,7 @@ spares_add (struct spares *s, struct spec *spec, const struct command_context *c
   g_autoptr (Inspections) all = inspections_new ();
   const struct inspection *seen = inspect (all, spec);
   g_autofree char *text = spec_absolute_text (spec), *same = NULL, *id = NULL;
-  char *record;
+  struct record *record;
 
   if (is_leg (s, spec))
     return spec_refuse (error, spec, "is a leg already");
@@ -421,15 +422,15 @@ spares_add (struct spares *s, struct spec *spec, const struct command_context *c
   record = registry_begin (s->v->registry);
   same = find (record, spec, true);
   if (same != NULL && !is_other_disk (all, record, same, spec)) {
-    trade_addresses (&record, same, id);
-    remove_from (&record, same);
+    trade_addresses (record, same, id);
+    remove_from (record, same);
   }
-  vacate_name (all, &record, spec, cmd);
+  vacate_name (all, record, spec, cmd);
   /* The replica on a machine is made when it is used, so none is overwritten (L7). */
-  add_to (&record, spec, is_machine (s, spec) ? NULL : &seen->identity);
-  record_set_identity (&record, RECORD_MACHINE, text, id);
+  add_to (record, spec, is_machine (s, spec) ? NULL : &seen->identity);
+  record_set_identity (record, RECORD_MACHINE, text, id);
   if (seen->identity.kind == IDENTITY_LABEL)
-    record_set_hardware (&record, seen->identity.text, identity_text (&seen->medium->hardware));
+    record_set_hardware (record, seen->identity.text, identity_text (&seen->medium->hardware));
   if (!registry_end (s->v->registry, record, error))
     return false;
   __atomic_store_n (&s->fresh, true, __ATOMIC_RELAXED);
@@ -442,7 +443,7 @@ spares_add (struct spares *s, struct spec *spec, const struct command_context *c
 bool
 spares_remove (struct spares *s, const char *text, char **error)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = spec_parse_region (text, error);
   g_autofree char *spare = spec != NULL ? find (record, spec, false) : NULL;
 
@@ -457,7 +458,7 @@ spares_remove (struct spares *s, const char *text, char **error)
 bool
 spares_suspend_for (struct spares *s, const char *text)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = g_path_is_absolute (text) ? spec_parse_region (text, NULL) : NULL;
   g_autoptr (Inspections) all = inspections_new ();
   g_autofree char *spare = spec != NULL ? find_named (all, record, spec, false) : NULL;
@@ -476,7 +477,7 @@ spares_resume (struct spares *s)
 bool
 spares_allow_log (struct spares *s, const char *text, char **error)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   AUTO_SPEC *spec = spec_parse_log (text, NULL);
   g_autofree char *spare = spec != NULL && !spec->has_count ? find (record, spec, false) : NULL;
 
@@ -527,7 +528,8 @@ fill (struct spares *s, const struct vacancy *due, const struct spec *spec,
 /* If the server dies before the spare is forgotten, it is found to be a member when it is needed.
  */
 static bool
-use_spare (struct spares *s, const char *record, const char *spare, const struct vacancy *due)
+use_spare (struct spares *s, const struct record *record, const char *spare,
+           const struct vacancy *due)
 {
   g_autoptr (Inspections) all = inspections_new ();
   const struct identity known = recorded_identity (record, spare);
@@ -650,8 +652,8 @@ static uint64_t
 spares_job (void *context)
 {
   struct spares *s = context;
-  g_autofree char *record = dm_log_record (s->v->log);
-  g_auto (GStrv) spares = record_spares (record);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_auto (GStrv) spares = record_values (record, RECORD_SPARE);
   bool is_degraded, used = false;
 
   if (__atomic_exchange_n (&s->fresh, false, __ATOMIC_RELAXED))
@@ -672,7 +674,8 @@ spares_job (void *context)
 struct spares *
 spares_new (struct volume *v, spares_replace *replace)
 {
-  g_autofree char *record = dm_log_record (v->log), *first = record_get (record, RECORD_SPARE);
+  g_autoptr (Record) record = dm_log_record (v->log);
+  const char *first = record_get (record, RECORD_SPARE);
   struct spares *s = g_new0 (struct spares, 1);
 
   s->v = v;

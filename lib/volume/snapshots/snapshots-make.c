@@ -15,15 +15,13 @@
 #include <string.h>
 
 #include "backup/tracker.h"
-#include "config/retired.h"
+#include "config/record-room.h"
 #include "volume/snapshots/snapshots-private.h"
 
 #define PIECE_SECTORS EXTENT_MAX_SECTORS
 #define PIECE_EXTENTS (PIECE_SECTORS / EXTENT_MIN_SECTORS)
 #define CHECK_PIECES 256
 #define SAMPLES 1024
-/* So much of the record stays free for legs, spares and backups. */
-#define RECORD_RESERVE 600
 /* While clients write, the job rests so many times as long as it has worked. */
 #define REST 4
 #define MAX_REST_NSEC (NSEC_PER_SEC / 10)
@@ -320,22 +318,22 @@ add_directory (struct snapshots *s, const char *directory, const char *location,
   FOR_EACH_SNAPSHOT (e, catalog)
     are_all_found &= !catalog_is_readable (e) || places_count (places, e) > 0;
 
-  char *record = registry_begin (s->v->registry);
+  struct record *record = registry_begin (s->v->registry);
   FOR_EACH_PLACE (p, places)
     if (p->slot < 0 && are_all_found && !holds_any (p, catalog))
-      record_remove (&record, RECORD_SNAPSHOT_DIR, p->location);
-  record_remove (&record, RECORD_SNAPSHOT_DIR, location);
-  record_add (&record, RECORD_SNAPSHOT_DIR, location);
+      record_remove (record, RECORD_SNAPSHOT_DIR, p->location);
+  record_remove (record, RECORD_SNAPSHOT_DIR, location);
+  record_add (record, RECORD_SNAPSHOT_DIR, location);
   return registry_end (s->v->registry, record, error);
 }
 
 static void
 forget_directory (struct snapshots *s, const char *location)
 {
-  char *record = registry_begin (s->v->registry);
+  struct record *record = registry_begin (s->v->registry);
   g_autofree char *why = NULL;
 
-  record_remove (&record, RECORD_SNAPSHOT_DIR, location);
+  record_remove (record, RECORD_SNAPSHOT_DIR, location);
   if (!registry_end (s->v->registry, record, &why))
     owner_error (&s->v->owner, "%s may stay a place for snapshots: %s", location, why);
   g_array_unref (places_survey (s));
@@ -437,21 +435,14 @@ check_room (struct snapshots *s, struct making *m, struct command_context *cmd, 
 static bool
 record_begin (struct snapshots *s, const struct catalog_entry *entry, char **error)
 {
-  char *record = registry_begin (s->v->registry);
+  struct record *record = registry_begin (s->v->registry);
   g_autoptr (GArray) catalog = catalog_read (record);
 
-  catalog_write (&record, entry);
+  catalog_write (record, entry);
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED &&
-        retired_length_without (record) > DM_LOG_MAX_ID - RECORD_RESERVE)
-      catalog_write (&record, &(struct catalog_entry){ .id = e->id });
-
-  const bool fits = retired_length_without (record) <= DM_LOG_MAX_ID - RECORD_RESERVE;
-  if (!fits)
-    g_clear_pointer (&record, g_free);
-  return registry_end (s->v->registry, record, error) &&
-         (fits || refuse (error, "the log has no room for another snapshot; delete one, or use "
-                                 "'dmioctl backup --keep'"));
+    if (e->state == CATALOG_DELETED && !record_room_admits (record, RECORD_SNAPSHOT))
+      catalog_write (record, &(struct catalog_entry){ .id = e->id });
+  return registry_end (s->v->registry, record, error);
 }
 
 /* Whatever fails after the entry is recorded, the job tells of it. */
@@ -507,11 +498,10 @@ snapshots_create (struct snapshots *s, const char *name, const char *directory,
   if (!snapshots_enter (s, error))
     return false;
   pthread_mutex_lock (&s->command_lock);
-  g_autofree char *record = dm_log_record (s->v->log),
-                  *location =
-                    directory != NULL ?
-                      g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL) :
-                      NULL;
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autofree char *location =
+    directory != NULL ? g_strconcat (directory, "/", dm_log_uuid (s->v->log), POINTS_FOLDER, NULL) :
+                        NULL;
   g_auto (GStrv) known = record_values (record, RECORD_SNAPSHOT_DIR);
   const bool is_new = location != NULL && !g_strv_contains ((const char *const *)known, location);
   const bool ok = may_create (s, name, error) &&

@@ -53,7 +53,7 @@ static GArray *
 find_places (const struct snapshots *s)
 {
   g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   g_auto (GStrv) directories = record_values (record, RECORD_SNAPSHOT_DIR);
   GArray *places = new_places ();
 
@@ -302,7 +302,7 @@ publish (struct snapshots *s, GArray *places, const GArray *catalog)
 static bool
 may_be_on_retired (const struct snapshots *s, const GArray *places, const struct catalog_entry *e)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   g_auto (GStrv) entries = retired_entries (record);
 
   for (char **entry = entries; *entry != NULL; entry++) {
@@ -363,7 +363,8 @@ places_survey (struct snapshots *s)
 static struct inventory *
 take_inventory (const struct volume *v)
 {
-  g_autofree char *record = dm_log_record (v->log), *why = NULL;
+  g_autoptr (Record) record = dm_log_record (v->log);
+  g_autofree char *why = NULL;
   g_auto (GStrv) entries = retired_entries (record), known = v->owner.list_machines (&why);
   g_auto (GStrv) present = cluster_list_machines (v->cluster, known);
   g_autoptr (GStrvBuilder) all = g_strv_builder_new ();
@@ -434,7 +435,7 @@ places_survey_with_retired (struct snapshots *s, bool *is_awaited)
 static bool
 has_any (const struct snapshots *s)
 {
-  g_autofree char *record = s != NULL ? dm_log_record (s->v->log) : NULL;
+  g_autoptr (Record) record = s != NULL ? dm_log_record (s->v->log) : NULL;
 
   return record_has (record, RECORD_SNAPSHOT, NULL);
 }

@@ -9,7 +9,7 @@
 #define DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_PRIVATE_H
 
 #include "base/clock.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "volume/registry.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"

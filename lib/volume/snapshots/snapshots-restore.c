@@ -36,7 +36,7 @@ struct restoring {
 static struct restoring
 restoring_of (struct snapshots *s, struct point *p, GArray *budgets)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
 
   return (struct restoring){ s,
                              p,

@@ -15,30 +15,26 @@
 #include "volume/run.h"
 #include "volume/snapshots/snapshots-private.h"
 
-/* The term of a server that has ended in order, when no client could return. */
-#define RECORD_NO_CLIENTS "no-clients"
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
 /* The end of a connection is noticed a moment after its client has ended. */
 #define LEAVING_NSEC NSEC_PER_SEC
 
 /* VALUE NULL removes KEY. */
 static bool
-store (struct snapshots *s, const char *key, const char *value, char **error)
+store (struct snapshots *s, enum record_key key, const char *value, char **error)
 {
-  char *record = registry_begin (s->v->registry);
+  struct record *record = registry_begin (s->v->registry);
 
-  record_remove (&record, key, NULL);
-  if (value != NULL)
-    record_add (&record, key, value);
+  record_set (record, key, value);
   return registry_end (s->v->registry, record, error);
 }
 
 static char *
 recorded_name (const struct snapshots *s)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
 
-  return record_get (record, RECORD_ROLLBACK);
+  return g_strdup (record_get (record, RECORD_ROLLBACK));
 }
 
 static void
@@ -60,7 +56,7 @@ static void
 expect_return (struct snapshots *s)
 {
   const struct params *p = &s->v->params;
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
 
   pthread_mutex_lock (&s->lock);
   if (record_has (record, RECORD_SNAPSHOT, NULL))
@@ -71,9 +67,9 @@ expect_return (struct snapshots *s)
 
 /* Starts skip term numbers, and claims use some up.  A majority shows which server was the last. */
 static bool
-was_quiet (const struct snapshots *s, const char *record)
+was_quiet (const struct snapshots *s, const struct record *record)
 {
-  g_autofree char *text = record_get (record, RECORD_NO_CLIENTS);
+  const char *text = record_get (record, RECORD_NO_CLIENTS);
   const uint64_t own = claim_number (s->v->claim);
   const uint64_t last = dm_log_is_vouched (s->v->log) ? dm_log_previous_term (s->v->log) : own - 1;
   const uint64_t quiet = text != NULL ? g_ascii_strtoull (text, NULL, 10) : own;
@@ -85,7 +81,7 @@ void
 rollback_start (struct snapshots *s)
 {
   const struct params *p = &s->v->params;
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
 
   if (!was_quiet (s, record) && !record_has (record, RECORD_ROLLBACK, NULL))
     expect_return (s);
@@ -101,7 +97,8 @@ rollback_start (struct snapshots *s)
 void
 rollback_stop (struct snapshots *s)
 {
-  g_autofree char *record = dm_log_record (s->v->log), *why = NULL;
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autofree char *why = NULL;
   g_autofree char *term = g_strdup_printf ("%" PRIu64, claim_number (s->v->claim));
 
   if (record_has (record, RECORD_SNAPSHOT, NULL) && !s->v->params.readonly && s->users == 0 &&

@@ -15,7 +15,7 @@
 GArray *
 snapshots_catalog (const struct snapshots *s)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
 
   return catalog_read (record);
 }
@@ -23,7 +23,7 @@ snapshots_catalog (const struct snapshots *s)
 struct catalog_entry
 snapshots_find (const struct snapshots *s, const char *name, uint64_t id)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
 
   return catalog_find (record, name, id);
 }
@@ -31,14 +31,14 @@ snapshots_find (const struct snapshots *s, const char *name, uint64_t id)
 bool
 snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_state state, char **error)
 {
-  char *record = registry_begin (s->v->registry);
+  struct record *record = registry_begin (s->v->registry);
   struct catalog_entry e = catalog_find (record, NULL, id);
   const bool exists =
     state == CATALOG_NONE || (e.state != CATALOG_NONE && e.state != CATALOG_DELETED);
 
   if (exists && e.state != state) {
     e.state = state;
-    catalog_write (&record, &e);
+    catalog_write (record, &e);
   }
   return registry_end (s->v->registry, record, error) &&
          (exists || refuse (error, "it was deleted"));
@@ -151,7 +151,7 @@ record_deletion (struct snapshots *s, const struct catalog_entry *e, char **erro
 static bool
 delete_locked (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
 {
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   const struct catalog_entry e = catalog_find (record, name, 0);
   const bool is_needed = record_has (record, RECORD_ROLLBACK, name);
 
@@ -187,7 +187,8 @@ void
 snapshots_measure (struct snapshots *s)
 {
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
-  g_autofree char *record = dm_log_record (s->v->log), *text = NULL;
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autofree char *text = NULL;
   GHashTable *rooms = g_hash_table_new (NULL, NULL);
   const char *largest = NULL;
   uint64_t most = 0, room;
@@ -257,7 +258,7 @@ snapshots_get_status (struct snapshots *s)
 
   g_autoptr (GArray) places = places_get (s);
   pthread_mutex_lock (&s->lock); /* first, so that a snapshot that has just been made is whole */
-  g_autofree char *record = dm_log_record (s->v->log);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
   g_autoptr (GArray) catalog = catalog_read (record);
   FOR_EACH_SNAPSHOT (e, catalog) {
     const struct snapshot_status each = status_of (s, e);
@@ -271,7 +272,7 @@ snapshots_get_status (struct snapshots *s)
           0;
   }
   status.failure = g_strdup (s->failure);
-  status.rollback = record_get (record, RECORD_ROLLBACK) ?: g_strdup (s->ending);
+  status.rollback = g_strdup (record_get (record, RECORD_ROLLBACK) ?: s->ending);
   pthread_mutex_unlock (&s->lock);
 
   const uint64_t copied = __atomic_load_n (&s->copied, __ATOMIC_RELAXED);

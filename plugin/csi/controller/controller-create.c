@@ -13,9 +13,9 @@
 #include "base/value.h"
 #include "cluster/placement.h"
 #include "cluster/room.h"
-#include "config/record.h"
 #include "csi/access.h"
 #include "csi/controller/controller-private.h"
+#include "dm-log/record.h"
 
 #define DEFAULT_SIZE (INT64_C (1) << 30)
 #define MAX_COPIES 16

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/record.h"
 #include "control/attachment.h"
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
@@ -33,10 +32,10 @@ attach_state_begin (const struct mirror *mirror)
 void
 attach_state_add (const struct mirror *mirror, const char *key, const char *value)
 {
-  g_autofree char *path = attachment_path (mirror->control), *line = NULL;
+  g_autofree char *path = attachment_path (mirror->control), *escaped = g_strescape (value, NULL);
+  g_autofree char *line = g_strconcat (key, "=", escaped, "\n", NULL);
   const int fd = locked != -1 ? locked : open (path, O_WRONLY | O_APPEND | O_CLOEXEC);
 
-  record_add (&line, key, value);
   if (fd == -1 ? errno != ENOENT : write (fd, line, strlen (line)) == -1)
     note ("%s: %m; the status may be wrong about the device", path);
   if (fd != -1 && fd != locked)

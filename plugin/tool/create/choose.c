@@ -10,7 +10,7 @@
 #include "cluster/leftovers.h"
 #include "cluster/placement.h"
 #include "cluster/room.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "tool/create/choose.h"
 #include "tool/create/reserve.h"
 #include "tool/machines/known.h"

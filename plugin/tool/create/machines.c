@@ -17,7 +17,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machines/zones.h"
 #include "config/config-file.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "tool/create/machines.h"
 #include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"

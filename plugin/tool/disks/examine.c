@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "tool/backup/backup.h"
 #include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
@@ -182,7 +182,7 @@ static JsonObject *
 describe (const struct examination *e)
 {
   const struct member *m = &e->member;
-  g_autofree char *name = record_get (e->newest->log.record, "name");
+  const char *name = record_get (e->newest->log.record, RECORD_NAME);
   g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
   g_autoptr (Mirror) known =
     register_find (m->membership->log.uuid, path, inspect (m->seen, m->leg));

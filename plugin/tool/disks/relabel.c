@@ -11,9 +11,9 @@
 #include <stdio.h>
 
 #include "base/escape.h"
-#include "config/record.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
+#include "dm-log/record.h"
 #include "tool/options.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
@@ -122,7 +122,7 @@ void
 command_label_clear (char **arguments)
 {
   struct disk disk = open_disk (arguments[0]);
-  g_autofree char *name = disk.log != NULL ? record_get (disk.log->log.record, "name") : NULL;
+  const char *name = disk.log != NULL ? record_get (disk.log->log.record, RECORD_NAME) : NULL;
   g_autofree char *warning =
     g_strdup_printf ("%s belongs to %s%s, and what it holds of that is lost", arguments[0],
                      disk.log != NULL ? "mirror " : "a mirror",

@@ -11,7 +11,7 @@
 
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "host/commands/resync.h"
 #include "host/files.h"
 #include "host/follow.h"

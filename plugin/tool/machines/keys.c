@@ -21,7 +21,7 @@
 #include "cluster/machine-keys.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "host/call.h"
 #include "host/former.h"
 #include "offline/offline.h"
@@ -178,8 +178,10 @@ static void
 add_spares_and_backups (struct users *u, const struct inventory *all)
 {
   for (unsigned int i = 0; i < all->volumes->len; i++) {
-    const char *record = ((const struct inventory_volume *)all->volumes->pdata[i])->log->record;
-    g_auto (GStrv) spares = record_spares (record), backups = record_values (record, RECORD_BACKUP);
+    const struct record *record =
+      ((const struct inventory_volume *)all->volumes->pdata[i])->log->record;
+    g_auto (GStrv) spares = record_values (record, RECORD_SPARE),
+                   backups = record_values (record, RECORD_BACKUP);
 
     for (char **spare = spares; *spare != NULL; spare++)
       add_address (u, *spare);

@@ -18,11 +18,12 @@ GVariant *
 set_elsewhere (const char *setting)
 {
   g_autoptr (Mirror) mirror = rebuild_after_is_key_of (setting) ? known_mirror_elsewhere () : NULL;
-  g_autofree char *record = NULL, *why = NULL;
+  g_autoptr (Record) record = record_new ();
+  g_autofree char *why = NULL;
 
   if (mirror == NULL)
     return NULL;
-  if (!params_change_record (&record, setting, &why))
+  if (!params_change_record (record, setting, &why))
     die ("%s", why);
 
   g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);

@@ -10,8 +10,8 @@
 
 #include "backup/folder-files.h"
 #include "config/config-file.h"
-#include "config/record.h"
 #include "devices/write-gate.h"
+#include "dm-log/record.h"
 #include "inspect/backup-header.h"
 #include "inspect/sidecar.h"
 #include "inspect/state-file.h"

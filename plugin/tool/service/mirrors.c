@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "offline/offline.h"
 #include "tool/attach/attach.h"
@@ -264,7 +264,8 @@ read_named (const char *text)
 static char *
 choose_name (const struct member *named, const char *given)
 {
-  char *recorded = given == NULL ? record_get (named->membership->log.record, "name") : NULL;
+  char *recorded =
+    given == NULL ? g_strdup (record_get (named->membership->log.record, RECORD_NAME)) : NULL;
   const char *why = recorded != NULL ? mirror_check_name (recorded) : NULL;
 
   if (given != NULL)

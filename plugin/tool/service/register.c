@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/record.h"
+#include "dm-log/record.h"
 #include "host/files.h"
 #include "host/parameters.h"
 #include "inspect/state-file.h"
@@ -229,7 +229,7 @@ has_member (const struct mirror *mirror, const char *location, const struct insp
   state_file_read (mirror->state, &state, NULL);
 
   const enum record_hardware hardware = record_hardware (
-    state.hardware->str, identity_text (&seen->identity), identity_text (&seen->medium->hardware));
+    state.hardware, identity_text (&seen->identity), identity_text (&seen->medium->hardware));
   const bool is_named =
     mirror_names (mirror, "region", location) || mirror_names (mirror, "log", location) ||
     g_ptr_array_find_with_equal_func (state.regions, location, spec_is_at, NULL) ||

@@ -1,0 +1,28 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Which lines get the limited room of the log's record (B13).  What a user can do without has to
+ * leave a reserve.  If a rollback, a growth or a change of members still does not fit, lines give
+ * way that only remember the past.  These functions do no I/O.
+ */
+
+#ifndef DMIO_CONFIG_RECORD_ROOM_H
+#define DMIO_CONFIG_RECORD_ROOM_H
+
+#include "dm-log/record.h"
+
+/* True if RECORD leaves the reserve that new lines with KEY have to leave. */
+extern bool record_room_admits (const struct record *record, enum record_key key);
+
+/* RECORD is to replace OLD.  False with *ERROR if what it adds takes from a reserve. */
+extern bool record_room_check (const struct record *record, const struct record *old, char **error);
+
+/* Remove lines until RECORD, which is to replace OLD, fits or none can give way.  The locations in
+ * PRESENT stay.  Returns a message for each loss, to be freed with g_strfreev.
+ */
+extern char **record_room_make (struct record *record, const struct record *old,
+                                const struct record *present);
+
+#endif /* DMIO_CONFIG_RECORD_ROOM_H */
