@@ -161,6 +161,7 @@ find_unknown (const unsigned char *buffer, GChecksum *checksum,
 /* The first blocks of a copy, of which some are not valid. */
 struct head {
   const struct io_region *region;
+  const unsigned char *blocks;
   unsigned char *spare;         /* one block */
   GChecksum *checksum;
   unsigned int unread;          /* the set of those that cannot be read */
@@ -246,6 +247,18 @@ find_layout (struct head *h, const struct log_find *find, struct log_geometry *l
   return find->what == LOG_FIND_CORRUPT && search_layout (h, layout);
 }
 
+/* True if the spare block has the sector with the sequence number or the checksum of the valid superblock.  Then no
+ * newer superblock was written over all of it.
+ */
+static bool
+is_torn_from (const struct head *h, const struct log_find *find)
+{
+  const unsigned char *valid = h->blocks + (size_t) find->newest * LOG_BLOCK;
+  const size_t last = LOG_BLOCK - DM_IO_SECTOR_SIZE;
+
+  return memcmp (h->spare, valid, DM_IO_SECTOR_SIZE) == 0 || memcmp (h->spare + last, valid + last, DM_IO_SECTOR_SIZE) == 0;
+}
+
 /* One superblock is not valid, or both.  If the duplicate is no newer than the other, then no commit has ended with the
  * lost one.  False if the duplicate does not tell.
  */
@@ -265,6 +278,8 @@ replace_super (const struct head *h, const struct log_geometry *layout, struct l
     find->what = LOG_FIND_UNKNOWN;
     return true;
   }
+  if (verdict == LOG_INVALID)
+    return has_other && is_torn_from (h, find);
   if (verdict != LOG_VALID)     /* the duplicate is erased first, so alone it does not show an erased copy */
     return verdict == LOG_BLANK && count_supers (find, LOG_BLANK) > 0;
   if (memcmp (super.uuid, h->uuid, LOG_UUID) != 0 || super.map_blocks != layout->map_blocks)
@@ -326,7 +341,7 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
                GChecksum *checksum, struct log_find *find)
 {
   const int error = log_read_blocks (region, LOG_SUPER_AT, LOG_DIRTY_AT, buffer);
-  struct head h = { .region = region, .spare = buffer + LOG_DIRTY_AT * LOG_BLOCK, .checksum = checksum };
+  struct head h = { .region = region, .blocks = buffer, .spare = buffer + LOG_DIRTY_AT * LOG_BLOCK, .checksum = checksum };
   enum log_label_state label = LOG_LABEL_USED;
 
   *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error };

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "dm-sum/sum-format.h"
 #include "inspect/disk-label.h"
+#include "logs.h"
 #include "oracle.h"
 
 /* Something that is undone after a while. */
@@ -194,6 +195,8 @@ garble (struct member *m, uint32_t sector, unsigned char byte)
 
   if (sums == NULL || offset + (sector + UINT64_C (1)) * SECTOR > sums->size)
     return;
+  if (member_is_remote (m) && !m->was_in_use && !logs_read (m, false).is_valid)
+    return; /* a new replica has no block that could rot */
   sim_trace ("%s: sector %u of the checksums becomes %#x", sums->name, sector, byte);
   memset (data, byte, sizeof data);
   medium_poke (sums, offset + (uint64_t)sector * SECTOR, SECTOR, data);

@@ -154,6 +154,15 @@ find_member (const struct server *s, const char *name)
   return NULL;
 }
 
+static bool
+is_number_taken (unsigned int number)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->number == (int)number)
+      return true;
+  return false;
+}
+
 /* A leg that is not open has the number that it had. */
 static const struct dm_mirror_leg_status *
 find_leg (const struct dm_mirror_status *status, struct member *const *owners,
@@ -167,7 +176,7 @@ find_leg (const struct dm_mirror_status *status, struct member *const *owners,
     if (leg->state != DM_MIRROR_REMOVED && owners[i] == m)
       return leg;
     if (leg->state != DM_MIRROR_REMOVED && owners[i] == NULL && m->belongs &&
-        (m->number == (int)leg->number || m->number < 0))
+        (m->number == (int)leg->number || (m->number < 0 && !is_number_taken (leg->number))))
       found = leg;
   }
   return found;

@@ -562,7 +562,7 @@ find_machine (const char *address)
 static void
 expect_successor (struct member *old, struct member *m, const char *to)
 {
-  if (!m->belongs) {
+  if (!m->belongs || !m->was_in_use) { /* or a crash has ended an earlier attempt */
     m->has_leg = !g_str_has_suffix (to, ",witness");
     m->kind = m->has_leg ? MEMBER_MACHINE : MEMBER_WITNESS;
   }
@@ -724,11 +724,11 @@ has_forked (const struct member *m)
 }
 
 static void
-renew_log_disk (struct server *s, struct member *m)
+renew_log_disk (struct server *s, struct member *m, char *known_as)
 {
   begin_change (m);
   end_change (s, m,
-              COMMAND (s, volume_log_remove, .what = spec_of (m)) &&
+              COMMAND (s, volume_log_remove, .what = known_as) &&
                 COMMAND (s, volume_log_add, .what = spec_of (m), .cmd.overwrite = true));
 }
 
@@ -747,11 +747,21 @@ give_up_forked_logs (struct server *s)
       sim_trace ("$ %s is given up", path);
       limit_use (limits_has_forked () ? LIMIT_DEGRADED : LIMIT_STATE_LAGS);
       if (m->kind == MEMBER_DISK)
-        renew_log_disk (s, m);
+        renew_log_disk (s, m, spec_of (m));
       else
         names_put (path, NULL);
       m->was_left_behind = false;
     }
+}
+
+/* An image from before 'log add' is a blank disk, which is written only on the user's word (L3). */
+static void
+renew_blank_log_disks (struct server *s)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && !m->has_leg && m->kind == MEMBER_DISK && m->is_added && m->is_restored &&
+        !m->is_dead && !logs_read (m, false).is_valid)
+      renew_log_disk (s, m, status_find_unused_copy (s) ?: spec_of (m));
 }
 
 /* If it was to replace another, that is cancelled. */
@@ -823,6 +833,7 @@ user_mend (struct server *s, void *is_done)
       choose_among_peers (s);
     if (round > 2) {
       give_up_forked_logs (s);
+      renew_blank_log_disks (s);
       snapshot_give_up_rollback (s);
       snapshot_give_up_dead (s);
       finish_interrupted_add (s);

@@ -23,6 +23,9 @@
 #include "dm-mirror/repair/repair-io.h"
 #include "dm-mirror/repair/repair-private.h"
 
+/* So often in a row a leg has to read a sound block, before another counts as a bad sector. */
+#define STEADY_READS 8
+
 /* True if the next read of these sectors comes from the medium, or nothing can make it do so. */
 static bool
 uncache (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
@@ -31,6 +34,18 @@ uncache (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
     return remote_compare_uncache (m, 1UL << leg, sector, count) != 0;
   return bdev_is_on_server (members_bdev (m, leg)) ||
          leg_io_uncache (m, 1UL << leg, sector, count) != 0;
+}
+
+/* A bad cable fails some of the reads of any block. */
+static bool
+reads_steadily (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t count)
+{
+  unsigned char data[DM_SUM_BYTES];
+
+  for (unsigned int i = 0; i < STEADY_READS; i++)
+    if (!uncache (m, leg, sector, count) || leg_io_read (m, leg, data, sector, count, NULL) != 0)
+      return false;
+  return true;
 }
 
 /* True if the leg can read other data than the block at BAD.  Holes and caches answer through a bad
@@ -56,7 +71,7 @@ answers_elsewhere (struct dm_mirror *m, unsigned int leg, sector_t bad)
     if (leg_io_read (m, leg, data, at, count, NULL) != 0)
       failed++;
     else if (is_of_medium)
-      return true;
+      return reads_steadily (m, leg, at, count);
     else
       good++;
   }
