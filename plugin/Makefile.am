@@ -172,6 +172,7 @@ dmioctl_SOURCES = \
 	tool/attach/loop.c \
 	tool/attach/relay.c \
 	tool/attach/samples.c \
+	tool/attach/snapshots.c \
 	tool/attach/state.c \
 	tool/attach/supervisor.c \
 	tool/attach/sysfs.c \
@@ -253,6 +254,8 @@ dmioctl_SOURCES = \
 	tool/status/overview.h \
 	tool/status/report.c \
 	tool/status/short-names.c \
+	tool/status/snapshots.c \
+	tool/status/snapshots.h \
 	tool/status/status-private.h \
 	tool/status/status.c \
 	tool/status/wait.c

@@ -145,6 +145,7 @@ plugin_tests = \
 	device/test-fuse.sh \
 	device/test-late-open.sh \
 	device/test-points.sh \
+	device/test-snapshot.sh \
 	integrity/test-disks.sh \
 	integrity/test-files.sh \
 	integrity/test-journal.sh \

@@ -413,10 +413,12 @@ static const struct command {
   { "attach", "[MIRROR]", command_attach, attach_options,
     "make the block device /dev/dmio/NAME",
     "Make the block device /dev/dmio/NAME, with systemd also at each boot.  While the server is\n"
-    "away its requests wait.  A user who is not root gets a file instead." },
+    "away its requests wait.  A user who is not root gets a file instead.\n"
+    "MIRROR@SNAPSHOT gives a read-only device of that snapshot, until 'stop' or a reboot." },
   { "detach", "[MIRROR]", command_detach, detach_options,
     "take that device away",
-    "Take the device of a mirror away, and make it no more at boot.  It must not be in use." },
+    "Take the device of a mirror or of MIRROR@SNAPSHOT away, and make it no more at boot.\n"
+    "It must not be in use." },
   { "destroy", "[MIRROR]", command_destroy, destroy_options,
     "forget a mirror; --data deletes it, too",
     "Stop a mirror, and remove its configuration.  Without --data the legs stay as they are, and 'import'\n"

@@ -32,10 +32,10 @@ relay ()
 # The guard of a device may not have the time to take it away.
 end_devices ()
 {
-  local conf name
-  for conf in "$tmp"/*/etc/dmio/*.conf; do
-    name=$(basename "$conf" .conf)
-    [ ! -e "${conf%/etc/*}/run/dmio/$name@attach/state" ] || DMIO_ROOT=${conf%/etc/*} dmioctl detach --if-dead "$name"
+  local state name
+  for state in "$tmp"/*/run/dmio/*@attach/state; do
+    name=$(basename "${state%@attach/*}")
+    [ ! -e "${state%/run/dmio/*}/etc/dmio/${name%@*}.conf" ] || DMIO_ROOT=${state%/run/dmio/*} dmioctl detach --if-dead "$name"
   done
 }
 # shellcheck disable=SC2016

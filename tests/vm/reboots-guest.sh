@@ -125,6 +125,20 @@ outlives_its_server ()
   ! journalctl -k -b -o cat | grep 'I/O error' || return 1
 }
 
+# The snapshot stays mounted until the shutdown.
+has_file_in_snapshot ()
+{
+  mkdir -p /srv/points
+  ctl snapshot create --dir /srv/points "tank@$step" \
+      --exec "fsfreeze \$([ \$1 = freeze ] && echo -f || echo -u) /data"
+  ctl attach "tank@$step"
+  udevadm settle
+  ! udevadm info "/dev/dmio/tank@$step" | grep by-uuid || return 1
+  udevadm info /dev/dmio/tank | grep by-uuid
+  mount -o ro,norecovery "/dev/dmio/tank@$step" /mnt
+  cmp "/data/$step" "/mnt/$step"
+}
+
 #-----------------------------------------------------------------------
 # The steps
 
@@ -151,6 +165,7 @@ step_use ()
   ! has_mail '' || return 1
   suspend_under_load /data
   outlives_its_server
+  has_file_in_snapshot
 }
 
 # The kernel has no NBD this time.
@@ -162,6 +177,7 @@ step_swapped ()
   is_whole
   suspend_under_load /data
   outlives_its_server
+  has_file_in_snapshot
   ! has_mail leg-failed || return 1
 }
 

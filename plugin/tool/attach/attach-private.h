@@ -18,6 +18,24 @@
 #include "tool/attach/attach.h"
 #include "tool/names.h"
 
+/* snapshots.c: The device of a snapshot is that of a mirror called NAME@SNAPSHOT, which has the
+ * server of NAME.
+ */
+
+/* As mirror_choose, but ARGUMENT can also name a snapshot. */
+extern struct mirror *attach_choose (const char *argument);
+/* The part of its name after the '@', or NULL; and the mirror that the part before names. */
+extern const char *attach_snapshot_name (const struct mirror *mirror);
+extern struct mirror *attach_origin (const struct mirror *mirror);
+/* MIRROR, or with NULL all mirrors, each after those of its snapshots that may have a device. */
+extern GPtrArray *attach_list (const struct mirror *mirror);
+/* The export of that snapshot by the STATUS of the server, to be freed with g_free; or NULL. */
+extern char *attach_find_export (const struct mirror *mirror, GVariant *status);
+/* The same, but this exits if there is none. */
+extern char *attach_require_export (const struct mirror *mirror, GVariant *status);
+/* Run its supervisor as a transient unit, and wait for the device. */
+extern void attach_start_snapshot_unit (const struct mirror *mirror);
+
 /* supervisor.c: Attaches MIRROR.  After SIGTERM or SIGINT its link goes at once, and the device
  * when its last user has closed it and all is flushed; then this returns.  The process must not
  * have had other threads.
@@ -109,6 +127,8 @@ extern bool samples_verify (const struct samples *samples, struct nbd_handle *nb
 
 /* state.c: Writes the state file that control/attachment.h reads. */
 
+extern void attach_state_read (const struct mirror *mirror, struct attachment *a);
+
 /* For the relay: replace the file with an empty one, and hold its lock until this process ends. */
 extern void attach_state_begin (const struct mirror *mirror);
 
@@ -132,6 +152,7 @@ struct upstream {
   const struct mirror *mirror;
   struct export_shape shape;
   bool is_shared;
+  char *export;        /* of a snapshot; NULL for the volume */
   char *uuid;          /* empty with log=none */
   char *run_id;        /* NULL if no server has had one */
   uint64_t term;       /* of the last server */

@@ -36,6 +36,9 @@
 #define RETURN_SECONDS 30
 #define UDEV_SECONDS 1 /* udev has a device open for a moment after each change */
 
+static void refuse_if_in_use (const struct mirror *mirror);
+static void stop_supervisor (const struct mirror *mirror, bool by_force);
+
 static int64_t
 in_seconds (unsigned int seconds)
 {
@@ -69,6 +72,13 @@ attach_find_device (const struct mirror *mirror)
 /*----------------------------------------------------------------------
  * systemd
  */
+
+/* True if dmio-attach@.service runs its device. */
+static bool
+has_unit (const struct mirror *mirror)
+{
+  return mirrors_use_systemd () && attach_snapshot_name (mirror) == NULL;
+}
 
 /* Runs systemctl on the device's unit.  Returns its error, to be freed with g_free, or NULL. */
 static char *
@@ -108,7 +118,7 @@ await_end_of_unit (const struct mirror *mirror)
 {
   const int64_t end = in_seconds (SUPERVISOR_SECONDS);
 
-  while (mirrors_use_systemd () && !attach_has_processes (mirror) &&
+  while (has_unit (mirror) && !attach_has_processes (mirror) &&
          systemctl_succeeds ("is-active", mirror))
     if (!pause_until (end))
       die ("a process of the last device of %s does not end; see 'systemctl status dmio-attach@%s'",
@@ -229,6 +239,24 @@ start_in_background (const struct mirror *mirror)
 }
 
 static void
+start_server (const struct mirror *mirror)
+{
+  g_autoptr (Mirror) origin = attach_origin (mirror);
+
+  service_start (origin, TAKEOVER_NO);
+}
+
+/* The messages of a unit do not reach the user. */
+static void
+check_snapshot (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
+
+  if (status != NULL)
+    g_free (attach_require_export (mirror, status));
+}
+
+static void
 start_supervisor (const struct mirror *mirror)
 {
   if (attach_has_processes (mirror))
@@ -237,11 +265,15 @@ start_supervisor (const struct mirror *mirror)
   attach_clean_up (mirror);
   attach_refuse_if_failed_in_use (mirror);
   await_end_of_unit (mirror);
-  service_start (mirror, TAKEOVER_NO);
-  if (mirrors_use_systemd ()) {
+  start_server (mirror);
+  if (attach_snapshot_name (mirror) != NULL)
+    check_snapshot (mirror);
+  if (has_unit (mirror)) {
     systemctl_succeeds ("reset-failed", mirror); /* fails unless it is loaded */
     systemctl ("start", mirror);
   }
+  else if (mirrors_use_systemd ())
+    attach_start_snapshot_unit (mirror);
   else
     start_in_background (mirror);
 }
@@ -262,12 +294,16 @@ review_device (const struct mirror *mirror)
   g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
 
   if (status == NULL) {
-    service_start (mirror, TAKEOVER_NO);
+    start_server (mirror);
     status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
   }
-  if (status != NULL && has_failed (status))
-    attach_suspend (mirror);
-  else if (status != NULL)
+  if (status == NULL || attach_snapshot_name (mirror) != NULL)
+    return;
+  if (has_failed (status)) {
+    refuse_if_in_use (mirror);
+    stop_supervisor (mirror, false);
+  }
+  else
     attach_follow_size (mirror->control, status);
 }
 
@@ -278,7 +314,7 @@ is_returning (const struct mirror *mirror)
   bool has_supervisor;
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   attach_find_supervisor (mirror, &has_supervisor);
   return has_supervisor && a.device != NULL && a.failure == NULL && !a.is_ending &&
          g_str_has_prefix (a.device, loop_driver.prefix) &&
@@ -288,7 +324,7 @@ is_returning (const struct mirror *mirror)
 static void
 await_return (const struct mirror *mirror)
 {
-  service_start (mirror, TAKEOVER_NO);
+  start_server (mirror);
   for (const int64_t end = in_seconds (RETURN_SECONDS); is_returning (mirror);)
     if (!pause_until (end))
       die (
@@ -303,7 +339,7 @@ remove_scheduler (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   if (block_find (mirror->name, &a) == &kernel_driver)
     kernel_remove_scheduler (a.device);
 }
@@ -311,7 +347,7 @@ remove_scheduler (const struct mirror *mirror)
 void
 command_attach (char **arguments)
 {
-  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
+  g_autoptr (Mirror) mirror = attach_choose (arguments[0]);
   g_autofree char *link = attach_link (mirror);
 
   if (options.foreground) {
@@ -325,8 +361,10 @@ command_attach (char **arguments)
   if (!is_attached (mirror))
     start_supervisor (mirror);
   remove_scheduler (mirror);
-  if (mirrors_use_systemd ())
+  if (has_unit (mirror))
     systemctl ("enable", mirror);
+  else if (geteuid () == 0 && attach_snapshot_name (mirror) != NULL)
+    note ("it is read-only; mount ext4 with '-o ro,norecovery', and XFS with ',nouuid' too");
   else if (geteuid () == 0)
     fprintf (stderr, "dmioctl: without systemd, attach it again after a reboot\n");
   else
@@ -389,13 +427,14 @@ find_ending (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   return a.is_served && block_find (mirror->name, &a) != NULL ? g_strdup (a.device) : NULL;
 }
 
-void
-attach_refuse_if_in_use (const struct mirror *mirror)
+static void
+refuse_if_in_use (const struct mirror *mirror)
 {
+  g_autoptr (Mirror) origin = attach_origin (mirror);
   g_autofree char *found = attach_find_device (mirror);
   g_autofree char *device = found != NULL ? realpath (found, NULL) : find_ending (mirror);
   const char *link = found ?: device;
@@ -407,7 +446,7 @@ attach_refuse_if_in_use (const struct mirror *mirror)
   if (block_is_claimed (device))
     die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
          "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
-         link, link, mirror->name, mirror->name);
+         link, link, origin->name, mirror->name);
   while ((pid = find_opener (device, attach_find_supervisor (mirror, NULL))) != 0)
     if (!pause_until (end))
       die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
@@ -428,7 +467,7 @@ kill_relay (const struct mirror *mirror, pid_t supervisor, const char *device)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   attach_state_add (mirror, ATTACHMENT_ENDING, "yes");
   send_signal (a.device == NULL && supervisor != 0 && getpgid (supervisor) == supervisor ?
                  -supervisor :
@@ -494,16 +533,28 @@ stop_supervisor (const struct mirror *mirror, bool by_force)
 }
 
 void
+attach_refuse_if_in_use (const struct mirror *mirror)
+{
+  g_autoptr (GPtrArray) all = attach_list (mirror);
+
+  for (guint i = 0; i < all->len; i++)
+    refuse_if_in_use (all->pdata[i]);
+}
+
+void
 attach_suspend (const struct mirror *mirror)
 {
+  g_autoptr (GPtrArray) all = attach_list (mirror);
+
   attach_refuse_if_in_use (mirror);
-  stop_supervisor (mirror, false);
+  for (guint i = 0; i < all->len; i++)
+    stop_supervisor (all->pdata[i], false);
 }
 
 static void
 disable_at_boot (const struct mirror *mirror)
 {
-  if (!mirrors_use_systemd () || !systemctl_succeeds ("is-enabled", mirror))
+  if (!has_unit (mirror) || !systemctl_succeeds ("is-enabled", mirror))
     return;
   systemctl ("disable", mirror);
   systemctl_succeeds ("reset-failed", mirror);
@@ -522,7 +573,7 @@ attach_detach (const struct mirror *mirror)
 void
 command_detach (char **arguments)
 {
-  g_autoptr (Mirror) mirror = mirror_choose (arguments[0]);
+  g_autoptr (Mirror) mirror = attach_choose (arguments[0]);
 
   if (options.if_dead && options.force)
     die ("--if-dead leaves a working device alone, and --force ends it; give only one of them");
@@ -532,7 +583,7 @@ command_detach (char **arguments)
     return;
   }
   if (!options.force)
-    attach_refuse_if_in_use (mirror);
+    refuse_if_in_use (mirror);
   else if (attach_has_processes (mirror) && !options.yes)
     confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
              "End it?");

@@ -22,8 +22,9 @@ extern bool attach_has_processes (const struct mirror *mirror);
 /* For each device whose relay has ended: end its requests, and remove what is left of it (D3). */
 extern void attach_clean_up_all (void);
 
-/* Both take the device away, if there is one, and refuse while it is in use.  After attach_suspend
- * systemd attaches it again with the mirror's next start; after attach_detach it does not.
+/* Both take away the device and those of its snapshots, and refuse while one is in use.  After
+ * attach_suspend systemd attaches it again with the mirror's next start; after attach_detach it
+ * does not.
  */
 extern void attach_suspend (const struct mirror *mirror);
 extern void attach_detach (const struct mirror *mirror);

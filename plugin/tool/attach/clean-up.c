@@ -28,7 +28,7 @@ clean_up (const struct mirror *mirror, bool is_meant)
   const int lock = attach_lock_out (mirror);
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   if (lock != -1) {
     attach_kill_nbdfuse (mirror);
     attach_remove_files (mirror);
@@ -50,10 +50,9 @@ attach_clean_up (const struct mirror *mirror)
 void
 attach_clean_up_all (void)
 {
-  g_autofree char *error = NULL;
-  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
+  g_autoptr (GPtrArray) mirrors = attach_list (NULL);
 
-  for (guint i = 0; mirrors != NULL && i < mirrors->len; i++)
+  for (guint i = 0; i < mirrors->len; i++)
     clean_up (mirrors->pdata[i], false);
 }
 
@@ -62,7 +61,7 @@ attach_forget (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   attach_state_remove (mirror);
   if (block_find (mirror->name, &a) == NULL)
     return;
@@ -77,7 +76,7 @@ is_orphan (const struct mirror *mirror)
   bool has_supervisor;
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   attach_find_supervisor (mirror, &has_supervisor);
   return a.is_served && !has_supervisor;
 }
@@ -87,7 +86,7 @@ attach_release_orphan (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   if (!a.is_served || !is_orphan (mirror))
     return;
   if (a.device == NULL && a.relay != 0) /* nobody can have used it yet */
@@ -151,7 +150,7 @@ attach_warn_if_failed_in_use (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   if (is_failed_in_use (mirror, &a))
     note ("the failed device %s of %s is still in use, and the status no longer shows it; unmount "
           "what 'lsblk %s' lists",
@@ -163,7 +162,7 @@ attach_refuse_if_failed_in_use (const struct mirror *mirror)
 {
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   if (is_failed_in_use (mirror, &a))
     die ("the device %s of %s has failed, and is still in use: unmount it first, and end LVM or "
          "LUKS on it with 'dmsetup remove'; 'lsblk %s' shows what is on it, and 'dmioctl detach "

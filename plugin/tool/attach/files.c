@@ -141,10 +141,9 @@ attach_remove_link (const struct mirror *mirror)
 static void
 remove_other_links (const struct mirror *own, const char *target)
 {
-  g_autofree char *error = NULL;
-  g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&error);
+  g_autoptr (GPtrArray) mirrors = attach_list (NULL);
 
-  for (guint i = 0; mirrors != NULL && i < mirrors->len; i++) {
+  for (guint i = 0; i < mirrors->len; i++) {
     const struct mirror *other = mirrors->pdata[i];
     g_autofree char *device = realpath (other->device, NULL);
 

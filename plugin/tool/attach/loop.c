@@ -115,7 +115,7 @@ loop_make_device (const struct mirror *mirror, int file, const char *former,
 
   AUTO_ATTACHMENT a;
 
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
 
   const int lock = attach_lock_changes (&a, G_USEC_PER_SEC);
 

@@ -17,10 +17,19 @@
 /* The relay keeps this open.  To close any other descriptor of the file would end its lock. */
 static int locked = -1;
 
+/* The device of a snapshot has its files elsewhere than its server. */
+void
+attach_state_read (const struct mirror *mirror, struct attachment *a)
+{
+  g_autofree char *control = g_strconcat (mirror->runtime, "/control", NULL);
+
+  attachment_read (control, a);
+}
+
 void
 attach_state_begin (const struct mirror *mirror)
 {
-  g_autofree char *path = attachment_path (mirror->control);
+  g_autofree char *path = attach_own_file (mirror, "state");
   const struct flock lock = { .l_type = F_WRLCK };
 
   attach_state_remove (mirror);
@@ -32,7 +41,7 @@ attach_state_begin (const struct mirror *mirror)
 void
 attach_state_add (const struct mirror *mirror, const char *key, const char *value)
 {
-  g_autofree char *path = attachment_path (mirror->control), *escaped = g_strescape (value, NULL);
+  g_autofree char *path = attach_own_file (mirror, "state"), *escaped = g_strescape (value, NULL);
   g_autofree char *line = g_strconcat (key, "=", escaped, "\n", NULL);
   const int fd = locked != -1 ? locked : open (path, O_WRONLY | O_APPEND | O_CLOEXEC);
 
@@ -45,7 +54,7 @@ attach_state_add (const struct mirror *mirror, const char *key, const char *valu
 void
 attach_state_remove (const struct mirror *mirror)
 {
-  g_autofree char *path = attachment_path (mirror->control);
+  g_autofree char *path = attach_own_file (mirror, "state");
 
   if (unlink (path) == -1 && errno != ENOENT)
     die ("%s: %m", path);

@@ -229,7 +229,7 @@ static void
 publish_device (struct supervisor *s)
 {
   attachment_clear (&s->made);
-  attachment_read (s->mirror->control, &s->made);
+  attach_state_read (s->mirror, &s->made);
   attach_make_link (s->mirror, s->path);
   notify_udev (s, "change");
   notify_udev (s, "add"); /* LVM looks at an NBD device only then */

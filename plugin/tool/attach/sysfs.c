@@ -72,7 +72,7 @@ sysfs_record (const struct block_driver *driver, const struct mirror *mirror, co
 
   attach_state_add (mirror, ATTACHMENT_INSTANCE, instance);
   attach_state_add (mirror, ATTACHMENT_DEVICE, path);
-  attachment_read (mirror->control, &a);
+  attach_state_read (mirror, &a);
   if (number != 0 && a.instance == number && g_strcmp0 (a.last_device, path) == 0)
     return;
   if (driver->disconnect != NULL)

@@ -50,12 +50,14 @@ follow_server (struct upstream *upstream, GVariant *status)
 }
 
 static struct nbd_handle *
-open_export (const struct mirror *mirror, struct export_shape *shape, char **error)
+open_export (const struct upstream *upstream, struct export_shape *shape, char **error)
 {
+  const struct mirror *mirror = upstream->mirror;
   struct nbd_handle *nbd = nbd_create ();
 
   /* Simple replies take fewer system calls, and fill the whole buffer of a read that succeeds. */
   if (nbd == NULL || nbd_set_request_structured_replies (nbd, false) == -1 ||
+      nbd_set_export_name (nbd, upstream->export ?: "") == -1 ||
       nbd_set_pread_initialize (nbd, false) == -1 || nbd_connect_unix (nbd, mirror->socket) == -1) {
     *error = g_strdup_printf ("%s: %s", mirror->socket, nbd_get_error ());
     nbd_close (nbd);
@@ -80,6 +82,7 @@ upstream_init (struct upstream *upstream, const struct mirror *mirror)
 {
   g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL;
+  g_autoptr (Mirror) origin = attach_origin (mirror);
   struct nbd_handle *nbd;
 
   upstream->mirror = mirror;
@@ -87,11 +90,13 @@ upstream_init (struct upstream *upstream, const struct mirror *mirror)
   stat (mirror->control, &upstream->checked);
   status = try_to_call_mirror (mirror, "status", no_params (), &error);
   if (status == NULL)
-    die ("%s does not run; see 'dmioctl start %s' (%s)", mirror->name, mirror->name, error);
+    die ("%s does not run; see 'dmioctl start %s' (%s)", origin->name, origin->name, error);
   upstream->is_shared = mirror_is_shared (mirror);
   upstream->uuid = g_strdup (value_get_string (status, "uuid") ?: "");
   follow_server (upstream, status);
-  nbd = open_export (mirror, &upstream->shape, &error);
+  if (attach_snapshot_name (mirror) != NULL)
+    upstream->export = attach_require_export (mirror, status);
+  nbd = open_export (upstream, &upstream->shape, &error);
   if (nbd == NULL)
     die ("%s", error);
   nbd_shutdown (nbd, 0);
@@ -127,18 +132,31 @@ is_same_run (const struct upstream *upstream, GVariant *status)
 static void
 fail_for_good (const struct upstream *upstream)
 {
-  attach_state_add (upstream->mirror, ATTACHMENT_FAILURE, ATTACHMENT_STALE);
-  die ("device of %s: gives only errors from now on: " ATTACHMENT_STALE, upstream->mirror->name);
+  const char *why = upstream->export != NULL ? "its snapshot is gone" : ATTACHMENT_STALE;
+
+  attach_state_add (upstream->mirror, ATTACHMENT_FAILURE, why);
+  die ("device of %s: gives only errors from now on: %s", upstream->mirror->name, why);
 }
 
-/* Each server is asked once.  The process ends here if the device must not go on. */
+/* The name of the export has the id of its snapshot, which no run changes. */
+static bool
+has_same_snapshot (const struct upstream *upstream, GVariant *status)
+{
+  g_autofree char *export = attach_find_export (upstream->mirror, status);
+
+  return g_strcmp0 (export, upstream->export) == 0;
+}
+
+/* Each server is asked once about the volume.  The process ends here if the device must not go on.
+ */
 static bool
 has_same_volume (struct upstream *upstream, char **error)
 {
   g_autoptr (GVariant) status = NULL;
   struct stat st = { 0 };
 
-  if (stat (upstream->mirror->control, &st) == 0 && is_same_file (&st, &upstream->checked))
+  if (upstream->export == NULL && stat (upstream->mirror->control, &st) == 0 &&
+      is_same_file (&st, &upstream->checked))
     return true;
   status = try_to_call_mirror (upstream->mirror, "status", no_params (), error);
   if (status == NULL)
@@ -151,7 +169,7 @@ has_same_volume (struct upstream *upstream, char **error)
       g_strdup_printf ("the server has another volume, %s instead of %s", uuid, upstream->uuid);
     return false;
   }
-  if (!is_same_run (upstream, status))
+  if (!(upstream->export != NULL ? has_same_snapshot : is_same_run) (upstream, status))
     fail_for_good (upstream);
   follow_server (upstream, status);
   upstream->is_new = true;
@@ -222,8 +240,13 @@ upstream_connect (struct upstream *upstream, const struct samples *samples)
 {
   g_autofree char *error = NULL;
   struct export_shape shape;
-  struct nbd_handle *nbd = open_export (upstream->mirror, &shape, &error);
+  struct nbd_handle *nbd = open_export (upstream, &shape, &error);
 
+  if (nbd == NULL && upstream->export != NULL) { /* the snapshot may have been deleted */
+    g_autofree char *same_error = NULL;
+
+    has_same_volume (upstream, &same_error);
+  }
   if (nbd != NULL &&
       !(has_same_volume (upstream, &error) && can_serve (&shape, &upstream->shape, &error) &&
         has_samples (upstream, nbd, samples, &error))) {

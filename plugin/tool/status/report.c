@@ -15,6 +15,7 @@
 #include "control/attachment.h"
 #include "tool/status/status-private.h"
 #include "tool/status/clients.h"
+#include "tool/status/snapshots.h"
 #include "tool/progress.h"
 #include "tool/dmioctl-server.h"
 #include "tool/terminal.h"
@@ -391,6 +392,7 @@ report_status (const char *name, GVariant *status)
   g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
   g_autofree char *recorded = value_get_line (status, "name"), *clients = clients_describe (status);
   g_autofree char *size = text_size (value_get_number (status, "size"));
+  g_autofree char *snapshots = status_describe_snapshots (status);
   const struct report r = { name, status, legs, names };
 
   print_field ("mirror", COLOUR_BOLD, "%s", name ?: *recorded != '\0' ? recorded : "(no name)");
@@ -406,6 +408,8 @@ report_status (const char *name, GVariant *status)
   if (clients != NULL)
     print_field ("clients", COLOUR_NONE, "%s", clients);
   print_scrub (status);
+  if (snapshots != NULL)
+    print_field ("points", COLOUR_NONE, "%s", snapshots);
   print_backups (status);
   if (features->len > 0)
     print_field ("format", COLOUR_NONE, "of an earlier release; see 'dmioctl upgrade --dry-run'");

@@ -25,6 +25,7 @@
 #include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/status/clients.h"
+#include "tool/status/snapshots.h"
 #include "tool/status/overview.h"
 #include "tool/status/status-private.h"
 #include "tool/terminal.h"
@@ -54,10 +55,13 @@ print_status (GVariant *status)
   g_autoptr (GVariant) device = value_get_object (status, "device");
   g_autofree char *path = device != NULL ? value_get_line (device, "path") : NULL;
   g_autofree char *clients = clients_describe (status);
+  g_autofree char *snapshots = status_describe_snapshots (status);
 
   text_print_status (status);
   scrub_print_integrity (status, false);
   scrub_print (status);
+  if (snapshots != NULL)
+    printf ("points: %s\n", snapshots);
   if (path != NULL)
     printf ("device: %s\n", path);
   if (clients != NULL)
