@@ -228,7 +228,8 @@ static void
 find_machine (struct spec *spec)
 {
   static const char *const roles[] = { REPLICA_LEG, REPLICA_LOG };
-  const char *uri = spec->absolute, *scheme_end = spec->is_uri ? strstr (uri, "://") : NULL;
+  const char *uri = spec->absolute,
+             *scheme_end = spec->is_uri && uri != NULL ? strstr (uri, "://") : NULL;
 
   if (scheme_end == NULL)
     return;

@@ -69,24 +69,24 @@ lint ()
 }
 
 # The analyser knows va_start only in the first file of a run, so such files are each given their own.
-product=() variadic=() other_c=() shell=() python=()
+product=() variadic=() other_c=() wrappers=() shell=() python=()
 while read -r -d '' file; do
   case $(language_of "$file"):$file in
     c:lib/* | c:plugin/*)
       if grep -q 'va_list' "$file"; then variadic+=("$file"); else product+=("$file"); fi ;;
-    c:*) other_c+=("$file") ;;
+    c:*) if grep -qE '__(wrap|real)_|WRAP ' "$file"; then wrappers+=("$file"); else other_c+=("$file"); fi ;;
     shell:*) shell+=("$file") ;;
     python:*) python+=("$file") ;;
   esac
 done < <(list_source | { grep -zvxFf "$exempt" || [ $? -eq 1 ]; })
 wait $! || finding "the files of the source cannot be listed"
-c=("${product[@]}" "${variadic[@]}" "${other_c[@]}")
+c=("${product[@]}" "${variadic[@]}" "${other_c[@]}" "${wrappers[@]}")
 
 # With -isystem, what is in the macros of these libraries is no finding.
 read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 libmicrohttpd \
                                 blkid libnbd libudev liburing libxxhash nbdkit)
 # Without carets, clang does not count the warnings that it has left out, in a line for each file.
-flags=(-xc -std=gnu11 -fno-caret-diagnostics "${flags[@]/#-I/-isystem}" "-I$build"
+flags=(-xc -std=gnu11 -fno-caret-diagnostics -Wreserved-identifier "${flags[@]/#-I/-isystem}" "-I$build"
        "-I$PWD/"{lib,plugin,tests/lib} '-DPLUGINDIR=""' '-DHISTORIES=""')
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
@@ -109,10 +109,12 @@ fi
 check_list
 lint c 100 "clang-format-$clang" --dry-run -Werror
 lint other_c 20 "${tidy[@]}"
+# The compiler finds reserved identifiers in a fraction of the time, but has no list of exceptions.
+lint wrappers 5 "${tidy[@]}" '--checks=-clang-diagnostic-reserved-*,bugprone-reserved-identifier'
 lint product 20 "${tidy[@]}" "$analyser"
 lint variadic 1 "${tidy[@]}" "$analyser"
 lint doubtful 1 shellcheck --external-sources --source-path=SCRIPTDIR:tests
 lint python 100 flake8
-echo "lint: ${#c[@]} C files ($((${#c[@]} - ${#other_c[@]})) analysed), ${#shell[@]} shell," \
+echo "lint: ${#c[@]} C files ($((${#product[@]} + ${#variadic[@]})) analysed), ${#shell[@]} shell," \
      "${#python[@]} Python"
 exit $status

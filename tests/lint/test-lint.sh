@@ -61,6 +61,9 @@ refused plugin/new.c clang-analyzer-core.NullDereference "${null[@]}"
 refused tests/new.c clang-format-violations 'int   spaces;'
 refused tests/new.c misc-redundant-expression 'int' 'f (int a)' '{' '  return a == a;' '}'
 refused lib/new.h bugprone-macro-parentheses '#define TWICE(x) x * 2'
+refused lib/new.c reserved-identifier 'int __ours;'
+refused lib/new.h reserved-macro-identifier '#define _OURS'
+refused tests/new.c __ours 'int __wrap_read, __ours;'
 refused tests/new.sh SC2086 '#!/bin/sh' "rm \$1"
 refused tests/new SC2086 '#!/usr/bin/env bash' "rm \$1"
 refused tests/new.py F401 'import os'
