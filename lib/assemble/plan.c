@@ -296,8 +296,9 @@ settle_legs (struct planner *p)
       leg->may_be_busy = may_be_busy (p->plan->log, leg, own);
       leg->has_returned = is_at_old_location (p, leg->spec);
       leg->is_left = is_foreign || is_other_disk (p, leg) || locate_is_unusable (p, leg->spec);
+      /* A server that can write reports a labelled disk when it tries to take that back. */
       if (is_foreign && strcmp (own->log.uuid, p->uuid) == 0 &&
-          plan_see (p, leg->spec)->identity.kind != IDENTITY_LABEL)
+          (p->given->params->readonly || plan_see (p, leg->spec)->identity.kind != IDENTITY_LABEL))
         plan_remark (
           p, "region '%s': has another history of this mirror (split brain), and is left as it is",
           leg->spec->text);
