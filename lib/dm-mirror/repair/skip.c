@@ -24,7 +24,7 @@
 #include "dm-mirror/repair/repair-private.h"
 
 /* So often in a row a leg has to read a sound block, before another counts as a bad sector. */
-#define STEADY_READS 8
+#define STEADY_READS 24
 
 /* True if the next read of these sectors comes from the medium, or nothing can make it do so. */
 static bool
@@ -42,9 +42,11 @@ reads_steadily (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t
 {
   unsigned char data[DM_SUM_BYTES];
 
-  for (unsigned int i = 0; i < STEADY_READS; i++)
-    if (!uncache (m, leg, sector, count) || leg_io_read (m, leg, data, sector, count, NULL) != 0)
+  for (unsigned int i = 0; i < STEADY_READS; i++) {
+    uncache (m, leg, sector, count);
+    if (leg_io_read (m, leg, data, sector, count, NULL) != 0)
       return false;
+  }
   return true;
 }
 
@@ -70,8 +72,10 @@ answers_elsewhere (struct dm_mirror *m, unsigned int leg, sector_t bad)
 
     if (leg_io_read (m, leg, data, at, count, NULL) != 0)
       failed++;
+    else if (good == 0 && !reads_steadily (m, leg, at, count))
+      return false;
     else if (is_of_medium)
-      return reads_steadily (m, leg, at, count);
+      return true;
     else
       good++;
   }
