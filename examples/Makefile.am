@@ -68,6 +68,8 @@ EXTRA_DIST = \
 	systemd/dmio-attach@.service \
 	systemd/dmio-backup@.service \
 	systemd/dmio-backup@.timer \
+	systemd/dmio-snapshot@.service \
+	systemd/dmio-snapshot@.timer \
 	systemd/dmio-failed@.service \
 	systemd/dmio-generator \
 	systemd/dmio-heal.service \

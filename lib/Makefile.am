@@ -333,6 +333,8 @@ libdmio_core_la_LIBADD = $(GLIB_LIBS) $(LIBNBD_LIBS) $(LIBURING_LIBS) $(LIBXXHAS
 libdmio_util_la_SOURCES = \
 	backup/folder-files.c \
 	backup/folder-files.h \
+	backup/byte-reader.c \
+	backup/byte-reader.h \
 	backup/usage.c \
 	backup/usage.h \
 	cluster/room.h \
@@ -370,8 +372,18 @@ libdmio_volume_la_SOURCES = \
 	assemble/scan.h \
 	backup/catalog.c \
 	backup/catalog.h \
+	backup/data-source.c \
+	backup/data-source.h \
 	backup/folder.c \
 	backup/folder.h \
+	backup/label.c \
+	backup/label.h \
+	backup/reader-lease.c \
+	backup/reader-lease.h \
+	backup/retention.c \
+	backup/retention.h \
+	backup/old-blocks.c \
+	backup/old-blocks.h \
 	backup/point.c \
 	backup/point.h \
 	backup/replicas.c \
@@ -475,6 +487,8 @@ libdmio_volume_la_SOURCES = \
 	inspect/xfs.h \
 	volume/apply.c \
 	volume/backup-delta.c \
+	volume/backup-reports.c \
+	volume/backup-reports.h \
 	volume/backup-targets.c \
 	volume/backup-targets.h \
 	volume/events.c \
@@ -492,10 +506,14 @@ libdmio_volume_la_SOURCES = \
 	volume/registry.h \
 	volume/run.c \
 	volume/run.h \
+	volume/snapshots/making.c \
+	volume/snapshots/making.h \
 	volume/snapshots/snapshots-copies.c \
+	volume/snapshots/snapshots-directories.c \
 	volume/snapshots/snapshots-make.c \
 	volume/snapshots/snapshots-places.c \
 	volume/snapshots/snapshots-private.h \
+	volume/snapshots/snapshots-readers.c \
 	volume/snapshots/snapshots-restore.c \
 	volume/snapshots/snapshots-rollback.c \
 	volume/snapshots/snapshots-room.c \
@@ -555,7 +573,8 @@ libdmio_offline_la_SOURCES = \
 	backup/target/archive.h \
 	backup/target/clone.c \
 	backup/target/history-area.c \
-	backup/target/history-keep.c \
+	backup/target/history-private.h \
+	backup/target/history-prune.c \
 	backup/target/history.c \
 	backup/target/history.h \
 	backup/target/io.c \
@@ -565,6 +584,8 @@ libdmio_offline_la_SOURCES = \
 	backup/target/qcow2.h \
 	backup/target/target-private.h \
 	backup/target/space.c \
+	backup/target/target-location.c \
+	backup/target/target-remove.c \
 	backup/target/target.c \
 	backup/target/target.h \
 	backup/target/verify.c \
@@ -572,6 +593,8 @@ libdmio_offline_la_SOURCES = \
 	create/create-private.h \
 	create/create.c \
 	create/create.h \
+	create/image-copy.c \
+	create/image-data.c \
 	create/image.c \
 	create/source-leg.c \
 	create/unfinished.c \

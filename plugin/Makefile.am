@@ -182,11 +182,24 @@ dmioctl_SOURCES = \
 	tool/backup/hook.c \
 	tool/backup/import.c \
 	tool/backup/points.c \
+	tool/backup/remove.c \
+	tool/backup/schedule-file.c \
+	tool/backup/schedule-file.h \
+	tool/backup/rollback-watch.c \
+	tool/backup/rollback-watch.h \
 	tool/backup/scheduled.c \
+	tool/backup/serve.c \
 	tool/backup/show.c \
+	tool/backup/snapshot-rule.c \
+	tool/backup/snapshot-rule.h \
 	tool/backup/snapshot.c \
 	tool/backup/source.c \
 	tool/backup/spool.c \
+	tool/backup/stopped.c \
+	tool/backup/target-name.c \
+	tool/backup/target-name.h \
+	tool/backup/tell.c \
+	tool/backup/tell.h \
 	tool/backup/watchdog.c \
 	tool/create/choose.c \
 	tool/create/choose.h \

@@ -28,7 +28,7 @@ struct point *
 points_open_backup (const char *text)
 {
   static struct task task = { report_error, .is_interrupted = never };
-  struct point *p = archive_open_point (&task, text);
+  struct point *p = archive_open_quietly (&task, text);
 
   if (p == NULL)
     report_error ("%s", task.error);

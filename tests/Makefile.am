@@ -117,6 +117,7 @@ unit_tests = \
 	$(sim_tests) \
 	unit/test-placement \
 	unit/test-record \
+	unit/test-retention \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
@@ -135,10 +136,17 @@ plugin_tests = \
 	backup/test-instant.sh \
 	backup/test-lost-record.sh \
 	backup/test-mistakes.sh \
+	backup/test-media.sh \
+	backup/test-schedules.sh \
+	backup/test-targets.sh \
+	backup/test-rollback.sh \
 	backup/test-room.sh \
 	backup/test-servers.sh \
+	backup/test-snapshot-directories.sh \
 	backup/test-snapshot-machines.sh \
 	backup/test-snapshot-mounts.sh \
+	backup/test-snapshot-readers.sh \
+	backup/test-snapshot-writes.sh \
 	backup/test-snapshots.sh \
 	compat/test-stored.sh \
 	$(disk_tests) \
@@ -387,10 +395,13 @@ plugin_tests = \
 
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
+	backup/test-retention.sh \
 	compat/test-duplicates.sh \
 	compat/test-labels.sh \
 	compat/test-rebuilt.sh \
+	compat/test-backups.sh \
 	compat/test-releases.sh \
+	compat/test-snapshots.sh \
 	compat/test-upgrade.sh \
 	csi/test-controller.sh \
 	csi/test-kubelet.sh \
@@ -475,6 +486,8 @@ unit_test_spec_SOURCES = unit/test-spec.c
 unit_test_spec_LDADD = $(spec_libs)
 unit_test_record_SOURCES = unit/test-record.c
 unit_test_record_LDADD = $(spec_libs)
+unit_test_retention_SOURCES = unit/test-retention.c
+unit_test_retention_LDADD = $(spec_libs)
 unit_test_placement_SOURCES = unit/test-placement.c
 unit_test_placement_LDADD = $(spec_libs)
 unit_test_path_SOURCES = unit/test-path.c
@@ -696,6 +709,7 @@ AM_TESTS_ENVIRONMENT = \
 
 EXTRA_DIST = \
 	backup/backup.sh \
+	backup/gated-leg.sh \
 	backup/sequence.py \
 	backup/stalled.py \
 	$(plugin_tests) \

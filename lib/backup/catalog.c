@@ -7,7 +7,9 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "backup/catalog.h"
 #include "dm-log/record.h"
@@ -119,6 +121,29 @@ catalog_owns_file (const struct catalog_entry *e, const char *file)
   return g_str_has_suffix (image, end);
 }
 
+char *
+catalog_folder_name (const struct record *record, const char *uuid)
+{
+  const char *mark = record_get (record, RECORD_COPIED);
+
+  return mark != NULL ? g_strdup_printf ("%s-%08x" POINTS_FOLDER, uuid, g_str_hash (mark)) :
+                        g_strconcat (uuid, POINTS_FOLDER, NULL);
+}
+
+bool
+catalog_may_share_folder (const struct record *record, const char *uuid, const char *location)
+{
+  if (!record_has (record, RECORD_COPIED, NULL) || *location != '/')
+    return false;
+
+  g_autofree char *own = catalog_folder_name (record, uuid), *leg = realpath (location, NULL);
+  g_autofree char *beside = g_strconcat (leg ?: location, POINTS_FOLDER, NULL);
+  struct stat st;
+  if (g_str_has_suffix (location, POINTS_FOLDER))
+    return !g_str_has_suffix (location, own);
+  return lstat (beside, &st) == 0 && S_ISLNK (st.st_mode);
+}
+
 int
 catalog_read_label (struct label *l, struct folder *f, const struct catalog_entry *e)
 {
@@ -134,31 +159,36 @@ catalog_read_label (struct label *l, struct folder *f, const struct catalog_entr
  * Reading
  */
 
-struct copies {
+struct open_snapshot {
   struct point point;
   struct catalog_files files;
+  struct catalog_reader reader;
   GPtrArray *folders;
-  guint good; /* the one that has answered last */
+  guint good;     /* the one that has answered last */
+  bool is_pinned; /* there */
 };
 
-/* DATA and OTHER are two wrong copies of an extent.  They may have rotted in different blocks. */
-static bool
-combine (const struct label *l, uint64_t index, char *data, const char *other)
+/* If many blocks differ, only one of DATA may be wrong. */
+bool
+catalog_combine (const struct label *l, uint64_t index, char *data, const char *other)
 {
   const uint64_t bytes = extents_bytes (l->header.extents, index);
   g_autofree char *own = g_memdup2 (data, bytes);
-  uint64_t offsets[MAX_COMBINED_BLOCKS + 1];
+  uint64_t offsets[EXTENT_MAX_BYTES / DM_SUM_BYTES];
   unsigned int n = 0;
 
-  for (uint64_t at = 0; at < bytes && n <= MAX_COMBINED_BLOCKS; at += DM_SUM_BYTES)
+  for (uint64_t at = 0; at < bytes; at += DM_SUM_BYTES)
     if (memcmp (own + at, other + at, MIN (DM_SUM_BYTES, bytes - at)) != 0)
       offsets[n++] = at;
-  for (unsigned int choice = n <= MAX_COMBINED_BLOCKS ? 1U << n : 0; choice-- > 0;) {
+
+  const bool are_few = n <= MAX_COMBINED_BLOCKS;
+  for (unsigned int choice = are_few ? 1U << n : n; choice-- > 0;) {
     for (unsigned int i = 0; i < n; i++)
-      memcpy (data + offsets[i], (choice >> i & 1 ? other : own) + offsets[i],
-              MIN (DM_SUM_BYTES, bytes - offsets[i]));
+      if (are_few ? choice >> i & 1 : choice == i)
+        memcpy (data + offsets[i], other + offsets[i], MIN (DM_SUM_BYTES, bytes - offsets[i]));
     if (label_matches (l, index, data))
       return true;
+    memcpy (data, own, bytes);
   }
   return false;
 }
@@ -177,9 +207,9 @@ keep_wrong (char **wrong, const char *data, uint64_t bytes)
  * if all that have the file have answered.
  */
 static int
-fetch (struct point *point, uint64_t index, void *data)
+read_any (struct open_snapshot *c, uint64_t index, void *data, bool *has_rot)
 {
-  struct copies *c = (struct copies *)point;
+  const struct point *point = &c->point;
   const struct extents extents = point->label.header.extents;
   g_autofree char *wrong = NULL;
   int worst = ENOTCONN;
@@ -190,8 +220,11 @@ fetch (struct point *point, uint64_t index, void *data)
       const int err = folder_read (c->folders->pdata[c->good], c->files.image, data,
                                    extents_bytes (extents, index), extents_offset (extents, index));
 
-      if (err == 0 && (label_matches (&point->label, index, data) ||
-                       (wrong != NULL && combine (&point->label, index, data, wrong))))
+      if (err == 0 && label_matches (&point->label, index, data))
+        return 0;
+      c->is_pinned = false;
+      *has_rot |= err == 0 || err == EIO;
+      if (err == 0 && wrong != NULL && catalog_combine (&point->label, index, data, wrong))
         return 0;
       if (err == 0)
         keep_wrong (&wrong, data, extents_bytes (extents, index));
@@ -206,38 +239,101 @@ fetch (struct point *point, uint64_t index, void *data)
   return wrong != NULL && worst != EBADMSG ? EHOSTDOWN : worst;
 }
 
+static bool
+report_rot (const struct open_snapshot *c, uint64_t offset)
+{
+  return c->reader.report_rot != NULL && c->reader.report_rot (c->reader.context, offset);
+}
+
+/* A pin ends with its connection, so it is renewed after any error. */
+static void
+pin (struct open_snapshot *c)
+{
+  if (c->reader.pins && !c->is_pinned)
+    c->is_pinned = folder_pin (c->folders->pdata[c->good], c->point.label.header.number) == 0;
+}
+
+static int
+fetch (struct point *point, uint64_t index, void *data)
+{
+  struct open_snapshot *c = (struct open_snapshot *)point;
+  bool has_rot = false;
+  int err = read_any (c, index, data, &has_rot);
+
+  if (has_rot && report_rot (c, extents_offset (point->label.header.extents, index)) && err != 0)
+    err = read_any (c, index, data, &has_rot);
+  if (err == 0)
+    pin (c);
+  return err;
+}
+
 static void
 clear (struct point *point)
 {
-  g_ptr_array_unref (((struct copies *)point)->folders);
+  const struct open_snapshot *c = (struct open_snapshot *)point;
+
+  g_ptr_array_unref (c->folders);
+  if (c->reader.end != NULL)
+    c->reader.end (c->reader.context);
+}
+
+static bool
+find_label (struct open_snapshot *c, const struct catalog_entry *e, char **error)
+{
+  bool has_rot = false;
+  int err = ENOENT;
+
+  if (!catalog_is_readable (e))
+    return refuse (error, "%s; see 'dmioctl snapshot list'",
+                   e->state == CATALOG_BEGUN ? "that snapshot is incomplete" :
+                                               "there is no such snapshot");
+  for (guint i = 0; i < c->folders->len && err != 0; i++) {
+    c->good = i;
+    err = catalog_read_label (&c->point.label, c->folders->pdata[i], e);
+    has_rot |= err == EBADMSG || err == EIO;
+  }
+  if (has_rot)
+    report_rot (c, 0);
+  return err == 0 ||
+         refuse (
+           error,
+           "no copy of snapshot '%s' can be read (%s); bring back the directory " POINTS_FOLDER
+           " that had it, or delete it",
+           e->name, folder_strerror (err));
 }
 
 struct point *
-catalog_open (const struct catalog_entry *e, char *const *locations, unsigned int timeout,
+catalog_open (const struct catalog_entry *e, char *const *locations, struct catalog_reader reader,
               char **error)
 {
-  if (!catalog_is_readable (e)) {
-    refuse (error, "%s; see 'dmioctl snapshot list'",
-            e->state == CATALOG_BEGUN ? "that snapshot is incomplete" :
-                                        "there is no such snapshot");
-    return NULL;
-  }
+  struct open_snapshot *c = g_new (struct open_snapshot, 1);
 
-  struct copies *c = g_new (struct copies, 1);
-  int err = ENOENT;
-  *c = (struct copies){ { .fetch = fetch, .clear = clear, .lock = PTHREAD_MUTEX_INITIALIZER },
-                        catalog_files (e),
-                        .folders = g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
+  *c =
+    (struct open_snapshot){ { .fetch = fetch, .clear = clear, .lock = PTHREAD_MUTEX_INITIALIZER },
+                            catalog_files (e),
+                            reader,
+                            .folders =
+                              g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
   for (; *locations != NULL; locations++)
     g_ptr_array_add (c->folders,
-                     folder_new (*locations, (struct folder_options){ .timeout = timeout }));
-  for (; c->good < c->folders->len; c->good++)
-    if ((err = catalog_read_label (&c->point.label, c->folders->pdata[c->good], e)) == 0)
-      return &c->point;
-  refuse (error,
-          "no copy of snapshot '%s' can be read (%s); bring back the directory " POINTS_FOLDER
-          " that had it, or delete it",
-          e->name, folder_strerror (err));
-  point_free (&c->point);
-  return NULL;
+                     folder_new (*locations, (struct folder_options){ .timeout = reader.timeout }));
+  if (!find_label (c, e, error)) {
+    point_free (&c->point);
+    return NULL;
+  }
+  pin (c);
+  return &c->point;
+}
+
+bool
+catalog_verify (struct point *p, uint64_t index)
+{
+  const struct open_snapshot *c = (struct open_snapshot *)p;
+  uint64_t digest = DIGEST_UNKNOWN;
+
+  pthread_mutex_lock (&p->lock);
+  const int err = folder_digests (c->folders->pdata[c->good], c->files.image,
+                                  extents_offset (p->label.header.extents, 1), index, 1, &digest);
+  pthread_mutex_unlock (&p->lock);
+  return err == 0 && digest == p->label.digests[index];
 }

@@ -64,8 +64,36 @@ extern bool catalog_owns_file (const struct catalog_entry *e, const char *file);
 /* Returns 0 or an errno. */
 extern int catalog_read_label (struct label *l, struct folder *f, const struct catalog_entry *e);
 
+/* The name of the volume's folder in a directory for snapshots, to be freed with g_free.  A copy of
+ * a mirror has its UUID, but another folder (B12).
+ */
+extern char *catalog_folder_name (const struct record *record, const char *uuid);
+/* True if the volume is a copy, and its original may use the folder at LOCATION, too: it is behind
+ * a symbolic link, or an earlier release has named it.
+ */
+extern bool catalog_may_share_folder (const struct record *record, const char *uuid,
+                                      const char *location);
+
+/* DATA and OTHER are two wrong versions of an extent.  True if DATA has been made right from the
+ * blocks of both; else it is unchanged.
+ */
+extern bool catalog_combine (const struct label *l, uint64_t index, char *data, const char *other);
+
+/* All but the timeout may be zero. */
+struct catalog_reader {
+  unsigned int timeout; /* seconds */
+  bool pins;            /* see folder_pin; the number is the snapshot's id */
+  /* A copy is wrong at OFFSET, which is 0 for its label.  True if it may be right now. */
+  bool (*report_rot) (void *context, uint64_t offset);
+  GDestroyNotify end; /* when the point is freed, or cannot be opened */
+  void *context;
+};
+
 /* Reads from whichever of the folders at LOCATIONS has the right data.  NULL with *ERROR. */
 extern struct point *catalog_open (const struct catalog_entry *e, char *const *locations,
-                                   unsigned int timeout, char **error);
+                                   struct catalog_reader reader, char **error);
+/* True if the copy from which such a point reads has the extent right.  No data crosses the
+ * network. */
+extern bool catalog_verify (struct point *p, uint64_t index);
 
 #endif /* DMIO_BACKUP_CATALOG_H */

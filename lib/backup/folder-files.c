@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "backup/folder-files.h"
+#include "backup/byte-reader.h"
 #include "base/memory.h"
 #include "base/path.h"
 #include "block-device/file/open-file.h"
@@ -142,19 +143,6 @@ folder_mount_release (const struct folder_mount *mount)
  */
 
 static int
-read_all (int fd, void *data, uint64_t length, uint64_t offset)
-{
-  for (uint64_t done = 0; done < length;) {
-    const ssize_t n = pread (fd, (char *)data + done, length - done, offset + done);
-
-    if (n <= 0)
-      return n == 0 ? EIO : errno;
-    done += n;
-  }
-  return 0;
-}
-
-static int
 list (const struct paths *p, char *text, uint64_t length)
 {
   struct stat st;
@@ -267,17 +255,13 @@ take_digests (int fd, const struct folder_request *r, uint64_t *digests)
     return EINVAL;
   if (fstat (fd, &st) == -1)
     return errno;
-
-  g_autofree char *data = memory_new (r->unit);
   posix_fadvise (fd, r->offset, n * r->unit, POSIX_FADV_DONTNEED);
   for (uint64_t i = 0, at = r->offset; i < n; i++, at += r->unit) {
     const uint64_t length = MIN (r->unit, MAX ((uint64_t)st.st_size, at) - at);
-    const off_t next = lseek (fd, at, SEEK_DATA);
-    const bool is_hole = next == -1 ? errno == ENXIO : (uint64_t)next >= at + length;
 
-    digests[i] = length > 0 && (is_hole || read_all (fd, data, length, at) == 0) ?
-                   digest_of (is_hole ? NULL : data, length / DM_IO_SECTOR_SIZE) :
-                   DIGEST_UNKNOWN;
+    digests[i] = DIGEST_UNKNOWN;
+    if (length > 0)
+      byte_reader_digest (byte_reader_of_file (&fd), length, at, &digests[i]);
   }
   return 0;
 }
@@ -356,19 +340,18 @@ create (const struct paths *p, const struct folder_request *r)
   return outcome (ftruncate (fd, r->offset)) ?: -open_file_sync_directory (p->folder);
 }
 
-/* Zeroes become holes.  Writeback begins at once, so that a sync has little left to do. */
-static int
-write_sparse (int fd, const struct folder_request *r, const char *data, uint64_t length,
-              uint64_t offset)
+static bool
+would_take_reserve (int fd, const struct folder_request *r, uint64_t length)
 {
   struct statvfs fs;
-  struct stat st;
 
-  if (r->keeps_reserve && fstatvfs (fd, &fs) == 0 && beyond_reserve (&fs) < length)
-    return ENOSPC;
-  if (fstat (fd, &st) == -1 ||
-      ((uint64_t)st.st_size < offset + length && ftruncate (fd, offset + length) == -1))
-    return errno;
+  return r->keeps_reserve && fstatvfs (fd, &fs) == 0 && beyond_reserve (&fs) < length;
+}
+
+/* Zeroes become holes. */
+static int
+write_runs (int fd, const char *data, uint64_t length, uint64_t offset)
+{
   for (uint64_t begin = 0, end; begin < length; begin = end) {
     const bool is_zero = memory_is_zero (data + begin, MIN (BLOCK, length - begin));
 
@@ -385,8 +368,67 @@ write_sparse (int fd, const struct folder_request *r, const char *data, uint64_t
       return n == 0 ? ENOSPC : errno;
     end = begin + n;
   }
-  sync_file_range (fd, offset, length, SYNC_FILE_RANGE_WRITE);
   return 0;
+}
+
+/* Writeback begins at once, so that a sync has little left to do. */
+static int
+write_sparse (int fd, const struct folder_request *r, const char *data, uint64_t length,
+              uint64_t offset)
+{
+  struct stat st;
+
+  if (would_take_reserve (fd, r, length))
+    return ENOSPC;
+  if (fstat (fd, &st) == -1 ||
+      ((uint64_t)st.st_size < offset + length && ftruncate (fd, offset + length) == -1))
+    return errno;
+
+  const int err = write_runs (fd, data, length, offset);
+  sync_file_range (fd, offset, length, SYNC_FILE_RANGE_WRITE);
+  return err;
+}
+
+struct folder_range
+folder_range_swap (struct folder_range range)
+{
+  return (struct folder_range){ GUINT64_TO_LE (range.from), GUINT64_TO_LE (range.to),
+                                GUINT64_TO_LE (range.length) };
+}
+
+static int
+scatter (int fd, const struct folder_request *r, const struct folder_range *ranges)
+{
+  if (r->unit > r->length / sizeof *ranges)
+    return EINVAL;
+
+  const uint64_t bytes = r->length - r->unit * sizeof *ranges;
+  int err = would_take_reserve (fd, r, bytes) ? ENOSPC : 0;
+  for (uint64_t i = 0, from = 0; i < r->unit && err == 0; i++) {
+    const struct folder_range range = folder_range_swap (ranges[i]);
+
+    if (range.from != from || range.length > bytes - from || range.to > MAX_OFFSET)
+      return EINVAL;
+    err = write_runs (fd, (const char *)(ranges + r->unit) + from, range.length, range.to);
+    from += range.length;
+  }
+  sync_file_range (fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+  return err;
+}
+
+/* A clone would do this with its source locked against writes.  Returns 0 or an errno. */
+static int
+write_back (int source, const struct folder_range *ranges, uint64_t n)
+{
+  int err = 0;
+
+  for (uint64_t i = 0; i < 2 * n && err == 0; i++) {
+    const struct folder_range range = folder_range_swap (ranges[i % n]);
+
+    err = outcome (sync_file_range (source, range.from, MIN (range.length, FOLDER_MAX_DATA),
+                                    i < n ? SYNC_FILE_RANGE_WRITE : SYNC_FILE_RANGE_WAIT_AFTER));
+  }
+  return err;
 }
 
 static int
@@ -401,16 +443,16 @@ copy (const struct paths *p, int fd, const struct folder_request *r,
   if (source == -1)
     return errno;
   for (uint64_t i = 0; i < r->length / sizeof *ranges && err == 0; i++) {
-    const struct folder_range range = { GUINT64_FROM_LE (ranges[i].from),
-                                        GUINT64_FROM_LE (ranges[i].to),
-                                        GUINT64_FROM_LE (ranges[i].length) };
+    const struct folder_range range = folder_range_swap (ranges[i]);
 
     if (range.length == 0 || range.length > FOLDER_MAX_DATA || range.to > MAX_OFFSET ||
         (work += range.length) > FOLDER_MAX_WORK)
       err = EINVAL;
     else if (!clone_range (fd, source, range))
-      err = read_all (source, data, range.length, range.from) ?:
+      err = byte_reader_read_file (source, data, range.length, range.from) ?:
               write_sparse (fd, r, data, range.length, range.to);
+    else if (i == 0)
+      err = write_back (source, ranges + 1, r->length / sizeof *ranges - 1);
   }
   return err;
 }
@@ -473,11 +515,13 @@ run_on_file (const struct paths *p, const struct folder_request *r, void *data)
   case FOLDER_ROOM:
     return r->length == sizeof (uint64_t) ? measure_room (fd, r, data) : EINVAL;
   case FOLDER_READ:
-    return read_all (fd, data, r->length, r->offset);
+    return byte_reader_read_file (fd, data, r->length, r->offset);
   case FOLDER_DIGESTS:
     return take_digests (fd, r, data);
   case FOLDER_WRITE:
     return write_sparse (fd, r, data, r->length, r->offset);
+  case FOLDER_SCATTER:
+    return scatter (fd, r, data);
   case FOLDER_COPY:
     return copy (p, fd, r, data);
   case FOLDER_SYNC:
@@ -507,6 +551,7 @@ folder_files_run (const char *location, struct folder_mount *mount, const struct
   case FOLDER_CREATE:
     return create (&p, r) ?: hold_mount (&p, mount);
   case FOLDER_WRITE:
+  case FOLDER_SCATTER:
   case FOLDER_COPY:
   case FOLDER_SYNC:
     return hold_mount (&p, mount) ?: run_on_file (&p, r, data) ?: hold_mount (&p, mount);

@@ -43,6 +43,9 @@ enum folder_op {
   FOLDER_SYNC,
   FOLDER_RENAME, /* to OTHER, durably */
   FOLDER_REMOVE, /* durably; it need not exist */
+  /* UNIT struct folder_range, and then their bytes, in which FROM counts.  Earlier releases fail
+   * with ENOTSUP. */
+  FOLDER_SCATTER,
 };
 
 struct folder_range {
@@ -85,6 +88,7 @@ extern void folder_mount_release (const struct folder_mount *mount);
 
 /* Between little endian and the order of this machine. */
 extern void folder_message_swap (struct folder_message *m);
+extern struct folder_range folder_range_swap (struct folder_range range);
 
 /* LOCATION is the path of the base file, or of a folder without one.  These return 0 or an errno:
  * EMEDIUMTYPE if the base is no regular file, and ENOENT if neither it nor the folder is there.

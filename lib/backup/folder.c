@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "backup/folder.h"
@@ -78,6 +79,7 @@ folder_strerror (int err)
          err == ESHUTDOWN ? "its leg server obeys another host" :
          err == EHOSTDOWN ? "it is damaged, and another copy does not answer" :
          err == ESTALE    ? "its file system was away meanwhile" :
+         err == ENOMEDIUM ? "its file system is not mounted" :
          err == EBADMSG   ? "it is damaged" :
                             g_strerror (err);
 }
@@ -86,7 +88,32 @@ folder_strerror (int err)
  * On this machine, in a thread that may hang (P2)
  */
 
-struct call {
+unsigned int
+folder_mount_depth (const char *location)
+{
+  unsigned int depth = 0, found = 0;
+  dev_t device = 0;
+  struct stat st;
+
+  for (const char *end = strchr (location, '/'); end != NULL;
+       end = strchr (end + 1, '/'), depth++) {
+    g_autofree char *directory = g_strndup (location, MAX (end - location, 1));
+
+    if (stat (directory, &st) == 0 && st.st_dev != device) {
+      device = st.st_dev;
+      found = depth;
+    }
+  }
+  return found;
+}
+
+static bool
+is_unmounted (const struct folder *f)
+{
+  return f->o.mount_depth > 0 && folder_mount_depth (f->location) < f->o.mount_depth;
+}
+
+struct local_request {
   struct work work;
   unsigned int refs; /* atomic */
   sem_t done;
@@ -97,7 +124,7 @@ struct call {
 };
 
 static void
-unref_call (struct call *c)
+unref_request (struct local_request *c)
 {
   if (__atomic_sub_fetch (&c->refs, 1, __ATOMIC_ACQ_REL) > 0)
     return;
@@ -107,25 +134,27 @@ unref_call (struct call *c)
 }
 
 static void
-run_call (struct work *work)
+run_request (struct work *work)
 {
-  struct call *c = (struct call *)work;
+  struct local_request *c = (struct local_request *)work;
   struct blocking_call *blocking = closer_call_begin (0);
-  const int err = folder_files_run (c->folder->location, &c->folder->mount, &c->request, c->data);
+  const int err = c->request.op == FOLDER_LIST && is_unmounted (c->folder) ?
+                    ENOMEDIUM :
+                    folder_files_run (c->folder->location, &c->folder->mount, &c->request, c->data);
 
   closer_call_end (blocking);
   __atomic_store_n (&c->error, err, __ATOMIC_RELEASE);
   sem_post (&c->done);
-  unref_call (c);
+  unref_request (c);
 }
 
 static int
 run_here (struct folder *f, const struct folder_request *r, void *data)
 {
-  struct call *c = g_malloc (sizeof *c + r->length);
+  struct local_request *c = g_malloc (sizeof *c + r->length);
   int err = ETIMEDOUT;
 
-  *c = (struct call){ .work.run = run_call, .refs = 2, .folder = f, .request = *r };
+  *c = (struct local_request){ .work.run = run_request, .refs = 2, .folder = f, .request = *r };
   __atomic_add_fetch (&f->refs, 1, __ATOMIC_RELAXED);
   sem_init (&c->done, 0, 0);
   if (r->op >= FOLDER_CREATE && data != NULL)
@@ -139,7 +168,7 @@ run_here (struct folder *f, const struct folder_request *r, void *data)
   else if ((err = __atomic_load_n (&c->error, __ATOMIC_ACQUIRE)) == 0 && r->op < FOLDER_CREATE &&
            data != NULL)
     memcpy (data, c->data, r->length);
-  unref_call (c);
+  unref_request (c);
   return err;
 }
 
@@ -366,14 +395,65 @@ folder_copy (struct folder *f, const char *name, const char *source, const GArra
          i++) {
       const struct folder_range r = g_array_index (ranges, struct folder_range, i);
 
-      part[n++] = (struct folder_range){ GUINT64_TO_LE (r.from), GUINT64_TO_LE (r.to),
-                                         GUINT64_TO_LE (r.length) };
+      part[n++] = folder_range_swap (r);
       work += r.length;
     }
     err = run (f, (struct folder_request){ FOLDER_COPY, .length = n * sizeof *part }, name, source,
                part);
   }
   return err;
+}
+
+/* How many fit into one request; at least one. */
+static guint
+count_fitting (const struct folder_range *ranges, guint n)
+{
+  uint64_t bytes = 0;
+  guint i = 0;
+
+  while (i < n && (bytes += sizeof *ranges + ranges[i].length) <= FOLDER_MAX_DATA)
+    i++;
+  return MAX (i, 1);
+}
+
+static int
+scatter_at_once (struct folder *f, const char *name, const char *data,
+                 const struct folder_range *ranges, guint n)
+{
+  g_autoptr (GByteArray) all = g_byte_array_new ();
+  uint64_t from = 0;
+
+  for (guint i = 0; i < n; from += ranges[i++].length) {
+    const struct folder_range range =
+      folder_range_swap ((struct folder_range){ from, ranges[i].to, ranges[i].length });
+
+    g_byte_array_append (all, (const guint8 *)&range, sizeof range);
+  }
+  for (guint i = 0; i < n; i++)
+    g_byte_array_append (all, (const guint8 *)data + ranges[i].from, ranges[i].length);
+  return run (f, (struct folder_request){ FOLDER_SCATTER, .length = all->len, .unit = n }, name, "",
+              all->data);
+}
+
+int
+folder_scatter (struct folder *f, const char *name, const char *data, const GArray *ranges)
+{
+  bool is_supported = true;
+
+  for (guint i = 0; i < ranges->len;) {
+    const struct folder_range *next = &g_array_index (ranges, struct folder_range, i);
+    const guint n = is_supported ? count_fitting (next, ranges->len - i) : 1;
+    const int err = n > 1 ? scatter_at_once (f, name, data, next, n) :
+                            folder_write (f, name, data + next->from, next->length, next->to);
+
+    if (err == ENOTSUP && n > 1)
+      is_supported = false;
+    else if (err != 0)
+      return err;
+    else
+      i += n;
+  }
+  return 0;
 }
 
 int

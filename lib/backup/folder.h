@@ -25,6 +25,8 @@ struct folder_options {
   /* If set, this carries out the requests. */
   int (*run) (void *context, const struct folder_request *r, void *data);
   void *context;
+  /* With a timeout: a listing fails with ENOMEDIUM if folder_mount_depth is less than this. */
+  unsigned int mount_depth;
 };
 
 /* LOCATION is as for folder_files_run, or the URI of an export on a machine.  Nothing is opened
@@ -37,6 +39,11 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC (Folder, folder_free)
 
 /* Change that option, while no request runs. */
 extern void folder_keep_reserve (struct folder *f, bool keeps);
+
+/* How many names the path has at which the file system of the local LOCATION is mounted: 0 for the
+ * root.  It shrinks if that file system is away, and stays if another takes its turn.  May hang.
+ */
+extern unsigned int folder_mount_depth (const char *location);
 
 extern const char *folder_location (const struct folder *f);
 extern const char *folder_strerror (int err);
@@ -66,6 +73,9 @@ extern int folder_write (struct folder *f, const char *name, const void *data, u
 /* RANGES has struct folder_range, each of at most FOLDER_MAX_DATA bytes. */
 extern int folder_copy (struct folder *f, const char *name, const char *source,
                         const GArray *ranges);
+/* The same from DATA, into a file that is large enough. */
+extern int folder_scatter (struct folder *f, const char *name, const char *data,
+                           const GArray *ranges);
 extern int folder_sync (struct folder *f, const char *name);
 extern int folder_rename (struct folder *f, const char *name, const char *to);
 extern int folder_remove (struct folder *f, const char *name);

@@ -7,70 +7,8 @@
 
 #include <errno.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "backup/point.h"
-
-static uint64_t
-table_bytes (struct extents extents)
-{
-  return extents_count (extents) * sizeof (uint64_t);
-}
-
-uint64_t
-label_bytes (struct extents extents)
-{
-  return (1 + (table_bytes (extents) + BACKUP_BLOCK - 1) / BACKUP_BLOCK) * BACKUP_BLOCK;
-}
-
-bool
-label_matches (const struct label *l, uint64_t index, const void *data)
-{
-  return l->digests[index] == digest_of (data, extents_sectors (l->header.extents, index));
-}
-
-bool
-label_is_zero (const struct label *l, uint64_t index)
-{
-  return label_matches (l, index, NULL);
-}
-
-int
-label_read (struct label *l, struct folder *f, const char *name, uint64_t offset)
-{
-  char block[BACKUP_BLOCK];
-  int err = folder_read (f, name, block, sizeof block, offset);
-
-  l->digests = NULL;
-  if (err != 0)
-    return err;
-  if (backup_header_decode (block, &l->header) != BACKUP_FOUND)
-    return EBADMSG;
-
-  const uint64_t bytes = label_bytes (l->header.extents) - BACKUP_BLOCK;
-  l->digests = g_try_malloc (bytes);
-  err =
-    l->digests != NULL ? folder_read (f, name, l->digests, bytes, offset + BACKUP_BLOCK) : ENOMEM;
-  if (err == 0 && XXH3_64bits (l->digests, table_bytes (l->header.extents)) != l->header.table_hash)
-    err = EBADMSG;
-  if (err != 0)
-    g_clear_pointer (&l->digests, g_free);
-  return err;
-}
-
-int
-label_write (const struct label *l, struct folder *f, const char *name, uint64_t offset)
-{
-  struct backup_header h = l->header;
-  g_autofree char *all = g_try_malloc0 (label_bytes (h.extents));
-
-  if (all == NULL)
-    return ENOMEM;
-  h.table_hash = XXH3_64bits (l->digests, table_bytes (h.extents));
-  backup_header_encode (&h, all);
-  memcpy (all + BACKUP_BLOCK, l->digests, table_bytes (h.extents));
-  return folder_write (f, name, all, label_bytes (h.extents), offset);
-}
 
 uint64_t
 digest_window_get (struct digest_window *w, struct folder *f, const char *name,

@@ -10,22 +10,7 @@
 #ifndef DMIO_BACKUP_POINT_H
 #define DMIO_BACKUP_POINT_H
 
-#include "backup/folder.h"
-#include "inspect/backup-header.h"
-
-/* A backup header with its table, as in the sidecar of a backup. */
-struct label {
-  struct backup_header header;
-  uint64_t *digests; /* to be freed with g_free */
-};
-
-extern uint64_t label_bytes (struct extents extents);
-extern bool label_is_zero (const struct label *l, uint64_t index);
-extern bool label_matches (const struct label *l, uint64_t index, const void *data);
-
-/* At OFFSET of the file NAME.  They return 0 or an errno: EBADMSG if the label is damaged. */
-extern int label_read (struct label *l, struct folder *f, const char *name, uint64_t offset);
-extern int label_write (const struct label *l, struct folder *f, const char *name, uint64_t offset);
+#include "backup/label.h"
 
 /* Some digests of a file, which its own machine has taken.  All zero at first. */
 struct digest_window {

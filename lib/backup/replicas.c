@@ -137,7 +137,7 @@ replicas_find_only_copy (const struct inventory_volume *v, struct inventory_plac
   return replicas_find_last_copy (v, at, without);
 }
 
-struct copy {
+struct compared_image {
   struct folder *folder;
   struct digest_window window;
 };
@@ -145,15 +145,15 @@ struct copy {
 static void
 clear_copy (void *copy)
 {
-  folder_free (((struct copy *)copy)->folder);
+  folder_free (((struct compared_image *)copy)->folder);
 }
 
 static struct folder *
 add_copy (GArray *copies, struct inventory_place at)
 {
   g_autofree char *location = replicas_location (at);
-  const struct copy c = { .folder =
-                            folder_new (location, (struct folder_options){ .timeout = 0 }) };
+  const struct compared_image c = { .folder = folder_new (
+                                      location, (struct folder_options){ .timeout = 0 }) };
 
   g_array_append_val (copies, c);
   return c.folder;
@@ -162,7 +162,7 @@ add_copy (GArray *copies, struct inventory_place at)
 static uint64_t
 digest_in (GArray *copies, guint i, const char *image, const struct label *l, uint64_t index)
 {
-  struct copy *c = &g_array_index (copies, struct copy, i);
+  struct compared_image *c = &g_array_index (copies, struct compared_image, i);
 
   return digest_window_get (&c->window, c->folder, image, l->header.extents, index);
 }
@@ -188,7 +188,7 @@ static bool
 is_redundant (const struct inventory_volume *v, struct inventory_place at,
               const struct catalog_entry *e)
 {
-  g_autoptr (GArray) copies = g_array_new (FALSE, FALSE, sizeof (struct copy));
+  g_autoptr (GArray) copies = g_array_new (FALSE, FALSE, sizeof (struct compared_image));
   const struct catalog_files files = catalog_files (e);
   struct label label = { .digests = NULL };
 

@@ -19,7 +19,6 @@ enum { UNWANTED, WANTED, READING };
 struct snapshot {
   struct dm_mirror *mirror;
   struct extents extents;
-  struct snapshot_saver saver;
 
   pthread_mutex_t lock; /* owns the rest; a leaf, not held over I/O */
   pthread_cond_t progress;
@@ -33,12 +32,11 @@ struct snapshot {
 };
 
 struct snapshot *
-snapshot_new (struct dm_mirror *m, struct extents extents, uint8_t *wanted,
-              struct snapshot_saver saver)
+snapshot_new (struct dm_mirror *m, struct extents extents, uint8_t *wanted)
 {
   struct snapshot *s = g_new (struct snapshot, 1);
 
-  *s = (struct snapshot){ m, extents, saver, .deadline = clock_now () + STALL_NSEC };
+  *s = (struct snapshot){ m, extents, .deadline = clock_now () + STALL_NSEC };
   s->states = wanted;
   pthread_mutex_init (&s->lock, NULL);
   clock_cond_init (&s->progress);
@@ -76,23 +74,20 @@ save (struct snapshot *s, uint64_t index)
   s->states[index] = READING;
   s->reading++;
   pthread_mutex_unlock (&s->lock);
-  struct extent *extent =
-    s->saver.save == NULL ? extent_read (s->mirror, s->extents, index, &why) : NULL;
-  const bool ok =
-    s->saver.save == NULL ? extent != NULL : s->saver.save (s->saver.context, index, &why);
+  struct extent *extent = extent_read (s->mirror, s->extents, index, &why);
   pthread_mutex_lock (&s->lock);
   s->states[index] = UNWANTED;
   s->reading--;
-  if (!ok)
+  if (extent == NULL)
     abandon (s, why);
-  if (extent != NULL) {
+  else {
     s->saved_bytes += sizeof *extent + extent->bytes;
     g_queue_push_tail (&s->saved, extent);
   }
   pthread_cond_broadcast (&s->progress);
 }
 
-bool
+void
 snapshot_preserve (struct snapshot *s, uint64_t index)
 {
   pthread_mutex_lock (&s->lock);
@@ -106,10 +101,7 @@ snapshot_preserve (struct snapshot *s, uint64_t index)
     else
       abandon (s, "the instant was given up, since dmioctl stalled and clients would have had to "
                   "wait; try again, with TMPDIR on a quicker disk");
-
-  const bool goes_on = s->failure == NULL;
   pthread_mutex_unlock (&s->lock);
-  return goes_on;
 }
 
 /* Locked.  False if all extents have been saved. */

@@ -15,8 +15,9 @@
 #include "backup/tracker.h"
 
 struct trackers {
-  struct gate gate; /* owns the list, and the pointers in each tracker */
+  struct gate gate; /* owns the rest, and the pointers in each tracker */
   GSList *list;
+  struct old_blocks *old_blocks; /* or NULL */
 };
 
 struct tracker {
@@ -24,7 +25,6 @@ struct tracker {
   struct extents extents;
   uint8_t *marks;            /* atomic */
   struct snapshot *snapshot; /* or NULL */
-  bool is_written;           /* atomic */
 };
 
 struct trackers *
@@ -54,6 +54,8 @@ void
 trackers_begin_write (struct trackers *all, sector_t sector, sector_t count)
 {
   gate_enter (&all->gate);
+  if (all->old_blocks != NULL)
+    old_blocks_save (all->old_blocks, sector, count);
   for (const GSList *each = all->list; each != NULL; each = each->next) {
     const struct tracker *t = each->data;
 
@@ -73,10 +75,16 @@ trackers_end_write (struct trackers *all, sector_t sector, sector_t count)
     for (uint64_t i = sector / t->extents.each, end = extent_after (t, sector + count); i < end;
          i++)
       tracker_mark (t, i);
-    if (t->snapshot != NULL)
-      __atomic_store_n (&t->is_written, true, __ATOMIC_RELAXED);
   }
   gate_leave (&all->gate);
+}
+
+void
+trackers_set_old_blocks (struct trackers *all, struct old_blocks *o)
+{
+  gate_shut (&all->gate);
+  all->old_blocks = o;
+  gate_open (&all->gate);
 }
 
 struct tracker *
@@ -106,12 +114,12 @@ tracker_free (struct tracker *t)
 }
 
 struct snapshot *
-tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m, struct snapshot_saver saver)
+tracker_begin_snapshot (struct tracker *t, struct dm_mirror *m)
 {
   uint8_t *none = g_malloc0 (extents_count (t->extents));
 
   gate_shut (&t->all->gate);
-  t->snapshot = snapshot_new (m, t->extents, t->marks, saver);
+  t->snapshot = snapshot_new (m, t->extents, t->marks);
   t->marks = none;
   gate_open (&t->all->gate);
   return t->snapshot;
@@ -147,12 +155,6 @@ bool
 tracker_is_marked (const struct tracker *t, uint64_t index)
 {
   return __atomic_load_n (&t->marks[index], __ATOMIC_RELAXED) != 0;
-}
-
-bool
-tracker_was_written (struct tracker *t)
-{
-  return __atomic_exchange_n (&t->is_written, false, __ATOMIC_RELAXED);
 }
 
 uint64_t

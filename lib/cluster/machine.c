@@ -299,6 +299,14 @@ machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeo
 }
 
 bool
+machine_delete_backup (const char *text, uint64_t term, unsigned int timeout, char **error)
+{
+  g_autofree char *question = g_strdup_printf (REPLICA_DELETE_BACKUP "%" PRIu64, term);
+
+  return order (text, question, timeout, error);
+}
+
+bool
 machine_enlarge (const char *text, const char *uuid, uint64_t least, uint64_t size,
                  unsigned int timeout, struct machine_error *error)
 {

@@ -23,6 +23,7 @@
 #define REPLICA_DELETE "@delete="       /* "UUID.ID.TERM.TOMBSTONE[.COUNT]": see machine_delete */
 #define REPLICA_READ_NOTE "@read-note=" /* "KEY" */
 
+#define REPLICA_DELETE_BACKUP "@delete-backup=" /* "TERM": see machine_delete_backup */
 /* A question about no export.  "UUID.TOMBSTONE": see machine_set_tombstone. */
 #define MACHINE_TOMBSTONE "@tombstone="
 
@@ -114,6 +115,10 @@ extern bool machine_discard (const char *text, uint32_t token, unsigned int time
  * bytes are copied to the new end. */
 extern bool machine_grow (const char *text, uint64_t size, uint64_t tail, unsigned int timeout,
                           char **error);
+
+/* Delete the export of a backup, if it is not in use and the number of its term is still TERM. */
+extern bool machine_delete_backup (const char *text, uint64_t term, unsigned int timeout,
+                                   char **error);
 
 /* Give the export, which has at least LEAST bytes, at least SIZE.  It may be in use, and must not
  * have the label of another volume than UUID.  Only new connections see the new size.

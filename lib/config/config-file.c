@@ -261,8 +261,8 @@ has_parameter (const char *line)
   return first != '\0' && first != '#';
 }
 
-static bool
-parse_line (const char *line, struct config_entry *entry, char **error)
+bool
+config_file_parse_line (const char *line, struct config_entry *entry, char **error)
 {
   const char *text = line + strspn (line, BLANKS), *start;
   g_autofree char *key = split (text, BLANKS, &text), *whole = NULL;
@@ -317,7 +317,7 @@ config_file_read (const char *path, char **error)
     entry = g_new0 (struct config_entry, 1);
     entry->line = i + 1;
     g_ptr_array_add (entries, entry);
-    if (!parse_line (lines[i], entry, &why)) {
+    if (!config_file_parse_line (lines[i], entry, &why)) {
       refuse (error, "%s:%u: %s", path, entry->line, why);
       return NULL;
     }
@@ -334,7 +334,8 @@ config_file_values (const char *path, const char *key)
   for (char **line = lines; line != NULL && *line != NULL; line++) {
     struct config_entry *entry = g_new0 (struct config_entry, 1);
 
-    if (has_parameter (*line) && parse_line (*line, entry, NULL) && strcmp (entry->key, key) == 0)
+    if (has_parameter (*line) && config_file_parse_line (*line, entry, NULL) &&
+        strcmp (entry->key, key) == 0)
       g_strv_builder_add (values, entry->value);
     free_entry (entry);
   }

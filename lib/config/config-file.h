@@ -10,6 +10,8 @@
 #ifndef DMIO_VOLUME_CONFIG_FILE_H
 #define DMIO_VOLUME_CONFIG_FILE_H
 
+#include <stdbool.h>
+
 #include <glib.h>
 
 /* In the directory of a host: after the name of a mirror; and its list of machines, whose lines
@@ -38,6 +40,9 @@ extern char **config_file_values (const char *path, const char *key);
 
 /* The lines of PATH in UTF-8, to be freed with g_strfreev; or NULL with a message in *ERROR. */
 extern char **config_file_lines (const char *path, char **error);
+
+/* Set the key and the value of ENTRY, which is all zero, from a LINE that has a parameter. */
+extern bool config_file_parse_line (const char *line, struct config_entry *entry, char **error);
 
 /* The text that is read as VALUE after "key=", to be freed with g_free. */
 extern char *config_file_quote (const char *value);

@@ -116,6 +116,8 @@ record_room_make (struct record *record, const struct record *old, const struct 
 
   drop_retired (record, messages);
   drop_locations (record, old, present, messages);
+  if (!fits (record))
+    record_forget_identities (record, RECORD_BACKUP);
   if (count_values (record, RECORD_BACKUP) <= count_values (old, RECORD_BACKUP))
     drop_backups (record, messages);
   g_ptr_array_add (messages, NULL);

@@ -8,6 +8,7 @@
 #ifndef DMIO_CREATE_PRIVATE_H
 #define DMIO_CREATE_PRIVATE_H
 
+#include "backup/data-source.h"
 #include "create/create.h"
 
 #define LOCATION(c, i) ((struct location *)(c)->locations->pdata[i])
@@ -17,8 +18,11 @@
 #define image_report(image, fmt, ...)                                                              \
   (image)->task->report ("--from %s: " fmt, (image)->spec->text, ##__VA_ARGS__)
 
-/* image.c: Write the image to the start of VOLUME.  Blocks of zeroes are left out if the volume
- * IS_ZERO, and are written as holes if not.
+/* image-data.c: IMAGE is open, and must outlive the result. */
+extern struct data_source source_image_data (const struct source_image *image);
+
+/* image-copy.c: Write the image to the start of VOLUME.  Blocks of zeroes are left out if the
+ * volume IS_ZERO, and are written as holes if not.
  */
 extern bool source_image_copy (const struct source_image *image, struct volume *volume,
                                bool is_zero);

@@ -319,6 +319,8 @@ extern uint32_t dm_log_features (struct dm_log *log);
 extern int dm_log_upgrade (struct dm_log *log);
 /* Likewise for DM_LOG_ROLLBACK, which is not among those. */
 extern int dm_log_set_rollback (struct dm_log *log, bool is_set);
+/* Likewise for only DM_LOG_OWN_CHECKSUMS, which keeps away the releases that know no features. */
+extern int dm_log_leave_version_4 (struct dm_log *log);
 
 /* The name of a feature, and a sentence about what it brings. */
 extern const char *dm_log_feature_name (enum dm_log_feature feature);

@@ -121,3 +121,9 @@ dm_log_set_rollback (struct dm_log *log, bool is_set)
 {
   return change (log, DM_LOG_ROLLBACK, is_set ? DM_LOG_ROLLBACK : 0);
 }
+
+int
+dm_log_leave_version_4 (struct dm_log *log)
+{
+  return change (log, 0, DM_LOG_OWN_CHECKSUMS);
+}

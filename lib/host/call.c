@@ -170,6 +170,14 @@ callee_is_own (const struct callee *c)
   return c->own != NULL;
 }
 
+const char *
+callee_control (const struct callee *c)
+{
+  if (c->own != NULL)
+    return c->host->ops->server_control (c->own);
+  return c->mirror != NULL ? c->mirror->control : NULL;
+}
+
 static bool
 changes_nothing (const char *method)
 {
@@ -183,7 +191,7 @@ static GVariant *
 call_here (struct callee *c, const char *method, GVariant *params, bool *is_gone, char **error)
 {
   const struct host_ops *ops = c->host->ops;
-  const char *control = c->own != NULL ? ops->server_control (c->own) : c->mirror->control;
+  const char *control = callee_control (c);
   bool is_sent;
   GVariant *result = ops->call (c->host->context, control, method, params, &is_sent, error);
   g_autofree char *failure = result == NULL && c->own != NULL ? ops->server_failure (c->own) : NULL;

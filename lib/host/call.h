@@ -32,6 +32,8 @@ extern const struct host *callee_host (const struct callee *c);
 
 /* True if the server is that of this process.  A call can change that. */
 extern bool callee_is_own (const struct callee *c);
+/* The control socket of the server; NULL if that is on another host. */
+extern const char *callee_control (const struct callee *c);
 
 /* Returns the result of METHOD, an object; or NULL with a message in *ERROR.  PARAMS, an object,
  * may be floating or NULL.  A server on another host takes only what control/other-hosts.c allows.

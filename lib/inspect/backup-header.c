@@ -16,6 +16,7 @@
 #include "inspect/sidecar.h"
 
 #define MAGIC "DMIO BAK"
+#define OFFSET_BIAS 86400U
 /* Earlier releases know only the first.  A header gets the second if they would do harm (B8). */
 enum { FORMAT_PLAIN = 1, FORMAT_POINTS };
 
@@ -27,7 +28,8 @@ struct stored_header {
   uint64_t hash;
   uint64_t rest_hash, number, flags, verified, undo_at;
   struct backup_keep keep;
-  char unused[148];
+  uint32_t utc_offset; /* plus OFFSET_BIAS; 0: it is not known */
+  char unused[144];
   struct backup_damage damage;
 };
 G_STATIC_ASSERT (sizeof (struct stored_header) == BACKUP_BLOCK);
@@ -67,6 +69,8 @@ decode_rest (const struct stored_header *s, struct backup_header *h)
   h->verified = GUINT64_FROM_LE (s->verified);
   h->undo_at = GUINT64_FROM_LE (s->undo_at);
   h->keep = s->keep;
+  h->has_utc_offset = s->utc_offset != 0;
+  h->utc_offset = h->has_utc_offset ? (int32_t)(GUINT32_FROM_LE (s->utc_offset) - OFFSET_BIAS) : 0;
   h->damage = s->damage;
   swap_lists (&h->keep, &h->damage);
   return h->damage.n <= BACKUP_DAMAGED_RANGES;
@@ -139,6 +143,7 @@ backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK])
     .verified = GUINT64_TO_LE (h->verified),
     .undo_at = GUINT64_TO_LE (h->undo_at),
     .keep = h->keep,
+    .utc_offset = GUINT32_TO_LE (h->has_utc_offset ? (uint32_t)h->utc_offset + OFFSET_BIAS : 0),
     .damage = h->damage,
   };
   memcpy (s.magic, MAGIC, sizeof s.magic);

@@ -65,6 +65,8 @@ struct backup_header {
   uint64_t undo_at;  /* on a disk or export: the sector of the older point; or 0 */
   struct backup_keep keep;
   struct backup_damage damage;
+  bool has_utc_offset;
+  int32_t utc_offset; /* of the local time at INSTANT, in seconds */
 };
 
 enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_DAMAGED, BACKUP_OF_LATER_RELEASE };

@@ -29,6 +29,8 @@ struct task {
   bool (*is_interrupted) (void);
   /* The device as which the volume UUID is attached on this host, and its *NAME; or NULL. */
   char *(*find_attached) (const char *uuid, char **name);
+  /* The backup at the SPEC TARGET, of the volume UUID, does not have its digests.  May be NULL. */
+  void (*found_damage) (const char *target, const char *uuid);
   char *error;
 };
 

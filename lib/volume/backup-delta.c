@@ -154,8 +154,7 @@ delta_growth (const struct delta *d)
 bool
 delta_freeze (struct delta *d, char **error)
 {
-  d->snapshot =
-    tracker_begin_snapshot (d->tracker, d->v->mirror, (struct snapshot_saver){ .save = NULL });
+  d->snapshot = tracker_begin_snapshot (d->tracker, d->v->mirror);
   return dm_mirror_sectors (d->v->mirror) == d->extents.volume ||
          refuse (error, "the volume has grown meanwhile; try again");
 }

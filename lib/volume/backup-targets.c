@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "config/record-room.h"
 #include "dm-log/record.h"
 #include "volume/backup-targets.h"
 #include "volume/snapshots/snapshots.h"
@@ -19,6 +20,9 @@
 
 /* A failure that systemd reports so soon after another is that one. */
 #define SAME_FAILURE_NSEC (5 * NSEC_PER_SEC)
+
+/* A timer repeats its warnings, and each may be a mail. */
+#define WARNING_NSEC (86400 * NSEC_PER_SEC)
 
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
 
@@ -34,6 +38,7 @@ struct backup {
   struct backups *all;
   struct backup_status status; /* only the thread that has set is_running changes it */
   bool is_recorded;
+  unsigned int mount_depth; /* for the next record; 0: as before */
   struct delta *delta;
 };
 
@@ -42,9 +47,12 @@ struct backups {
   bool has_period;      /* this server has begun its own; under the lock of the record */
   pthread_mutex_t lock; /* owns the rest, and each status; a leaf */
   pthread_cond_t ended;
-  GPtrArray *list;    /* struct backup */
-  char *failure;      /* the last one that has no recorded target, or NULL */
-  uint64_t failed_at; /* clock_now of the last of any kind, or 0 */
+  GPtrArray *list;             /* struct backup */
+  char *failure;               /* the last one that has no recorded target, or NULL */
+  uint64_t failed_at;          /* clock_now of the last of any kind, or 0 */
+  uint64_t snapshot_failed_at; /* likewise, of a scheduled snapshot */
+  GHashTable *warnings;        /* the texts of those about schedules, */
+  uint64_t warnings_until;     /* which are not repeated until then */
 };
 
 static struct backup *
@@ -104,11 +112,16 @@ static bool
 store (const struct backup *b, const struct backup_status *new, char **error)
 {
   g_autofree char *old = line_of (&b->status), *line = new != NULL ? line_of (new) : NULL;
+  g_autofree char *depth = g_strdup_printf ("%u", b->mount_depth);
   struct record *record = registry_begin (b->all->v->registry);
 
   record_remove (record, RECORD_BACKUP, old);
   if (line != NULL)
     record_add (record, RECORD_BACKUP, line);
+  if (line != NULL && b->mount_depth != 0)
+    record_set_identity (record, RECORD_BACKUP, b->status.target, depth);
+  if (line == NULL || !record_room_admits (record, RECORD_BACKUP))
+    record_set_identity (record, RECORD_BACKUP, b->status.target, NULL);
   return registry_end (b->all->v->registry, record, error);
 }
 
@@ -119,7 +132,9 @@ backups_new (struct volume *v)
   g_autoptr (Record) record = dm_log_record (v->log);
   g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
 
-  *all = (struct backups){ v, .list = g_ptr_array_new () };
+  *all =
+    (struct backups){ v, .list = g_ptr_array_new (),
+                      .warnings = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL) };
   pthread_mutex_init (&all->lock, NULL);
   clock_cond_init (&all->ended);
   for (char **line = lines; *line != NULL; line++)
@@ -133,6 +148,7 @@ backups_free (struct backups *all)
   for (unsigned int i = all->list->len; i-- > 0;)
     discard (all->list->pdata[i]);
   g_ptr_array_unref (all->list);
+  g_hash_table_destroy (all->warnings);
   pthread_cond_destroy (&all->ended);
   pthread_mutex_destroy (&all->lock);
   g_free (all->failure);
@@ -206,6 +222,21 @@ struct delta *
 backup_delta (const struct backup *b)
 {
   return b->delta;
+}
+
+unsigned int
+backup_mount_depth (const struct backup *b)
+{
+  g_autoptr (Record) record = dm_log_record (b->all->v->log);
+
+  return g_ascii_strtoull (record_identity (record, RECORD_BACKUP, b->status.target) ?: "", NULL,
+                           10);
+}
+
+void
+backup_set_mount_depth (struct backup *b, unsigned int depth)
+{
+  b->mount_depth = depth;
 }
 
 bool
@@ -354,4 +385,43 @@ backups_forget (struct backups *all, const char *target, char **error)
     b->is_recorded = false;
   release (b, b->status.failure);
   return ok;
+}
+
+void
+backups_report_damage (struct backups *all, const char *target)
+{
+  struct backup *b = take (all, target, NULL);
+
+  notice (&all->v->owner.notices, NOTICE_BACKUP_DAMAGED, -1, target,
+          "backup '%s': " BACKUP_DAMAGE_FOUND, target);
+  if (b != NULL)
+    release (b, BACKUP_DAMAGE_FOUND);
+}
+
+void
+backups_report_warning (struct backups *all, const char *text)
+{
+  pthread_mutex_lock (&all->lock);
+  if (clock_now () >= all->warnings_until) {
+    g_hash_table_remove_all (all->warnings);
+    all->warnings_until = clock_now () + WARNING_NSEC;
+  }
+  const bool is_new = g_hash_table_add (all->warnings, g_strdup (text));
+  pthread_mutex_unlock (&all->lock);
+  if (is_new)
+    notice (&all->v->owner.notices, NOTICE_SCHEDULE_WARNING, -1, NULL, "%s", text);
+}
+
+void
+backups_report_snapshot_failure (struct backups *all, const char *why)
+{
+  pthread_mutex_lock (&all->lock);
+  const bool is_told = why == NULL && all->snapshot_failed_at != 0 &&
+                       clock_now () - all->snapshot_failed_at < SAME_FAILURE_NSEC;
+  all->snapshot_failed_at = why != NULL ? clock_now () : 0;
+  pthread_mutex_unlock (&all->lock);
+  if (!is_told)
+    notice (&all->v->owner.notices, NOTICE_SNAPSHOT_FAILED, -1, NULL,
+            "the scheduled snapshot has failed: %s",
+            why ?: "the journal of its unit dmio-snapshot@ shows why");
 }

@@ -79,6 +79,12 @@ extern void backup_end (struct backup *b, const char *failure);
  */
 extern bool backup_record (struct backup *b, uint64_t instant, char **error);
 
+/* What dmioctl has last said of the target's file system (target_mount_depth), or 0.  A new DEPTH
+ * is stored by backup_record, if the log has room.
+ */
+extern unsigned int backup_mount_depth (const struct backup *b);
+extern void backup_set_mount_depth (struct backup *b, unsigned int depth);
+
 /* The history of the volume is the periods in which it has handed out snapshots for backups, one
  * for each server (B8).  An older state of the log lacks the later ones.  The first adds INSTANT,
  * durably, before a target can have it.  The second tests the text of RECORD_BACKUP_HISTORY; an
@@ -91,5 +97,15 @@ extern bool backups_history_has (const char *history, uint64_t instant, uint64_t
  * nothing is reported if a failure just has been.
  */
 extern void backups_report_failure (struct backups *all, const char *why);
+/* The same for a snapshot by a rule. */
+extern void backups_report_snapshot_failure (struct backups *all, const char *why);
+/* A schedule goes on, but perhaps not as it was meant.  Each TEXT is an event once a day. */
+extern void backups_report_warning (struct backups *all, const char *text);
+
+/* The status of TARGET gets this failure, at which the next backup verifies all of the image (B12).
+ */
+#define BACKUP_DAMAGE_FOUND                                                                        \
+  "a reader has found it damaged or changed; make a backup, and then run 'dmioctl backup verify'"
+extern void backups_report_damage (struct backups *all, const char *target);
 
 #endif /* DMIO_VOLUME_BACKUP_TARGETS_H */

@@ -519,6 +519,26 @@ volume_snapshot_rollback (struct volume *v, struct volume_change *change, char *
 }
 
 bool
+volume_snapshot_cancel (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, false, error) &&
+         snapshots_cancel (v->snapshots, change->what, error);
+}
+
+bool
+volume_snapshot_forget (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) &&
+         snapshots_forget (v->snapshots, change->what, &change->cmd, error);
+}
+
+bool
+volume_snapshot_repair (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) && snapshots_repair (v->snapshots, change->what, error);
+}
+
+bool
 volume_snapshot_list (struct volume *v, struct volume_change *change, char **error)
 {
   if (v->snapshots != NULL)

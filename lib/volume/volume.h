@@ -168,6 +168,9 @@ extern volume_command volume_backup_failed; /* what: why; empty if that is not k
 extern volume_command volume_snapshot_create;   /* what, to (a directory, or NULL), cmd */
 extern volume_command volume_snapshot_delete;   /* what, cmd */
 extern volume_command volume_snapshot_rollback; /* what */
+extern volume_command volume_snapshot_cancel;   /* what */
+extern volume_command volume_snapshot_forget;   /* what (a directory), cmd */
+extern volume_command volume_snapshot_repair;   /* what: NAME:OFFSET */
 extern volume_command volume_snapshot_list;     /* no arguments */
 
 /* For snapshots.h, after volume_start_jobs; NULL with log=none. */

@@ -99,7 +99,7 @@ begin (struct stream *s, const struct wire_message *message, char **error)
     return refuse (error, CUT_OFF);
   s->backup = volume_backup_begin (s->volume, target, error);
   s->stage = BEGUN;
-  return s->backup != NULL && answer (s, 0, 0, error);
+  return s->backup != NULL && answer (s, backup_mount_depth (s->backup), 0, error);
 }
 
 static bool
@@ -153,6 +153,7 @@ finish (struct stream *s, const struct wire_message *message, char **error)
   g_autofree char *failure = wire_receive_text (s->fd, message);
 
   s->stage = DONE;
+  backup_set_mount_depth (s->backup, message->a);
   return backup_record (s->backup, s->snapshot_time, error) &&
          (message->bytes == 0 || refuse (error, "%s", failure != NULL ? failure : CUT_OFF));
 }

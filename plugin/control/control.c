@@ -34,6 +34,7 @@
 #include "control/message.h"
 #include "control/rpc.h"
 #include "control/socket-owner.h"
+#include "volume/backup-reports.h"
 #include "volume/events.h"
 
 #define MOST_READERS 16
@@ -139,12 +140,19 @@ static const struct change_method {
   { "scrub_pause", NULL, CHANGE_NO_TO, volume_scrub_pause },
   { "scrub_resume", NULL, CHANGE_NO_TO, volume_scrub_resume },
   { "scrub_stop", NULL, CHANGE_NO_TO, volume_scrub_stop },
+  { "backup_pruned", "target", CHANGE_NEEDS_TO, volume_backup_pruned },
+  { "backup_damaged", "target", CHANGE_NO_TO, volume_backup_damaged },
+  { "schedule_warning", "reason", CHANGE_NO_TO, volume_schedule_warning },
+  { "snapshot_failed", "reason", CHANGE_NO_TO, volume_snapshot_failed },
   { "backup_forget", "target", CHANGE_NO_TO, volume_backup_forget },
   { "backup_failed", "reason", CHANGE_NO_TO, volume_backup_failed },
   { "snapshot_create", "name", CHANGE_MAY_HAVE_TO, volume_snapshot_create },
   { "snapshot_delete", "name", CHANGE_NO_TO, volume_snapshot_delete },
   { "snapshot_list", NULL, CHANGE_NO_TO, volume_snapshot_list },
   { "snapshot_rollback", "name", CHANGE_NO_TO, device_roll_back },
+  { "snapshot_cancel", "name", CHANGE_NO_TO, volume_snapshot_cancel },
+  { "snapshot_forget", "directory", CHANGE_NO_TO, volume_snapshot_forget },
+  { "snapshot_repair", "at", CHANGE_NO_TO, volume_snapshot_repair },
 };
 
 struct job {

@@ -32,8 +32,10 @@
 
 static const char *const methods[] = {
   "status",  "replace",         "remove",          "spare_add",     "spare_remove",
-  "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", NULL,
+  "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", "snapshot_repair",
+  NULL,
 };
+static const char *const plain_keys[] = { "size", "name", "setting", "at", NULL };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 
 /* An address without its host, port or socket: what is left says which keys are read. */
@@ -83,7 +85,7 @@ may_call (const char *method, GVariant *params)
 static bool
 is_allowed (struct volume *volume, const char *key, GVariant *value)
 {
-  return strcmp (key, "size") == 0 || strcmp (key, "name") == 0 || strcmp (key, "setting") == 0 ||
+  return g_strv_contains (plain_keys, key) ||
          (g_strv_contains (address_keys, key) &&
           g_variant_is_of_type (value, G_VARIANT_TYPE_STRING) &&
           is_like_voter (volume, g_variant_get_string (value, NULL)));

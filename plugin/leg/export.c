@@ -351,13 +351,13 @@ export_condemn (struct export *e, const struct replica *label, uint64_t number, 
 }
 
 bool
-export_condemn_unused (struct export *e)
+export_condemn_unlabelled (struct export *e, uint64_t number)
 {
   struct term_report report;
 
   pthread_mutex_lock (&e->lock);
   fence_report (e->fence, &report);
-  const bool ok = e->file.label.id == 0 && report.term.number == 0 && !report.in_use;
+  const bool ok = e->file.label.id == 0 && report.term.number == number && !report.in_use;
   e->is_condemned |= ok;
   pthread_mutex_unlock (&e->lock);
   return ok;

@@ -94,8 +94,8 @@ extern void export_report (struct export *e, struct term_report *report);
  */
 extern bool export_condemn (struct export *e, const struct replica *label, uint64_t number,
                             uint64_t count);
-/* The same, unless it has ever had a label or a term. */
-extern bool export_condemn_unused (struct export *e);
+/* The same, if it has no label, and its term has that NUMBER: 0 if it never had one. */
+extern bool export_condemn_unlabelled (struct export *e, uint64_t number);
 
 /* Somebody besides its maker wants it.  The terms of two hosts show that, too. */
 extern void export_contest (struct export *e);

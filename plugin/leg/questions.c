@@ -244,7 +244,7 @@ remove_unused (const struct question *q, bool is_destroyed, char **error)
 
   struct export *other = directory_find (q->held, name);
   if (other != NULL)
-    return !export_condemn_unused (other) || directory_remove (q->held, name, error);
+    return !export_condemn_unlabelled (other, 0) || directory_remove (q->held, name, error);
   export_report_closed (path, &st, &report);
   return st.st_blocks != 0 || report.replica.id != 0 || report.term.number != 0 ||
          directory_remove (q->held, name, error);
@@ -290,6 +290,29 @@ delete_export (const struct question *q)
     return ANSWER (REPLICA_REFUSED, "%s\n", "it is in use, or has another label or term by now");
   if (!remove_unused (q, tombstone_is_of_voter (tombstone), &why) || !remove_export (q, &why) ||
       !leave_tombstone (q, words[0], tombstone, &why))
+    return ANSWER (REPLICA_REFUSED, "%s\n", why);
+  g_message ("%s: is deleted", q->path);
+  return ANSWER (REPLICA_DONE, "%s\n", q->export);
+}
+
+/* A backup that was imported has the label of its mirror, and stays. */
+static char *
+delete_backup (const struct question *q)
+{
+  struct export *export = g_str_has_suffix (q->export, MACHINE_BACKUP REPLICA_LEG) ?
+                            directory_find (q->held, q->export) :
+                            NULL;
+  const uint64_t until = clock_now () + CLOSE_NSEC;
+  g_autofree char *why = NULL;
+  uint64_t term;
+
+  if (export == NULL || !parse_number (q->argument, &term))
+    return ANSWER (REPLICA_REFUSED, "%s\n", "name a backup, and its term");
+  for (; !export_condemn_unlabelled (export, term); g_usleep (G_USEC_PER_SEC / 100))
+    if (clock_now () > until)
+      return ANSWER (REPLICA_REFUSED, "%s\n",
+                     "it is in use, or has a label or another term by now");
+  if (!remove_export (q, &why))
     return ANSWER (REPLICA_REFUSED, "%s\n", why);
   g_message ("%s: is deleted", q->path);
   return ANSWER (REPLICA_DONE, "%s\n", q->export);
@@ -600,6 +623,7 @@ static const struct kind {
   { REPLICA_DISCARD, discard, true, true },
   { REPLICA_GROW, grow, true, true },
   { REPLICA_DELETE, delete_export, true, true },
+  { REPLICA_DELETE_BACKUP, delete_backup, true, true },
   { MACHINE_TOMBSTONE, replace_tombstone, false, true },
   { REPLICA_ENLARGE, enlarge, true, true },
   { REPLICA_ALLOCATE, allocate, true, true },

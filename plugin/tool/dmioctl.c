@@ -262,16 +262,28 @@ static const GOptionEntry scrub_options[] = {
 #define KEEP_OPTION \
   { "keep", 0, 0, G_OPTION_ARG_STRING, &options.keep, \
     "From now on keep these older points, such as 24h,7d,4w; or none", "RULE" }
+#define PREVIEW_OPTION \
+  { "dry-run", 0, 0, G_OPTION_ARG_NONE, &options.dry_run, "Only say which points would be removed", NULL }
 
-static const GOptionEntry prune_options[] = { KEEP_OPTION, G_OPTION_ENTRY_NULL };
+static const GOptionEntry prune_options[] = { KEEP_OPTION, PREVIEW_OPTION, G_OPTION_ENTRY_NULL };
+
+static const GOptionEntry backup_delete_options[] = {
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "Also if it was changed, or is damaged", NULL },
+  PREVIEW_OPTION,
+  YES_OPTION,
+  G_OPTION_ENTRY_NULL
+};
 
 static const GOptionEntry scheduled_options[] = {
+  PREVIEW_OPTION,
   { "result", 0, 0, G_OPTION_ARG_STRING, &options.result, "Only report that the unit has ended so", "RESULT" },
   G_OPTION_ENTRY_NULL
 };
 
 static const GOptionEntry backup_options[] = {
   KEEP_OPTION,
+  PREVIEW_OPTION,
+  YES_OPTION,
   HOOK_OPTIONS,
   { "full", 0, 0, G_OPTION_ARG_NONE, &options.full,
     "First read all of the last image, to find damage", NULL },
@@ -283,6 +295,9 @@ static const GOptionEntry backup_options[] = {
 };
 
 static const GOptionEntry snapshot_options[] = {
+  { "keep", 0, 0, G_OPTION_ARG_STRING, &options.keep,
+    "Name it by its time, and keep only these of such snapshots, such as 24h,7d", "RULE" },
+  PREVIEW_OPTION,
   HOOK_OPTIONS,
   { "dir", 0, 0, G_OPTION_ARG_FILENAME, &options.directory,
     "From now on keep a copy of each snapshot there, as a mirror of disks needs", "DIRECTORY" },
@@ -290,7 +305,12 @@ static const GOptionEntry snapshot_options[] = {
 };
 
 static const GOptionEntry snapshot_delete_options[] = {
-  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "Give up a rollback to it that cannot end", NULL },
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "Even if it is being read, or a rollback to it cannot end", NULL },
+  G_OPTION_ENTRY_NULL
+};
+
+static const GOptionEntry snapshot_forget_options[] = {
+  { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "Even if it has the only copy of a snapshot", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -598,21 +618,27 @@ static const struct command {
     "keep the volume as it is now",
     "Keep the volume as it is at this instant, beside each leg, while clients go on.  SNAP is a name, or\n"
     "MIRROR@NAME; without it, the time.  'uri MIRROR@NAME' and 'create --from MIRROR@NAME' read it." },
+  { "snapshot scheduled", "NAME", command_snapshot_scheduled, scheduled_options,
+    "take one as NAME.snapshot says",
+    "Take the snapshot that the file NAME.snapshot beside the configuration asks for, as the timer does." },
   { "snapshot list", "[MIRROR]", command_snapshot_list, NULL,
     "the snapshots, and their room",
     "Print the time, state and copies of each snapshot, and the room that deleting a copy would free." },
   { "snapshot delete", "SNAP", command_snapshot_delete, snapshot_delete_options,
     "delete a snapshot",
     "Delete a snapshot.  No other depends on it." },
+  { "snapshot forget", "DIRECTORY", command_snapshot_forget, snapshot_forget_options,
+    "give up a directory for snapshots",
+    "Keep no more snapshots in a directory that --dir has named.  Its files stay." },
   { "snapshot rollback", "SNAP", command_snapshot_rollback, stop_options,
     "set the volume back to a snapshot",
-    "Verify a snapshot, and write what differs from it to the volume, which must have no client and no\n"
+    "Verify what differs in a snapshot, and write that to the volume, which must have no client and no\n"
     "device.  All snapshots stay.  This asks, or wants --yes, and goes on after a crash." },
   { "backup", "SPEC", command_backup, backup_options,
     "bring an image of the volume up to date",
     "Make SPEC a raw image of the volume at one instant, while clients go on.  Only what has changed\n"
     "since the last time is sent.  SPEC is a file, which is made if it is missing; a disk; an NBD\n"
-    "export; or the address of a machine.  'import' serves the image." },
+    "export; or a machine, as ADDRESS or ADDRESS/NAME.  'import' serves the image." },
   { "backup list", "TARGET", command_backup_list, NULL,
     "the points of a backup",
     "Print the number, time, room and file of each point.  'create --from TARGET@POINT' restores one." },
@@ -631,6 +657,12 @@ static const struct command {
   { "backup forget", "TARGET", command_backup_forget, NULL,
     "show a backup no more",
     "Take a backup out of the status and the metrics.  Its image is not changed." },
+  { "backup delete", "TARGET", command_backup_delete, backup_delete_options,
+    "delete a backup with all its points",
+    "Delete a backup from a file system, a machine, a disk or an export.  This asks, or wants --yes." },
+  { "backup probe", "DISK", command_backup_probe, NULL,
+    "whether a disk is a backup, for udev",
+    "Exit with 0 if DISK has a backup whose start is unchanged, and else with 2." },
   { "help", "[COMMAND] [WORD]", command_help, NULL,
     "what a command does, and its options",
     "Print a text about a command, like this one." },

@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include "tool/attach/attach.h"
+#include "tool/backup/tell.h"
 #include "tool/progress.h"
 #include "tool/service/register.h"
 #include "tool/task.h"
@@ -31,7 +32,8 @@ find_attached (const char *uuid, char **name)
   return mirror != NULL ? attach_find_device (mirror) : NULL;
 }
 
-struct task tool_task = { note, show_progress, die_is_interrupted, .find_attached = find_attached };
+struct task tool_task = { note, show_progress, die_is_interrupted, .find_attached = find_attached,
+                          .found_damage = tell_damage };
 
 static void
 forget_error (void *unused)

@@ -10,21 +10,25 @@
 
 #include <glib.h>
 
-/* backup/backup.c: dmioctl backup SPEC, and dmioctl backup forget TARGET. */
+/* backup/backup.c and remove.c. */
 extern void command_backup (char **arguments);
+extern void command_backup_prune (char **arguments);
+extern void command_backup_delete (char **arguments);
 extern void command_backup_forget (char **arguments);
 
-/* backup/points.c and scheduled.c. */
+/* backup/points.c, serve.c and scheduled.c. */
 extern void command_backup_list (char **arguments);
 extern void command_backup_verify (char **arguments);
-extern void command_backup_prune (char **arguments);
+extern void command_backup_probe (char **arguments);
 extern void command_backup_serve (char **arguments);
 extern void command_backup_scheduled (char **arguments);
+extern void command_snapshot_scheduled (char **arguments);
 
 /* backup/snapshot.c */
 extern void command_snapshot_create (char **arguments);
 extern void command_snapshot_list (char **unused);
 extern void command_snapshot_delete (char **arguments);
+extern void command_snapshot_forget (char **arguments);
 extern void command_snapshot_rollback (char **arguments);
 
 /* machines/drain.c and heal.c. */

@@ -96,3 +96,40 @@ spoil_record ()
     scribble "$1" "$offset"
   done
 }
+
+# points_of TARGET: their numbers, in one line.
+points_of ()
+{
+  dmioctl backup list --json "$1" | jq '.[].point' | xargs
+}
+
+# count_events PATTERN
+count_events ()
+{
+  dmioctl -m m events --since 0 --timeout 0 | grep -c -- "$1" || :
+}
+
+# serve_point SOURCE: until end_serving, at the URI in the file "served".
+serve_point ()
+{
+  rm -f served
+  "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" backup serve "$1" > served &
+  serving=$!
+  wait_for test -s served
+}
+
+end_serving ()
+{
+  kill "$serving"
+  wait "$serving"
+}
+
+# killed_at CALL N ARGUMENT...: false if dmioctl succeeds before its Nth such system call.
+killed_at ()
+{
+  local result=0
+  ASAN_OPTIONS=detect_leaks=0 bounded strace -f -o /dev/null -e "trace=$1" \
+    -e "inject=$1:signal=KILL:when=$2" "${no_aslr[@]}" "$DMIOCTL" "${@:3}" || result=$?
+  ((result == 0 || result == 137)) || die "dmioctl has failed"
+  ((result == 137))
+}

@@ -42,7 +42,6 @@ point ()
 
 keeps_history ()
 {
-  local serving
   point 1 --keep 3
   point 2
   dmioctl grow --size $(($(status m .size) + 102400))
@@ -51,14 +50,10 @@ keeps_history ()
   (($(jq '.[0].room' points.json) < 400000))
 
   # A point stays readable while an update moves its extents, and would prune it.
-  rm -f served
-  "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" backup serve "$target@1" > served &
-  serving=$!
-  wait_for test -s served
+  serve_point "$target@1"
   point 4
   bounded qemu-img compare -f raw -F raw "$(< served)" was.1
-  kill "$serving"
-  wait "$serving"
+  end_serving
   dmioctl backup prune "$target"
   points_are 2 3 4
   restores "$target@2" was.2
@@ -122,9 +117,7 @@ dmioctl backup prune --keep none image
 [ ! -e image.dmpoints ]
 [ "$(od -An -td8 -j8 -N8 image.dmbackup)" -eq 1 ]
 rm image image.dmbackup
-exits 1 'has vanished' backup image
-[ ! -e image ]
-dmioctl backup --overwrite image
+exits 0 'not there any more' backup image
 
 exits 1 'freeze has not ended' backup --exec-timeout 1 --exec 'touch $1; [ $1 = thaw ] || exec sleep 99' image
 [ -e thaw ]

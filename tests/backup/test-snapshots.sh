@@ -32,14 +32,20 @@ exits 1 'no snapshot' snapshot delete three
 exits 1 'copy of a snapshot' import legs/a.dmpoints/one.*.img new
 
 # Each copy has rotted somewhere else.
-scribble legs/a.dmpoints/one.*.img 100
-scribble legs/b.dmpoints/one.*.img 9000
-scribble legs/b.dmpoints/one.*.img 3000000
-scribble legs/a.dmpoints/one.*.dmbackup 4100
-snapshot_is one first
+rot_both ()
+{
+  scribble legs/a.dmpoints/one.*.img 100
+  scribble legs/b.dmpoints/one.*.img 9000
+  scribble legs/b.dmpoints/one.*.img 3000000
+  scribble legs/a.dmpoints/one.*.dmbackup 4100
+}
+rot_both
 dmioctl scrub start --wait
 same first legs/{a,b}.dmpoints/one.*.img
 same legs/{a,b}.dmpoints/one.*.dmbackup
+rot_both
+snapshot_is one first
+wait_for cmp first legs/b.dmpoints/one.*.img
 
 # A leg that was away catches up, and so does one that replaces another.
 dmioctl snapshot create brief

@@ -105,7 +105,7 @@ MAY_CALL = {
     "plugin/tool/attach/loop.c": "open",
     "plugin/tool/attach/sysfs.c": "open",
     "plugin/tool/attach/state.c": "open unlink",
-    "plugin/tool/backup/points.c": "unlink",
+    "plugin/tool/backup/serve.c": "unlink",
     "plugin/tool/backup/spool.c": "g_mkstemp unlink",
     "plugin/tool/service/daemon.c": "open rename unlink",
     "plugin/tool/machines/keys.c": "open",

@@ -31,7 +31,7 @@ verify ()
 check_units ()
 {
   verify dmio{,-attach,-monitor,-scrub}@x.service dmio@x.socket dmio-scrub@x.timer dmio-failed@dmio@x.service.service \
-         dmio-leg.service dmio-backup@x.{service,timer} dmio-heal.{service,timer}
+         dmio-leg.service dmio-{backup,snapshot}@x.{service,timer} dmio-heal.{service,timer}
 }
 
 check_units

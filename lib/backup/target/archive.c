@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/reader-lease.h"
 #include "backup/target/archive.h"
 #include "backup/target/qcow2.h"
 #include "base/clock.h"
@@ -28,6 +29,7 @@ struct archive {
   struct block_device *lock; /* of a disk, which can keep no point for its reader; or NULL */
   struct backup_metadata meta;
   struct history *history;
+  struct reader_lease *lease;
   GArray *entries;
 };
 
@@ -75,6 +77,10 @@ archive_open (struct task *task, const char *text)
     a->meta.header = (struct backup_header){ .number = 0 };
   a->history = history_open (&a->meta, a->spec, &a->image, NULL, a->spec->timeout);
   a->entries = g_array_copy ((GArray *)history_entries (a->history));
+  a->lease = reader_lease_new (history_folder (a->history));
+  for (guint i = a->entries->len; i-- > 0;)
+    if (qcow2_is_given_up (history_folder (a->history), ENTRY (a->entries, i)->file))
+      g_array_remove_index (a->entries, i);
 
   const struct history_entry image = history_entry_of (&a->meta.header);
   if (a->meta.has_point &&
@@ -82,8 +88,9 @@ archive_open (struct task *task, const char *text)
     g_array_append_val (a->entries, image);
   if (!a->meta.has_point && (has_header || a->entries->len > 0))
     task->report ("%s: only older points can be used, as %s", text,
-                  a->meta.header.state > BACKUP_NEW ? backup_flaw (&a->meta.header) :
-                                                      "its label is damaged");
+                  a->meta.header.state > BACKUP_NEW || archive_is_interrupted (a) ?
+                    backup_flaw (&a->meta.header) :
+                    "its label is damaged");
   if (!has_header && a->entries->len == 0)
     task_fail (
       task,
@@ -96,6 +103,7 @@ void
 archive_close (struct archive *a)
 {
   g_clear_pointer (&a->entries, g_array_unref);
+  g_clear_pointer (&a->lease, reader_lease_free);
   g_clear_pointer (&a->history, history_free);
   backup_close (&a->meta);
   dm_bdev_close (a->lock);
@@ -122,11 +130,26 @@ archive_is_image (const struct archive *a, const struct history_entry *entry)
   return a->meta.has_point && strcmp (entry->file, history_entry_of (&a->meta.header).file) == 0;
 }
 
+bool
+archive_is_interrupted (const struct archive *a)
+{
+  const struct backup_header *h = &a->meta.header;
+
+  return h->state == BACKUP_WRITING || (h->state == BACKUP_NEW && h->flags & BACKUP_HAS_UNDO);
+}
+
+GArray *
+archive_unwanted (const struct archive *a, const struct backup_keep *keep,
+                  const struct retention_point *next)
+{
+  return history_unwanted (a->history, keep, next);
+}
+
 void
 archive_pin_all (const struct archive *a)
 {
   for (guint i = 0; i < a->entries->len; i++)
-    folder_pin (history_folder (a->history), ENTRY (a->entries, i)->number);
+    reader_lease_add (a->lease, ENTRY (a->entries, i)->number);
 }
 
 bool
@@ -159,7 +182,7 @@ archive_room (const struct archive *a, const struct history_entry *entry)
 /* Of the overlays from the point's own on, the oldest that has an extent wins.  One that cannot be
  * read is passed over: the digests show where it is missed.
  */
-static void
+static int
 find_origins (const struct archived *p)
 {
   struct history *h = p->archive->history;
@@ -169,7 +192,8 @@ find_origins (const struct archived *p)
   for (uint64_t i = 0; i < extents_count (extents); i++)
     p->origins[i] = (struct origin){ extents_offset (extents, i), IN_IMAGE };
   folder_pin (history_folder (h), p->number); /* also on a new connection */
-  history_reload (h);
+
+  const int err = history_reload (h);
   for (guint k = entries->len; k-- > 0;) {
     g_autoptr (Qcow2) q = NULL;
 
@@ -179,6 +203,7 @@ find_origins (const struct archived *p)
         if (qcow2_find (q, i) != QCOW2_IN_BACKING)
           p->origins[i] = (struct origin){ qcow2_find (q, i), k };
   }
+  return err;
 }
 
 static const char *
@@ -221,11 +246,14 @@ fetch (struct point *point, uint64_t index, void *data)
                                               file_of (p, index), data, bytes, offset);
     if (err == 0 && label_matches (&point->label, index, data))
       return 0;
-    find_origins (p);
+    err = find_origins (p) ?: err;
     if (origin == archive_origin (point, index) && (i > 0 || err != ENOTCONN))
       break;
   }
-  return err == 0 || err == EIO ? EBADMSG : err;
+  if (err != 0 && err != EIO)
+    return err;
+  backup_tell_damage (&p->archive->meta);
+  return EBADMSG;
 }
 
 int
@@ -259,11 +287,14 @@ archive_point (struct archive *a, const struct history_entry *entry)
   if (!history_has_folder (a->history) && !a->spec->is_uri && a->lock == NULL)
     a->lock = inspect_open_with (a->spec->device,
                                  (struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
+  reader_lease_add (a->lease, entry->number);
   if (archive_is_image (a, entry))
     label.digests =
       g_memdup2 (a->meta.digests, extents_count (label.header.extents) * sizeof *label.digests);
   else if ((err = label_read (&label, history_folder (a->history), entry->file, QCOW2_LABEL_AT)) !=
            0) {
+    if (err == EBADMSG || err == EIO)
+      backup_tell_damage (&a->meta);
     task_fail (a->task,
                "%s: the label of point %" PRIu64
                " cannot be read: %s; name another point, or copy %s unverified with qemu-img",
@@ -311,31 +342,77 @@ parse_time (const char *text)
   return -1;
 }
 
-static bool
-is_meant (const struct history_entry *entry, const char *text)
+/* The last point until TIME.  A clock was wrong if a point before it has a later time, and then
+ * nothing shows which was meant.
+ */
+static const struct history_entry *
+find_by_time (const struct archive *a, int64_t time)
 {
-  uint64_t number;
+  const struct history_entry *found = NULL;
 
-  if (g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, &number, NULL))
-    return entry->number == number;
-  return value_is (text, "latest") || (int64_t)(entry->instant / NSEC_PER_SEC) <= parse_time (text);
+  for (guint i = a->entries->len; i-- > 0;) {
+    const struct history_entry *entry = ENTRY (a->entries, i);
+
+    if (found == NULL && (int64_t)(entry->instant / NSEC_PER_SEC) <= time)
+      found = entry;
+    if (found != NULL && entry->instant > found->instant) {
+      task_fail (a->task,
+                 "%s: the times of points %" PRIu64 " and %" PRIu64
+                 " are out of order, so a clock was wrong; name a point by its number in 'dmioctl "
+                 "backup list'",
+                 a->spec->text, entry->number, found->number);
+      return NULL;
+    }
+  }
+  return found;
+}
+
+static const struct history_entry *
+find_entry (const struct archive *a, const char *text)
+{
+  const bool is_latest = value_is (text, "latest");
+  uint64_t number = 0;
+
+  if (!is_latest && !g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, &number, NULL))
+    return find_by_time (a, parse_time (text));
+  for (guint i = a->entries->len; i-- > 0;)
+    if (is_latest || ENTRY (a->entries, i)->number == number)
+      return ENTRY (a->entries, i);
+  return NULL;
+}
+
+struct point *
+archive_open_quietly (struct task *task, const char *text)
+{
+  const char *at = archive_find_at (text), *wanted = at != NULL ? at + 1 : "latest";
+  g_autofree char *target = at != NULL ? g_strndup (text, at - text) : g_strdup (text);
+  g_autoptr (Archive) a = archive_open (task, target);
+  const struct history_entry *entry = a != NULL ? find_entry (a, wanted) : NULL;
+  struct point *p = entry != NULL ? archive_point (a, entry) : NULL;
+
+  if (p != NULL)
+    ((struct archived *)p)->owns_archive = g_steal_pointer (&a) != NULL;
+  else
+    task_fail (task, "%s: has no point '%s'; 'dmioctl backup list' shows the points", target,
+               wanted);
+  return p;
+}
+
+uint64_t
+archive_number (const struct point *p)
+{
+  return ((const struct archived *)p)->number;
 }
 
 struct point *
 archive_open_point (struct task *task, const char *text)
 {
-  const char *at = archive_find_at (text), *wanted = at != NULL ? at + 1 : "latest";
-  g_autofree char *target = at != NULL ? g_strndup (text, at - text) : g_strdup (text);
-  g_autoptr (Archive) a = archive_open (task, target);
+  struct point *p = archive_open_quietly (task, text);
 
-  for (guint i = a != NULL ? a->entries->len : 0; i-- > 0;)
-    if (is_meant (ENTRY (a->entries, i), wanted)) {
-      struct point *p = archive_point (a, ENTRY (a->entries, i));
+  if (p == NULL)
+    return NULL;
 
-      if (p != NULL)
-        ((struct archived *)p)->owns_archive = g_steal_pointer (&a) != NULL;
-      return p;
-    }
-  task_fail (task, "%s: has no point '%s'; 'dmioctl backup list' shows the points", target, wanted);
-  return NULL;
+  g_autofree char *time = history_format_time (p->label.header.instant);
+  task->report ("%s: using point %" PRIu64 " of %s", text, archive_number (p), time);
+  return p;
 }

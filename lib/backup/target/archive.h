@@ -25,6 +25,11 @@ extern const GArray *archive_entries (const struct archive *a);
 /* All zero if the header of the image is damaged. */
 extern const struct backup_header *archive_header (const struct archive *a);
 extern bool archive_is_image (const struct archive *a, const struct history_entry *entry);
+/* True if an update has not ended, which is no damage. */
+extern bool archive_is_interrupted (const struct archive *a);
+/* See history_unwanted. */
+extern GArray *archive_unwanted (const struct archive *a, const struct backup_keep *keep,
+                                 const struct retention_point *next);
 /* No point is pruned until archive_close. */
 extern void archive_pin_all (const struct archive *a);
 
@@ -43,10 +48,13 @@ extern int archive_verify (struct point *p, uint64_t index, void *data);
 
 /* The target of such a point, which keeps it open. */
 extern struct io_region archive_target (const struct point *p);
+extern uint64_t archive_number (const struct point *p);
 
 /* If TEXT is TARGET@POINT, returns its '@'; else NULL. */
 extern const char *archive_find_at (const char *text);
 /* TEXT is TARGET@POINT, or a target for its newest point.  The result has its own archive. */
+extern struct point *archive_open_quietly (struct task *task, const char *text);
+/* The same, and report which point that is (B11). */
 extern struct point *archive_open_point (struct task *task, const char *text);
 
 #endif /* DMIO_BACKUP_TARGET_ARCHIVE_H */

@@ -12,6 +12,19 @@
 #include "backup/target/history.h"
 #include "base/memory.h"
 
+static sector_t
+end_of_image (const struct backup_header *h)
+{
+  return extents_count (h->extents) * h->extents.each;
+}
+
+static bool
+is_before_table (const struct history_area *a, sector_t end)
+{
+  return end + backup_metadata_sectors (a->meta->header.extents) <=
+         a->image->count / BACKUP_SECTORS * BACKUP_SECTORS;
+}
+
 static int
 transfer (const struct history_area *a, enum dm_io_op op, const char *name, void *data,
           uint64_t length, uint64_t offset)
@@ -22,8 +35,7 @@ transfer (const struct history_area *a, enum dm_io_op op, const char *name, void
 
   if (*name != '\0' && h->undo_at == 0)
     return ENOENT;
-  if (at + count + backup_metadata_sectors (h->extents) >
-      a->image->count / BACKUP_SECTORS * BACKUP_SECTORS)
+  if (!is_before_table (a, at + count))
     return EFBIG;
   return backup_io_run (a->image, op, at, count, data);
 }
@@ -55,7 +67,7 @@ history_area_run (void *area, const struct folder_request *r, void *data)
     g_strlcpy (data, h->undo_at != 0 ? history_entry_of (h).file : "", r->length);
     return 0;
   case FOLDER_CREATE:
-    h->undo_at = extents_count (h->extents) * h->extents.each;
+    h->undo_at = end_of_image (h);
     return transfer (a, DM_IO_WRITE_ZEROES, r->name, NULL, r->offset, 0);
   case FOLDER_READ:
   case FOLDER_WRITE:
@@ -73,4 +85,30 @@ history_area_run (void *area, const struct folder_request *r, void *data)
   default:
     return ENOTSUP;
   }
+}
+
+/* The old copy stays whole, since the stored header still leads to it. */
+int
+history_area_fit (const struct history_area *a, uint64_t bytes)
+{
+  struct backup_header *h = &a->meta->header;
+  const sector_t count = bytes / DM_IO_SECTOR_SIZE, from = h->undo_at;
+  const sector_t to = from >= h->extents.volume ? from : MAX (end_of_image (h), from + count);
+  int err = is_before_table (a, to + count) ? 0 : EFBIG;
+
+  if (to == from)
+    return err;
+
+  g_autofree char *data = memory_new (FOLDER_MAX_DATA);
+  for (sector_t at = 0, n; at < count && err == 0; at += n) {
+    n = MIN (FOLDER_MAX_DATA / DM_IO_SECTOR_SIZE, count - at);
+    err = task_may_continue (a->meta->task) ?
+            backup_io_run (a->image, DM_IO_READ, from + at, n, data) :
+            EINTR;
+    err = err ?: backup_io_run (a->image, DM_IO_WRITE, to + at, n, data);
+  }
+  err = err ?: backup_io_run (a->image, DM_IO_FLUSH, 0, 0, NULL);
+  if (err == 0)
+    h->undo_at = to;
+  return err;
 }

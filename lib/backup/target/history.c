@@ -9,33 +9,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "backup/target/history.h"
-#include "backup/target/qcow2.h"
+#include "backup/target/history-private.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "cluster/machine.h"
 
-#define ENTRY(h, i) (&g_array_index ((h)->entries, struct history_entry, i))
 #define SUFFIX ".qcow2"
-/* A prune commits after so many bytes, so that no sync takes long. */
-#define MERGE_BYTES (UINT64_C (64) << 20)
-
-struct history {
-  struct task *task;
-  struct history_area area;
-  struct folder *folder;
-  bool has_folder;
-  char *image; /* as a backing file */
-  GArray *entries;
-
-  /* During an update: the point that gets what is overwritten, or NULL; and its label, whose
-   * digests are NULL if it is damaged.
-   */
-  struct qcow2 *newest;
-  struct label label;
-  bool may_lose;
-  bool is_too_large; /* the new image, even without that point */
-};
 
 static struct history_entry
 make_entry (uint64_t number, uint64_t instant)
@@ -52,6 +31,14 @@ struct history_entry
 history_entry_of (const struct backup_header *h)
 {
   return make_entry (h->number, h->instant);
+}
+
+char *
+history_format_time (uint64_t instant)
+{
+  g_autoptr (GDateTime) time = g_date_time_new_from_unix_local (instant / NSEC_PER_SEC);
+
+  return g_date_time_format (time, "%FT%T");
 }
 
 /* Other files are none of ours. */
@@ -81,8 +68,8 @@ history_reload (struct history *h)
   return err != ENOENT ? err : 0; /* the image may be still to be made */
 }
 
-static bool
-check (const struct history *h, const char *what, int err)
+bool
+history_check (const struct history *h, const char *what, int err)
 {
   return err == 0 || task_fail (h->task, "%s: %s: %s; %s, and try again",
                                 folder_location (h->folder), what, folder_strerror (err),
@@ -120,8 +107,8 @@ history_open (struct backup_metadata *m, const struct spec *spec, const struct i
     h->image = g_steal_pointer (&location);
     err = history_reload (h);
   }
-  check (h, "its older points, in the directory " POINTS_FOLDER " beside it, cannot be listed",
-         err);
+  history_check (
+    h, "its older points, in the directory " POINTS_FOLDER " beside it, cannot be listed", err);
   return h;
 }
 
@@ -168,27 +155,39 @@ has_backing (const struct history *h, guint index)
          qcow2_has_backing (h->folder, ENTRY (h, index)->file, backing_of (h, index));
 }
 
+/* An update or a prune that was killed can leave a point that names the one after the next.  It
+ * needs nothing of the next one then.
+ */
+static bool
+rightly_skips_next (const struct history *h, guint index, const struct qcow2 *q)
+{
+  g_autoptr (Qcow2) next = NULL;
+
+  if (index + 1 == h->entries->len ||
+      !qcow2_has_backing (h->folder, ENTRY (h, index)->file, backing_of (h, index + 1)) ||
+      qcow2_open (&next, h->folder, ENTRY (h, index + 1)->file) != 0)
+    return false;
+  for (uint64_t i = 0; i < extents_count (qcow2_extents (q)); i++)
+    if (qcow2_find (q, i) == QCOW2_IN_BACKING && qcow2_find (next, i) != QCOW2_IN_BACKING)
+      return false;
+  return true;
+}
+
 bool
 history_is_linked (const struct history *h, guint index)
 {
   g_autoptr (Qcow2) q = NULL;
 
-  return has_backing (h, index) && qcow2_open (&q, h->folder, ENTRY (h, index)->file) == 0 &&
-         !qcow2_is_changed (q);
-}
-
-static bool
-is_damage (int err)
-{
-  return err == EBADMSG || err == EIO;
+  return qcow2_open (&q, h->folder, ENTRY (h, index)->file) == 0 && !qcow2_is_changed (q) &&
+         (has_backing (h, index) || rightly_skips_next (h, index, q));
 }
 
 /* Let each point name the next, as it may not after a crash, a rename or rot.  One whose backing
  * file is gone stays as it is: qemu would read wrong data from another.  'verify' tells of that,
  * and of one that cannot be read.
  */
-static int
-link_points (const struct history *h)
+int
+history_link (const struct history *h)
 {
   int err = 0;
 
@@ -211,25 +210,19 @@ history_guess_header (const struct history *h, struct backup_header *header)
   const struct history_entry *newest = ENTRY (h, h->entries->len - 1);
   struct label l;
 
-  if (!check (h, "its newest point cannot be read either",
-              label_read (&l, h->folder, newest->file, QCOW2_LABEL_AT)))
+  if (!history_check (h, "its newest point cannot be read either",
+                      label_read (&l, h->folder, newest->file, QCOW2_LABEL_AT)))
     return false;
   g_free (l.digests);
   *header =
     (struct backup_header){ BACKUP_NEW, l.header.extents, .number = newest->number + 1,
-                            .flags = BACKUP_HAS_UNDO, .keep.counts = { HISTORY_MAX_POINTS } };
+                            .flags = BACKUP_HAS_UNDO, .keep.counts = { RETENTION_MAX_POINTS } };
   return true;
 }
 
 /*----------------------------------------------------------------------
  * An update
  */
-
-static bool
-is_image (const struct history *h, guint i)
-{
-  return strcmp (ENTRY (h, i)->file, history_entry_of (&h->area.meta->header).file) == 0;
-}
 
 /* If the folder cannot be asked, the writes find out why. */
 void
@@ -269,7 +262,7 @@ conclude_saving (struct history *h, int err)
                folder_location (h->folder), g_strerror (err));
   header->flags &= ~(uint64_t)BACKUP_HAS_UNDO;
   header->flags |= h->newest != NULL ? BACKUP_HAS_UNDO : 0;
-  return check (h, "the last image cannot be kept, so the update does not go on", err);
+  return history_check (h, "the last image cannot be kept, so the update does not go on", err);
 }
 
 static int
@@ -290,23 +283,22 @@ add_point (struct history *h, const struct label *last)
 bool
 history_begin (struct history *h, const struct label *last, bool may_lose)
 {
-  const struct backup_header *header = &h->area.meta->header;
   int err = last != NULL ? add_point (h, last) : 0;
 
   h->may_lose = may_lose;
-  if (header->undo_at != 0 && header->undo_at < header->extents.volume) /* it has grown */
-    err = EFBIG;
   if (err != 0 || h->entries->len == 0)
     return conclude_saving (h, err);
 
   const char *file = ENTRY (h, h->entries->len - 1)->file;
   label_read (&h->label, h->folder, file, QCOW2_LABEL_AT);
-  err = link_points (h) ?: qcow2_open (&h->newest, h->folder, file);
+  err = history_link (h) ?: qcow2_open (&h->newest, h->folder, file);
+  if (err == 0 && !h->has_folder)
+    err = history_area_fit (&h->area, qcow2_bytes (h->newest));
   if (is_damage (err) && may_lose) {
     h->task->report ("%s: %s is damaged, so it and older points may lose more",
                      folder_location (h->folder), file);
     g_clear_pointer (&h->newest, qcow2_free);
-    err = 0;
+    err = h->has_folder ? 0 : folder_remove (h->folder, file) ?: history_reload (h);
   }
   return conclude_saving (h, err);
 }
@@ -339,31 +331,8 @@ history_save (struct history *h, const GPtrArray *batch, bool keeps_reserve)
 }
 
 /*----------------------------------------------------------------------
- * Pruning and verifying
+ * Mending and verifying
  */
-
-/* The point before I gets what it has had from I. */
-static int
-hand_down (const struct history *h, guint i)
-{
-  const char *file = ENTRY (h, i)->file, *heir = ENTRY (h, i - 1)->file;
-  g_autoptr (Qcow2) from = NULL, to = NULL;
-  g_autofree char *old = NULL, *backing = NULL;
-  uint64_t pending = 0;
-  int err = qcow2_open (&from, h->folder, file) ?: qcow2_open (&to, h->folder, heir);
-
-  for (uint64_t index = 0; err == 0 && index < extents_count (qcow2_extents (to)); index++) {
-    if (qcow2_find (from, index) == QCOW2_IN_BACKING)
-      continue;
-    qcow2_add (to, index, qcow2_find (from, index));
-    if (extents_offset (qcow2_extents (to), ++pending) % MERGE_BYTES == 0)
-      err = task_may_continue (h->task) ? qcow2_commit (to, file) : EINTR;
-  }
-  err = err ?: qcow2_commit (to, file);
-  err = err ?: qcow2_get_backing (h->folder, heir, &old);
-  err = err ?: qcow2_get_backing (h->folder, file, &backing);
-  return err == 0 && strcmp (old, file) == 0 ? qcow2_set_backing (h->folder, heir, backing) : err;
-}
 
 void
 history_mend_tables (const struct history *h)
@@ -372,7 +341,7 @@ history_mend_tables (const struct history *h)
     g_autoptr (Qcow2) q = NULL;
 
     if (qcow2_open (&q, h->folder, ENTRY (h, i)->file) == 0 && qcow2_is_changed (q))
-      check (h, "a point cannot be mended", qcow2_commit (q, FOLDER_BASE));
+      history_check (h, "a point cannot be mended", qcow2_commit (q, FOLDER_BASE));
   }
 }
 
@@ -383,41 +352,6 @@ history_has_reader (const struct history *h)
     if (folder_is_pinned (h->folder, ENTRY (h, i)->number))
       return true;
   return false;
-}
-
-/* The oldest go first, as that needs no room. */
-unsigned int
-history_prune (struct history *h)
-{
-  const struct backup_header *header = &h->area.meta->header;
-  const struct history_entry image = history_entry_of (header);
-  const guint n = h->has_folder ? h->entries->len : 0;
-  g_autoptr (GArray) all = g_array_copy (h->entries);
-  unsigned int removed = 0;
-
-  if (header->state == BACKUP_CONSISTENT)
-    g_array_append_val (all, image);
-
-  g_autofree bool *is_kept = history_choose (all, &header->keep);
-  int err = n > 0 ? link_points (h) : 0;
-  for (guint k = 0; k < n && k + 1 < all->len && err == 0 && task_may_continue (h->task); k++) {
-    const guint i = k - removed;
-
-    if (is_kept[k] || folder_is_pinned (h->folder, ENTRY (h, i)->number))
-      continue;
-    err = (i > 0 ? hand_down (h, i) : 0) ?: folder_remove (h->folder, ENTRY (h, i)->file);
-    if (err == 0) {
-      g_array_remove_index (h->entries, i);
-      removed++;
-    }
-    else if (is_damage (err)) {
-      h->task->report ("%s: point %" PRIu64 " stays for now, as it or the one before it is damaged",
-                       folder_location (h->folder), ENTRY (h, i)->number);
-      err = 0;
-    }
-  }
-  check (h, "its older points cannot be pruned", err);
-  return removed;
 }
 
 bool
@@ -447,8 +381,9 @@ history_verify_some (struct history *h, uint64_t most)
     }
   }
   g_free (l.digests);
-  if (err != 0)
-    h->task->report ("%s: point %" PRIu64 " cannot be read: %s; see 'dmioctl backup verify'",
-                     folder_location (h->folder), entry->number, folder_strerror (err));
-  return err == 0;
+  if (err == 0 || qcow2_is_given_up (h->folder, entry->file))
+    return true;
+  h->task->report ("%s: point %" PRIu64 " cannot be read: %s; see 'dmioctl backup verify'",
+                   folder_location (h->folder), entry->number, folder_strerror (err));
+  return false;
 }

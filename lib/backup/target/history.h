@@ -12,9 +12,8 @@
 #define DMIO_BACKUP_TARGET_HISTORY_H
 
 #include "backup/point.h"
+#include "backup/retention.h"
 #include "backup/target/metadata.h"
-
-#define HISTORY_MAX_POINTS 1000
 
 /* The name of a point's file says this. */
 struct history_entry {
@@ -23,6 +22,8 @@ struct history_entry {
 };
 
 extern struct history_entry history_entry_of (const struct backup_header *h);
+/* In the local zone, as TARGET@TIME takes it; to be freed with g_free. */
+extern char *history_format_time (uint64_t instant);
 
 struct history;
 
@@ -65,18 +66,26 @@ extern void history_mend_tables (const struct history *h);
 
 extern bool history_has_reader (const struct history *h);
 
-/* Remove the points that the header does not ask for, and that nobody reads.  Returns how many. */
-extern unsigned int history_prune (struct history *h);
-
 /* Verify up to MOST bytes of what one of the points has of its own.  False after a report. */
 extern bool history_verify_some (struct history *h, uint64_t most);
 
-/* history-keep.c: TEXT is such as "24h,7d,4w".  Returns NULL, or why it is refused. */
-extern const char *history_parse_keep (const char *text, struct backup_keep *keep);
-/* The text for that, to be freed with g_free. */
-extern char *history_describe_keep (const struct backup_keep *keep);
-/* For each of the ENTRIES: true if it is kept.  To be freed with g_free. */
-extern bool *history_choose (const GArray *entries, const struct backup_keep *keep);
+/* history-prune.c: the points that KEEP does not ask for, and that nobody reads, as struct
+ * history_entry.  With NEXT, also those that go when an update has made that point.
+ */
+extern GArray *history_unwanted (const struct history *h, const struct backup_keep *keep,
+                                 const struct retention_point *next);
+
+/* Hears of each point before it is lost (B11).  IMAGE is the header of the target. */
+struct history_listener {
+  void (*removing) (void *context, const struct backup_header *image,
+                    const struct history_entry *entry);
+  void *context;
+};
+
+/* Remove those points.  Returns how many. */
+extern unsigned int history_prune (struct history *h, const struct backup_keep *keep,
+                                   struct history_listener listener);
+extern bool history_remove_all (struct history *h, struct history_listener listener);
 
 /* history-area.c: a folder in the room between the image and the table of a disk or export. */
 struct history_area {
@@ -84,5 +93,10 @@ struct history_area {
   const struct io_region *image;
 };
 extern int history_area_run (void *area, const struct folder_request *r, void *data);
+/* The volume may have grown since the file, of so many BYTES, was made.  Copy it out of the way,
+ * and put its new place into the header in memory.  Returns 0 or an errno: EFBIG if there is no
+ * room.
+ */
+extern int history_area_fit (const struct history_area *a, uint64_t bytes);
 
 #endif /* DMIO_BACKUP_TARGET_HISTORY_H */

@@ -111,25 +111,41 @@ backup_io_write (struct task *task, const struct io_region *image, struct extent
   return task_is_ok (task) && backup_io (task, image, DM_IO_FLUSH, 0, 0, NULL);
 }
 
+static int
+read_region (const void *region, void *data, uint64_t length, uint64_t offset)
+{
+  return backup_io_run (region, DM_IO_READ, offset / DM_IO_SECTOR_SIZE, length / DM_IO_SECTOR_SIZE,
+                        data);
+}
+
+static bool
+is_hole_in_region (const void *context, uint64_t length, uint64_t offset)
+{
+  const struct io_region *region = context;
+  struct bdev_extent status;
+
+  return bdev_extents (region->bdev, region->sector * DM_IO_SECTOR_SIZE + offset, length, &status,
+                       1) == 1 &&
+         status.zero && status.length >= length;
+}
+
+struct byte_reader
+backup_io_reader (const struct io_region *region)
+{
+  return (struct byte_reader){ region, read_region, is_hole_in_region };
+}
+
 uint64_t
 backup_io_digest (struct task *task, const struct io_region *image, struct extents extents,
                   uint64_t index)
 {
-  const sector_t at = index * extents.each, count = extents_sectors (extents, index);
-  const uint64_t bytes = count * DM_IO_SECTOR_SIZE;
-  struct bdev_extent status;
+  uint64_t digest;
 
-  if (at + count > image->count)
+  if (index * extents.each + extents_sectors (extents, index) > image->count)
     return DIGEST_UNKNOWN;
-  if (bdev_extents (image->bdev, (image->sector + at) * DM_IO_SECTOR_SIZE, bytes, &status, 1) ==
-        1 &&
-      status.zero && status.length >= bytes)
-    return digest_of (NULL, count);
 
-  void *data = g_malloc (bytes);
-  const int err = backup_io_run (image, DM_IO_READ, at, count, data);
-  const uint64_t digest = err == 0 ? digest_of (data, count) : DIGEST_UNKNOWN;
-  g_free (data);
+  const int err = byte_reader_digest (backup_io_reader (image), extents_bytes (extents, index),
+                                      extents_offset (extents, index), &digest);
   if (err != EIO || bdev_is_away (image->bdev))
     check (task, image, DM_IO_READ, err);
   return digest;

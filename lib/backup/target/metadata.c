@@ -11,8 +11,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <xxhash.h>
-
 #include "backup/target/target-private.h"
 #include "base/clock.h"
 #include "block-device/file/open-file.h"
@@ -21,16 +19,10 @@
 
 #define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
 
-static uint64_t
-table_blocks (struct extents extents)
-{
-  return (extents_count (extents) + PER_BLOCK - 1) / PER_BLOCK;
-}
-
 sector_t
 backup_metadata_sectors (struct extents extents)
 {
-  return (1 + table_blocks (extents)) * BACKUP_SECTORS;
+  return label_bytes (extents) / DM_IO_SECTOR_SIZE;
 }
 
 uint64_t
@@ -57,13 +49,7 @@ static sector_t
 table_at (const struct backup_metadata *m)
 {
   return m->is_sidecar ? BACKUP_SECTORS :
-                         header_at (m) - table_blocks (m->header.extents) * BACKUP_SECTORS;
-}
-
-static uint64_t
-hash_table (const struct backup_metadata *m)
-{
-  return XXH3_64bits (m->digests, extents_count (m->header.extents) * sizeof *m->digests);
+                         header_at (m) - label_table_blocks (m->header.extents) * BACKUP_SECTORS;
 }
 
 /*----------------------------------------------------------------------
@@ -150,7 +136,7 @@ backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
   AUTO_SPEC *log = member_find_log (all, spec, NULL);
   g_autofree char *sidecar = log == NULL ? find_sidecar (task, spec) : NULL, *why = NULL;
 
-  *m = (struct backup_metadata){ task, *image, .is_sidecar = sidecar != NULL };
+  *m = (struct backup_metadata){ task, *image, .is_sidecar = sidecar != NULL, .spec = spec };
   if (sidecar != NULL && (m->region = inspect_open (sidecar, &why)).bdev == NULL)
     return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
   return task_is_ok (task) && log == NULL && !backup_is_replica (image) && m->region.bdev != NULL &&
@@ -160,23 +146,23 @@ backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
 bool
 backup_load_table (struct backup_metadata *m)
 {
-  const uint64_t blocks = table_blocks (m->header.extents);
+  const uint64_t blocks = label_table_blocks (m->header.extents);
 
   if (!backup_resize_table (m, m->header.extents))
     return false;
 
-  const int err =
-    backup_io_run (&m->region, DM_IO_READ, table_at (m), blocks * BACKUP_SECTORS, m->digests);
-  if (err != 0 && (err != EIO || !read_header (m, &(struct backup_header){ .number = 0 })))
+  const int err = label_read_table (&m->header, m->digests, backup_io_reader (&m->region),
+                                    table_at (m) * DM_IO_SECTOR_SIZE);
+  if (err != 0 && err != EBADMSG &&
+      (err != EIO || !read_header (m, &(struct backup_header){ .number = 0 })))
     return task_fail (m->task, "%s: cannot be read: %s; mend that, and try again",
                       m->region.bdev->name, g_strerror (err));
-  if (err != 0 ||
-      (m->header.state == BACKUP_CONSISTENT && hash_table (m) != m->header.table_hash)) {
+  if (err == EIO || (err != 0 && m->header.state == BACKUP_CONSISTENT)) {
     m->task->report ("%s: the digests in the label are damaged", m->region.bdev->name);
     m->header.state = BACKUP_NEW;
   }
-  m->has_point = m->header.state == BACKUP_CONSISTENT ||
-                 (m->header.state == BACKUP_CHANGED && hash_table (m) == m->header.table_hash);
+  m->has_point =
+    m->header.state == BACKUP_CONSISTENT || (m->header.state == BACKUP_CHANGED && err == 0);
   if (m->header.state == BACKUP_NEW)
     memset (m->digests, 0, blocks * BACKUP_BLOCK);
   return true;
@@ -213,7 +199,7 @@ backup_close (struct backup_metadata *m)
 bool
 backup_resize_table (struct backup_metadata *m, struct extents extents)
 {
-  uint64_t *digests = g_try_malloc0_n (table_blocks (extents), BACKUP_BLOCK);
+  uint64_t *digests = g_try_malloc0_n (label_table_blocks (extents), BACKUP_BLOCK);
 
   if (digests == NULL)
     return task_fail (m->task, "there is no memory for the digests of the backup");
@@ -223,7 +209,7 @@ backup_resize_table (struct backup_metadata *m, struct extents extents)
   g_free (m->digests);
   g_free (m->unsaved);
   m->digests = digests;
-  m->unsaved = g_new0 (bool, table_blocks (extents));
+  m->unsaved = g_new0 (bool, label_table_blocks (extents));
   m->header.extents = extents;
   return true;
 }
@@ -279,7 +265,7 @@ bool
 backup_write_header (struct backup_metadata *m, enum backup_state state)
 {
   m->header.state = state;
-  m->header.table_hash = state == BACKUP_CONSISTENT ? hash_table (m) : 0;
+  label_hash_table (&m->header, m->digests);
   return backup_store_header (m);
 }
 
@@ -287,7 +273,7 @@ backup_write_header (struct backup_metadata *m, enum backup_state state)
 bool
 backup_write_table (struct backup_metadata *m)
 {
-  const uint64_t blocks = table_blocks (m->header.extents);
+  const uint64_t blocks = label_table_blocks (m->header.extents);
   const struct io_region table = { m->region.bdev, m->region.sector + table_at (m),
                                    blocks * BACKUP_SECTORS };
   g_autoptr (GPtrArray) batch = g_ptr_array_new_with_free_func (g_free);
@@ -307,7 +293,7 @@ backup_write_table (struct backup_metadata *m)
 bool
 backup_rewrite (struct backup_metadata *m, enum backup_state state)
 {
-  memset (m->unsaved, true, table_blocks (m->header.extents));
+  memset (m->unsaved, true, label_table_blocks (m->header.extents));
   return backup_write_header (m, BACKUP_NEW) && backup_write_table (m) &&
          backup_write_header (m, state);
 }

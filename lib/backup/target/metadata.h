@@ -16,12 +16,14 @@ struct backup_metadata {
   struct task *task;
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
   bool is_sidecar;
+  const struct spec *spec; /* from backup_find */
   struct backup_header header;
   uint64_t *digests;      /* one for each extent; changed by backup_set_digest */
   bool *unsaved;          /* for each block of the digests */
   struct folder *machine; /* takes the digests of an image that is there; or NULL */
   bool has_point;         /* the table, as loaded, was that of the last consistent image */
   bool has_differed;      /* the image was verified, and does not have all its digests */
+  bool is_damage_told;
 };
 
 extern sector_t backup_metadata_sectors (struct extents extents);
@@ -46,6 +48,11 @@ extern bool backup_load_table (struct backup_metadata *m);
  */
 extern bool backup_is_consistent (struct backup_metadata *m, const struct io_region *image,
                                   bool full);
+
+/* True if the first extents of IMAGE, by which blkid names a disk, do not have their digests. */
+extern bool backup_start_differs (const struct backup_metadata *m, const struct io_region *image);
+/* Tell the task, once, that the backup is damaged (B12). */
+extern void backup_tell_damage (struct backup_metadata *m);
 
 /* From here on the metadata is written to the sidecar of the file at PATH, which is made large
  * enough; or, with NULL, to the end of IMAGE.  All writes need this first, and are durable.

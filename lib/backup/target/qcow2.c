@@ -19,7 +19,6 @@
 #define BACKING_FORMAT UINT32_C (0xe2792aca)
 #define COPIED (UINT64_C (1) << 63)
 #define READS_ZERO UINT64_C (1)
-#define TEMPORARY "point" BACKUP_CLONE
 
 /* Big endian.  It fits one sector, so a new backing file is set in one step. */
 struct header {
@@ -109,7 +108,6 @@ header_of (struct extents extents, const char *backing)
 static int
 read_header (struct folder *f, const char *name, struct header *h, struct extents *extents)
 {
-  char block[BACKUP_BLOCK];
   struct backup_header label;
   const int err = folder_read (f, name, h, sizeof *h, 0);
 
@@ -120,8 +118,7 @@ read_header (struct folder *f, const char *name, struct header *h, struct extent
   *extents = (struct extents){ GUINT64_FROM_BE (h->size) / DM_IO_SECTOR_SIZE,
                                (UINT64_C (1) << GUINT32_FROM_BE (h->cluster_bits) % 32) /
                                  DM_IO_SECTOR_SIZE };
-  if (folder_read (f, name, block, sizeof block, QCOW2_LABEL_AT) == 0 &&
-      backup_header_decode (block, &label) == BACKUP_FOUND)
+  if (label_read_header (&label, f, name, QCOW2_LABEL_AT) == 0)
     *extents = label.extents;
   else if (err != 0 || !extents_are_valid (*extents) || h->l1_at != header_of (*extents, "").l1_at)
     return EBADMSG;
@@ -214,14 +211,14 @@ int
 qcow2_create (struct folder *f, const char *name, const struct label *label, const char *backing)
 {
   const struct layout at = layout_of (label->header.extents);
-  int err = folder_create (f, TEMPORARY, at.data * at.cluster);
+  int err = folder_create (f, QCOW2_TEMPORARY, at.data * at.cluster);
 
-  err = err ?: label_write (label, f, TEMPORARY, QCOW2_LABEL_AT);
-  err = err ?: write_refcounts (f, TEMPORARY, at, at.data);
-  err = err ?: write_header (f, TEMPORARY, label->header.extents, backing);
-  err = err ?: folder_rename (f, TEMPORARY, name);
+  err = err ?: label_write (label, f, QCOW2_TEMPORARY, QCOW2_LABEL_AT);
+  err = err ?: write_refcounts (f, QCOW2_TEMPORARY, at, at.data);
+  err = err ?: write_header (f, QCOW2_TEMPORARY, label->header.extents, backing);
+  err = err ?: folder_rename (f, QCOW2_TEMPORARY, name);
   if (err != 0)
-    folder_remove (f, TEMPORARY);
+    folder_remove (f, QCOW2_TEMPORARY);
   return err;
 }
 
@@ -338,4 +335,64 @@ qcow2_commit (struct qcow2 *q, const char *source)
   q->changed = UINT64_MAX;
   q->changed_end = 0;
   return err ?: folder_sync (q->folder, q->name);
+}
+
+uint64_t
+qcow2_bytes (const struct qcow2 *q)
+{
+  return q->end * q->at.cluster;
+}
+
+static int
+punch (const struct qcow2 *q, uint64_t length, uint64_t offset)
+{
+  g_autofree char *zeroes = memory_new (length);
+
+  return folder_write (q->folder, q->name, zeroes, length, offset);
+}
+
+/* The mark is two holes with data between them, which neither rot nor a cut file imitates.  Earlier
+ * releases refuse the point, since it lacks its first digests.
+ */
+int
+qcow2_give_up (const struct qcow2 *q)
+{
+  int err = punch (q, BACKUP_BLOCK, q->at.refblocks * q->at.cluster);
+
+  err = err ?: folder_sync (q->folder, q->name);
+  err = err ?: punch (q, BACKUP_BLOCK, QCOW2_LABEL_AT + BACKUP_BLOCK);
+  return err ?: folder_sync (q->folder, q->name);
+}
+
+static bool
+is_blank_at (struct folder *f, const char *name, uint64_t offset)
+{
+  char block[BACKUP_BLOCK];
+
+  return folder_read (f, name, block, sizeof block, offset) == 0 &&
+         memory_is_zero (block, sizeof block);
+}
+
+bool
+qcow2_is_given_up (struct folder *f, const char *name)
+{
+  struct backup_header label;
+
+  if (!is_blank_at (f, name, QCOW2_LABEL_AT + BACKUP_BLOCK) ||
+      label_read_header (&label, f, name, QCOW2_LABEL_AT) != 0)
+    return false;
+
+  const struct layout at = layout_of (label.extents);
+  return is_blank_at (f, name, at.refblocks * at.cluster) &&
+         !is_blank_at (f, name, at.l1 * at.cluster);
+}
+
+int
+qcow2_discard (const struct qcow2 *q, uint64_t index)
+{
+  const uint64_t at = qcow2_find (q, index);
+
+  return at == QCOW2_IN_BACKING || at == QCOW2_ZERO ?
+           0 :
+           punch (q, extents_bytes (q->extents, index), at);
 }

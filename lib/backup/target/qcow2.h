@@ -14,6 +14,8 @@
 #include "backup/point.h"
 
 #define QCOW2_LABEL_AT BACKUP_BLOCK
+/* The name of a file until it is complete. */
+#define QCOW2_TEMPORARY "point" BACKUP_CLONE
 
 /* Where an extent is, besides an offset in the file. */
 #define QCOW2_IN_BACKING UINT64_C (0)
@@ -44,6 +46,15 @@ extern uint64_t qcow2_find (const struct qcow2 *q, uint64_t index);
  */
 extern void qcow2_add (struct qcow2 *q, uint64_t index, uint64_t from);
 extern int qcow2_commit (struct qcow2 *q, const char *source);
+
+/* The size of the file, without what no entry leads to. */
+extern uint64_t qcow2_bytes (const struct qcow2 *q);
+
+/* From now on the file is no point, and only holds extents for older ones.  This needs no room. */
+extern int qcow2_give_up (const struct qcow2 *q);
+extern bool qcow2_is_given_up (struct folder *f, const char *name);
+/* After that: free the room of an extent.  It may be free only after the next commit. */
+extern int qcow2_discard (const struct qcow2 *q, uint64_t index);
 
 /* True if there is something to commit: after qcow2_open, entries that had rotted. */
 extern bool qcow2_is_changed (const struct qcow2 *q);

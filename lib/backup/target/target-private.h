@@ -8,7 +8,7 @@
 #ifndef DMIO_BACKUP_TARGET_PRIVATE_H
 #define DMIO_BACKUP_TARGET_PRIVATE_H
 
-#include "backup/folder.h"
+#include "backup/label.h"
 #include "backup/target/target.h"
 
 /*----------------------------------------------------------------------
@@ -21,6 +21,7 @@ extern bool backup_io (struct task *task, const struct io_region *region, enum d
 /* Write each struct extent of BATCH, several at a time, and flush. */
 extern bool backup_io_write (struct task *task, const struct io_region *image,
                              struct extents extents, const GPtrArray *batch);
+extern struct byte_reader backup_io_reader (const struct io_region *region);
 /* The digest of an extent of IMAGE; DIGEST_UNKNOWN if it has a bad sector, or is beyond the end. */
 extern uint64_t backup_io_digest (struct task *task, const struct io_region *image,
                                   struct extents extents, uint64_t index);
@@ -49,6 +50,23 @@ extern bool backup_sidecar_lags (struct task *task, const char *path);
 /* What is at the PATH of a sidecar.  A blank file is ours: a killed backup has made it. */
 enum backup_sidecar { SIDECAR_IS_ABSENT, SIDECAR_IS_OURS, SIDECAR_IS_OTHER };
 extern enum backup_sidecar backup_sidecar_at (const char *path);
+
+/*----------------------------------------------------------------------
+ * target-location.c.  L is locked.  PATH is its canonical path if it is a file, and else NULL.
+ */
+
+extern bool target_check_names (const struct location *l, const char *path, const char *sidecar);
+extern bool target_is_leg (const struct location *l);
+/* See target_mount_depth. */
+extern unsigned int target_measure_depth (const char *path);
+/* The backup that the mirror has recorded at L is gone.  True if the user may have moved it away.
+ */
+extern bool target_check_vanished (const struct location *l, const char *path,
+                                   unsigned int recorded_depth);
+/* Never NULL, but the task fails if L cannot keep the points of KEEP, which may be NULL, or of M.
+ */
+extern struct history *target_open_history (const struct location *l, struct backup_metadata *m,
+                                            const struct backup_keep *keep, unsigned int timeout);
 
 /*----------------------------------------------------------------------
  * space.c

@@ -16,7 +16,6 @@
 #include "backup/target/history.h"
 #include "backup/target/target-private.h"
 #include "base/clock.h"
-#include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 #include "inspect/contents.h"
@@ -112,35 +111,6 @@ check_room (const struct target *t, struct extents extents)
   return true;
 }
 
-/* Not even --overwrite loses a file that the user has not named, except for a damaged sidecar. */
-static bool
-check_names (const struct target *t, const char *sidecar)
-{
-  static const char *const reserved[] = {
-    SIDECAR_LOG,     SIDECAR_SUMS,   SIDECAR_SCRUB, SIDECAR_TERM,
-    SIDECAR_REPLICA, BACKUP_SIDECAR, BACKUP_CLONE,  POINTS_FOLDER,
-  };
-  struct stat st;
-
-  for (size_t i = 0; i < G_N_ELEMENTS (reserved); i++)
-    if (g_str_has_suffix (t->path, reserved[i]))
-      return location_fail (t->location,
-                            "names that end with %s are for the files that dmio keeps beside "
-                            "others; choose another name",
-                            reserved[i]);
-  if (strstr (t->path, POINTS_FOLDER "/") != NULL)
-    return location_fail (t->location,
-                          "is among the restore points of another file; name another place");
-  if (t->location->is_missing && lstat (t->path, &st) == 0)
-    return location_fail (
-      t->location,
-      "is a symbolic link that leads nowhere; mount or make its file, or name another");
-  if (lstat (sidecar, &st) == 0 && !S_ISREG (st.st_mode))
-    return location_fail (
-      t->location, "%s is no regular file, and its label needs that name; move it away", sidecar);
-  return clone_check_names (t->task, t->path);
-}
-
 static bool
 is_larger (const struct target *t)
 {
@@ -155,7 +125,10 @@ why_foreign (const struct target *t)
   const struct backup_header *h = &t->meta.header;
 
   if (strcmp (h->uuid, t->o.uuid) != 0)
-    return g_strdup_printf ("holds a backup of another mirror, %s", h->uuid);
+    return g_strdup_printf ("holds a backup of another mirror, %s%s", h->uuid,
+                            machine_is_backup (t->location->dev.spec) ?
+                              " (a backup can have its own name there, as in nbds://HOST/NAME)" :
+                              "");
   if (!t->o.has_made (t->o.context, h->instant) && t->o.name != NULL && h->name[0] != '\0' &&
       strcmp (h->name, t->o.name) != 0)
     return g_strdup_printf ("holds a backup of '%s', of which this mirror may be a copy", h->name);
@@ -209,10 +182,11 @@ start_afresh (struct target *t, const char *holds)
     l->holds = g_strdup (holds);
   }
   if (l->holds != NULL && !t->o.overwrite)
-    return check_room (t, t->o.extents) && location_fail (l, "%s; " OR_OVERWRITE, l->holds);
-  if (t->o.recorded != 0 && !t->o.overwrite)
-    return location_fail (l, "the backup that was there has vanished; mount its disk, or say "
-                             "--overwrite to make a new one");
+    return (machine_is_backup (l->dev.spec) || check_room (t, t->o.extents)) &&
+           location_fail (l, "%s; " OR_OVERWRITE, l->holds);
+  if (t->o.recorded != 0 && !t->o.overwrite &&
+      !target_check_vanished (l, t->path, t->o.mount_depth))
+    return false;
   if (!make_room (t, t->o.extents, 0) || !check_room (t, t->o.extents) || !location_make (l, bytes))
     return false;
   t->meta.header = (struct backup_header){ .state = BACKUP_NEW };
@@ -302,6 +276,28 @@ check_unchanged (struct target *t)
   return true;
 }
 
+/* The update may need the room.  If points cannot be pruned, it is still tried. */
+static bool
+prune_ahead (struct target *t)
+{
+  const struct backup_keep *stored = &t->meta.header.keep, *keep = t->o.keep ?: stored;
+  const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+
+  if (backup_keeps_points (&t->meta.header) && memcmp (keep, stored, sizeof *keep) != 0) {
+    g_autoptr (GArray) before = history_unwanted (t->history, stored, &now);
+    g_autoptr (GArray) after = history_unwanted (t->history, keep, &now);
+
+    if (after->len > before->len)
+      t->o.narrowing (t->o.context, after->len);
+  }
+  history_prune (t->history, keep, t->o.listener);
+
+  g_autofree char *failure = g_steal_pointer (&t->task->error);
+  if (failure != NULL)
+    t->task->report ("%s", failure);
+  return task_may_continue (t->task);
+}
+
 /* The target holds the last backup of this volume, which may have grown since. */
 static bool
 resume (struct target *t)
@@ -314,6 +310,10 @@ resume (struct target *t)
       !check_room (t, extents) || !location_claim (t->location) ||
       (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
+  if (t->o.mount_depth != 0 && target_mount_depth (t) > t->o.mount_depth)
+    t->task->report (
+      "%s: is not on the file system that had the last backup; see whether its disk is mounted",
+      t->path);
   await_late_writes (t);
   watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   t->is_resized = extents.volume != old.volume;
@@ -323,34 +323,15 @@ resume (struct target *t)
   t->last.header.state = BACKUP_CONSISTENT;
   if (t->meta.has_point)
     t->last.digests = g_memdup2 (t->meta.digests, extents_count (old) * sizeof *t->meta.digests);
-  return check_unchanged (t) && (!t->is_resized || backup_resize_table (&t->meta, extents));
+  return check_unchanged (t) && prune_ahead (t) &&
+         (!t->is_resized || backup_resize_table (&t->meta, extents));
 }
 
 static bool
 open_history (struct target *t)
 {
-  const struct location *l = t->location;
-
-  t->history =
-    history_open (&t->meta, l->dev.spec, &l->dev.region, l->claim.term.owner, t->o.timeout);
-  if (t->o.keep != NULL && !memory_is_zero (t->o.keep, sizeof *t->o.keep) &&
-      !history_has_folder (t->history))
-    return location_fail (l, "only a file, or a machine with this release, can keep older points; "
-                             "name one, or leave out --keep");
-  if (!history_has_folder (t->history) && machine_is_backup (l->dev.spec) &&
-      t->meta.header.undo_at == 0 &&
-      (backup_keeps_points (&t->meta.header) || t->meta.header.flags & BACKUP_HAS_UNDO))
-    return location_fail (l, "%s", folder_strerror (EPROTONOSUPPORT));
+  t->history = target_open_history (t->location, &t->meta, t->o.keep, t->o.timeout);
   return task_is_ok (t->task);
-}
-
-static bool
-has_log (const struct target *t)
-{
-  g_autoptr (Inspections) all = inspections_new ();
-  AUTO_SPEC *log = member_find_log (all, t->location->dev.spec, NULL);
-
-  return log != NULL;
 }
 
 /* The image has lost its label, but older points need it.  It gets one without digests. */
@@ -379,7 +360,8 @@ take (struct target *t)
   g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
   g_autofree char *holds = NULL;
 
-  if (!location_lock (t->location, t->devices) || (sidecar != NULL && !check_names (t, sidecar)))
+  if (!location_lock (t->location, t->devices) ||
+      (sidecar != NULL && !target_check_names (t->location, t->path, sidecar)))
     return false;
 
   const bool has_header = backup_find (&t->meta, t->task, t->location->dev.spec, t->image);
@@ -392,7 +374,7 @@ take (struct target *t)
       ((!is_ours || t->o.overwrite) && !t->o.may_take (t->o.context, &t->task->error)))
     return false;
   if (!has_header && t->location->size > 0 && history_entries (t->history)->len > 0 &&
-      !backup_is_replica (t->image) && !has_log (t))
+      !target_is_leg (t->location))
     return recover_label (t);
   if (!has_header && sidecar != NULL && backup_sidecar_at (sidecar) == SIDECAR_IS_OTHER)
     holds = g_strdup_printf ("%s is no valid label", sidecar);
@@ -457,6 +439,22 @@ uint64_t
 target_sent (const struct target *t)
 {
   return t->sent;
+}
+
+unsigned int
+target_mount_depth (const struct target *t)
+{
+  return t->path != NULL ? target_measure_depth (t->path) : 0;
+}
+
+char *
+target_visible_contents (const struct target *t)
+{
+  const struct io_region data = { t->image->bdev, t->image->sector, t->meta.header.extents.volume };
+
+  return data.bdev->file != NULL && S_ISBLK (data.bdev->file->st.st_mode) && data.sector == 0 ?
+           contents_describe (&data) :
+           NULL;
 }
 
 /*----------------------------------------------------------------------
@@ -711,7 +709,12 @@ target_seal (struct target *t, uint64_t time)
   if (!check_no_outside_write (t))
     return false;
   t->meta.header.mtime = stamp.mtime;
+  if (time < t->meta.header.instant)
+    t->task->report ("the last point has a later time than this one; check the clock");
+  t->meta.has_differed = false;
   t->meta.header.instant = time;
+  t->meta.header.has_utc_offset = true;
+  t->meta.header.utc_offset = retention_local ((int64_t)(time / NSEC_PER_SEC)).utc_offset;
   t->meta.header.number++;
   t->meta.header.flags = (t->o.history != NULL ? BACKUP_IS_RECORDED : 0) |
                          (t->o.has_4k_sectors ? BACKUP_HAS_4K_SECTORS : 0) |
@@ -725,12 +728,24 @@ target_seal (struct target *t, uint64_t time)
           clone_promote (t->task, t->path, &t->location->dev.region.bdev->file->st));
 }
 
+/* A target that has never had a rule has one image, which an update replaces. */
+static void
+announce_removal (void *target, const struct backup_header *image,
+                  const struct history_entry *entry)
+{
+  const struct target *t = target;
+
+  if (backup_keeps_points (image) || backup_keeps_points (&t->last.header) ||
+      entry->number + 1 != image->number)
+    t->o.listener.removing (t->o.listener.context, image, entry);
+}
+
 char *
 target_finish (struct target *t)
 {
   const struct backup_header *h = &t->meta.header;
 
-  history_prune (t->history);
+  history_prune (t->history, &h->keep, (struct history_listener){ announce_removal, t });
   if (!task_is_ok (t->task))
     return g_steal_pointer (&t->task->error);
   if (h->damage.n > 0)
@@ -748,51 +763,4 @@ target_finish (struct target *t)
   return history_verify_some (t->history, backup_share (h)) ?
            NULL :
            g_strdup ("an older point is damaged");
-}
-
-static bool
-take_for_prune (struct target *t)
-{
-  struct backup_metadata *m = &t->meta;
-
-  if (!location_lock (t->location, t->devices))
-    return false;
-  if (t->location->is_missing || !backup_find (m, t->task, t->location->dev.spec, t->image) ||
-      m->header.flags & BACKUP_IS_SNAPSHOT)
-    return location_fail (t->location, "is no backup; 'dmioctl status' lists those of a mirror");
-  if (t->o.keep != NULL)
-    m->header.keep = *t->o.keep;
-  if (!open_history (t) || (m->is_sidecar && !clone_tidy (t->task, t->path)))
-    return false;
-  return location_claim (t->location) &&
-         backup_attach (m, m->is_sidecar ? t->path : NULL, t->image);
-}
-
-/* An older point may be the last that is whole.  The header comes last, since it may need room. */
-static unsigned int
-prune (struct target *t)
-{
-  struct backup_metadata *m = &t->meta;
-  const struct backup_header header = m->header;
-
-  backup_is_consistent (m, t->image, false);
-
-  const unsigned int removed = history_prune (t->history);
-  history_mend_tables (t->history);
-  m->header = header;
-  m->header.flags |= history_has_reader (t->history) ? BACKUP_HAS_POINTS : 0;
-  if (t->o.keep != NULL && task_is_ok (t->task))
-    backup_store_header (m);
-  return removed;
-}
-
-bool
-target_prune (struct task *task, const char *text, const struct backup_keep *keep,
-              unsigned int *removed)
-{
-  struct target *t = target_new (task, text, &(struct target_options){ .keep = keep });
-
-  *removed = t != NULL && take_for_prune (t) ? prune (t) : 0;
-  g_clear_pointer (&t, target_close);
-  return task_is_ok (task);
 }

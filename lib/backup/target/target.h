@@ -10,7 +10,7 @@
 #ifndef DMIO_BACKUP_TARGET_H
 #define DMIO_BACKUP_TARGET_H
 
-#include "backup/target/metadata.h"
+#include "backup/target/history.h"
 
 /* clone.c: Complete or remove the clone that an earlier backup to the file at PATH has left. */
 extern bool clone_tidy (struct task *task, const char *path);
@@ -26,9 +26,10 @@ struct target_options {
   struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool has_4k_sectors, full, overwrite;
-  bool keeps_reserve;  /* its file system has legs, which get the last room (Q17) */
-  uint64_t recorded;   /* the time of the backup that the mirror has recorded there, or 0 */
-  const char *history; /* for backups_history_has; NULL if the server keeps none */
+  bool keeps_reserve;       /* its file system has legs, which get the last room (Q17) */
+  uint64_t recorded;        /* the time of the backup that the mirror has recorded there, or 0 */
+  unsigned int mount_depth; /* recorded likewise: see target_mount_depth */
+  const char *history;      /* for backups_history_has; NULL if the server keeps none */
   const struct backup_keep *keep; /* NULL: as the header says */
   /* True if the mirror has recorded a backup with that snapshot TIME. */
   bool (*has_made) (void *context, uint64_t time);
@@ -36,7 +37,10 @@ struct target_options {
   void (*broken) (void *context);
   /* Called before anything is taken that may not be the last backup.  False refuses the target. */
   bool (*may_take) (void *context, char **error);
+  /* Called before a rule that is new to the target removes so many points. */
+  void (*narrowing) (void *context, unsigned int points);
   void *context;
+  struct history_listener listener;
 };
 
 /* TEXT is a SPEC.  *T is set also after a failure, perhaps to NULL: closing a target that hangs
@@ -51,6 +55,10 @@ extern bool target_undo (struct target *t);
 extern const struct backup_metadata *target_metadata (const struct target *t);
 /* The bytes of data that the target has got. */
 extern uint64_t target_sent (const struct target *t);
+/* For a file: how many levels above it its file system is mounted (B12).  Else 0. */
+extern unsigned int target_mount_depth (const struct target *t);
+/* What this host would find on a target that is a disk, to be freed with g_free; or NULL. */
+extern char *target_visible_contents (const struct target *t);
 
 /* True if the update may give up the last image.  It does that only if the new one fits, so it has
  * to know first by how many BYTES the image may grow. */
@@ -70,8 +78,21 @@ extern bool target_seal (struct target *t, uint64_t time);
  */
 extern char *target_finish (struct target *t);
 
-/* Without a backup: give the target at TEXT this KEEP, unless that is NULL, and prune it. */
+/*----------------------------------------------------------------------
+ * target-remove.c.  TEXT is a SPEC.
+ */
+
+/* Give the target this KEEP, unless that is NULL, and prune it. */
 extern bool target_prune (struct task *task, const char *text, const struct backup_keep *keep,
-                          unsigned int *removed);
+                          struct history_listener listener, unsigned int *removed);
+
+struct target_deletion {
+  bool force; /* also if the image is not what its label says */
+  /* Called before anything is changed.  IMAGE is all zero if it is damaged. */
+  void (*confirm) (void *context, const struct backup_header *image);
+  struct history_listener listener; /* has the context of both */
+};
+
+extern bool target_delete (struct task *task, const char *text, const struct target_deletion *d);
 
 #endif /* DMIO_BACKUP_TARGET_H */

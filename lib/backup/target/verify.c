@@ -126,13 +126,29 @@ backup_verify (struct backup_metadata *m, const struct io_region *image, uint64_
 }
 
 bool
+backup_start_differs (const struct backup_metadata *m, const struct io_region *image)
+{
+  return differs (m, image, 0) || differs (m, image, 1);
+}
+
+void
+backup_tell_damage (struct backup_metadata *m)
+{
+  if (!m->is_damage_told && m->task->found_damage != NULL && *m->header.uuid != '\0')
+    m->task->found_damage (m->spec->text, m->header.uuid);
+  m->is_damage_told = true;
+}
+
+bool
 backup_is_consistent (struct backup_metadata *m, const struct io_region *image, bool full)
 {
   uint64_t changed;
 
   if (backup_load_table (m) && m->header.state == BACKUP_CONSISTENT &&
-      (full || backup_is_suspect (m, image)) && backup_verify (m, image, &changed) && changed > 0)
+      (full || backup_is_suspect (m, image)) && backup_verify (m, image, &changed) && changed > 0) {
     m->header.state = BACKUP_CHANGED;
+    backup_tell_damage (m);
+  }
   return task_is_ok (m->task) && m->header.state == BACKUP_CONSISTENT;
 }
 

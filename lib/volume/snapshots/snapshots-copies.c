@@ -4,8 +4,8 @@
  */
 
 /* Gives each place a right copy of each snapshot.  A place takes the digests of its copy, and gets
- * the extents that are wrong: in a scrub, for a new copy, and when a damaged snapshot has a new
- * source.
+ * the extents that are wrong: in a scrub, for a new copy, when a reader has met rot, and when a
+ * damaged snapshot has a new source.
  */
 
 #include <config.h>
@@ -52,17 +52,18 @@ has_data (const struct point *p, uint64_t first)
   return false;
 }
 
-/* True if the volume still has the extent as the snapshot should. */
-static bool
-get_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index, void *data)
+bool
+copies_complete_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index, void *data)
 {
   g_autofree char *why = NULL;
   g_autofree struct extent *extent = extent_read (m, p->label.header.extents, index, &why);
-  const bool has = extent != NULL && extent->digest == p->label.digests[index];
 
-  if (has)
-    memcpy (data, extent->data, extent->bytes);
-  return has;
+  if (extent == NULL || extent->bytes == 0)
+    return false;
+  if (extent->digest != p->label.digests[index])
+    return catalog_combine (&p->label, index, data, (const char *)extent->data);
+  memcpy (data, extent->data, extent->bytes);
+  return true;
 }
 
 /* One batch of extents.  One that no copy has right is written as it is only to a NEW copy. */
@@ -84,7 +85,7 @@ repair_batch (const struct snapshots *s, struct point *p, struct folder *f, cons
     if (digests[i - first] == p->label.digests[i])
       continue;
     err = point_get (p, i, data);
-    if (err != 0 && get_from_volume (s->v->mirror, p, i, data))
+    if (err != 0 && copies_complete_from_volume (s->v->mirror, p, i, data))
       err = 0;
 
     const bool is_lost = err == EBADMSG;
@@ -135,10 +136,12 @@ clone_batch (const struct snapshots *s, const struct point *p, struct folder *f,
 static bool
 is_wanted (const struct snapshots *s, const struct catalog_entry *e, const struct place *place)
 {
-  const struct catalog_entry now = snapshots_find (s, NULL, e->id);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  const struct catalog_entry now = catalog_find (record, NULL, e->id);
 
   return catalog_is_readable (&now) && snapshots_may_go_on (s, NULL) &&
-         (place->slot < 0 || dm_mirror_get_slots (s->v->mirror).in_sync >> place->slot & 1);
+         (place->slot < 0 ? record_has (record, RECORD_SNAPSHOT_DIR, place->location) :
+                            dm_mirror_get_slots (s->v->mirror).in_sync >> place->slot & 1);
 }
 
 /* An earlier leg server lists a folder as empty while its file system is away.  So a listing proves
@@ -208,8 +211,9 @@ fill_place (struct snapshots *s, const struct place *place, const GArray *catalo
   for (guint i = catalog->len; i-- > 0;) {
     const struct catalog_entry *e = &g_array_index (catalog, struct catalog_entry, i);
     g_autofree char *why = NULL;
-    g_autoptr (Point) p =
-      place_lacks (place, e) && is_wanted (s, e, place) ? snapshots_open_entry (s, e, &why) : NULL;
+    g_autoptr (Point) p = place_lacks (place, e) && is_wanted (s, e, place) ?
+                            readers_open (s, e->id, false, &why) :
+                            NULL;
     int err = 0;
 
     if (p != NULL)
@@ -409,6 +413,14 @@ repair_label (const struct scrubbing *b, struct folder *f, struct scrub_step *st
   return copies_seal (f, &b->entry, &b->point->label);
 }
 
+static int
+repair_next (const struct snapshots *s, const struct scrubbing *b, struct folder *f,
+             struct scrub_step *step)
+{
+  return (b->next == 0 ? repair_label (b, f, step) : 0) ?:
+           repair_batch (s, b->point, f, catalog_files (&b->entry).image, b->next, false, step);
+}
+
 /* A folder that was written keeps its file system busy, and a scrub can pause for good. */
 static struct folder *
 reopen (const struct snapshots *s, struct folder *f)
@@ -428,9 +440,7 @@ scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
        i-- > 0;) {
     struct folder *f = b->folders->pdata[i];
     const uint64_t repaired = step->repaired;
-    const int err =
-      (b->next == 0 ? repair_label (b, f, step) : 0) ?:
-        repair_batch (s, b->point, f, catalog_files (&b->entry).image, b->next, false, step);
+    const int err = repair_next (s, b, f, step);
 
     if (err != 0 && err != ENOENT)
       notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DEGRADED, -1, b->entry.name,
@@ -496,4 +506,69 @@ snapshots_scrub (void *snapshots, struct scrub_step *step)
     if (e->id > last && catalog_is_readable (e) && s->scrubbing == NULL)
       s->scrubbing = scrubbing_new (s, e);
   return s->scrubbing != NULL;
+}
+
+/*----------------------------------------------------------------------
+ * Rot that a reader has met
+ */
+
+/* False if a copy is known to stay wrong, or if the wrong one may have been out of reach. */
+static bool
+repair_everywhere (struct snapshots *s, const struct catalog_entry *e, uint64_t offset)
+{
+  g_autoptr (GArray) places = places_survey (s);
+  g_autoptr (Point) point = snapshots_open_entry (s, e, NULL);
+  bool is_lost = false, is_repaired = false, are_all_seen = true;
+
+  if (point == NULL)
+    return false;
+
+  const struct scrubbing b = { *e, point,
+                               .next = offset / extents_offset (point->label.header.extents, 1) };
+  FOR_EACH_PLACE (p, places) {
+    g_autoptr (Folder) f = place_open (s, p, false);
+    struct scrub_step found = { .lost = 0 };
+    const int err = p->is_listed && place_has (p, e) ? repair_next (s, &b, f, &found) : 0;
+
+    if (err == 0 && found.repaired > 0)
+      notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
+              "a reader has met damage in the copy of snapshot '%s' at %s; %" PRIu64
+              " bytes are repaired",
+              e->name, p->location, found.repaired);
+    is_lost |= found.lost > 0 || (err != 0 && found.repaired > 0);
+    is_repaired |= found.repaired > 0;
+    are_all_seen &= err == 0;
+  }
+  return !is_lost && (is_repaired || are_all_seen);
+}
+
+/* The copier of this server or the next then repairs what it can. */
+static void
+record_damage (struct snapshots *s, uint64_t id)
+{
+  g_autoptr (GArray) places = places_get (s);
+  const struct catalog_entry e = snapshots_find (s, NULL, id);
+  g_autofree char *why = NULL;
+  bool is_news = e.state == CATALOG_WHOLE;
+
+  FOR_EACH_PLACE (p, places)
+    is_news |= e.state == CATALOG_DAMAGED && places_are_merged (s, &e, p->location, EVERY_SOURCE);
+  if (!is_news)
+    return;
+  places_forget_merged (s, &e);
+  if (s->v->params.readonly || !snapshots_set_state (s, id, CATALOG_DAMAGED, &why))
+    owner_error (&s->v->owner, "a copy of snapshot '%s' is damaged, and %s; run a scrub later",
+                 e.name, why ?: "this server only reads");
+  else if (snapshots_may_go_on (s, NULL))
+    snapshots_follow_legs (s);
+}
+
+void
+copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
+{
+  const struct catalog_entry e = snapshots_find (s, NULL, id);
+  const bool may_repair = !s->v->params.readonly && snapshots_may_go_on (s, NULL);
+
+  if (catalog_is_readable (&e) && !(may_repair && repair_everywhere (s, &e, offset)))
+    record_damage (s, id);
 }

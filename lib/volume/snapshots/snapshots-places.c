@@ -132,9 +132,12 @@ places_count (const GArray *places, const struct catalog_entry *e)
 struct folder *
 place_open (const struct snapshots *s, const struct place *p, bool is_urgent)
 {
+  g_autoptr (Record) record = p->slot < 0 ? dm_log_record (s->v->log) : NULL;
+
   return folder_new (p->location, (struct folder_options){
                                     is_urgent ? s->timeout : MAX (s->timeout, DM_BDEV_TIMEOUT),
-                                    claim_term (s->v->claim)->owner, .keeps_reserve = true });
+                                    claim_term (s->v->claim)->owner, .keeps_reserve = true,
+                                    .mount_depth = directories_mount_depth (record, p->location) });
 }
 
 /*----------------------------------------------------------------------
@@ -186,11 +189,36 @@ places_forget_merged (struct snapshots *s, const struct catalog_entry *e)
  * A survey
  */
 
+/* In a folder that two mirrors may share, a snapshot belongs to the one that has taken it (B12). */
+static bool
+is_of_original (const struct snapshots *s, struct folder *f, const char *file)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autofree char *sidecar =
+    g_strdup_printf ("%.*s" BACKUP_SIDECAR, (int)path_stem_length (file), file);
+  char block[BACKUP_BLOCK];
+  struct backup_header h;
+
+  if (!catalog_may_share_folder (record, dm_log_uuid (s->v->log), folder_location (f)))
+    return false;
+
+  const int err = folder_read (f, sidecar, block, sizeof block, 0);
+  if (err == ENOENT || (err == 0 && backup_header_decode (block, &h) == BACKUP_FOUND &&
+                        g_strcmp0 (h.name, s->v->params.name) == 0))
+    return false;
+  owner_message (
+    &s->v->owner,
+    "%s stays among the snapshots at %s, since the original of this mirror may need it", file,
+    folder_location (f));
+  return true;
+}
+
 /* Files that the catalog does not know stay: they may be of another history (L8).  So does a whole
  * copy of a snapshot that was interrupted.  False if a file may be left.
  */
 static bool
-tidy (struct folder *f, const struct place *p, const GArray *catalog, uint64_t making_id)
+tidy (const struct snapshots *s, struct folder *f, const struct place *p, const GArray *catalog,
+      uint64_t making_id)
 {
   bool ok = p->is_listed;
 
@@ -198,7 +226,8 @@ tidy (struct folder *f, const struct place *p, const GArray *catalog, uint64_t m
     if (e->state == CATALOG_DELETED ||
         (e->state == CATALOG_BEGUN && e->id != making_id && !place_has (p, e)))
       for (char **file = p->files; ok && *file != NULL; file++)
-        ok = !catalog_owns_file (e, *file) || folder_remove (f, *file) == 0;
+        ok = !catalog_owns_file (e, *file) || is_of_original (s, f, *file) ||
+             folder_remove (f, *file) == 0;
   return ok;
 }
 
@@ -211,7 +240,8 @@ places_remove (struct snapshots *s, const struct catalog_entry *e)
   FOR_EACH_PLACE (p, places) {
     g_autoptr (Folder) f = place_open (s, p, true);
 
-    any |= p->is_low && folder_remove (f, catalog_files (e).image) == 0;
+    any |= p->is_low && !is_of_original (s, f, catalog_files (e).image) &&
+           folder_remove (f, catalog_files (e).image) == 0;
   }
   return any;
 }
@@ -265,12 +295,11 @@ describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog
       *is_lacking |= e->state == CATALOG_DAMAGED && p->is_ready && place_has (p, e) &&
                      !places_are_merged (s, e, p->location, NO_SOURCE);
       if (fault == NULL && p->error != 0)
-        refuse (
-          &fault, "the snapshots at %s cannot be listed: %s%s", p->location,
-          folder_strerror (p->error),
-          p->slot < 0 ?
-            "; mount or make that directory, or name another with 'dmioctl snapshot create --dir'" :
-            "");
+        refuse (&fault, "the snapshots at %s cannot be listed: %s%s", p->location,
+                folder_strerror (p->error),
+                p->slot < 0 ?
+                  "; mount or make that directory, or give it up with 'dmioctl snapshot forget'" :
+                  "");
     }
   }
   pthread_mutex_lock (&s->lock);
@@ -343,7 +372,7 @@ places_survey (struct snapshots *s)
     p->is_ready &= p->is_listed;
     if (p->error == EMEDIUMTYPE)
       continue;
-    is_tidy &= may_change && tidy (f, p, catalog, making_id);
+    is_tidy &= may_change && tidy (s, f, p, catalog, making_id);
     add_place (places, *p);
   }
   FOR_EACH_PLACE (p, before)
@@ -377,11 +406,9 @@ take_inventory (const struct volume *v)
   return inventory_take ((const char *const *)addresses, SEARCH_TIMEOUT);
 }
 
-/* The next survey keeps that place only if it is needed. */
-static bool
-add_former_leg (struct snapshots *s, struct inventory_place at)
+bool
+places_add_former (struct snapshots *s, const char *location)
 {
-  g_autofree char *location = replicas_location (at);
   g_autoptr (Folder) f = folder_new (location, (struct folder_options){ .timeout = s->timeout });
   g_auto (GStrv) files = NULL;
 
@@ -389,7 +416,7 @@ add_former_leg (struct snapshots *s, struct inventory_place at)
     return false;
   pthread_mutex_lock (&s->survey_lock);
   pthread_mutex_lock (&s->lock);
-  add_place (s->places, (struct place){ location, -1, .is_former = true, .files = files });
+  add_place (s->places, (struct place){ (char *)location, -1, .is_former = true, .files = files });
   pthread_mutex_unlock (&s->lock);
   pthread_mutex_unlock (&s->survey_lock);
   return true;
@@ -405,9 +432,10 @@ add_former_legs (struct snapshots *s)
 
   for (guint i = 0; v != NULL && i < v->replicas->len; i++) {
     const struct inventory_place at = g_array_index (v->replicas, struct inventory_place, i);
+    g_autofree char *location = replicas_location (at);
 
     if (replicas_is_former_leg (v, at))
-      is_all &= add_former_leg (s, at);
+      is_all &= places_add_former (s, location);
   }
   return is_all;
 }
@@ -471,10 +499,9 @@ snapshots_follow_legs (struct snapshots *s)
   job_schedule (s->copier, JOB_NOW);
 }
 
-/* False if OLD may have a part of the snapshot that no other place has. */
-static bool
-is_redundant (struct snapshots *s, const GArray *places, const struct place *old,
-              const struct catalog_entry *e, char **error)
+bool
+places_can_spare (struct snapshots *s, const GArray *places, const struct place *old,
+                  const struct catalog_entry *e)
 {
   if (!catalog_is_readable (e) || (old->is_listed && !place_has (old, e)))
     return true;
@@ -482,6 +509,15 @@ is_redundant (struct snapshots *s, const GArray *places, const struct place *old
     if (p != old && place_has (p, e) &&
         (e->state == CATALOG_WHOLE || places_are_merged (s, e, p->location, old->location)))
       return true;
+  return false;
+}
+
+static bool
+is_redundant (struct snapshots *s, const GArray *places, const struct place *old,
+              const struct catalog_entry *e, char **error)
+{
+  if (places_can_spare (s, places, old, e))
+    return true;
   if (places_count (places, e) > (place_has (old, e) ? 1 : 0))
     return refuse (error,
                    "the other copies of snapshot '%s' may lack blocks that this leg has; %s, or "
@@ -497,6 +533,7 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
 {
   if (!has_any (s))
     return true;
+  readers_repair (s);
 
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
   const int next = dm_mirror_find_replacement (s->v->mirror, slot);

@@ -16,6 +16,10 @@
 
 /* Holes are sought in ranges of this size first, since each question can be a round trip. */
 #define HOLE_SECTORS ((sector_t)1 << 19)
+/* The end of a connection is noticed a moment after its client has ended. */
+#define LEAVING_NSEC NSEC_PER_SEC
+
+#define ROLLBACK_CANCELLED "the rollback is cancelled, and nothing was changed"
 
 struct place {
   char *location;    /* for folder_new */
@@ -24,7 +28,7 @@ struct place {
   bool is_listed;    /* the same, or its leg is short of space, which a deletion has to free */
   bool is_low;       /* its leg is short of space */
   bool is_successor; /* its leg is to replace another */
-  bool is_former;    /* its leg has moved away or left, so it is only read */
+  bool is_former;    /* its leg has left, or it is another mirror's, so it is only read */
   int error;         /* of the listing, or 0 */
   char **files;
 };
@@ -36,6 +40,7 @@ struct snapshots {
   struct volume *v;
   unsigned int timeout; /* seconds for which a client may wait for a place */
   struct job *maker, *copier, *roller;
+  struct snapshot_readers *readers;
 
   bool is_stopping;   /* atomic, as are the next four */
   bool is_search_due; /* a command waits for the copier to look on former legs */
@@ -44,8 +49,8 @@ struct snapshots {
   struct scrubbing *scrubbing; /* the scrub's */
   uint64_t retry_nsec;         /* the copier's */
 
-  /* In this order, and before the lock of the record.  The first two are held over I/O. */
-  pthread_mutex_t command_lock, survey_lock;
+  /* In this order, and before the lock of the record.  They are held over I/O. */
+  pthread_mutex_t command_lock, repair_lock, survey_lock;
 
   pthread_mutex_t lock; /* owns the rest; only that of the log is taken under it */
   GArray *places;       /* as they were seen last */
@@ -53,7 +58,8 @@ struct snapshots {
   GHashTable *merged;   /* a set: see places_note_merged */
   uint64_t making_id;   /* or 0 */
   char *failure, *copy_failure;
-  char *ending; /* the snapshot of the rollback whose end is being recorded, or NULL */
+  char *ending;     /* the snapshot of the rollback whose end is being recorded, or NULL */
+  GSList *requests; /* the rollbacks that can still be cancelled */
   unsigned int users;
   uint64_t cut_off_until; /* clock_now until which a client may return */
   bool is_closed;         /* to users, until a rollback is recorded */
@@ -73,8 +79,32 @@ extern bool snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_
 extern void snapshots_set_text (struct snapshots *s, char **field, const char *text);
 extern void snapshots_measure (struct snapshots *s);
 extern bool snapshots_may_go_on (const struct snapshots *s, char **error);
+/* For repairs, which need no report of rot. */
 extern struct point *snapshots_open_entry (struct snapshots *s, const struct catalog_entry *e,
                                            char **error);
+
+/* snapshots-readers.c */
+
+extern void readers_start (struct snapshots *s);
+extern void readers_stop (struct snapshots *s);
+extern void readers_unref (struct snapshot_readers *all);
+/* The rot that the point meets is repaired.  Only a client keeps the snapshot from being deleted.
+ */
+extern struct point *readers_open (struct snapshots *s, uint64_t id, bool is_client, char **error);
+/* Returns when all rot that was met so far is repaired or recorded. */
+extern void readers_repair (struct snapshots *s);
+/* Around a deletion, under the command lock.  False if the snapshot is being read. */
+extern bool readers_exclude (struct snapshots *s, const struct catalog_entry *e);
+extern void readers_admit (struct snapshots *s);
+
+/* snapshots-directories.c.  The last two need the command lock. */
+
+/* For struct folder_options. */
+extern unsigned int directories_mount_depth (const struct record *record, const char *location);
+/* Before a new snapshot.  DIRECTORY may be NULL.  *ADDED gets its location if it was not known. */
+extern bool directories_prepare (struct snapshots *s, const char *directory,
+                                 struct command_context *cmd, char **added, char **error);
+extern bool directories_forget (struct snapshots *s, const char *location, char **error);
 
 /* snapshots-places.c.  The arrays have struct place, and are the caller's. */
 
@@ -87,6 +117,13 @@ extern GArray *places_survey_with_retired (struct snapshots *s, bool *is_awaited
 /* As they were seen last; and their locations, those that have answered first. */
 extern GArray *places_get (struct snapshots *s);
 extern char **places_locations (struct snapshots *s);
+
+/* Read from that folder, too, while it has a snapshot that all places lack.  False if it cannot be
+ * listed. */
+extern bool places_add_former (struct snapshots *s, const char *location);
+/* False if OLD may have a part of the snapshot that no other place has. */
+extern bool places_can_spare (struct snapshots *s, const GArray *places, const struct place *old,
+                              const struct catalog_entry *e);
 
 /* Remove the images beside legs that are short of space.  False if there are none. */
 extern bool places_remove (struct snapshots *s, const struct catalog_entry *e);
@@ -113,6 +150,11 @@ extern struct folder *place_open (const struct snapshots *s, const struct place 
 
 /* Make the image durable, and then give it its label.  Returns 0 or an errno. */
 extern int copies_seal (struct folder *f, const struct catalog_entry *e, const struct label *label);
+/* Repair FOLDER_MAX_WORK bytes from OFFSET on in all copies, or record the snapshot as damaged. */
+extern void copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset);
+/* DATA is what the copies have of an extent.  True if the volume has supplied what was wrong. */
+extern bool copies_complete_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index,
+                                         void *data);
 extern void copies_end_scrub (struct snapshots *s);
 extern job_fn copies_job;
 
@@ -128,8 +170,10 @@ extern bool copy_take_back (struct snapshots *s, const struct place *place,
 /* snapshots-make.c */
 extern job_fn make_job;
 
-/* snapshots-restore.c: false if the volume could not become P; and make it so, durably. */
-extern bool restore_check (struct snapshots *s, struct point *p, char **error);
+/* snapshots-restore.c: false if the volume could not become P, or once the atomic *IS_CANCELLED is
+ * set; and make it so, durably. */
+extern bool restore_check (struct snapshots *s, struct point *p, const bool *is_cancelled,
+                           char **error);
 extern bool restore_volume (struct snapshots *s, struct point *p, char **error);
 
 /* snapshots-rollback.c */

@@ -3,14 +3,17 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Makes the volume like a snapshot, by writing the blocks that differ.  A rollback that runs out of
- * room leaves nothing to serve, so a first pass only counts.
+/* Makes the volume like a snapshot.  The checksums show which extents may differ; only those are
+ * read, and only the blocks that differ are written (B13).  A rollback that cannot end leaves
+ * nothing to serve, so a first pass only verifies, and counts the room.
  */
 
 #include <config.h>
 
+#include <errno.h>
 #include <inttypes.h>
-#include <string.h>
+
+#include "backup/data-source.h"
 #include "base/memory.h"
 #include "volume/snapshots/snapshots-private.h"
 
@@ -28,28 +31,59 @@ struct budget {
 struct restoring {
   struct snapshots *s;
   struct point *point;
-  struct extents extents; /* of the volume, which may have grown */
+  struct data_source source; /* of that */
+  struct extents extents;    /* of the volume, which may have grown */
   bool is_thick;
-  GArray *budgets; /* NULL: this pass writes */
+  GArray *budgets;          /* NULL: this pass writes */
+  const bool *is_cancelled; /* atomic; or NULL */
 };
 
 static struct restoring
-restoring_of (struct snapshots *s, struct point *p, GArray *budgets)
+restoring_of (struct snapshots *s, struct point *p, GArray *budgets, const bool *is_cancelled)
 {
   g_autoptr (Record) record = dm_log_record (s->v->log);
 
   return (struct restoring){ s,
                              p,
+                             data_source_of_point (p),
                              { dm_mirror_sectors (s->v->mirror), p->label.header.extents.each },
                              record_has (record, RECORD_THICK, NULL),
-                             budgets };
+                             budgets,
+                             is_cancelled };
 }
 
 static bool
 is_zero (const struct restoring *r, uint64_t index)
 {
-  return index >= extents_count (r->point->label.header.extents) ||
-         label_is_zero (&r->point->label, index);
+  const uint64_t bytes = extents_bytes (r->extents, index);
+
+  return r->source.hole (&r->source, bytes, extents_offset (r->extents, index)) == bytes;
+}
+
+/* The digest that the extent is to get; DIGEST_UNKNOWN if the snapshot lists damage there. */
+static uint64_t
+wanted_digest (const struct restoring *r, uint64_t index)
+{
+  if (is_zero (r, index))
+    return digest_of (NULL, extents_sectors (r->extents, index));
+  if (r->source.has_damage (&r->source, extents_bytes (r->extents, index),
+                            extents_offset (r->extents, index)))
+    return DIGEST_UNKNOWN;
+  return r->point->label.digests[index];
+}
+
+static bool
+is_wanted_digest (const struct restoring *r, uint64_t index, uint64_t digest)
+{
+  return digest != DIGEST_UNKNOWN && digest == wanted_digest (r, index);
+}
+
+static bool
+may_go_on (const struct restoring *r, char **error)
+{
+  if (r->is_cancelled != NULL && __atomic_load_n (r->is_cancelled, __ATOMIC_RELAXED))
+    return refuse (error, ROLLBACK_CANCELLED);
+  return snapshots_may_go_on (r->s, error);
 }
 
 /* DATA NULL: zeroes.  A write needs room in holes, and in blocks that a snapshot shares. */
@@ -76,51 +110,148 @@ apply (const struct restoring *r, const void *data, uint64_t length, uint64_t of
   return true;
 }
 
-/* Damage in the volume counts as a difference, so a rollback cures it. */
+/* A digest for each block of the extent.  False unless the checksums give them all. */
+static bool
+digest_blocks_by_sums (const struct restoring *r, uint64_t index, uint64_t *digests)
+{
+  const sector_t sector = index * r->extents.each, count = extents_sectors (r->extents, index);
+
+  for (sector_t at = 0; at < count; at += DM_SUM_SECTORS)
+    if ((*digests++ = digest_by_sums (r->s->v->mirror, sector + at,
+                                      MIN (DM_SUM_SECTORS, count - at))) == DIGEST_UNKNOWN)
+      return false;
+  return !extents_have_damage (r->s->v->mirror, sector, count);
+}
+
+/* The same from the data, with DIGEST_UNKNOWN for damage, so that a rollback cures it.  Returns the
+ * digest of the whole extent.
+ */
+static uint64_t
+digest_blocks_by_reading (const struct restoring *r, uint64_t index, uint64_t *digests)
+{
+  struct dm_mirror *m = r->s->v->mirror;
+  const sector_t count = extents_sectors (r->extents, index);
+  g_autofree char *why = NULL;
+  g_autofree struct extent *now = extents_are_hole (m, index * r->extents.each, count) ?
+                                    extent_of_zeroes (r->extents, index) :
+                                    extent_read (m, r->extents, index, &why);
+
+  for (sector_t at = 0; at < count; at += DM_SUM_SECTORS)
+    *digests++ = now == NULL || extent_is_damaged_at (now, at) ?
+                   DIGEST_UNKNOWN :
+                   digest_of (now->bytes > 0 ? now->data + at * DM_IO_SECTOR_SIZE : NULL,
+                              MIN (DM_SUM_SECTORS, count - at));
+  return now != NULL && !extent_is_damaged (now) ? now->digest : DIGEST_UNKNOWN;
+}
+
 static enum change
-change_at (const struct extent *now, const char *data, uint64_t bytes, uint64_t at)
+change_at (const uint64_t *present, const char *data, uint64_t bytes, uint64_t at)
 {
   const size_t n = MIN (DM_SUM_BYTES, bytes - at);
-  const bool zero = memory_is_zero (data + at, n);
 
-  if (now != NULL && !extent_is_damaged_at (now, at / DM_IO_SECTOR_SIZE) &&
-      (now->bytes == 0 ? zero : memcmp (now->data + at, data + at, n) == 0))
+  if (present[at / DM_SUM_BYTES] == digest_of (data + at, n / DM_IO_SECTOR_SIZE))
     return SAME;
-  return zero ? TO_ZERO : TO_DATA;
+  return memory_is_zero (data + at, n) ? TO_ZERO : TO_DATA;
+}
+
+/* Rot does not matter in a block that the volume still has. */
+static bool
+read_snapshot (const struct restoring *r, uint64_t index, char *data, char **error)
+{
+  const uint64_t offset = extents_offset (r->extents, index);
+  const int err = r->source.read (&r->source, data, extents_bytes (r->extents, index), offset);
+
+  if (err == 0 || (wanted_digest (r, index) != DIGEST_UNKNOWN &&
+                   copies_complete_from_volume (r->s->v->mirror, r->point, index, data)))
+    return true;
+  return refuse (error, "the snapshot cannot be read near offset %" PRIu64 ": %s%s", offset,
+                 folder_strerror (err == ENODATA ? EBADMSG : err),
+                 r->budgets != NULL ?
+                   "; nothing was changed, and 'dmioctl create --salvage --from' copies the rest" :
+                   "");
 }
 
 static bool
-restore_extent (const struct restoring *r, uint64_t index, bool is_hole, char **error)
+restore_extent (const struct restoring *r, uint64_t index, char **error)
 {
-  struct dm_mirror *m = r->s->v->mirror;
-  const sector_t sector = index * r->extents.each, count = extents_sectors (r->extents, index);
-  const uint64_t bytes = count * DM_IO_SECTOR_SIZE, digest = is_zero (r, index) ?
-                                                               digest_of (NULL, count) :
-                                                               r->point->label.digests[index];
+  const uint64_t bytes = extents_bytes (r->extents, index);
+  uint64_t present[EXTENT_MAX_SECTORS / DM_SUM_SECTORS] = { DIGEST_UNKNOWN };
 
-  if ((is_hole ? is_zero (r, index) : digest_by_sums (m, sector, count) == digest) &&
-      !extents_have_damage (m, sector, count))
-    return true;
-
-  g_autofree char *why = NULL;
-  g_autofree struct extent *now = extents_are_hole (m, sector, count) ?
-                                    extent_of_zeroes (r->extents, index) :
-                                    extent_read (m, r->extents, index, &why);
-  if (now != NULL && now->digest == digest && !extent_is_damaged (now))
+  if (!digest_blocks_by_sums (r, index, present) &&
+      is_wanted_digest (r, index, digest_blocks_by_reading (r, index, present)))
     return true;
 
   g_autofree char *data = memory_new (bytes);
-  const int err = is_zero (r, index) ? 0 : point_get (r->point, index, data);
-  if (err != 0)
-    return refuse (error, "the snapshot cannot be read: %s", folder_strerror (err));
+  if (!read_snapshot (r, index, data, error))
+    return false;
   for (uint64_t begin = 0, end = 0; begin < bytes; begin = end) {
-    const enum change change = change_at (now, data, bytes, begin);
+    const enum change change = change_at (present, data, bytes, begin);
 
-    while (end < bytes && change_at (now, data, bytes, end) == change)
+    while (end < bytes && change_at (present, data, bytes, end) == change)
       end = MIN (end + DM_SUM_BYTES, bytes);
     if (change != SAME && !apply (r, change == TO_DATA ? data + begin : NULL, end - begin,
-                                  sector * DM_IO_SECTOR_SIZE + begin))
+                                  extents_offset (r->extents, index) + begin))
       return refuse (error, UNWRITABLE);
+  }
+  return true;
+}
+
+/* Without budgets, the first pass needs no data. */
+static bool
+is_verified (const struct restoring *r, uint64_t index)
+{
+  return r->budgets != NULL && r->budgets->len == 0 && wanted_digest (r, index) != DIGEST_UNKNOWN &&
+         (is_zero (r, index) || catalog_verify (r->point, index));
+}
+
+static void
+clear_budget (void *budget)
+{
+  folder_free (((struct budget *)budget)->folder);
+}
+
+/* For each leg that may lack the room for so many BYTES. */
+static void
+add_budgets (const struct restoring *r, uint64_t bytes)
+{
+  g_autoptr (GArray) places = places_get (r->s);
+
+  g_array_set_clear_func (r->budgets, clear_budget);
+  FOR_EACH_PLACE (place, places) {
+    struct budget b = { .folder = place_open (r->s, place, false) };
+
+    if (place->slot >= 0 && place->is_ready && folder_space (b.folder, &b.space) == 0 &&
+        b.space.free / places->len < bytes)
+      g_array_append_val (r->budgets, b);
+    else
+      clear_budget (&b);
+  }
+}
+
+/* Set a flag for each extent that may differ, and count their bytes as left. */
+static bool
+find_changes (const struct restoring *r, bool *may_differ, char **error)
+{
+  struct dm_mirror *m = r->s->v->mirror;
+  const struct extents ranges = { r->extents.volume, HOLE_SECTORS };
+  uint64_t asked = UINT64_MAX;
+  bool is_hole = false;
+
+  for (uint64_t i = 0; i < extents_count (r->extents); i++) {
+    const sector_t sector = i * r->extents.each, count = extents_sectors (r->extents, i);
+    const bool zero = is_zero (r, i);
+
+    if (!may_go_on (r, error))
+      return false;
+    if (zero && sector / HOLE_SECTORS != asked) {
+      asked = sector / HOLE_SECTORS;
+      is_hole = extents_are_hole (m, asked * HOLE_SECTORS, extents_sectors (ranges, asked));
+    }
+    may_differ[i] =
+      !((zero && is_hole) || is_wanted_digest (r, i, digest_by_sums (m, sector, count))) ||
+      extents_have_damage (m, sector, count);
+    if (may_differ[i])
+      __atomic_add_fetch (&r->s->left, count * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
   }
   return true;
 }
@@ -130,23 +261,18 @@ static bool
 restore_all (const struct restoring *r, char **error)
 {
   const uint64_t n = extents_count (r->extents);
-  const struct extents ranges = { r->extents.volume, HOLE_SECTORS };
-  uint64_t asked = UINT64_MAX;
-  bool is_hole = false;
+  g_autofree bool *may_differ = memory_new (n * sizeof *may_differ);
+  bool ok = find_changes (r, may_differ, error);
 
-  for (uint64_t k = 0, left = r->extents.volume * DM_IO_SECTOR_SIZE; k < 2 * n; k++)
-    if (is_zero (r, k % n) == (k < n)) {
-      const uint64_t range = k * r->extents.each / HOLE_SECTORS;
-
-      if (k < n && range != asked)
-        is_hole =
-          extents_are_hole (r->s->v->mirror, range * HOLE_SECTORS, extents_sectors (ranges, range));
-      asked = range;
-      if (!snapshots_may_go_on (r->s, error) || !restore_extent (r, k % n, k < n && is_hole, error))
-        return false;
-      __atomic_store_n (&r->s->left, left -= extents_bytes (r->extents, k % n), __ATOMIC_RELAXED);
+  if (ok && r->budgets != NULL)
+    add_budgets (r, __atomic_load_n (&r->s->left, __ATOMIC_RELAXED));
+  for (uint64_t k = 0; k < 2 * n && ok; k++)
+    if (may_differ[k % n] && is_zero (r, k % n) == (k < n)) {
+      ok = may_go_on (r, error) && (is_verified (r, k % n) || restore_extent (r, k % n, error));
+      __atomic_sub_fetch (&r->s->left, extents_bytes (r->extents, k % n), __ATOMIC_RELAXED);
     }
-  return true;
+  __atomic_store_n (&r->s->left, 0, __ATOMIC_RELAXED);
+  return ok;
 }
 
 /* A write into the middle of a skipped range fails if their list is full (S7). */
@@ -171,7 +297,7 @@ bool
 restore_volume (struct snapshots *s, struct point *p, char **error)
 {
   struct dm_mirror *m = s->v->mirror;
-  const struct restoring r = restoring_of (s, p, NULL);
+  const struct restoring r = restoring_of (s, p, NULL, NULL);
   const unsigned int losses = digest_losses (m);
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   struct dm_mirror_client client;
@@ -200,12 +326,6 @@ has_quorum (const struct snapshots *s)
          !dm_log_is_cut_off (s->v->log);
 }
 
-static void
-clear_budget (void *budget)
-{
-  folder_free (((struct budget *)budget)->folder);
-}
-
 /* Legs on one local file system share its room. */
 static bool
 check_budget (const GArray *budgets, const struct budget *b, char **error)
@@ -227,27 +347,17 @@ check_budget (const GArray *budgets, const struct budget *b, char **error)
 }
 
 bool
-restore_check (struct snapshots *s, struct point *p, char **error)
+restore_check (struct snapshots *s, struct point *p, const bool *is_cancelled, char **error)
 {
-  g_autoptr (GArray) places = places_survey (s),
-                     budgets = g_array_new (FALSE, FALSE, sizeof (struct budget));
-  const struct restoring r = restoring_of (s, p, budgets);
+  g_autoptr (GArray) budgets = g_array_new (FALSE, FALSE, sizeof (struct budget));
+  const struct restoring r = restoring_of (s, p, budgets, is_cancelled);
 
+  g_array_unref (places_survey (s));
   if (!has_quorum (s))
     return refuse (error, "the volume cannot be written now, so nothing was changed; 'dmioctl "
                           "status' shows what to mend");
-  g_array_set_clear_func (budgets, clear_budget);
-  FOR_EACH_PLACE (place, places) {
-    struct budget b = { .folder = place_open (s, place, false) };
 
-    if (place->slot >= 0 && place->is_ready && folder_space (b.folder, &b.space) == 0 &&
-        b.space.free / places->len / DM_IO_SECTOR_SIZE < r.extents.volume)
-      g_array_append_val (budgets, b);
-    else
-      clear_budget (&b);
-  }
-
-  bool ok = budgets->len == 0 || restore_all (&r, error);
+  bool ok = restore_all (&r, error);
   for (guint i = 0; i < budgets->len && ok; i++)
     ok = check_budget (budgets, &g_array_index (budgets, struct budget, i), error);
   return ok;

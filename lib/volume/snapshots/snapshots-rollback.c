@@ -3,21 +3,19 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A rollback (B10).  The command verifies the snapshot and records the rollback.  The job of this
+/* A rollback (B10).  The command verifies what it needs and records the rollback.  The job of this
  * server, or of any later one, writes what differs.  Until then the volume has no users.
  */
 
 #include <config.h>
 
 #include <inttypes.h>
+#include <string.h>
 
-#include "base/memory.h"
 #include "volume/run.h"
 #include "volume/snapshots/snapshots-private.h"
 
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
-/* The end of a connection is noticed a moment after its client has ended. */
-#define LEAVING_NSEC NSEC_PER_SEC
 
 /* VALUE NULL removes KEY. */
 static bool
@@ -182,7 +180,7 @@ rollback_job (void *context)
   pthread_mutex_lock (&s->command_lock);
   g_autofree char *name = recorded_name (s), *why = NULL;
   const struct catalog_entry e = snapshots_find (s, name, 0);
-  g_autoptr (Point) p = name != NULL ? snapshots_open_entry (s, &e, &why) : NULL;
+  g_autoptr (Point) p = name != NULL ? readers_open (s, e.id, false, &why) : NULL;
   const bool ok =
     (name == NULL || (p != NULL && restore_volume (s, p, &why))) && rollback_end (s, &why);
   g_autofree char *pending = recorded_name (s);
@@ -199,31 +197,45 @@ rollback_job (void *context)
  * The command
  */
 
-static bool
-verify (struct snapshots *s, const char *name, char **error)
+struct rollback_request {
+  const char *name;
+  bool is_cancelled; /* atomic to read; the lock owns it */
+};
+
+static void
+set_cancellable (struct snapshots *s, struct rollback_request *r, bool is_cancellable)
 {
-  const struct catalog_entry e = snapshots_find (s, name, 0);
-  g_autoptr (Point) p = snapshots_open_entry (s, &e, error);
-  g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
+  pthread_mutex_lock (&s->lock);
+  s->requests = is_cancellable ? g_slist_prepend (s->requests, r) : g_slist_remove (s->requests, r);
+  pthread_mutex_unlock (&s->lock);
+}
+
+bool
+snapshots_cancel (struct snapshots *s, const char *name, char **error)
+{
+  bool is_found = false;
+
+  pthread_mutex_lock (&s->lock);
+  for (const GSList *each = s->requests; each != NULL; each = each->next) {
+    struct rollback_request *r = each->data;
+
+    if (strcmp (r->name, name) == 0) {
+      __atomic_store_n (&r->is_cancelled, true, __ATOMIC_RELAXED);
+      is_found = true;
+    }
+  }
+  pthread_mutex_unlock (&s->lock);
+  return is_found || refuse (error, "no rollback to snapshot '%s' is waiting to be recorded", name);
+}
+
+static bool
+verify (struct snapshots *s, const struct rollback_request *r, char **error)
+{
+  g_autoptr (Point) p = readers_open (s, snapshots_find (s, r->name, 0).id, false, error);
 
   dm_mirror_set_concern (s->v->mirror, DM_MIRROR_ROLLING_BACK,
                          "the volume is not served while a snapshot is verified for a rollback");
-  for (uint64_t at = 0; p != NULL && at < point_size (p);) {
-    const struct bdev_extent run =
-      point_extent (p, MIN (EXTENT_MAX_BYTES, point_size (p) - at), at);
-    const int err = run.zero ? 0 : point_read (p, data, run.length, at);
-
-    if (err != 0)
-      return refuse (
-        error,
-        "snapshot '%s' cannot be read near offset %" PRIu64
-        ": %s; nothing was changed, and 'dmioctl create --salvage --from' copies the rest",
-        name, at, folder_strerror (err));
-    if (!snapshots_may_go_on (s, error))
-      return false;
-    at += run.length;
-  }
-  return p != NULL && restore_check (s, p, error);
+  return p != NULL && restore_check (s, p, &r->is_cancelled, error);
 }
 
 static bool
@@ -260,8 +272,14 @@ record_rollback (struct snapshots *s, const char *name, char **error)
 bool
 snapshots_roll_back (struct snapshots *s, const char *name, char **error)
 {
+  struct rollback_request r = { name, false };
+
+  set_cancellable (s, &r, true);
   pthread_mutex_lock (&s->command_lock);
-  const bool may_begin = close_to_users (s, error) && verify (s, name, error);
+  const bool is_verified = close_to_users (s, error) && verify (s, &r, error);
+  set_cancellable (s, &r, false);
+
+  const bool may_begin = is_verified && (!r.is_cancelled || refuse (error, ROLLBACK_CANCELLED));
   const bool ok =
     may_begin &&
     (dm_log_set_rollback (s->v->log, true) == 0 || refuse (error, "the log cannot be written")) &&

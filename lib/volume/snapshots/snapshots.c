@@ -75,8 +75,10 @@ snapshots_new (struct volume *v)
     .merged = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
   };
   pthread_mutex_init (&s->command_lock, NULL);
+  pthread_mutex_init (&s->repair_lock, NULL);
   pthread_mutex_init (&s->survey_lock, NULL);
   pthread_mutex_init (&s->lock, NULL);
+  readers_start (s);
   rollback_start (s);
   return s;
 }
@@ -91,6 +93,7 @@ snapshots_stop (struct snapshots *s)
   make_job (s); /* gives up one that the job has not begun */
   job_stop (s->copier);
   job_stop (s->roller);
+  readers_stop (s);
   copies_end_scrub (s);
   rollback_stop (s);
 }
@@ -101,7 +104,9 @@ snapshots_free (struct snapshots *s)
   job_free (s->maker);
   job_free (s->copier);
   job_free (s->roller);
+  readers_unref (s->readers);
   pthread_mutex_destroy (&s->command_lock);
+  pthread_mutex_destroy (&s->repair_lock);
   pthread_mutex_destroy (&s->survey_lock);
   pthread_mutex_destroy (&s->lock);
   g_clear_pointer (&s->places, g_array_unref);
@@ -117,7 +122,7 @@ snapshots_open_entry (struct snapshots *s, const struct catalog_entry *e, char *
 {
   g_auto (GStrv) locations = places_locations (s);
 
-  return catalog_open (e, locations, s->timeout, error);
+  return catalog_open (e, locations, (struct catalog_reader){ .timeout = s->timeout }, error);
 }
 
 struct point *
@@ -129,7 +134,7 @@ snapshots_open (struct snapshots *s, const char *stem, char **error)
                                    (struct catalog_entry){ 0 };
 
   if (e.state != CATALOG_NONE && strcmp (catalog_files (&e).stem, stem) == 0)
-    return snapshots_open_entry (s, &e, error);
+    return readers_open (s, e.id, true, error);
   refuse (error, "there is no such snapshot; 'dmioctl uri MIRROR@SNAPSHOT' prints the URI of one");
   return NULL;
 }
@@ -144,8 +149,11 @@ record_deletion (struct snapshots *s, const struct catalog_entry *e, char **erro
     return true;
   if (!places_remove (s, e))
     return refuse (error, "%s", why);
-  return snapshots_set_state (s, e->id, CATALOG_DELETED, NULL) ||
-         refuse (error, "its room is freed, but %s; repeat this when the legs are back", why);
+  if (snapshots_set_state (s, e->id, CATALOG_DELETED, NULL))
+    return true;
+  notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DELETED, -1, e->name,
+          "snapshot '%s' is deleted beside the full legs, but is still listed", e->name);
+  return refuse (error, "its room is freed, but %s; repeat this when the legs are back", why);
 }
 
 static bool
@@ -160,6 +168,11 @@ delete_locked (struct snapshots *s, const char *name, struct command_context *cm
   if (is_needed && !cmd->overwrite)
     return refuse (error, "the volume is being rolled back to it; mend what keeps that from "
                           "ending, or say --force to serve the volume half rolled back");
+  if (!cmd->overwrite && !readers_exclude (s, &e))
+    return refuse (error,
+                   "snapshot '%s' is being read; end its client, device or 'dmioctl create --from' "
+                   "first, or say --force",
+                   name);
   if ((is_needed && !rollback_end (s, error)) || !record_deletion (s, &e, error))
     return false;
   notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DELETED, -1, name, "snapshot '%s' is deleted",
@@ -179,6 +192,7 @@ snapshots_delete (struct snapshots *s, const char *name, struct command_context 
 {
   pthread_mutex_lock (&s->command_lock);
   const bool ok = delete_locked (s, name, cmd, error);
+  readers_admit (s);
   pthread_mutex_unlock (&s->command_lock);
   return ok;
 }

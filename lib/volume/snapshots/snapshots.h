@@ -26,9 +26,16 @@ extern void snapshots_free (struct snapshots *s);
 extern bool snapshots_create (struct snapshots *s, const char *name, const char *directory,
                               struct command_context *cmd, char **error);
 extern bool snapshots_roll_back (struct snapshots *s, const char *name, char **error);
-/* With cmd->overwrite, a rollback to it is given up. */
+/* Make snapshots_roll_back fail in another thread.  False if it is too late for that. */
+extern bool snapshots_cancel (struct snapshots *s, const char *name, char **error);
+/* With cmd->overwrite, a rollback to it is given up, and its readers fail. */
 extern bool snapshots_delete (struct snapshots *s, const char *name, struct command_context *cmd,
                               char **error);
+/* Keep no more copies in DIRECTORY, whose files stay.  With cmd->overwrite they may be the last. */
+extern bool snapshots_forget (struct snapshots *s, const char *directory,
+                              struct command_context *cmd, char **error);
+/* Another process has met rot AT NAME:OFFSET.  Returns when that is repaired or recorded. */
+extern bool snapshots_repair (struct snapshots *s, const char *at, char **error);
 /* Find out, for the status, which copies there are and how much room they take; and have the
  * missing ones made. */
 extern void snapshots_refresh (struct snapshots *s);

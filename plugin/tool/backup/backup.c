@@ -19,6 +19,9 @@
 #include "control/message.h"
 #include "inspect/mounted.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/target-name.h"
+#include "tool/backup/tell.h"
+#include "tool/confirm.h"
 #include "tool/disks/file-systems.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
@@ -27,6 +30,7 @@
 #include "tool/service/register.h"
 #include "tool/task.h"
 #include "tool/tool-private.h"
+#include "volume/backup-targets.h"
 
 /* More than this is copied ahead of the snapshot, as long as that gains on the clients. */
 #define SPOOL_BYTES (UINT64_C (1) << 30)
@@ -44,18 +48,6 @@ struct run {
   unsigned int timeout;
   const struct backup_keep *keep;
 };
-
-/* The name of a target in the status of the mirror. */
-static char *
-name_target (const char *text)
-{
-  g_autofree char *error = NULL;
-  AUTO_SPEC *spec = spec_parse_at_start (text, false, &error);
-
-  if (spec == NULL)
-    die ("%s", error);
-  return spec_id (spec);
-}
 
 static char *
 identity_of_uri (const char *text)
@@ -131,7 +123,7 @@ check_not_member (const struct run *r)
   g_autofree char *export = identity_of_uri (r->name);
 
   for (unsigned int i = 0; i < members->len; i++) {
-    g_autofree char *other = (export != NULL ? identity_of_uri : name_target) (members->pdata[i]);
+    g_autofree char *other = (export != NULL ? identity_of_uri : target_name) (members->pdata[i]);
 
     if (g_strcmp0 (export != NULL ? export : r->name, other) == 0)
       die (IS_MEMBER, r->name);
@@ -160,9 +152,13 @@ check_no_alias (void *run, char **error)
 static char *
 resolve (const char *text, const struct target_options *o)
 {
+  AUTO_SPEC *given = spec_parse_region (text, NULL);
+  const bool is_named = machine_is_backup (given);
   AUTO_MACHINE m;
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_auto (GStrv) exports = machine_parse (&m, text) ? machine_list (&m, o->timeout, &why) : NULL;
+  g_auto (GStrv) exports = machine_parse (&m, is_named ? given->machine : text) ?
+                             machine_list (&m, o->timeout, &why) :
+                             NULL;
 
   if (why.code == MACHINE_SILENT)
     die ("%s", why.text);
@@ -170,7 +166,7 @@ resolve (const char *text, const struct target_options *o)
     return g_strdup (text);
 
   g_autofree char *name = machine_backup_name (o->name != NULL ? o->name : o->uuid);
-  char *spec = machine_spec (&m, name, REPLICA_LEG);
+  char *spec = is_named ? g_strdup (text) : machine_spec (&m, name, REPLICA_LEG);
   uint64_t size = backup_least_bytes (o->extents);
   uint32_t token;
 
@@ -198,20 +194,26 @@ has_made (void *run, uint64_t instant)
   return false;
 }
 
+/* BACKUP is an object of the status, or NULL. */
 static uint64_t
-recorded_instant (const struct run *r)
+instant_of (GVariant *backup)
 {
-  g_autoptr (GPtrArray) backups = value_get_list (r->status, "backups");
-  g_autofree char *name = escape_name (r->name);
+  g_autoptr (GDateTime) time =
+    g_date_time_new_from_iso8601 (value_get_string (backup, "instant") ?: "", NULL);
 
-  for (guint i = 0; i < backups->len; i++)
-    if (g_strcmp0 (value_get_string (backups->pdata[i], "target"), name) == 0) {
-      g_autoptr (GDateTime) time =
-        g_date_time_new_from_iso8601 (value_get_string (backups->pdata[i], "instant") ?: "", NULL);
+  return time != NULL ? g_date_time_to_unix (time) * NSEC_PER_SEC : 0;
+}
 
-      return time != NULL ? g_date_time_to_unix (time) * NSEC_PER_SEC : 0;
-    }
-  return 0;
+static void
+on_narrowing (void *unused, unsigned int points)
+{
+  g_autofree char *warning = g_strdup_printf (
+    "--keep %s removes %u of the points; --dry-run shows which", options.keep, points);
+
+  watchdog_excuse (true);
+  if (!options.yes)
+    confirm (warning, "Go on?");
+  watchdog_excuse (false);
 }
 
 static void
@@ -224,6 +226,7 @@ static void
 open_target (struct run *r, const char *text)
 {
   GVariant *const status = r->status;
+  g_autoptr (GVariant) recorded = target_name_find (status, r->name);
   struct target_options o = {
     .uuid = value_get_string (status, "uuid"),
     .name = value_get_string (status, "name"),
@@ -231,15 +234,19 @@ open_target (struct run *r, const char *text)
                                value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
     .timeout = r->timeout,
     .has_4k_sectors = value_get_number (status, "sector_size") == DM_IO_PAGE_SIZE,
-    .full = options.full,
+    .full =
+      options.full || g_strcmp0 (value_get_string (recorded, "failure"), BACKUP_DAMAGE_FOUND) == 0,
     .overwrite = options.overwrite,
-    .recorded = recorded_instant (r),
+    .recorded = instant_of (recorded),
+    .mount_depth = source_mount_depth (r->source),
     .history = value_get_string (status, "backup_history"),
     .keep = r->keep,
     .has_made = has_made,
     .broken = on_broken,
     .may_take = check_no_alias,
+    .narrowing = on_narrowing,
     .context = r,
+    .listener = { tell_removal, (char *)r->name },
   };
   g_autofree char *spec = resolve (text, &o);
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
@@ -305,7 +312,9 @@ copy_ahead (const struct run *r)
 static uint64_t
 spool_snapshot (struct run *r)
 {
-  hook_freeze (&r->hook, options.exec);
+  if (options.exec != NULL && stopped_is_served ())
+    note ("the volume is stopped, so --exec is not run");
+  hook_freeze (&r->hook, stopped_is_served () ? NULL : options.exec);
 
   const uint64_t instant = source_freeze (r->source);
   hook_thaw (&r->hook);
@@ -326,6 +335,18 @@ send_spool (const struct run *r)
   progress_clear (&bar);
 }
 
+/* B12. */
+static void
+warn_of_same_uuid (const struct run *r)
+{
+  g_autofree char *contents = target_visible_contents (r->target);
+
+  if (contents != NULL)
+    note ("%s now holds %s, as the volume does; mount the volume as /dev/dmio/NAME, since its UUID "
+          "or label may lead to this disk",
+          r->name, contents);
+}
+
 /* The image is consistent. */
 static void
 finish (const struct run *r, bool is_thawed)
@@ -338,7 +359,8 @@ finish (const struct run *r, bool is_thawed)
                                                                          "the image is whole, but ",
                                             fault ?: flaw, NULL);
 
-  source_end (r->source, failure);
+  warn_of_same_uuid (r);
+  source_end (r->source, failure, target_mount_depth (r->target));
   if (fault != NULL)
     die ("%s", failure);
   backup_show_result (r->name, &target_metadata (r->target)->header, target_sent (r->target));
@@ -360,17 +382,19 @@ choose_timeout (const char *text)
                                       (unsigned int)CLAMP (options.timeout, 1, MAX_TIMEOUT);
 }
 
-void
-command_backup (char **arguments)
+static void
+back_up (const char *text, const struct backup_keep *keep)
 {
-  g_autofree char *name = name_target (arguments[0]);
-  g_autofree struct backup_keep *keep = backup_parse_keep ();
+  g_autofree char *name = target_name (text);
+
+  stopped_serve ();
+
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autoptr (GVariant) status = call (stream, "status", no_params ());
   struct run r = {
     .name = name,
     .status = status,
-    .timeout = choose_timeout (arguments[0]),
+    .timeout = choose_timeout (text),
     .keep = keep,
   };
 
@@ -379,12 +403,12 @@ command_backup (char **arguments)
   r.source = source_begin (stream, name, r.timeout);
   hook_timeout ();
   check_not_member (&r);
-  probe_or_die (arguments[0], r.timeout);
+  probe_or_die (text, r.timeout);
   if (!nbdev_is_uri (name))
     watchdog_start (name, r.timeout);
   check_not_volume (&r);
   r.spool = spool_new ();
-  open_target (&r, arguments[0]);
+  open_target (&r, text);
   hook_write_back (&r.hook); /* so that those writes need no room in the spool */
   copy_ahead (&r);
 
@@ -398,17 +422,13 @@ command_backup (char **arguments)
 }
 
 void
-command_backup_forget (char **arguments)
+command_backup (char **arguments)
 {
-  g_autofree char *name = name_target (arguments[0]), *escaped = escape_name (name);
-  g_autofree char *line = escape_line (name);
-  g_autoptr (GIOStream) stream = connect_to_server (0);
-  g_autoptr (GVariant) status =
-    call (stream, "backup_forget", g_variant_new_parsed ("{'target': <%s>}", escaped));
-  g_autoptr (JsonNode) node = json_gvariant_serialize (status);
+  g_autofree struct backup_keep *keep = backup_parse_keep ();
+  g_autofree char *text = target_name_expand (arguments[0], choose_timeout (arguments[0]));
 
-  if (options.as_json)
-    value_print_node (node);
+  if (options.dry_run)
+    backup_preview (text);
   else
-    printf ("backup %s is forgotten; its image stays\n", line);
+    back_up (text, keep);
 }

@@ -32,6 +32,8 @@ extern struct backup_keep *backup_parse_keep (void);
  * a machine; to be freed with g_free.
  */
 extern char *backup_resolve (const char *text);
+/* The process PID has read the point at that resolved TEXT, and ends without closing it. */
+extern void backup_end_lease (const char *text, pid_t pid);
 
 /* snapshot.c: TEXT is MIRROR@SNAPSHOT.  The first is false if it is rather a file, or a point of a
  * backup.
@@ -39,6 +41,15 @@ extern char *backup_resolve (const char *text);
 extern bool snapshot_is_meant (const char *text);
 extern struct point *snapshot_open (const char *text);
 extern void snapshot_print_uri (const char *text);
+
+/* stopped.c: if the chosen mirror is stopped, start a server for it, and choose that.  It ends at
+ * exit.
+ */
+extern void stopped_serve (void);
+extern bool stopped_is_served (void);
+
+/* remove.c: 'backup --dry-run' for the target TEXT. */
+extern void backup_preview (const char *text);
 
 /* watchdog.c: gives up a local target that hangs (P2).  A thread that hangs can keep its process
  * from ending.  So watchdog_start returns in a child process, and the parent dies if the child
@@ -59,7 +70,9 @@ typedef void source_sink (void *context, struct extent *extent);
 /* STREAM is good for nothing else afterwards.  The server hears of whatever makes dmioctl die. */
 extern struct source *source_begin (GIOStream *stream, const char *target, unsigned int timeout);
 /* The target is consistent.  FAILURE is empty, or what the status shows nevertheless.  Frees S. */
-extern void source_end (struct source *s, const char *failure);
+extern void source_end (struct source *s, const char *failure, unsigned int mount_depth);
+/* The last one that it was given for this target, or 0. */
+extern unsigned int source_mount_depth (const struct source *s);
 /* The target is not consistent, or is about to be written. */
 extern void source_report_broken (struct source *s);
 

@@ -8,32 +8,30 @@
 #include <config.h>
 
 #include <inttypes.h>
-#include <signal.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
+#include "backup/reader-lease.h"
 #include "backup/target/archive.h"
-#include "base/clock.h"
 #include "base/memory.h"
 #include "cluster/machine.h"
 #include "control/message.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/target-name.h"
+#include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/names.h"
 #include "tool/options.h"
 #include "tool/probe.h"
-#include "tool/service/daemon.h"
 #include "tool/task.h"
 #include "tool/tool-private.h"
 
 #define ENTRY(a, i) (&g_array_index (archive_entries (a), struct history_entry, i))
-#define POLL_USEC 50000
 
 struct backup_keep *
 backup_parse_keep (void)
 {
   struct backup_keep keep;
-  const char *why = options.keep != NULL ? history_parse_keep (options.keep, &keep) : NULL;
+  const char *why = options.keep != NULL ? retention_parse (options.keep, &keep) : NULL;
 
   if (why != NULL)
     die ("--keep %s: %s; say such as 24h,7d,4w, or 10 for the last ten, or none", options.keep,
@@ -51,8 +49,11 @@ backup_resolve (const char *text)
   g_auto (GStrv) exports = machine_parse (&m, target) ? machine_list (&m, 0, &why) : NULL;
 
   probe_or_die (target, 0);
-  if (exports == NULL)
-    return g_strdup (text);
+  if (exports == NULL) {
+    g_autofree char *expanded = target_name_expand (target, 0);
+
+    return g_strconcat (expanded, at, NULL);
+  }
   for (char **line = exports; *line != NULL && mirror_option == NULL; line++) {
     if (strstr (*line, MACHINE_BACKUP REPLICA_LEG " ") == NULL)
       continue;
@@ -69,6 +70,20 @@ backup_resolve (const char *text)
 
   g_autofree char *spec = machine_spec (&m, name, REPLICA_LEG);
   return g_strconcat (spec, at, NULL);
+}
+
+void
+backup_end_lease (const char *text, pid_t pid)
+{
+  g_autofree char *target = g_strndup (text, strlen (text) - strlen (archive_find_at (text) ?: ""));
+  AUTO_SPEC *spec = spec_parse_region (target, NULL);
+
+  if (machine_is_backup (spec)) {
+    g_autoptr (Folder) f =
+      folder_new (spec->absolute, (struct folder_options){ .timeout = SHARED_TIMEOUT });
+
+    reader_lease_end (f, pid);
+  }
 }
 
 static struct archive *
@@ -89,8 +104,7 @@ static void
 show_point (GVariantBuilder *list, const struct archive *a, const struct history_entry *entry,
             const char *key, GVariant *value, const char *text)
 {
-  g_autoptr (GDateTime) time = g_date_time_new_from_unix_local (entry->instant / NSEC_PER_SEC);
-  g_autofree char *date = g_date_time_format (time, "%FT%T");
+  g_autofree char *date = history_format_time (entry->instant);
 
   g_variant_builder_add_parsed (list, "{'point': <%t>, 'instant': %v, 'file': %v, %s: %v}",
                                 entry->number, message_time (entry->instant),
@@ -105,7 +119,7 @@ command_backup_list (char **arguments)
 {
   g_autoptr (Archive) a = open_archive (arguments[0]);
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
-  g_autofree char *keep = history_describe_keep (&archive_header (a)->keep);
+  g_autofree char *keep = retention_describe (&archive_header (a)->keep);
 
   if (!options.as_json)
     printf ("POINT  %-19s  %9s  FILE\n", "TIME", "ROOM");
@@ -177,7 +191,7 @@ command_backup_verify (char **arguments)
   archive_pin_all (a);
   if (state == BACKUP_CHANGED)
     note ("the last update has found the image changed or damaged");
-  if (archive_entries (a)->len == 0 || (state != BACKUP_CONSISTENT && state != BACKUP_WRITING))
+  if (archive_entries (a)->len == 0 || (state != BACKUP_CONSISTENT && !archive_is_interrupted (a)))
     options.exit_status = BACKUP_EXIT_DAMAGE;
   for (guint i = 0; i < archive_entries (a)->len; i++) {
     g_autofree char *flaw = verify_point (a, ENTRY (a, i), good);
@@ -190,62 +204,23 @@ command_backup_verify (char **arguments)
     value_print (g_variant_builder_end (&list));
 }
 
+/* A disk that has got a new file system still has the header at its end. */
 void
-command_backup_prune (char **arguments)
+command_backup_probe (char **arguments)
 {
-  g_autofree struct backup_keep *keep = backup_parse_keep ();
-  g_autofree char *spec = backup_resolve (arguments[0]);
-  unsigned int removed;
+  AUTO_SPEC *spec = spec_parse_region (arguments[0], &tool_task.error);
+  struct backup_metadata meta;
 
-  must (target_prune (&tool_task, spec, keep, &removed));
-  if (options.as_json)
-    value_print (g_variant_new_parsed ("{'removed': <%u>}", removed));
-  else
-    printf ("%u %s removed\n", removed, removed == 1 ? "point is" : "points are");
-}
+  must (spec != NULL);
 
-/* The socket is in a private directory.  nbdkit would not end while it has a client. */
-void
-command_backup_serve (char **arguments)
-{
-  g_autofree char *spec = backup_resolve (arguments[0]),
-                  *parameter = g_strconcat ("backup=", spec, NULL);
-  g_autofree char *nbdkit = daemon_find_nbdkit (), *plugin = daemon_find_plugin ();
-  g_autoptr (GError) error = NULL;
-  struct point *trial = archive_open_point (&tool_task, spec);
-  GPid pid = 0;
-
-  must (trial != NULL);
-  point_free (trial);
-  die_defer_signals ();
-
-  g_autofree char *directory = g_dir_make_tmp ("dmio-XXXXXX", &error);
-  if (directory == NULL)
-    die ("%s; set TMPDIR to another directory", error->message);
-
-  g_autofree char *socket = g_build_filename (directory, "socket", NULL),
-                  *ready = g_build_filename (directory, "ready", NULL);
-  g_autofree char *uri = mirror_uri (&(struct mirror){ .socket = socket });
-  const char *const argv[] = {
-    nbdkit, "--exit-with-parent", "--threads=1", "-r", "-U", socket, "-P", ready, plugin, parameter,
-    NULL
-  };
-  bool runs =
-    g_spawn_async (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL, NULL, &pid, &error);
-
-  for (; runs && !die_is_interrupted (); runs = waitpid (pid, NULL, WNOHANG) == 0) {
-    if (unlink (ready) == 0) {
-      printf (options.as_json ? "{\"uri\": \"%s\"}\n" : "%s\n", uri);
-      fflush (stdout);
-      note ("it is served read-only until this command is ended");
-    }
-    g_usleep (POLL_USEC);
-  }
-  if (runs && kill (pid, SIGKILL) == 0)
-    waitpid (pid, NULL, 0);
-  unlink (ready);
-  unlink (socket);
-  rmdir (directory);
-  if (!die_is_interrupted ())
-    die ("%s", error != NULL ? error->message : "nbdkit has ended");
+  const struct io_region image = member_open_region (spec);
+  must (image.bdev != NULL ||
+        task_fail (&tool_task, "%s: cannot be opened; name a disk that this user can read",
+                   spec->text));
+  if (!backup_find (&meta, &tool_task, spec, &image) || !backup_load_table (&meta) ||
+      backup_start_differs (&meta, &image))
+    options.exit_status = BACKUP_EXIT_DAMAGE;
+  must (task_is_ok (&tool_task));
+  backup_close (&meta);
+  dm_bdev_close (image.bdev);
 }

@@ -3,113 +3,169 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'dmioctl backup scheduled', which dmio-backup@.service runs: the backup that NAME.backup asks
- * for. */
+/* What the timers run: the backup that NAME.backup asks for, or the snapshot of NAME.snapshot. */
 
 #include <config.h>
 
 #include <string.h>
 #include <unistd.h>
 
-#include "config/config-file.h"
-#include "control/message.h"
-#include "tool/dmioctl-server.h"
+#include "tool/backup/schedule-file.h"
+#include "tool/backup/tell.h"
+#include "tool/die.h"
 #include "tool/names.h"
 #include "tool/options.h"
 #include "tool/tool-private.h"
 
-/* These keys are options of 'dmioctl backup'. */
-static const char *const option_keys[] = { "keep", "exec", "exec-timeout", "timeout", NULL };
+struct kind {
+  const char *name, *verb; /* the words of the command */
+  const char *failed;      /* the method for that event */
+  const char *keys[6];     /* the first is needed; all but "target" are options of the command */
+  const char *example;
+};
+
+static const struct kind backups = {
+  "backup",
+  NULL,
+  "backup_failed",
+  { "target", "keep", "exec", "exec-timeout", "timeout" },
+  "target=/mnt/usb/data.img",
+};
+static const struct kind snapshots = {
+  "snapshot", "create", "snapshot_failed", { "keep", "exec", "exec-timeout", "dir" }, "keep=24h,7d",
+};
+
+struct schedule {
+  const struct kind *kind;
+  const struct mirror *mirror;
+  const char *path;
+  GStrvBuilder *argv;
+  GHashTable *settings; /* the values of the keys */
+};
 
 static void
-report (const struct mirror *mirror, const char *reason)
+report_death (void *schedule)
 {
-  g_autofree char *why = NULL;
-  g_autoptr (GVariant) status = try_to_call_mirror (
-    mirror, "backup_failed", g_variant_new_parsed ("{'reason': %v}", message_name (reason)), &why);
+  const struct schedule *s = schedule;
 
-  if (status == NULL) {
-    note ("the failure cannot be made an event: %s", why);
-    options.exit_status = EXIT_FAILURE;
-  }
+  tell_reason (s->mirror->control, s->kind->failed, die_reason ());
+}
+
+/* Files that systemd has read can have any variable, but those are in capitals. */
+static void
+add_variable (const struct schedule *s, const struct config_entry *entry)
+{
+  g_autofree char *variable = g_ascii_strup (entry->key, -1);
+  g_autofree char *keys = g_strjoinv (", ", (char **)s->kind->keys);
+
+  tell_warning (strcmp (variable, entry->key) != 0 ? s->mirror->control : NULL,
+                "%s:%u: %s is no setting of a %s, so it goes into the environment; the settings "
+                "are %s and options",
+                s->path, entry->line, entry->key, s->kind->name, keys);
+  g_setenv (entry->key, entry->value, TRUE);
+  g_setenv (variable, entry->value, TRUE);
 }
 
 static void
-report_death (void *mirror)
+add_options (const struct schedule *s, const struct config_entry *entry)
 {
-  report (mirror, die_reason ());
-}
-
-/* Any other key is a variable of the environment, as in the files that systemd has read. */
-static void
-add_entry (GStrvBuilder *argv, const char *path, const struct config_entry *entry)
-{
-  g_autofree char *option = g_strconcat ("--", entry->key, "=", entry->value, NULL),
-                  *variable = g_ascii_strup (entry->key, -1);
   g_autoptr (GError) error = NULL;
   g_auto (GStrv) words = NULL;
 
-  if (g_strv_contains (option_keys, entry->key))
-    g_strv_builder_add (argv, option);
-  else if (*entry->key == '\0' || strcmp (entry->key, "region") == 0)
-    die (
-      "%s:%u: write KEY=VALUE with no word before it, such as target=/mnt/usb/data.img or keep=7d",
-      path, entry->line);
-  else if (strcmp (entry->key, "options") != 0) {
-    note ("%s:%u: %s is no setting of a backup, so it goes into the environment", path, entry->line,
-          variable);
-    g_setenv (variable, entry->value, TRUE);
-  }
-  else if (g_shell_parse_argv (entry->value, NULL, &words, &error))
-    g_strv_builder_addv (argv, (const char **)words);
+  if (g_shell_parse_argv (entry->value, NULL, &words, &error))
+    g_strv_builder_addv (s->argv, (const char **)words);
   else if (error->code != G_SHELL_ERROR_EMPTY_STRING)
-    die ("%s:%u: %s; write the options as for a shell", path, entry->line, error->message);
+    die ("%s:%u: %s; write the options as for a shell", s->path, entry->line, error->message);
+}
+
+/* For systemd, the last TARGET= has counted.  But a second rule may be meant to add to the first.
+ */
+static void
+add_setting (const struct schedule *s, const struct config_entry *entry, const char *key)
+{
+  g_autofree char *option = g_strconcat ("--", key, "=", entry->value, NULL);
+
+  if (!g_hash_table_insert (s->settings, g_strdup (key), entry->value)) {
+    if (strcmp (entry->key, "TARGET") != 0)
+      die ("%s:%u: there is a %s= already; make one line of them", s->path, entry->line, key);
+    note ("%s:%u: only the last TARGET= gets a backup", s->path, entry->line);
+  }
+  if (strcmp (key, "target") != 0)
+    g_strv_builder_add (s->argv, option);
+  else if (g_regex_match_simple ("[\\s;](--\\w|[-\\w]+\\s*=)", entry->value, G_REGEX_RAW, 0))
+    tell_warning (s->mirror->control,
+                  "%s:%u: all of '%s' is taken as the target; give each setting a line of its own",
+                  s->path, entry->line, entry->value);
 }
 
 static void
-run (const struct mirror *mirror)
+add_entry (const struct schedule *s, const struct config_entry *entry)
 {
-  g_autofree char *directory = mirrors_directory (), *why = NULL;
-  g_autofree char *path = g_strconcat (directory, "/", mirror->name, ".backup", NULL);
+  g_autofree char *key = entry->key != NULL ? g_ascii_strdown (entry->key, -1) : NULL;
+
+  if (key == NULL)
+    tell_warning (s->mirror->control,
+                  "%s:%u: this line is ignored; write KEY=VALUE with no word before it, such as %s",
+                  s->path, entry->line, s->kind->example);
+  else if (g_strv_contains (s->kind->keys, key))
+    add_setting (s, entry, key);
+  else if (strcmp (key, "options") == 0)
+    add_options (s, entry);
+  else
+    add_variable (s, entry);
+}
+
+static void __attribute__ ((__noreturn__))
+run (const struct kind *kind, const struct mirror *mirror)
+{
+  g_autofree char *directory = mirrors_directory ();
+  g_autofree char *path = g_strconcat (directory, "/", mirror->name, ".", kind->name, NULL);
   g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
-  g_autoptr (GPtrArray) entries = config_file_read (path, &why);
-  g_autoptr (GStrvBuilder) argv = g_strv_builder_new ();
-  g_autoptr (GHashTable) seen = g_hash_table_new (g_str_hash, g_str_equal);
-  const char *target = "";
+  struct schedule s = { kind, mirror, path, g_strv_builder_new (),
+                        g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL) };
+  const bool is_known = mirror_is_known (mirror);
 
-  if (entries == NULL)
-    die ("%s", why);
-  g_strv_builder_add_many (argv, "dmioctl", "--socket", mirror->control, "backup",
-                           options.as_json ? "--json" : NULL, NULL);
-  for (guint i = 0; i < entries->len; i++) {
-    const struct config_entry *entry = entries->pdata[i];
+  die_add_undo (report_death, &s);
+  g_strv_builder_add_many (s.argv, "dmioctl", is_known ? "-m" : "-s",
+                           is_known ? mirror->name : mirror->control, kind->name, kind->verb, NULL);
+  if (options.as_json)
+    g_strv_builder_add (s.argv, "--json");
+  if (options.dry_run)
+    g_strv_builder_add (s.argv, "--dry-run");
 
-    if (!g_hash_table_add (seen, entry->key) &&
-        (strcmp (entry->key, "target") == 0 || g_strv_contains (option_keys, entry->key)))
-      die ("%s:%u: there is a %s= already; make one line of them", path, entry->line, entry->key);
-    if (strcmp (entry->key, "target") != 0)
-      add_entry (argv, path, entry);
+  g_autoptr (GPtrArray) entries = schedule_file_read (path);
+  for (guint i = 0; i < entries->len; i++)
+    add_entry (&s, entries->pdata[i]);
 
-    else
-      target = entry->value;
-  }
-  if (*target == '\0')
-    die ("%s: has no target; add a line such as target=/mnt/usb/data.img", path);
-  g_strv_builder_add_many (argv, "--", target, NULL);
-  execvp (self ?: "dmioctl", g_strv_builder_end (argv));
+  const char *needed = g_hash_table_lookup (s.settings, kind->keys[0]);
+  if (needed == NULL || *needed == '\0')
+    die ("%s: has no %s; add a line such as %s", path, kind->keys[0], kind->example);
+  if (kind == &backups)
+    g_strv_builder_add_many (s.argv, "--", needed, NULL);
+  execvp (self ?: "dmioctl", g_strv_builder_end (s.argv));
   die ("dmioctl cannot be run: %m");
+}
+
+static void
+run_or_report (const struct kind *kind, const char *name)
+{
+  g_autoptr (Mirror) mirror = mirror_new (name);
+
+  if (options.result == NULL)
+    run (kind, mirror);
+  if (strcmp (options.result, "success") != 0 && strcmp (options.result, "exec-condition") != 0 &&
+      !tell_reason (mirror->control, kind->failed, ""))
+    options.exit_status = EXIT_FAILURE;
 }
 
 void
 command_backup_scheduled (char **arguments)
 {
-  g_autoptr (Mirror) mirror = mirror_new (arguments[0]);
+  run_or_report (&backups, arguments[0]);
+}
 
-  if (options.result == NULL) {
-    die_add_undo (report_death, mirror);
-    run (mirror);
-  }
-  else if (strcmp (options.result, "success") != 0 &&
-           strcmp (options.result, "exec-condition") != 0)
-    report (mirror, "");
+void
+command_snapshot_scheduled (char **arguments)
+{
+  run_or_report (&snapshots, arguments[0]);
 }

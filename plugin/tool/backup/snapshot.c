@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "backup/catalog.h"
 #include "backup/replicas.h"
@@ -17,6 +18,8 @@
 #include "host/call.h"
 #include "inspect/mounted.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/rollback-watch.h"
+#include "tool/backup/snapshot-rule.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
@@ -29,6 +32,8 @@
 #include "tool/tool-private.h"
 
 #define POLL_USEC 20000
+#define MAX_POLL_USEC 200000
+#define REPAIR_SECONDS 120
 
 /* The server of this host; or for a volume on machines, whichever callee_open finds. */
 struct server {
@@ -63,13 +68,19 @@ find_server (void)
   return s;
 }
 
+static GVariant *
+try_to_ask (const struct server *s, const char *method, GVariant *params, char **error)
+{
+  return s->callee != NULL ? callee_call (s->callee, method, params, error) :
+                             try_to_call (s->stream, method, params, error);
+}
+
 /* Returns what the status says of the snapshots. */
 static GVariant *
 ask (const struct server *s, const char *method, GVariant *params)
 {
   g_autofree char *why = NULL;
-  g_autoptr (GVariant) status = s->callee != NULL ? callee_call (s->callee, method, params, &why) :
-                                                    try_to_call (s->stream, method, params, &why);
+  g_autoptr (GVariant) status = try_to_ask (s, method, params, &why);
 
   if (status == NULL)
     die ("%s", why);
@@ -79,6 +90,20 @@ ask (const struct server *s, const char *method, GVariant *params)
   if (snapshots == NULL)
     die ("the server is of a release without snapshots; restart it, and try again");
   return snapshots;
+}
+
+/* True if the log has no feature, so that releases without snapshots can start the volume. */
+static bool
+admits_early_releases (const struct server *s)
+{
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = try_to_ask (s, "status", no_params (), &why);
+
+  if (status == NULL)
+    die ("%s", why);
+
+  g_autoptr (GPtrArray) missing = value_get_list (status, "missing_features");
+  return missing->len == (guint)__builtin_popcount (DM_LOG_FEATURES);
 }
 
 /* TEXT is SNAPSHOT or MIRROR@SNAPSHOT.  Returns the former, and chooses the mirror. */
@@ -126,19 +151,18 @@ find_complete (GVariant *snapshots, const char *name)
   return snapshot;
 }
 
-/* Until the snapshot NAME is made, or the rollback to it has ended or failed. */
+/* Until the snapshot NAME is made. */
 static GVariant *
-await (const struct server *s, const char *name, const char *what)
+await (const struct server *s, const char *name)
 {
-  struct progress bar = { stderr, .what = what };
+  struct progress bar = { stderr, .what = "snapshot" };
 
-  for (;; g_usleep (POLL_USEC)) {
+  for (gulong usec = POLL_USEC;; g_usleep (usec), usec = MIN (usec + usec / 8, MAX_POLL_USEC)) {
     g_autoptr (GVariant) all = ask (s, "status", no_params ()), snapshot = find (all, name);
     const uint64_t size = value_get_number (snapshot, "size"),
                    left = value_get_number (all, "left");
 
-    if (!is_in_state (snapshot, "making") &&
-        (value_get_string (all, "rollback") == NULL || value_get_string (all, "failure") != NULL)) {
+    if (!is_in_state (snapshot, "making")) {
       progress_clear (&bar);
       return g_steal_pointer (&all);
     }
@@ -198,12 +222,21 @@ command_snapshot_create (char **arguments)
 {
   g_autoptr (GDateTime) now = g_date_time_new_now_local ();
   g_autofree char *date = g_date_time_format (now, "%F-%H%M%S");
-  const char *name = take_name (arguments[0] ?: date);
+  g_autofree char *text = snapshot_rule_complete (arguments[0], date);
+  const char *given = take_name (text);
   AUTO_SERVER s = find_server ();
+  g_autofree char *name =
+    options.keep != NULL ? snapshot_rule_begin (try_to_ask, &s) : g_strdup (given);
+
+  if (options.dry_run)
+    return;
+
   GVariant *params = options.directory != NULL ? with_directory (named (name)) : named (name);
   struct hook hook = { .pid = 0 };
 
   g_variant_unref (ask (&s, "status", no_params ()));
+  if (isatty (STDIN_FILENO) && admits_early_releases (&s))
+    confirm ("releases that know no snapshots will no longer start this volume", "Take it?");
   if (s.stream != NULL) /* nothing stays frozen for a server that hangs */
     g_socket_set_timeout (g_socket_connection_get_socket (G_SOCKET_CONNECTION (s.stream)),
                           hook_timeout ());
@@ -212,11 +245,13 @@ command_snapshot_create (char **arguments)
   hook_thaw (&hook);
 
   const bool is_thawed = hook_end (&hook);
-  g_autoptr (GVariant) all = await (&s, name, "snapshot");
+  g_autoptr (GVariant) all = await (&s, name);
   report_made (all, name);
   die_forget_undo ();
   if (hook.unwritten != NULL)
     die ("the snapshot is made, but %s", hook.unwritten);
+  if (options.keep != NULL)
+    snapshot_rule_end (try_to_ask, &s, name);
   if (!is_thawed)
     options.exit_status = EXIT_FAILURE;
 }
@@ -260,6 +295,39 @@ command_snapshot_delete (char **arguments)
     printf ("snapshot %s is deleted\n", name);
 }
 
+/* The directory may be gone, so only a link that still leads there is followed. */
+void
+command_snapshot_forget (char **arguments)
+{
+  g_autofree char *given = path_absolute (arguments[0], NULL), *real = realpath (given, NULL);
+  g_autofree char *path = g_canonicalize_filename (real ?: given, NULL), *line = escape_line (path);
+  AUTO_SERVER s = { .stream = connect_to_server (0) };
+  g_autoptr (GVariant) all = ask (&s, "snapshot_forget",
+                                  g_variant_new_parsed ("{'directory': %v, 'overwrite': <%b>}",
+                                                        message_name (path), options.force));
+
+  if (options.as_json)
+    value_print (all);
+  else
+    printf ("directory %s gets no more snapshots\n", line);
+}
+
+/* Returns what the status says of the snapshots when it has ended or failed; or NULL. */
+static GVariant *
+roll_back (GIOStream *stream, const char *name, char **error)
+{
+  for (GVariant *status = try_to_call (stream, "snapshot_rollback", named (name), error);
+       status != NULL; status = try_to_call (stream, "status", no_params (), error)) {
+    g_autoptr (GVariant) all = value_get_object (status, "snapshots");
+
+    g_variant_unref (status);
+    if (value_get_string (all, "rollback") == NULL || value_get_string (all, "failure") != NULL)
+      return g_steal_pointer (&all);
+    g_usleep (POLL_USEC);
+  }
+  return NULL;
+}
+
 /* Only the host that serves the volume knows its clients and its device. */
 void
 command_snapshot_rollback (char **arguments)
@@ -274,9 +342,13 @@ command_snapshot_rollback (char **arguments)
 
   if (!options.yes && !confirm (warning, "Roll it back?"))
     die ("%s; say --yes, and to keep that, take a snapshot first", warning);
-  g_variant_unref (ask (&s, "snapshot_rollback", named (name)));
 
-  g_autoptr (GVariant) all = await (&s, name, "rollback");
+  g_autofree char *why = NULL;
+  struct rollback_watch *watch = rollback_watch_begin (name);
+  g_autoptr (GVariant) all = roll_back (s.stream, name, &why);
+  rollback_watch_end (watch);
+  if (all == NULL)
+    die ("%s", why);
   if (value_get_string (all, "rollback") != NULL)
     die ("the rollback has not ended: %s; the server tries again, and serves no client until then",
          value_get_string (all, "failure"));
@@ -296,6 +368,9 @@ snapshot_print_uri (const char *text)
   g_autofree char *uri =
     g_strconcat ("nbd+unix:///", value_get_string (snapshot, "export"), strchr (plain, '?'), NULL);
 
+  if (admits_early_releases (&s))
+    note ("a release that knows no snapshots would serve the volume itself at this URI; 'dmioctl "
+          "upgrade' prevents that");
   if (options.as_json)
     value_print (g_variant_new_parsed ("{'name': <%s>, 'uri': <%s>}", server_mirror ()->name, uri));
   else
@@ -357,6 +432,66 @@ locate_by_server (const char *name, GStrvBuilder *locations)
   return e;
 }
 
+/* Tells the volume of rot (B12).  Its server is sought only then. */
+struct rot_reporter {
+  struct catalog_entry entry;
+  struct mirror *mirror; /* if its server is not on this host */
+  struct server server;
+  uint64_t next; /* the server has heard of all before this offset */
+};
+
+static bool
+reach_server (struct rot_reporter *r, char **error)
+{
+  struct server *s = &r->server;
+
+  if (r->mirror == NULL) { /* it may have been restarted */
+    g_clear_object (&s->stream);
+    return (s->stream = try_to_connect (REPAIR_SECONDS, error)) != NULL;
+  }
+  if (s->callee != NULL)
+    return true;
+  s->all = known_inventory (NULL, SHARED_TIMEOUT);
+
+  const struct inventory_volume *v = known_volume (s->all, r->mirror);
+  if (v == NULL)
+    return refuse (error, "its machines do not answer");
+  return (s->callee = callee_open (this_host (), v, error)) != NULL;
+}
+
+static bool
+report_rot (void *reporter, uint64_t offset)
+{
+  struct rot_reporter *r = reporter;
+
+  if (offset < r->next)
+    return false;
+
+  g_autofree char *why = NULL, *at = g_strdup_printf ("%s:%" PRIu64, r->entry.name, offset);
+  g_autoptr (GVariant) status =
+    reach_server (r, &why) ?
+      try_to_ask (&r->server, "snapshot_repair", g_variant_new_parsed ("{'at': <%s>}", at), &why) :
+      NULL;
+  if (status == NULL)
+    note (
+      "a copy of snapshot '%s' is damaged, and its volume cannot be told (%s); run a scrub on it",
+      r->entry.name, why);
+  else if (r->next == 0)
+    note ("a copy of snapshot '%s' was damaged; its volume has repaired or listed that",
+          r->entry.name);
+  r->next = status != NULL ? (offset / FOLDER_MAX_WORK + 1) * FOLDER_MAX_WORK : UINT64_MAX;
+  return status != NULL;
+}
+
+static void
+rot_reporter_free (void *reporter)
+{
+  g_autofree struct rot_reporter *r = reporter;
+
+  server_clear (&r->server);
+  g_clear_pointer (&r->mirror, mirror_free);
+}
+
 struct point *
 snapshot_open (const char *text)
 {
@@ -367,8 +502,13 @@ snapshot_open (const char *text)
     mirror != NULL ? locate_on_machines (mirror, name, builder) : locate_by_server (name, builder);
   g_auto (GStrv) locations = g_strv_builder_end (builder);
   g_autofree char *why = NULL;
-  struct point *p = catalog_open (&e, locations, DM_BDEV_TIMEOUT, &why);
+  struct rot_reporter *r = g_new (struct rot_reporter, 1);
 
+  *r = (struct rot_reporter){ e, .mirror = g_steal_pointer (&mirror) };
+
+  struct point *p = catalog_open (
+    &e, locations,
+    (struct catalog_reader){ DM_BDEV_TIMEOUT, true, report_rot, rot_reporter_free, r }, &why);
   if (p == NULL)
     die ("--from %s: %s", text, why);
   return p;

@@ -26,6 +26,7 @@ struct source {
   int fd;
   int timeout; /* msec */
   struct extents extents;
+  unsigned int mount_depth;
   bool is_copying;
 };
 
@@ -140,17 +141,24 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
   s->fd = g_socket_get_fd (g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream)));
   if (!g_unix_set_fd_nonblocking (s->fd, FALSE, NULL))
     die_of_server ();
-  ask (s, (struct wire_message){ WIRE_BEGIN, .bytes = strlen (target) }, target);
+  s->mount_depth = ask (s, (struct wire_message){ WIRE_BEGIN, .bytes = strlen (target) }, target).a;
   die_add_undo (report_failure, s);
   return s;
 }
 
+unsigned int
+source_mount_depth (const struct source *s)
+{
+  return s->mount_depth;
+}
+
 void
-source_end (struct source *s, const char *failure)
+source_end (struct source *s, const char *failure, unsigned int mount_depth)
 {
   struct wire_message m;
 
-  send_request (s, (struct wire_message){ WIRE_DONE, .bytes = strlen (failure) }, failure);
+  send_request (s, (struct wire_message){ WIRE_DONE, mount_depth, .bytes = strlen (failure) },
+                failure);
   if (!await_message (s, &m))
     die_of_server ();
 

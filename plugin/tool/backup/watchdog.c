@@ -61,7 +61,10 @@ watch (pid_t child, const sigset_t *ended, const char *target, unsigned int time
   }
   if (WIFSIGNALED (status))
     raise (WTERMSIG (status));
-  _exit (WIFEXITED (status) ? WEXITSTATUS (status) : EXIT_FAILURE);
+  status = WIFEXITED (status) ? WEXITSTATUS (status) : EXIT_FAILURE;
+  if (stopped_is_served ())
+    exit (status);
+  _exit (status);
 }
 
 void

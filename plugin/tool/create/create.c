@@ -256,6 +256,12 @@ undo_locations (void *creation)
 }
 
 static void
+end_lease (void *text)
+{
+  backup_end_lease (text, getpid ());
+}
+
+static void
 open_image (struct source_image *image, char **targets)
 {
   if (snapshot_is_meant (options.from)) {
@@ -267,6 +273,7 @@ open_image (struct source_image *image, char **targets)
   g_autofree char *text = archive_find_at (options.from) != NULL ? backup_resolve (options.from) :
                                                                    g_strdup (options.from);
   must (source_image_open (image, text, targets));
+  die_add_undo (end_lease, (char *)g_intern_string (text));
 }
 
 void
@@ -297,7 +304,7 @@ command_create (char **arguments)
   must (creation_prepare (&c));
   if (options.thick)
     allocate_files (&c);
-  if (options.from != NULL)
+  if (options.from != NULL && archive_find_at (options.from) == NULL)
     rescue_announce (options.from, mirror->name);
   make_and_start (mirror, &c, &r);
   rescue_complete ();

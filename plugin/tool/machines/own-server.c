@@ -146,6 +146,7 @@ own_server_start (void *unused, const GPtrArray *parameters, bool *is_for_now, c
 void
 own_server_stop (struct own_server *s)
 {
+  shutdown (s->connection, SHUT_RDWR); /* a child that hangs may have it open, too */
   close (s->connection);
   end_within (s, END_USEC);
   unlink (s->control);

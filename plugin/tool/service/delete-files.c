@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "backup/folder-files.h"
+#include "backup/catalog.h"
 #include "config/config-file.h"
 #include "devices/write-gate.h"
 #include "dm-log/record.h"
@@ -163,8 +163,14 @@ is_foreign (const char *path, const char *uuid)
 }
 
 static void
-remove_snapshots (const char *location, const char *uuid)
+remove_snapshots (const struct files *f, const char *location, const char *uuid)
 {
+  if (f->log != NULL && catalog_may_share_folder (f->log->log.record, uuid, location)) {
+    note ("the snapshots of %s stay, since the original of this mirror may use their folder",
+          location);
+    return;
+  }
+
   const int err = folder_files_remove_all (location, is_foreign, uuid);
 
   if (err != 0)
@@ -227,13 +233,13 @@ delete_files (const struct mirror *mirror, const char *uuid)
   g_auto (GStrv) directories =
     record_values (f.log != NULL ? f.log->log.record : NULL, RECORD_SNAPSHOT_DIR);
   for (char **directory = directories; *directory != NULL; directory++)
-    remove_snapshots (*directory, uuid);
+    remove_snapshots (&f, *directory, uuid);
   for (unsigned int i = 0; i < legs->len; i++) {
     const struct spec *spec = legs->pdata[i];
     const struct inspection *leg = inspect (f.seen, spec);
 
     if (is_own_leg (&f, leg)) {
-      remove_snapshots (leg->medium->path, uuid);
+      remove_snapshots (&f, leg->medium->path, uuid);
       remove_seen (leg->medium->path, &leg->medium->st);
       continue;
     }

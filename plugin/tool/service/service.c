@@ -35,7 +35,7 @@
 #define START_TRIES 5
 #define RETRY_USEC (G_USEC_PER_SEC / 5)
 
-enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3 };
+enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3, SNAPSHOT = 1 << 4 };
 
 /*----------------------------------------------------------------------
  * systemd
@@ -69,6 +69,8 @@ systemctl (const char *verb, const struct mirror *mirror, unsigned int units, ch
     g_ptr_array_add (argv, g_strdup_printf ("dmio-scrub@%s.timer", mirror->name));
   if (units & BACKUP)
     g_ptr_array_add (argv, g_strdup_printf ("dmio-backup@%s.timer", mirror->name));
+  if (units & SNAPSHOT)
+    g_ptr_array_add (argv, g_strdup_printf ("dmio-snapshot@%s.timer", mirror->name));
   if (units & SOCKET)
     g_ptr_array_add (argv, g_strdup_printf ("dmio@%s.socket", mirror->name));
   if (units & SERVICE)
@@ -412,13 +414,19 @@ service_disable (const struct mirror *mirror)
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL);
 }
 
-void
-service_end_backups (const struct mirror *mirror)
+static void
+end_timer (const struct mirror *mirror, enum unit timer)
 {
   g_autofree char *error = NULL;
 
-  if (mirrors_use_systemd () && systemctl ("is-enabled", mirror, BACKUP, NULL) &&
-      !(systemctl ("stop", mirror, BACKUP, &error) &&
-        systemctl ("disable", mirror, BACKUP, &error)))
+  if (mirrors_use_systemd () && systemctl ("is-enabled", mirror, timer, NULL) &&
+      !(systemctl ("stop", mirror, timer, &error) && systemctl ("disable", mirror, timer, &error)))
     note ("%s", error);
+}
+
+void
+service_end_backups (const struct mirror *mirror)
+{
+  end_timer (mirror, BACKUP);
+  end_timer (mirror, SNAPSHOT);
 }

@@ -298,6 +298,18 @@ snapshot_roll_back (struct server *s, struct snapshot_order *order)
   is_busy[s->number] = false;
 }
 
+void
+snapshot_cancel_rollback (struct server *s, struct snapshot_order *order)
+{
+  const struct sim_snapshot *p = choose (s, order->which);
+
+  if (p == NULL ||
+      !snapshots_cancel (volume_snapshots (s->volume), snapshot_oracle_entry (p)->name, NULL))
+    return;
+  act_strikes ("snapshots: a rollback is cancelled");
+  rollback_oracle_cancel (s);
+}
+
 /*----------------------------------------------------------------------
  * The end
  */

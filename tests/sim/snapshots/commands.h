@@ -25,6 +25,7 @@ extern void snapshot_reset (void);
 extern void snapshot_create (struct server *s, struct snapshot_order *order);
 extern void snapshot_read (struct server *s, struct snapshot_order *order);
 extern void snapshot_delete (struct server *s, struct snapshot_order *order);
+extern void snapshot_cancel_rollback (struct server *s, struct snapshot_order *order);
 extern void snapshot_roll_back (struct server *s, struct snapshot_order *order);
 
 /* Around the connection of a client.  False if it is refused. */

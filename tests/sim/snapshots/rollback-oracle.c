@@ -17,7 +17,7 @@ static struct rollback {
   const struct server *server;     /* that got the last command */
   const uint32_t *values;          /* NULL: none is pending */
   uint32_t begun, answered, ended; /* ticks, or 0 */
-  bool is_acknowledged, is_announced, has_written, is_given_up;
+  bool is_acknowledged, is_announced, has_written, is_given_up, is_cancelled;
   bool is_in_doubt; /* its commit has failed (limit 1) */
 } rollback;
 
@@ -51,6 +51,14 @@ rollback_oracle_answer (const struct server *s, const char *refusal)
   rollback.answered = tick ();
   rollback.is_acknowledged = refusal == NULL;
   rollback.is_in_doubt = refusal != NULL && strstr (refusal, "may still roll back") != NULL;
+  if (rollback.is_cancelled && (rollback.is_acknowledged || rollback.is_in_doubt))
+    sim_fail ("wrong data: a rollback is recorded after it was cancelled (B10)");
+}
+
+void
+rollback_oracle_cancel (const struct server *s)
+{
+  rollback.is_cancelled |= s == rollback.server;
 }
 
 /* The server that got the command may still be speaking of the rollback before. */

@@ -23,6 +23,9 @@ extern bool rollback_oracle_is_pending (void);
 extern void rollback_oracle_begin (const struct server *s, const uint32_t *values);
 extern void rollback_oracle_answer (const struct server *s, const char *refusal);
 
+/* The server has agreed to cancel it, so the command must fail. */
+extern void rollback_oracle_cancel (const struct server *s);
+
 /* A server has sent an event. */
 extern void rollback_oracle_notice (const struct server *s, const struct notice *notice);
 

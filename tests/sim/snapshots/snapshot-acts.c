@@ -118,6 +118,19 @@ roll_back (void)
   give (snapshot_roll_back, (struct snapshot_order){ which, .reads = reads });
 }
 
+static void
+cancel_rollback (void)
+{
+  give (snapshot_cancel_rollback, (struct snapshot_order){ .which = choose_snapshot () });
+}
+
+static void
+expect_right_copies (void)
+{
+  act_strikes ("snapshots: all copies are expected to be right");
+  snapshot_oracle_scrubbed ();
+}
+
 /* In the first copy from that place on. */
 static void
 rot_copy (struct sim_snapshot *p, unsigned int place, uint32_t block)
@@ -171,6 +184,8 @@ const struct act_kind snapshot_acts[] = {
   { "read-snapshot", read_one, FAULTS_SNAPSHOTS, { 10, 10, 10 } },
   { "delete-snapshot", delete_one, FAULTS_SNAPSHOTS, { 12, 12, 12 } },
   { "roll-back", roll_back, FAULTS_SNAPSHOTS, { 12, 12, 12 } },
+  { "cancel-rollback", cancel_rollback, FAULTS_SNAPSHOTS, { 4, 4, 4 } },
+  { "expect-right-snapshots", expect_right_copies, FAULTS_SNAPSHOTS, { 0, 0, 0 } },
   { "rot-snapshot", rot, FAULTS_SNAPSHOTS | FAULTS_LIES, { 8, 4, 8 } },
   { "fail-snapshot-dir", fail_directory, FAULTS_SNAPSHOTS | FAULTS_ERRORS, { 2, 8, 0 } },
   { "hang-snapshot-dir", hang_directory, FAULTS_SNAPSHOTS | FAULTS_HANGS, { 2, 8, 0 } },

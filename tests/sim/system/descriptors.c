@@ -134,6 +134,8 @@ __wrap_fcntl (int fd, int command, ...)
 {
   if (sim_self () == NULL)
     return 0; /* a profiler locks its files */
+  if (command == F_OFD_GETLK)
+    return sim_result (ENOLCK); /* only dmioctl pins restore points */
   g_assert (command == F_DUPFD_CLOEXEC);
   return sim_fd_new (sim_fd (fd));
 }

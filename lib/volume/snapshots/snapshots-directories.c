@@ -1,0 +1,265 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The directories that the user has given for snapshots (B12).  The record has the location of the
+ * volume's folder in each, and as its identity the depth at which its file system is mounted.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <string.h>
+
+#include "volume/snapshots/snapshots-private.h"
+
+static bool
+is_directory (const struct place *p)
+{
+  return p->slot < 0 && !p->is_former;
+}
+
+static const struct place *
+find_directory (const GArray *places, const char *directory)
+{
+  FOR_EACH_PLACE (p, places) {
+    g_autofree char *parent = g_path_get_dirname (p->location);
+
+    if (is_directory (p) &&
+        (strcmp (parent, directory) == 0 || strcmp (p->location, directory) == 0))
+      return p;
+  }
+  return NULL;
+}
+
+unsigned int
+directories_mount_depth (const struct record *record, const char *location)
+{
+  return g_ascii_strtoull (record_identity (record, RECORD_SNAPSHOT_DIR, location) ?: "0", NULL,
+                           10);
+}
+
+static bool
+record_folder (struct snapshots *s, const char *location, char **error)
+{
+  const unsigned int depth = folder_mount_depth (location);
+  g_autofree char *text = g_strdup_printf ("%u", depth);
+  struct record *record = registry_begin (s->v->registry);
+  const bool is_new = !record_has (record, RECORD_SNAPSHOT_DIR, location);
+
+  if (is_new)
+    record_add (record, RECORD_SNAPSHOT_DIR, location);
+  if (is_new || depth >= directories_mount_depth (record, location))
+    record_set_identity (record, RECORD_SNAPSHOT_DIR, location, text);
+  return registry_end (s->v->registry, record, error);
+}
+
+/*----------------------------------------------------------------------
+ * Giving one up
+ */
+
+bool
+directories_forget (struct snapshots *s, const char *location, char **error)
+{
+  struct record *record = registry_begin (s->v->registry);
+
+  record_remove (record, RECORD_SNAPSHOT_DIR, location);
+  record_set_identity (record, RECORD_SNAPSHOT_DIR, location, NULL);
+
+  const bool ok = registry_end (s->v->registry, record, error);
+  g_array_unref (places_survey (s));
+  return ok;
+}
+
+static bool
+forget_locked (struct snapshots *s, const char *directory, struct command_context *cmd,
+               char **error)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool is_making = s->making_id != 0;
+  pthread_mutex_unlock (&s->lock);
+
+  g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
+  const struct place *p = find_directory (places, directory);
+  if (p == NULL)
+    return refuse (error,
+                   "%s: is no directory for snapshots of this mirror; 'dmioctl status --json' "
+                   "lists their places",
+                   directory);
+  if (is_making)
+    return refuse (error, "a snapshot is being made; try again when that has ended");
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (!cmd->overwrite && !places_can_spare (s, places, p, e))
+      return refuse (
+        error,
+        "%s: may have the only right copy of snapshot '%s'; delete that, give it another "
+        "place with 'dmioctl snapshot create --dir', or say --force",
+        directory, e->name);
+  if (!directories_forget (s, p->location, error))
+    return false;
+  if (!p->is_listed || p->files[0] != NULL)
+    remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+            "any files in %s stay; remove that folder to free their room", p->location);
+  job_schedule (s->copier, JOB_NOW);
+  return true;
+}
+
+bool
+snapshots_forget (struct snapshots *s, const char *directory, struct command_context *cmd,
+                  char **error)
+{
+  pthread_mutex_lock (&s->command_lock);
+  readers_repair (s);
+  const bool ok = forget_locked (s, directory, cmd, error);
+  pthread_mutex_unlock (&s->command_lock);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Before a new snapshot
+ */
+
+static bool
+has_snapshots (const GArray *catalog)
+{
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (catalog_is_readable (e))
+      return true;
+  return false;
+}
+
+static bool
+is_mount_point_above (const char *location)
+{
+  g_auto (GStrv) names = g_strsplit (location + 1, "/", -1);
+
+  return folder_mount_depth (location) == g_strv_length (names) - 1;
+}
+
+/* Earlier releases have recorded no depth.  Then a folder that has vanished is the only sign. */
+static bool
+may_be_unmounted (const struct snapshots *s, const struct place *p)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+
+  return p->error == ENOMEDIUM ||
+         (p->error == ENOENT &&
+          record_identity (record, RECORD_SNAPSHOT_DIR, p->location) == NULL &&
+          record_has (record, RECORD_SNAPSHOT, NULL) && !is_mount_point_above (p->location));
+}
+
+/* A copy of a mirror finds the snapshots that it has inherited in the folder of the original. */
+static void
+add_related_folders (struct snapshots *s, const char *directory)
+{
+  g_autoptr (GDir) dir = g_dir_open (directory, 0, NULL);
+
+  for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
+    g_autofree char *location = g_build_filename (directory, name, NULL);
+
+    if (g_str_has_prefix (name, dm_log_uuid (s->v->log)) && g_str_has_suffix (name, POINTS_FOLDER))
+      places_add_former (s, location);
+  }
+}
+
+/* A bind mount gives a folder a second path, but no second copy. */
+static const struct place *
+find_alias (const GArray *places, const char *location)
+{
+  struct stat own, other;
+
+  FOR_EACH_PLACE (p, places)
+    if (is_directory (p) && p->is_listed && stat (location, &own) == 0 &&
+        stat (p->location, &other) == 0 && own.st_dev == other.st_dev && own.st_ino == other.st_ino)
+      return p;
+  return NULL;
+}
+
+/* Sets *LOCATION to that of its folder, and *ADDED if that is new. */
+static bool
+add_directory (struct snapshots *s, const GArray *places, const char *directory, char **location,
+               char **added, char **error)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autofree char *name = catalog_folder_name (record, dm_log_uuid (s->v->log));
+  g_autofree char *own = g_build_filename (directory, name, NULL);
+  const struct place *known = find_directory (places, directory) ?:
+                                find_directory (places, own)     ?:
+                                                                   find_alias (places, own);
+
+  if (dm_log_voters (s->v->log) != 0)
+    return refuse (
+      error,
+      "other hosts could not reach %s; leave out --dir, since the machines keep the snapshots",
+      directory);
+  if (known != NULL && may_be_unmounted (s, known))
+    return refuse (error,
+                   "%s: the file system that had its snapshots is not mounted there; mount it, or "
+                   "first give the directory up with 'dmioctl snapshot forget'",
+                   directory);
+  *location = g_strdup (known != NULL ? known->location : own);
+  if (*directory != '/' || (mkdir (*location, S_IRWXU) == -1 && errno != EEXIST))
+    return refuse (error, "%s: %s; name a directory that the server can write%s", directory,
+                   *directory != '/' ? "is no absolute path" : g_strerror (errno),
+                   sandbox_hint (directory));
+  *added = known == NULL ? g_steal_pointer (&own) : NULL;
+  add_related_folders (s, directory);
+  return record_folder (s, *location, error);
+}
+
+/* True if P is not seen to hold a snapshot, and none is missing that it may have. */
+static bool
+is_unused (const struct place *p, const GArray *places, const GArray *catalog)
+{
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (place_has (p, e) || (catalog_is_readable (e) && places_count (places, e) == 0))
+      return false;
+  return true;
+}
+
+/* True if P has gone while there was no snapshot, and the next can do without it. */
+static bool
+is_abandoned (const struct place *p, const GArray *places, const GArray *catalog)
+{
+  FOR_EACH_PLACE (other, places)
+    if (other->is_ready)
+      return (p->error == ENOENT || p->error == ENOMEDIUM) && !has_snapshots (catalog);
+  return false;
+}
+
+/* A directory that the user has emptied gets its folder again. */
+static bool
+review (struct snapshots *s, const GArray *places, const struct place *p, bool is_another_named,
+        struct command_context *cmd, char **error)
+{
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+  const bool is_replaced = is_another_named && is_unused (p, places, catalog);
+
+  if (!is_replaced && (p->is_listed || (p->error == ENOENT && !may_be_unmounted (s, p) &&
+                                        mkdir (p->location, S_IRWXU) == 0)))
+    return record_folder (s, p->location, error);
+  if (!is_replaced && !is_abandoned (p, places, catalog))
+    return true;
+  remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+          "%s is forgotten, since no snapshot is found there; --dir names it again", p->location);
+  return directories_forget (s, p->location, error);
+}
+
+bool
+directories_prepare (struct snapshots *s, const char *directory, struct command_context *cmd,
+                     char **added, char **error)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autofree char *named = NULL;
+
+  if (directory == NULL && !record_has (record, RECORD_SNAPSHOT_DIR, NULL))
+    return true;
+
+  g_autoptr (GArray) places = places_survey (s);
+  bool ok = directory == NULL || add_directory (s, places, directory, &named, added, error);
+  FOR_EACH_PLACE (p, places)
+    if (ok && is_directory (p) && g_strcmp0 (p->location, named) != 0)
+      ok = review (s, places, p, named != NULL, cmd, error);
+  return ok;
+}

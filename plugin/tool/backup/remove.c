@@ -1,0 +1,207 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* The commands that prune, delete and forget a backup, and their dry runs (B11). */
+
+#include <config.h>
+
+#include <inttypes.h>
+
+#include "backup/target/archive.h"
+#include "base/clock.h"
+#include "base/escape.h"
+#include "cluster/machine.h"
+#include "control/message.h"
+#include "tool/backup/backup.h"
+#include "tool/backup/target-name.h"
+#include "tool/backup/tell.h"
+#include "tool/confirm.h"
+#include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
+#include "tool/names.h"
+#include "tool/options.h"
+#include "tool/task.h"
+#include "tool/tool-private.h"
+
+struct deletion {
+  const char *given;
+  char *spec;
+  char *uuid; /* of the volume, if that runs here and lists the target */
+  unsigned int removed;
+};
+
+/* ENTRIES has struct history_entry, or is NULL. */
+static void
+show_preview (const GArray *entries)
+{
+  g_auto (GVariantBuilder) list = MESSAGE_LIST;
+  const guint n = entries != NULL ? entries->len : 0;
+
+  for (guint i = 0; i < n; i++) {
+    const struct history_entry *entry = &g_array_index (entries, struct history_entry, i);
+    g_autofree char *time = history_format_time (entry->instant);
+
+    g_variant_builder_add_parsed (&list, "{'point': <%t>, 'instant': %v}", entry->number,
+                                  message_time (entry->instant));
+    if (!options.as_json)
+      printf ("would remove point %" PRIu64 " of %s\n", entry->number, time);
+  }
+  if (options.as_json)
+    value_print (g_variant_new_parsed ("{'would_remove': %v}", g_variant_builder_end (&list)));
+  else if (n == 0)
+    printf ("no point would be removed\n");
+}
+
+static void
+preview_rule (const char *spec, const struct retention_point *next)
+{
+  g_autofree struct backup_keep *keep = backup_parse_keep ();
+  g_autoptr (Archive) a = archive_open (&tool_task, spec);
+
+  must (a != NULL);
+
+  g_autoptr (GArray) unwanted = archive_unwanted (a, keep ?: &archive_header (a)->keep, next);
+  must (task_is_ok (&tool_task));
+  show_preview (unwanted);
+}
+
+void
+backup_preview (const char *text)
+{
+  const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+
+  if (socket_path == NULL && mirror_option == NULL) {
+    g_autoptr (Mirror) mirror = mirror_choose (NULL);
+
+    mirror_option = g_strdup (mirror->name);
+  }
+
+  g_autofree char *resolved = backup_resolve (text);
+  AUTO_SPEC *spec = spec_parse_region (resolved, NULL);
+  if (spec != NULL && !spec->is_uri && !g_file_test (spec->absolute, G_FILE_TEST_EXISTS))
+    show_preview (NULL);
+  else
+    preview_rule (resolved, &now);
+}
+
+void
+command_backup_prune (char **arguments)
+{
+  g_autofree struct backup_keep *keep = backup_parse_keep ();
+  g_autofree char *spec = backup_resolve (arguments[0]);
+  unsigned int removed;
+
+  if (options.dry_run) {
+    preview_rule (spec, NULL);
+    return;
+  }
+  must (target_prune (&tool_task, spec, keep, (struct history_listener){ tell_removal, spec },
+                      &removed));
+  if (options.as_json)
+    value_print (g_variant_new_parsed ("{'removed': <%u>}", removed));
+  else
+    printf ("%u %s removed\n", removed, removed == 1 ? "point is" : "points are");
+}
+
+/* Another host may have a mirror of the same name, so an address alone does not name its backup. */
+static void
+check_meant (const struct deletion *d, const char *uuid)
+{
+  g_autoptr (GPtrArray) mirrors = mirrors_list ();
+  bool has_other = false;
+  AUTO_MACHINE m;
+
+  if (!machine_parse (&m, d->given) || strcmp (d->given, d->spec) == 0)
+    return;
+  for (guint i = 0; i < mirrors->len; i++) {
+    const struct mirror *mirror = mirrors->pdata[i];
+
+    if (mirror_is_of (mirror, uuid))
+      return;
+    has_other |= mirror_option == NULL || strcmp (mirror->name, mirror_option) == 0;
+  }
+  if (has_other)
+    die ("%s: that backup is of no mirror of this host; to delete it, name it as %s", d->given,
+         d->spec);
+}
+
+/* No lock shows that a backup to a plain export is running. */
+static void
+confirm_target (void *deletion, const struct backup_header *image)
+{
+  struct deletion *d = deletion;
+  g_autoptr (GVariant) status = tell_status (image->uuid);
+  g_autofree char *name = status != NULL ? target_name_in (status, d->spec) : NULL;
+  g_autoptr (GVariant) listed = name != NULL ? target_name_find (status, name) : NULL;
+  g_autofree char *warning =
+    g_strdup_printf ("this deletes the backup %s%s%s, with all its points", d->spec,
+                     *image->name != '\0' ? " of mirror " : "", image->name);
+  gboolean is_running;
+
+  check_meant (d, image->uuid);
+  if (listed != NULL && g_variant_lookup (listed, "running", "b", &is_running) && is_running)
+    die ("a backup to '%s' is running; wait for it, or end its dmioctl", name);
+  confirm_deletion (warning);
+  d->uuid = listed != NULL ? g_strdup (image->uuid) : NULL;
+}
+
+static void
+count_removal (void *deletion, const struct backup_header *image, const struct history_entry *entry)
+{
+  struct deletion *d = deletion;
+
+  d->removed++;
+  tell_removal (d->spec, image, entry);
+}
+
+void
+command_backup_delete (char **arguments)
+{
+  g_autofree char *spec = backup_resolve (arguments[0]), *line = escape_line (spec);
+  struct deletion d = { arguments[0], .spec = spec };
+
+  if (archive_find_at (spec) != NULL)
+    die ("%s: this command deletes all points; 'dmioctl backup prune --keep' removes some",
+         d.given);
+  if (options.dry_run) {
+    g_autoptr (Archive) a = archive_open (&tool_task, spec);
+
+    must (a != NULL);
+    show_preview (archive_entries (a));
+    return;
+  }
+  must (target_delete (
+    &tool_task, spec,
+    &(struct target_deletion){ options.force, confirm_target, { count_removal, &d } }));
+  if (d.uuid != NULL)
+    tell_volume (d.uuid, "backup_forget", spec, NULL);
+  else
+    note ("if its mirror still lists it, use 'dmioctl backup forget' there");
+  g_free (d.uuid);
+  if (options.as_json)
+    value_print (g_variant_new_parsed ("{'removed': <%u>}", d.removed));
+  else
+    printf ("backup %s is deleted\n", line);
+}
+
+void
+command_backup_forget (char **arguments)
+{
+  g_autofree char *given = target_name (arguments[0]);
+
+  stopped_serve ();
+
+  g_autoptr (GIOStream) stream = connect_to_server (0);
+  g_autoptr (GVariant) before = call (stream, "status", no_params ());
+  g_autofree char *listed = target_name_in (before, arguments[0]),
+                  *line = escape_line (listed ?: given);
+  g_autoptr (GVariant) status =
+    call (stream, "backup_forget",
+          g_variant_new_parsed ("{'target': %v}", message_name (listed ?: given)));
+  if (options.as_json)
+    value_print (status);
+  else
+    printf ("backup %s is forgotten; its image stays\n", line);
+}

@@ -1,0 +1,31 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Tells the user what happens to restore points, and has their volume make an event of it if that
+ * runs on this host (B11, B12).  A TARGET is a SPEC.
+ */
+
+#ifndef DMIO_TOOL_BACKUP_TELL_H
+#define DMIO_TOOL_BACKUP_TELL_H
+
+#include "backup/target/history.h"
+
+/* The status of the volume UUID; NULL if it does not run here. */
+extern GVariant *tell_status (const char *uuid);
+/* Call METHOD of that volume with the name that it has for TARGET, and with TO unless that is NULL.
+ */
+extern void tell_volume (const char *uuid, const char *method, const char *target, const char *to);
+
+/* For struct history_listener, and for struct task. */
+extern void tell_removal (void *target, const struct backup_header *image,
+                          const struct history_entry *entry);
+extern void tell_damage (const char *target, const char *uuid);
+
+/* Call METHOD at the socket CONTROL, which may be NULL.  False after a message. */
+extern bool tell_reason (const char *control, const char *method, const char *reason);
+/* Also on stderr. */
+extern void tell_warning (const char *control, const char *fmt, ...) G_GNUC_PRINTF (2, 3);
+
+#endif /* DMIO_TOOL_BACKUP_TELL_H */
