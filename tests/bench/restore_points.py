@@ -107,7 +107,7 @@ def snapshots(name: str, s: Setup, table: Table) -> None:
         table.figures(f"{name} writes {where}", "iops",
                       {peer: [each[0]] for peer, each in figures.items()},
                       [Comparison("during", "after", at_least(0.5)),
-                       Comparison("during", "first 5 s after")], True)
+                       Comparison("during", "first 5 s after", at_least(0.5))], True)
         table.figures(f"{name} longest write {where}", "latency",
                       {peer: [each[1]] for peer, each in figures.items()},
                       [Comparison("during", None, at_most(100))], True)

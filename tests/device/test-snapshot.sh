@@ -15,6 +15,11 @@
 . "$srcdir/names/device.sh"
 set -x
 
+shows_both ()
+{
+  dmioctl status m | grep -E '^points: 2 snapshots, .* to .* old, in at least [1-9].* per copy$'
+}
+
 mkdir old
 at_exit "umount -l $(printf %q "$tmp/old")"
 dmioctl create m --size 16M legs/a legs/b
@@ -25,8 +30,7 @@ echo precious > mnt/file
 dmioctl snapshot create --exec "fsfreeze \$([ \$1 = freeze ] && echo -f || echo -u) $tmp/mnt" m@one
 rm mnt/file
 dmioctl snapshot create m@two
-dmioctl snapshot list
-dmioctl status m | grep -E '^points: 2 snapshots, .* to .* old, in at least [1-9].* per copy$'
+wait_for shows_both
 exits 1 'no complete snapshot m@none' attach m@none
 exits 1 'choose another' attach m@../m
 

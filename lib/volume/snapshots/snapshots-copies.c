@@ -19,6 +19,8 @@
 #include "volume/snapshots/snapshots-private.h"
 
 #define SURVEY_NSEC (300 * NSEC_PER_SEC)
+/* Many fragmented clones take long to measure.  The pause after that is so many times as long. */
+#define MEASURE_PAUSE 100
 /* No event tells that the machine of a retired replica is back. */
 #define RETIRED_NSEC (10 * NSEC_PER_SEC)
 
@@ -334,6 +336,15 @@ merge_damaged (struct snapshots *s)
   return ok;
 }
 
+static void
+measure (struct snapshots *s)
+{
+  const uint64_t begun = clock_now ();
+
+  snapshots_measure (s);
+  s->measure_at = clock_now () + MEASURE_PAUSE * (clock_now () - begun);
+}
+
 uint64_t
 copies_job (void *context)
 {
@@ -353,15 +364,22 @@ copies_job (void *context)
   pthread_mutex_lock (&s->lock);
   const bool is_space_low = s->is_space_low;
   pthread_mutex_unlock (&s->lock);
-  if (is_space_low || failure != NULL)
-    snapshots_measure (s);
-  else
+
+  const bool needs_advice = is_space_low || failure != NULL;
+  const bool measures = needs_advice || (catalog->len > 0 && clock_now () >= s->measure_at);
+  if (measures)
+    measure (s);
+  if (!needs_advice)
     dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SPACE_ADVICE, NULL);
   s->retry_nsec =
     is_troubled || failure != NULL ? CLAMP (2 * s->retry_nsec, NSEC_PER_SEC, SURVEY_NSEC) : 0;
   if (awaits_retired)
     s->retry_nsec = RETIRED_NSEC;
-  return catalog->len > 0 ? clock_now () + (s->retry_nsec ?: SURVEY_NSEC) : JOB_NEVER;
+  if (catalog->len == 0)
+    return JOB_NEVER;
+
+  const uint64_t next = clock_now () + (s->retry_nsec ?: SURVEY_NSEC);
+  return measures ? next : MIN (next, s->measure_at);
 }
 
 /*----------------------------------------------------------------------

@@ -45,9 +45,9 @@ struct snapshots {
   bool is_stopping;   /* atomic, as are the next four */
   bool is_search_due; /* a command waits for the copier to look on former legs */
   uint64_t left, copied;
-  struct making *making;       /* handed to the maker */
-  struct scrubbing *scrubbing; /* the scrub's */
-  uint64_t retry_nsec;         /* the copier's */
+  struct making *making;           /* handed to the maker */
+  struct scrubbing *scrubbing;     /* the scrub's */
+  uint64_t retry_nsec, measure_at; /* the copier's */
 
   /* In this order, and before the lock of the record.  They are held over I/O. */
   pthread_mutex_t command_lock, repair_lock, survey_lock;
