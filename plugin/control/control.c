@@ -147,7 +147,7 @@ static const struct change_method {
   { "backup_forget", "target", CHANGE_NO_TO, volume_backup_forget },
   { "backup_failed", "reason", CHANGE_NO_TO, volume_backup_failed },
   { "snapshot_create", "name", CHANGE_MAY_HAVE_TO, volume_snapshot_create },
-  { "snapshot_delete", "name", CHANGE_NO_TO, volume_snapshot_delete },
+  { "snapshot_delete", "name", CHANGE_NO_TO, device_delete_snapshot },
   { "snapshot_list", NULL, CHANGE_NO_TO, volume_snapshot_list },
   { "snapshot_rollback", "name", CHANGE_NO_TO, device_roll_back },
   { "snapshot_cancel", "name", CHANGE_NO_TO, volume_snapshot_cancel },

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "backup/catalog.h"
 #include "control/attachment.h"
 #include "control/device.h"
 #include "control/message.h"
@@ -137,4 +138,22 @@ device_roll_back (struct volume *v, struct volume_change *change, char **error)
     return refuse (
       error, "the volume is attached as %s; unmount it, and use 'dmioctl detach' first", a.device);
   return volume_snapshot_rollback (v, change, error);
+}
+
+/* An idle device has no connection, so the volume does not know of it. */
+bool
+device_delete_snapshot (struct volume *v, struct volume_change *change, char **error)
+{
+  g_autofree char *directory = g_path_get_dirname (volume_control_path (v) ?: "");
+  g_autofree char *control = g_strconcat (directory, "@", change->what, "/control", NULL);
+  g_autofree char *mirror = g_path_get_basename (directory);
+  AUTO_ATTACHMENT a = { .device = NULL };
+
+  if (!change->cmd.overwrite && catalog_check_name (change->what, NULL))
+    attachment_read (control, &a);
+  if (a.device != NULL && a.failure == NULL)
+    return refuse (
+      error, "snapshot '%s' is being read as %s; use 'dmioctl detach %s@%s' first, or --force",
+      change->what, a.device, mirror, change->what);
+  return volume_snapshot_delete (v, change, error);
 }

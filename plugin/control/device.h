@@ -32,5 +32,7 @@ extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
 
 /* volume_snapshot_rollback, unless a device is attached (B10). */
 extern volume_command device_roll_back;
+/* volume_snapshot_delete, unless that snapshot is attached (B11). */
+extern volume_command device_delete_snapshot;
 
 #endif /* DMIO_CONTROL_DEVICE_H */

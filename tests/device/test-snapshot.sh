@@ -20,6 +20,18 @@ shows_both ()
   dmioctl status m | grep -E '^points: 2 snapshots, .* to .* old, in at least [1-9].* per copy$'
 }
 
+read_one ()
+{
+  bounded dd "if=$one" of=/dev/null bs=4096 count=1 iflag=direct
+}
+
+renew_one ()
+{
+  dmioctl restart m
+  dmioctl snapshot delete --force m@one
+  dmioctl snapshot create m@one
+}
+
 mkdir old
 at_exit "umount -l $(printf %q "$tmp/old")"
 dmioctl create m --size 16M legs/a legs/b
@@ -49,18 +61,28 @@ dmioctl detach m
 dmioctl snapshot rollback --yes m@two
 dmioctl grow --size 32M
 dmioctl restart m
+exits 1 'is being read.*detach' snapshot delete m@one
 [ "$(bounded cat old/file)" = precious ]
 [ "$(blockdev --getsize64 "$(dmioctl attach m@one)")" -eq $((16 << 20)) ]
 umount old
 
 # Its namesake is another snapshot.
-pid=$(relay m@one)
-kill -STOP "$pid"
+renew_one
+bounded cmp "$(dmioctl attach m@one)" legs/a.dmpoints/one.*.img
+
+# Reads fail for as long as no copy can be read.
+mkdir away
+mv legs/*.dmpoints away
 dmioctl restart m
-dmioctl snapshot delete --force m@one
-dmioctl snapshot create m@one
-kill -CONT "$pid"
-! bounded dd "if=$one" of=/dev/null bs=4096 count=1 iflag=direct || die "it is read"
+! read_one 2> said || die "it is read"
+grep 'Input/output error' said
+rm -rf legs/*.dmpoints
+mv away/* legs
+dmioctl snapshot list
+read_one
+
+renew_one
+! read_one || die "it is read"
 wait_for grep 'its snapshot is gone' "$DMIO_ROOT/var/lib/dmio/m.messages"
 dmioctl detach m@one
 

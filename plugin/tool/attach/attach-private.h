@@ -158,6 +158,7 @@ struct upstream {
   uint64_t term;       /* of the last server */
   struct stat checked; /* the control socket of the last server that had this UUID */
   bool is_new;         /* that server has not shown yet that it has the samples */
+  bool is_refused;     /* at the last attempt the server had no copy of the snapshot */
   char *problem;       /* the last one that was printed; NULL while the server answers */
 };
 

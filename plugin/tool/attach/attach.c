@@ -287,6 +287,17 @@ has_failed (GVariant *status)
   return device != NULL && value_get_string (device, "failure") != NULL;
 }
 
+/* True if its snapshot was deleted.  Another may have that name by now. */
+static bool
+is_outdated (const struct mirror *mirror, GVariant *status)
+{
+  g_autofree char *export = attach_find_export (mirror, status);
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (mirror, &a);
+  return g_strcmp0 (export, a.run_id) != 0;
+}
+
 /* Gives a device that exists the size of the volume; or takes it away if it has failed. */
 static void
 review_device (const struct mirror *mirror)
@@ -297,13 +308,15 @@ review_device (const struct mirror *mirror)
     start_server (mirror);
     status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
   }
-  if (status == NULL || attach_snapshot_name (mirror) != NULL)
+  if (status == NULL)
     return;
-  if (has_failed (status)) {
+
+  const bool is_snapshot = attach_snapshot_name (mirror) != NULL;
+  if (is_snapshot ? is_outdated (mirror, status) : has_failed (status)) {
     refuse_if_in_use (mirror);
     stop_supervisor (mirror, false);
   }
-  else
+  else if (!is_snapshot)
     attach_follow_size (mirror->control, status);
 }
 

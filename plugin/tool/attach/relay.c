@@ -485,6 +485,12 @@ connect_and_rewrite (struct relay *relay)
   g_queue_foreach (&relay->unflushed, forget_samples_of, relay);
   g_queue_foreach (&relay->waiting, forget_samples_of, relay);
   relay->nbd = upstream_connect (relay->upstream, &relay->samples);
+  while (relay->upstream->is_refused && relay->waiting.length > 0) {
+    struct request *request = g_queue_pop_head (&relay->waiting);
+
+    answer (relay, request, EIO);
+    request_free (request);
+  }
   if (relay->nbd == NULL)
     return;
   for (const GList *l = relay->unflushed.head; l != NULL && !relay->is_ending; l = l->next) {

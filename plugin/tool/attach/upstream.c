@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -37,10 +38,11 @@ attach_widen_socket (int fd)
     setsockopt (fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
 }
 
+/* For a snapshot, its export takes the place of the run. */
 static void
 follow_server (struct upstream *upstream, GVariant *status)
 {
-  const char *run_id = value_get_string (status, "run_id");
+  const char *run_id = upstream->export ?: value_get_string (status, "run_id");
 
   upstream->term = value_get_number (status, "term");
   if (upstream->run_id == NULL && run_id != NULL) {
@@ -93,9 +95,9 @@ upstream_init (struct upstream *upstream, const struct mirror *mirror)
     die ("%s does not run; see 'dmioctl start %s' (%s)", origin->name, origin->name, error);
   upstream->is_shared = mirror_is_shared (mirror);
   upstream->uuid = g_strdup (value_get_string (status, "uuid") ?: "");
-  follow_server (upstream, status);
   if (attach_snapshot_name (mirror) != NULL)
     upstream->export = attach_require_export (mirror, status);
+  follow_server (upstream, status);
   nbd = open_export (upstream, &upstream->shape, &error);
   if (nbd == NULL)
     die ("%s", error);
@@ -239,14 +241,15 @@ struct nbd_handle *
 upstream_connect (struct upstream *upstream, const struct samples *samples)
 {
   g_autofree char *error = NULL;
+  g_autofree char *unanswered = NULL;
   struct export_shape shape;
+  const bool has_socket = g_file_test (upstream->mirror->socket, G_FILE_TEST_EXISTS);
   struct nbd_handle *nbd = open_export (upstream, &shape, &error);
 
-  if (nbd == NULL && upstream->export != NULL) { /* the snapshot may have been deleted */
-    g_autofree char *same_error = NULL;
-
-    has_same_volume (upstream, &same_error);
-  }
+  upstream->is_refused = nbd == NULL && nbd_get_errno () == ENOENT && has_socket &&
+                         upstream->export != NULL && has_same_volume (upstream, &unanswered);
+  if (upstream->is_refused) /* the server has logged why */
+    return NULL;
   if (nbd != NULL &&
       !(has_same_volume (upstream, &error) && can_serve (&shape, &upstream->shape, &error) &&
         has_samples (upstream, nbd, samples, &error))) {
