@@ -376,6 +376,7 @@ libdmio_volume_la_SOURCES = \
 	backup/data-source.h \
 	backup/folder.c \
 	backup/folder.h \
+	backup/hints.h \
 	backup/label.c \
 	backup/label.h \
 	backup/reader-lease.c \

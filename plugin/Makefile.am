@@ -183,6 +183,8 @@ dmioctl_SOURCES = \
 	tool/backup/import.c \
 	tool/backup/points.c \
 	tool/backup/remove.c \
+	tool/backup/resolve.c \
+	tool/backup/resolve.h \
 	tool/backup/schedule-file.c \
 	tool/backup/schedule-file.h \
 	tool/backup/rollback-watch.c \

@@ -22,10 +22,8 @@ volume_backup_pruned (struct volume *v, struct volume_change *change, char **err
 bool
 volume_backup_damaged (struct volume *v, struct volume_change *change, char **error)
 {
-  if (!volume_may_change (v, false, error))
-    return false;
-  backups_report_damage (v->backups, change->what);
-  return true;
+  return volume_may_change (v, false, error) &&
+         backups_report_damage (v->backups, change->what, error);
 }
 
 bool

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/retention.h"
 #include "base/clock.h"
 #include "config/record-room.h"
 #include "dm-log/record.h"
@@ -24,6 +25,9 @@
 /* A timer repeats its warnings, and each may be a mail. */
 #define WARNING_NSEC (86400 * NSEC_PER_SEC)
 
+#define DAMAGE_FOUND                                                                               \
+  "a reader has found it damaged or changed; make a backup, and then run 'dmioctl backup verify'"
+
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
 
 /* In milliseconds since 1970; the newest period comes first. */
@@ -38,7 +42,8 @@ struct backup {
   struct backups *all;
   struct backup_status status; /* only the thread that has set is_running changes it */
   bool is_recorded;
-  unsigned int mount_depth; /* for the next record; 0: as before */
+  bool has_hints; /* for the next record */
+  struct backup_hints hints;
   struct delta *delta;
 };
 
@@ -93,8 +98,35 @@ line_of (const struct backup_status *s)
   return g_strdup_printf ("%020" PRIu64 " %d %s", s->instant, s->is_whole, s->target);
 }
 
+static struct backup_hints
+read_hints (const struct record *record, const char *target)
+{
+  char *rest = (char *)(record_identity (record, RECORD_BACKUP, target) ?: "");
+  struct backup_hints hints = { .mount_depth = g_ascii_strtoull (rest, &rest, 10) };
+  struct backup_keep keep;
+
+  hints.damage_reports = g_ascii_strtoull (rest, &rest, 10);
+  if (retention_parse (rest, &keep) == NULL)
+    hints.keep = keep;
+  return hints;
+}
+
 static void
-load_line (struct backups *all, const char *line)
+write_hints (struct record *record, const char *target, const struct backup_hints *hints)
+{
+  g_autofree char *rule = retention_describe (&hints->keep);
+  g_autofree char *text =
+    g_strdup_printf ("%u %" PRIu64 " %s", hints->mount_depth, hints->damage_reports, rule);
+
+  record_set_identity (record, RECORD_BACKUP, target, text);
+  if (!record_room_admits (record, RECORD_BACKUP) ||
+      (hints->mount_depth == 0 && hints->damage_reports == 0 &&
+       retention_total (&hints->keep) == 0))
+    record_set_identity (record, RECORD_BACKUP, target, NULL);
+}
+
+static void
+load_line (struct backups *all, const struct record *record, const char *line)
 {
   g_auto (GStrv) words = g_strsplit (line, " ", 3);
 
@@ -104,6 +136,8 @@ load_line (struct backups *all, const char *line)
     b->status.instant = g_ascii_strtoull (words[0], NULL, 10);
     b->status.is_whole = strcmp (words[1], "1") == 0;
     b->is_recorded = true;
+    if (read_hints (record, words[2]).damage_reports > 0)
+      b->status.failure = g_strdup (DAMAGE_FOUND);
   }
 }
 
@@ -112,16 +146,18 @@ static bool
 store (const struct backup *b, const struct backup_status *new, char **error)
 {
   g_autofree char *old = line_of (&b->status), *line = new != NULL ? line_of (new) : NULL;
-  g_autofree char *depth = g_strdup_printf ("%u", b->mount_depth);
   struct record *record = registry_begin (b->all->v->registry);
+  const struct backup_hints stored = read_hints (record, b->status.target);
+  struct backup_hints hints = b->has_hints ? b->hints : stored;
 
+  if (b->has_hints)
+    hints.damage_reports =
+      stored.damage_reports - MIN (hints.damage_reports, stored.damage_reports);
   record_remove (record, RECORD_BACKUP, old);
   if (line != NULL)
     record_add (record, RECORD_BACKUP, line);
-  if (line != NULL && b->mount_depth != 0)
-    record_set_identity (record, RECORD_BACKUP, b->status.target, depth);
-  if (line == NULL || !record_room_admits (record, RECORD_BACKUP))
-    record_set_identity (record, RECORD_BACKUP, b->status.target, NULL);
+  write_hints (record, b->status.target,
+               line != NULL ? &hints : &(struct backup_hints){ .instant = 0 });
   return registry_end (b->all->v->registry, record, error);
 }
 
@@ -138,7 +174,7 @@ backups_new (struct volume *v)
   pthread_mutex_init (&all->lock, NULL);
   clock_cond_init (&all->ended);
   for (char **line = lines; *line != NULL; line++)
-    load_line (all, *line);
+    load_line (all, record, *line);
   return all;
 }
 
@@ -224,19 +260,21 @@ backup_delta (const struct backup *b)
   return b->delta;
 }
 
-unsigned int
-backup_mount_depth (const struct backup *b)
+struct backup_hints
+backup_hints (const struct backup *b)
 {
   g_autoptr (Record) record = dm_log_record (b->all->v->log);
+  struct backup_hints hints = read_hints (record, b->status.target);
 
-  return g_ascii_strtoull (record_identity (record, RECORD_BACKUP, b->status.target) ?: "", NULL,
-                           10);
+  hints.instant = b->status.instant;
+  return b->is_recorded ? hints : (struct backup_hints){ .instant = 0 };
 }
 
 void
-backup_set_mount_depth (struct backup *b, unsigned int depth)
+backup_set_hints (struct backup *b, const struct backup_hints *hints)
 {
-  b->mount_depth = depth;
+  b->hints = *hints;
+  b->has_hints = true;
 }
 
 bool
@@ -346,6 +384,7 @@ backup_end (struct backup *b, const char *failure)
 {
   const char *target = b->status.target;
 
+  b->has_hints = false;
   delta_end (b->delta);
   snapshots_leave (b->all->v->snapshots);
   notice (&b->all->v->owner.notices, kind_of_end (b->all, b, failure), -1, target,
@@ -387,15 +426,24 @@ backups_forget (struct backups *all, const char *target, char **error)
   return ok;
 }
 
-void
-backups_report_damage (struct backups *all, const char *target)
+/* An update may be running, and be past its verification. */
+bool
+backups_report_damage (struct backups *all, const char *target, char **error)
 {
   struct backup *b = take (all, target, NULL);
+  struct record *record = registry_begin (all->v->registry);
+  struct backup_hints hints = read_hints (record, target);
 
-  notice (&all->v->owner.notices, NOTICE_BACKUP_DAMAGED, -1, target,
-          "backup '%s': " BACKUP_DAMAGE_FOUND, target);
+  hints.damage_reports++;
+  if (b == NULL || b->is_recorded)
+    write_hints (record, target, &hints);
+
+  const bool ok = registry_end (all->v->registry, record, error);
+  notice (&all->v->owner.notices, NOTICE_BACKUP_DAMAGED, -1, target, "backup '%s': " DAMAGE_FOUND,
+          target);
   if (b != NULL)
-    release (b, BACKUP_DAMAGE_FOUND);
+    release (b, DAMAGE_FOUND);
+  return ok;
 }
 
 void

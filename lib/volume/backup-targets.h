@@ -11,6 +11,7 @@
 #ifndef DMIO_VOLUME_BACKUP_TARGETS_H
 #define DMIO_VOLUME_BACKUP_TARGETS_H
 
+#include "backup/hints.h"
 #include "backup/tracker.h"
 #include "volume/events.h"
 #include "volume/registry.h"
@@ -79,11 +80,11 @@ extern void backup_end (struct backup *b, const char *failure);
  */
 extern bool backup_record (struct backup *b, uint64_t instant, char **error);
 
-/* What dmioctl has last said of the target's file system (target_mount_depth), or 0.  A new DEPTH
- * is stored by backup_record, if the log has room.
+/* New HINTS are stored with the next consistent image.  Their damage_reports are those that the
+ * update has heeded; any that have come since then stay.
  */
-extern unsigned int backup_mount_depth (const struct backup *b);
-extern void backup_set_mount_depth (struct backup *b, unsigned int depth);
+extern struct backup_hints backup_hints (const struct backup *b);
+extern void backup_set_hints (struct backup *b, const struct backup_hints *hints);
 
 /* The history of the volume is the periods in which it has handed out snapshots for backups, one
  * for each server (B8).  An older state of the log lacks the later ones.  The first adds INSTANT,
@@ -102,10 +103,7 @@ extern void backups_report_snapshot_failure (struct backups *all, const char *wh
 /* A schedule goes on, but perhaps not as it was meant.  Each TEXT is an event once a day. */
 extern void backups_report_warning (struct backups *all, const char *text);
 
-/* The status of TARGET gets this failure, at which the next backup verifies all of the image (B12).
- */
-#define BACKUP_DAMAGE_FOUND                                                                        \
-  "a reader has found it damaged or changed; make a backup, and then run 'dmioctl backup verify'"
-extern void backups_report_damage (struct backups *all, const char *target);
+/* The status of TARGET gets a failure, and its hints one more report (B12). */
+extern bool backups_report_damage (struct backups *all, const char *target, char **error);
 
 #endif /* DMIO_VOLUME_BACKUP_TARGETS_H */

@@ -99,7 +99,25 @@ begin (struct stream *s, const struct wire_message *message, char **error)
     return refuse (error, CUT_OFF);
   s->backup = volume_backup_begin (s->volume, target, error);
   s->stage = BEGUN;
-  return s->backup != NULL && answer (s, backup_mount_depth (s->backup), 0, error);
+  if (s->backup == NULL)
+    return false;
+
+  const struct backup_hints hints = backup_hints (s->backup);
+  return wire_send (s->fd,
+                    (struct wire_message){ WIRE_OK, .bytes = message->a != 0 ? sizeof hints : 0 },
+                    &hints) ||
+         refuse (error, CUT_OFF);
+}
+
+static bool
+take_hints (const struct stream *s, char **error)
+{
+  struct backup_hints hints;
+
+  if (!wire_receive (s->fd, &hints, sizeof hints))
+    return refuse (error, CUT_OFF);
+  backup_set_hints (s->backup, &hints);
+  return true;
 }
 
 static bool
@@ -153,7 +171,6 @@ finish (struct stream *s, const struct wire_message *message, char **error)
   g_autofree char *failure = wire_receive_text (s->fd, message);
 
   s->stage = DONE;
-  backup_set_mount_depth (s->backup, message->a);
   return backup_record (s->backup, s->snapshot_time, error) &&
          (message->bytes == 0 || refuse (error, "%s", failure != NULL ? failure : CUT_OFF));
 }
@@ -176,6 +193,8 @@ serve_one (struct stream *s, char **error)
   if ((m.kind == WIRE_BROKEN || m.kind == WIRE_BREAKING) && s->stage != NEW)
     return backup_record (s->backup, 0, error) &&
            (m.kind == WIRE_BREAKING || answer (s, 0, 0, error));
+  if (m.kind == WIRE_HINTS && s->stage == DRAINED && m.bytes == sizeof (struct backup_hints))
+    return take_hints (s, error);
   if (m.kind == WIRE_DONE && s->stage == DRAINED)
     return finish (s, &m, error);
   return break_off (s, &m, error);

@@ -20,15 +20,16 @@ enum wire_kind {
   WIRE_FAILED, /* either side; data: why */
   WIRE_EXTENT, /* a: index; b: digest; data: none if it is zero */
 
-  WIRE_BEGIN,    /* data: the target.  OK: a: see backup_mount_depth */
+  WIRE_BEGIN,    /* data: the target.  OK: if a was set, perhaps with struct backup_hints */
   WIRE_TABLE,    /* a, b: struct extents; data: digests.  OK: a: marked bytes; b: see delta_begin */
   WIRE_SCAN,     /* OK: a: marked bytes; b: see delta_growth; 0 from 0.6.0 or earlier */
   WIRE_COPY,     /* extents, then an OK as for WIRE_SCAN */
   WIRE_FREEZE,   /* OK: a: the snapshot time.  Then its extents, and another OK */
   WIRE_BROKEN,   /* the target has no consistent image any more */
-  WIRE_DONE,     /* the image is made; a: its mount depth; data: what has failed nevertheless */
+  WIRE_DONE,     /* the image is made; data: what has failed nevertheless */
   WIRE_DAMAGE,   /* before an extent, if the method has "damage"; a: right_digest; data: damaged */
   WIRE_BREAKING, /* as WIRE_BROKEN, but during WIRE_COPY, and without an answer */
+  WIRE_HINTS,    /* before WIRE_DONE, if the server has sent some; data: the new ones; no answer */
 };
 
 struct wire_message {

@@ -298,6 +298,7 @@ static const GOptionEntry snapshot_options[] = {
   { "keep", 0, 0, G_OPTION_ARG_STRING, &options.keep,
     "Name it by its time, and keep only these of such snapshots, such as 24h,7d", "RULE" },
   PREVIEW_OPTION,
+  YES_OPTION,
   HOOK_OPTIONS,
   { "dir", 0, 0, G_OPTION_ARG_FILENAME, &options.directory,
     "From now on keep a copy of each snapshot there, as a mirror of disks needs", "DIRECTORY" },

@@ -25,9 +25,13 @@ rotation ()
   mkdir usb shelf
   mount_new one 20M ext4
   mount_new two 20M ext4
-  for each in one two one; do
+  mount --bind one usb
+  dmioctl backup --keep 9,2w usb/image
+  umount usb
+  for each in two one; do
     mount --bind $each usb
     dmioctl backup usb/image
+    exits 0 'keep: 9,2w' backup list usb/image
     umount usb
     touch usb/stray
     dmioctl restart m
@@ -37,6 +41,14 @@ rotation ()
   dmioctl backup --overwrite usb/image
   mv usb/* shelf
   exits 0 'not there any more' backup usb/image
+
+  # The disk hides that image.  Only the last one can have been moved there on purpose.
+  mount --bind one usb
+  dmioctl backup usb/image
+  umount usb
+  exits 1 'mount its disk' backup usb/image
+  cp -a one/image* usb
+  dmioctl backup usb/image
 }
 
 fill ()
@@ -73,6 +85,26 @@ full ()
     exits 0 'removing point 1' backup --keep 2 "$target"
     dmioctl backup verify "$target"
   done
+}
+
+# Each point has other extents, so none is freed, and moving them needs some room.
+futile_prune ()
+{
+  local i
+  mkdir tight
+  mount -t tmpfs -o size=6M tmpfs tight
+  at_exit "umount $(printf %q "$tmp/tight")"
+  for i in 0 1 2 3; do
+    change "write -P 10$i $((i * 512))k 512k"
+    dmioctl backup --keep 9 tight/image
+  done
+  fill tight
+  exits 1 'free a few MiB' backup prune --keep 2y tight/image
+  [ "$(points_of tight/image)" = '1 2 3 4' ]
+  truncate -s -128K tight/filler
+  dmioctl backup prune --keep 2y tight/image
+  [ "$(points_of tight/image)" = '1 4' ]
+  dmioctl backup verify tight/image
 }
 
 killed_prune ()
@@ -158,7 +190,7 @@ hidden ()
 RANDOM=1
 dmioctl create m --size 2M legs/a legs/b
 change 'write -P 1 0 2M'
-for case in ${DMIO_CASES:-rotation killed_prune growth hidden full}; do
+for case in ${DMIO_CASES:-rotation futile_prune killed_prune growth hidden full}; do
   $case
 done
 dmioctl stop

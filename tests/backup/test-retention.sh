@@ -78,4 +78,11 @@ exits 1 'would prune' snapshot create "$year_end"
 [ "$(count_events backup-pruned)" -eq "$(wc -l < all.point)" ]
 [ "$(count_events snapshot-deleted)" -eq "$(wc -l < all.snapshot)" ]
 [ "$(count_events 'schedule-warning.*future')" -eq 1 ]
+
+# The last ones are those that were taken last, whatever the clock has said.
+for day in 10 11 05 12 04; do
+  set_clock "2032-01-$day 12:05"
+  TZ=UTC0 is_told snapshot snapshot create --keep 3
+done
+[ "$(list_snapshots | grep -o '^2032....' | xargs)" = '20320104 20320105 20320112' ]
 dmioctl stop

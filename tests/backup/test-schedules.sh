@@ -11,6 +11,7 @@
 . "$srcdir/backup/backup.sh"
 # shellcheck source=lib/leg-servers.sh
 . "$srcdir/lib/leg-servers.sh"
+requires script bsdutils
 set -x
 
 settings=$DMIO_ROOT/etc/dmio/m
@@ -28,6 +29,12 @@ END
 dmioctl backup scheduled m
 [ "$(xargs < calls)" = 'freeze onetwo thaw onetwo' ]
 exits 0 'keep: 2' backup list 'my image'
+for end in '' " # it's a comment" $' \\\n --full'; do
+  printf '%s\n' TARGET=image "OPTIONS=--exec \"echo 'job #1' > calls\"$end" > "$settings.backup"
+  rm calls
+  dmioctl backup scheduled m
+  grep 'job #1' calls
+done
 [ "$(count_events schedule-warning)" -eq 0 ]
 printf '%s\n' 'target=image keep=7d' kepp=7d 'keep 7d' > "$settings.backup"
 for _ in 1 2; do
@@ -45,6 +52,10 @@ exits 1 'say such as' snapshot scheduled m
 echo keep=2 > "$settings.snapshot"
 dmioctl snapshot scheduled m
 dmioctl snapshot scheduled m
+! echo n | bounded script -qec "${no_aslr[*]} $DMIOCTL snapshot create --keep 1w" asked || die "it has gone on"
+grep 'removes 2 of' asked
+[ "$(status m '.snapshots.list | length')" -eq 2 ]
+[ "$(count_events snapshot-failed)" -eq 2 ]
 rm legs/?.dmpoints/"$(status m '.snapshots.list[1].name')".*
 exits 0 missing snapshot list
 dmioctl snapshot scheduled m
@@ -62,6 +73,13 @@ done
 [ "$(count_events 'snapshot-failed.*scheduled.*no room')" -eq 1 ]
 echo keep=1 > "$settings.snapshot"
 dmioctl snapshot scheduled m
+[ "$(status m '.snapshots.list | length')" -eq $((n + 1)) ]
+
+# It also goes on if others have taken the last room.
+while dmioctl snapshot create "named-$n"; do
+  ((++n < 99))
+done
+exits 0 'removed snapshot' snapshot scheduled m
 [ "$(status m '.snapshots.list | length')" -eq $((n + 1)) ]
 dmioctl destroy m
 

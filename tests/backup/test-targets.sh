@@ -18,7 +18,14 @@ set -x
 on there
 boot vault
 dmioctl create m --size 1M other.a other.b
-dmioctl backup "$(at vault)"
+make_regions 4M blank
+touch empty
+for target in "$(at vault)" blank,sector=0 empty; do
+  exits 0 'no point would' backup --dry-run "$target"
+done
+dmioctl backup --keep 9 "$(at vault)"
+dmioctl backup "$(at vault | sed 's/?/m?/')"
+[ "$(status m '.backups | length')" -eq 1 ]
 dmioctl stop
 on here
 dmioctl create m --size 4M legs/a legs/b
@@ -27,13 +34,25 @@ change 'write -P 1 0 4M'
 cp legs/a first
 exits 1 'another mirror.*own name' backup "$(at vault)"
 exits 1 'no mirror of this host' -m m backup delete --yes "$(at vault)"
+exits 1 'no mirror of this host' backup prune --keep 1 "$(at vault)"
+exits 0 'no mirror of this host' backup list "$(at vault)"
+exits 1 'another mirror' backup --dry-run "$(at vault)"
+exits 0 'no point would' backup --dry-run "$named"
 dmioctl backup --keep 1 "$named"
+exits 1 'no mirror of this host' -m m backup prune --keep 1 "$(at vault)"
+[ "$(points_of "${named/second\?/m?}")" = '1 2' ]
+exits 0 'keep: 1' -m m backup list "$(at vault)"
+exits 0 whole examine "$named"
+exits 0 'nothing was changed' import --dry-run "$named" new
+restores "$named" first
 
 # A lease outlasts the leg server, even if the reader cannot renew it meanwhile.
 serve_point "$named@1"
 reader=$(pgrep -P "$serving")
 kill -STOP "$reader"
 kill_named vault
+exits 1 . backup --timeout 2 "$named"
+[ "$(status m '.backups[0].failure')" != null ]
 boot vault
 change 'write -P 2 0 64k'
 dmioctl backup "$named"
@@ -59,9 +78,33 @@ serve_point image
 ! bounded nbdcopy --synchronous "$(< served)" null: || die "rot is served"
 end_serving
 [ "$(count_events backup-damaged)" -eq 3 ]
+dmioctl restart m
 exits 0 'reader has found' status
 exits 2 'had rotted' backup image
 dmioctl backup verify image
+
+# Samples would hardly find it in so large an image.
+dmioctl create large --size 64M large.a
+dmioctl -m large backup sparse
+ln -s . alias
+for case in stopped other_host; do
+  decay sparse 50000000
+  if [ $case = stopped ]; then
+    dmioctl stop large
+    exits 2 damaged backup verify alias/sparse
+    dmioctl start large
+  else
+    exits 2 damaged backup verify sparse
+    find "$DMIO_ROOT" -name '*.damaged' -delete
+    dmioctl restart large
+  fi
+  TMPDIR=$tmp/nowhere exits 1 nowhere -m large backup sparse
+  exits 2 'had rotted' -m large backup sparse
+  [ -z "$(find "$DMIO_ROOT" -name '*.damaged')" ]
+done
+dmioctl restart large
+[ "$(status large '.backups[0].failure')" = null ]
+dmioctl destroy large
 
 make_regions 6M far.img
 launch_named far -U "$tmp/far.sock" -t 1 file far.img
@@ -101,6 +144,17 @@ backs_up_stopped ()
 
 dmioctl set owner="$(id -un)"
 backs_up_stopped local 4096
+
+# A backup makes no absent leg stale, but does without one that is.
+dmioctl stop m
+mkdir away
+mv legs/b* away
+exits 1 'legs/b.*out of sync' backup local
+mv away/* legs
+mv legs/a* away
+dmioctl start m
+dmioctl stop m
+exits 0 legs/a backup local
 dmioctl destroy m
 boot x
 boot y
@@ -111,6 +165,8 @@ dmioctl import "$(at x)" m
 exits 1 'has another server' backup shared
 on here
 dmioctl stop
-for machine in x y vault; do
+stop_named y
+exits 1 'y.sock.*out of sync' backup shared
+for machine in x vault; do
   stop_named $machine
 done

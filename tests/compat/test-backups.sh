@@ -64,7 +64,12 @@ restores image@4 was.4
 # An image of which only that release has known is moved away.
 dmioctl backup rotated
 mv rotated monday
+mkdir usb
+dmioctl backup usb/image
+rm usb/*
+touch usb/NOT_MOUNTED
 use_release today
+exits 1 'has vanished; mount' backup usb/image
 exits 0 'not there any more' backup rotated
 dmioctl stop
 stop_named vault

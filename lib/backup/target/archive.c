@@ -62,6 +62,21 @@ open_image (struct archive *a)
          spec_resolve (a->spec, a->image.bdev, &a->image, &a->task->error);
 }
 
+bool
+archive_peek (const struct task *task, const char *text, struct backup_header *h)
+{
+  struct task own = { task->report, .is_interrupted = task->is_interrupted };
+  g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = &own }, sizeof *a);
+
+  a->spec = spec_parse_region (text, NULL);
+
+  const bool is_found =
+    a->spec != NULL && open_image (a) && backup_find (&a->meta, &own, a->spec, &a->image);
+  *h = a->meta.header;
+  g_free (own.error);
+  return is_found;
+}
+
 struct archive *
 archive_open (struct task *task, const char *text)
 {

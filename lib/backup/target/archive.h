@@ -14,6 +14,10 @@
 
 struct archive;
 
+/* Only the header of the target with the SPEC TEXT.  False if that cannot be read, which does not
+ * fail the task. */
+extern bool archive_peek (const struct task *task, const char *text, struct backup_header *h);
+
 /* TEXT is the SPEC of a target.  NULL if it is no backup. */
 extern struct archive *archive_open (struct task *task, const char *text);
 extern void archive_close (struct archive *a);

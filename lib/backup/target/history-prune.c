@@ -6,6 +6,7 @@
 /* Removes older points (B11).  The point before one that goes first gets copies of the extents that
  * it has had from there.  If those do not fit, all unwanted points are given up at once.  That
  * frees the extents that only they have needed, and the others are then moved a few at a time.
+ * No point is given up unless that leaves room to move one extent.
  */
 
 #include <config.h>
@@ -186,9 +187,23 @@ hand_down (const struct history *h, guint i)
   return err == 0 && strcmp (old, file) == 0 ? qcow2_set_backing (h->folder, heir, backing) : err;
 }
 
-/* COVERED has a bool for each extent: the last point that stays finds it in an overlay before I. */
+static uint64_t
+room_at (const struct history *h, guint i, uint64_t offset)
+{
+  const uint64_t length = extents_offset (h->area.meta->header.extents, 1);
+  uint64_t bytes;
+
+  return offset != QCOW2_IN_BACKING && offset != QCOW2_ZERO &&
+             folder_room (h->folder, ENTRY (h, i)->file, length, offset, &bytes) == 0 ?
+           bytes :
+           0;
+}
+
+/* COVERED has a bool for each extent: the last point that stays finds it in an overlay before I.
+ * With LACKING nothing is changed, and the bytes that would be freed are taken off that.
+ */
 static int
-thin_out (const struct pruning *p, guint i, GArray *covered)
+thin_out (const struct pruning *p, guint i, GArray *covered, int64_t *lacking)
 {
   const struct history *h = p->h;
   const bool goes = may_go (p, i);
@@ -199,28 +214,48 @@ thin_out (const struct pruning *p, guint i, GArray *covered)
     g_array_set_size (covered, 0);
   if (err != 0)
     return is_damage (err) ? 0 : err;
-  if (goes) {
+  if (goes && lacking == NULL) {
     announce (p, i);
     err = qcow2_give_up (q);
   }
   g_array_set_size (covered, extents_count (qcow2_extents (q)));
   for (guint index = 0; index < covered->len && err == 0; index++)
-    if (g_array_index (covered, bool, index))
-      err = task_may_continue (h->task) ? qcow2_discard (q, index) : EINTR;
-    else
+    if (!g_array_index (covered, bool, index))
       g_array_index (covered, bool, index) = qcow2_find (q, index) != QCOW2_IN_BACKING;
-  return err ?: folder_sync (h->folder, ENTRY (h, i)->file);
+    else if (!task_may_continue (h->task))
+      err = EINTR;
+    else if (lacking == NULL)
+      err = qcow2_discard (q, index);
+    else if (*lacking > 0)
+      *lacking -= (int64_t)room_at (h, i, qcow2_find (q, index));
+  return err != 0 || lacking != NULL ? err : folder_sync (h->folder, ENTRY (h, i)->file);
 }
 
 static int
-give_up_unwanted (const struct pruning *p)
+thin_out_all (const struct pruning *p, int64_t *lacking)
 {
   g_autoptr (GArray) covered = g_array_new (FALSE, TRUE, sizeof (bool));
   int err = 0;
 
   for (guint i = 0; i < p->h->entries->len && err == 0; i++)
-    err = thin_out (p, i, covered);
+    err = thin_out (p, i, covered, lacking);
   return err;
+}
+
+/* The copy that has failed has left what was free at the end of the point HEIR. */
+static int
+give_up_unwanted (const struct pruning *p, guint heir)
+{
+  const struct history *h = p->h;
+  g_autoptr (Qcow2) q = NULL;
+  const int err = qcow2_open (&q, h->folder, ENTRY (h, heir)->file);
+
+  if (err != 0)
+    return err;
+
+  int64_t lacking = (int64_t)extents_offset (qcow2_extents (q), 1) -
+                    (int64_t)(bytes_to_move (h) + room_at (h, heir, qcow2_bytes (q)));
+  return thin_out_all (p, &lacking) ?: lacking > 0 ? ENOSPC : thin_out_all (p, NULL);
 }
 
 static int
@@ -229,7 +264,7 @@ remove_point (const struct pruning *p, guint i)
   int err = i > 0 ? hand_down (p->h, i) : 0;
 
   if (bdev_lacks_room (err))
-    err = give_up_unwanted (p) ?: hand_down (p->h, i);
+    err = give_up_unwanted (p, i - 1) ?: hand_down (p->h, i);
   if (err != 0)
     return err;
   announce (p, i);

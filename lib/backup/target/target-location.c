@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 
 #include "backup/target/target-private.h"
+#include "base/clock.h"
 #include "cluster/machine.h"
 #include "inspect/sidecar.h"
 
@@ -70,23 +71,50 @@ target_measure_depth (const char *path)
   return depth;
 }
 
-/* Earlier releases have recorded no depth.  Then only an empty or missing directory is suspect. */
 static bool
-is_on_bare_mount_point (const char *path, unsigned int recorded_depth)
+has_last_label_beside (const char *path, const struct target_options *o)
 {
   g_autofree char *directory = g_path_get_dirname (path);
-  g_autoptr (GDir) dir = recorded_depth == 0 ? g_dir_open (directory, 0, NULL) : NULL;
+  g_autoptr (GDir) dir = g_dir_open (directory, 0, NULL);
 
-  return target_measure_depth (path) > MAX (recorded_depth, 1) &&
-         (dir == NULL || g_dir_read_name (dir) == NULL);
+  for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
+    g_autofree char *file = g_build_filename (directory, name, NULL);
+    struct backup_header h;
+
+    if (g_str_has_suffix (name, BACKUP_SIDECAR) && backup_header_in_file (file, &h) &&
+        strcmp (h.uuid, o->uuid) == 0 && h.instant / NSEC_PER_SEC == o->recorded / NSEC_PER_SEC)
+      return true;
+  }
+  return false;
+}
+
+/* Earlier releases have recorded no depth.  Then a directory has to be a mounted disk, or to show
+ * that the last backup was made in it.
+ */
+static bool
+is_on_bare_mount_point (const char *path, const struct target_options *o)
+{
+  return target_measure_depth (path) > MAX (o->hints.mount_depth, 1) &&
+         (o->hints.mount_depth != 0 || !has_last_label_beside (path, o));
+}
+
+/* The user may have moved the last image to another file system. */
+bool
+target_check_mounted (const struct location *l, const char *path, const struct target_options *o,
+                      const struct backup_header *h)
+{
+  return path == NULL || o->overwrite || o->hints.mount_depth == 0 ||
+         h->instant == o->hints.instant || !is_on_bare_mount_point (path, o) ||
+         location_fail (l,
+                        "is not the last backup, nor on the file system of that; mount its disk, "
+                        "or say --overwrite to go on with this one");
 }
 
 /* Nothing shows from here whether a machine has mounted its disk. */
 bool
-target_check_vanished (const struct location *l, const char *path, unsigned int recorded_depth)
+target_check_vanished (const struct location *l, const char *path, const struct target_options *o)
 {
-  if (path != NULL ? is_on_bare_mount_point (path, recorded_depth) :
-                     machine_is_backup (l->dev.spec))
+  if (path != NULL ? is_on_bare_mount_point (path, o) : machine_is_backup (l->dev.spec))
     return location_fail (l, "the backup that was there has vanished; mount its disk, or say "
                              "--overwrite to make a new one");
   l->task->report ("%s: the last backup is not there any more, so a new one is made",

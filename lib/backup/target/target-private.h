@@ -57,12 +57,15 @@ extern enum backup_sidecar backup_sidecar_at (const char *path);
 
 extern bool target_check_names (const struct location *l, const char *path, const char *sidecar);
 extern bool target_is_leg (const struct location *l);
-/* See target_mount_depth. */
+/* See struct backup_hints. */
 extern unsigned int target_measure_depth (const char *path);
 /* The backup that the mirror has recorded at L is gone.  True if the user may have moved it away.
  */
 extern bool target_check_vanished (const struct location *l, const char *path,
-                                   unsigned int recorded_depth);
+                                   const struct target_options *o);
+/* L has a backup with that header.  False if it is one that a missing disk used to hide. */
+extern bool target_check_mounted (const struct location *l, const char *path,
+                                  const struct target_options *o, const struct backup_header *h);
 /* Never NULL, but the task fails if L cannot keep the points of KEEP, which may be NULL, or of M.
  */
 extern struct history *target_open_history (const struct location *l, struct backup_metadata *m,

@@ -184,8 +184,7 @@ start_afresh (struct target *t, const char *holds)
   if (l->holds != NULL && !t->o.overwrite)
     return (machine_is_backup (l->dev.spec) || check_room (t, t->o.extents)) &&
            location_fail (l, "%s; " OR_OVERWRITE, l->holds);
-  if (t->o.recorded != 0 && !t->o.overwrite &&
-      !target_check_vanished (l, t->path, t->o.mount_depth))
+  if (t->o.recorded != 0 && !t->o.overwrite && !target_check_vanished (l, t->path, &t->o))
     return false;
   if (!make_room (t, t->o.extents, 0) || !check_room (t, t->o.extents) || !location_make (l, bytes))
     return false;
@@ -247,7 +246,8 @@ is_untouched (const struct target *t)
 static bool
 check_unchanged (struct target *t)
 {
-  const bool is_suspect = t->o.full || backup_is_suspect (&t->meta, t->image) ||
+  const bool is_suspect = t->o.is_reported (t->o.context, &t->meta.header) || t->o.full ||
+                          backup_is_suspect (&t->meta, t->image) ||
                           backup_share_differs (&t->meta, t->image);
   uint64_t changed = 0;
 
@@ -306,14 +306,11 @@ resume (struct target *t)
 
   if (!t->meta.is_sidecar)
     g_clear_pointer (&t->path, g_free);
-  if (!make_room (t, extents, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
+  if (!target_check_mounted (t->location, t->path, &t->o, &t->meta.header) ||
+      !make_room (t, extents, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
       !check_room (t, extents) || !location_claim (t->location) ||
       (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
-  if (t->o.mount_depth != 0 && target_mount_depth (t) > t->o.mount_depth)
-    t->task->report (
-      "%s: is not on the file system that had the last backup; see whether its disk is mounted",
-      t->path);
   await_late_writes (t);
   watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   t->is_resized = extents.volume != old.volume;
@@ -402,12 +399,29 @@ target_new (struct task *task, const char *text, const struct target_options *op
   return t;
 }
 
+/* The first image on the next disk in turn continues the rule of the last. */
+static void
+inherit_rule (struct target *t)
+{
+  g_autofree char *rule = retention_describe (&t->o.hints.keep);
+
+  if (t->o.keep != NULL || t->o.recorded == 0 || t->meta.header.instant != 0 ||
+      backup_keeps_points (&t->meta.header) || !history_has_folder (t->history))
+    return;
+  if (retention_total (&t->o.hints.keep) > 0)
+    t->o.keep = &t->o.hints.keep;
+  t->task->report ("%s: the new backup gets the rule --keep %s", t->location->dev.spec->text, rule);
+}
+
 bool
 target_open (struct target **t, struct task *task, const char *text,
              const struct target_options *options)
 {
   *t = target_new (task, text, options);
-  return *t != NULL && take (*t);
+  if (*t == NULL || !take (*t))
+    return false;
+  inherit_rule (*t);
+  return true;
 }
 
 void
@@ -441,10 +455,12 @@ target_sent (const struct target *t)
   return t->sent;
 }
 
-unsigned int
-target_mount_depth (const struct target *t)
+struct backup_hints
+target_hints (const struct target *t)
 {
-  return t->path != NULL ? target_measure_depth (t->path) : 0;
+  return (struct backup_hints){ t->meta.header.instant, t->o.hints.damage_reports,
+                                t->path != NULL ? target_measure_depth (t->path) : 0,
+                                t->meta.header.keep };
 }
 
 char *

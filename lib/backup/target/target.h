@@ -10,6 +10,7 @@
 #ifndef DMIO_BACKUP_TARGET_H
 #define DMIO_BACKUP_TARGET_H
 
+#include "backup/hints.h"
 #include "backup/target/history.h"
 
 /* clone.c: Complete or remove the clone that an earlier backup to the file at PATH has left. */
@@ -26,13 +27,15 @@ struct target_options {
   struct extents extents;  /* for a new backup */
   unsigned int timeout;    /* seconds */
   bool has_4k_sectors, full, overwrite;
-  bool keeps_reserve;       /* its file system has legs, which get the last room (Q17) */
-  uint64_t recorded;        /* the time of the backup that the mirror has recorded there, or 0 */
-  unsigned int mount_depth; /* recorded likewise: see target_mount_depth */
-  const char *history;      /* for backups_history_has; NULL if the server keeps none */
+  bool keeps_reserve; /* its file system has legs, which get the last room (Q17) */
+  uint64_t recorded;  /* the time of the backup that the mirror has recorded there, or 0 */
+  struct backup_hints hints;
+  const char *history;            /* for backups_history_has; NULL if the server keeps none */
   const struct backup_keep *keep; /* NULL: as the header says */
   /* True if the mirror has recorded a backup with that snapshot TIME. */
   bool (*has_made) (void *context, uint64_t time);
+  /* True if a reader has found damage, so that all of IMAGE is to be verified.  Called once. */
+  bool (*is_reported) (void *context, const struct backup_header *image);
   /* Called before the last consistent image is lost, or when there turns out to be none. */
   void (*broken) (void *context);
   /* Called before anything is taken that may not be the last backup.  False refuses the target. */
@@ -55,8 +58,8 @@ extern bool target_undo (struct target *t);
 extern const struct backup_metadata *target_metadata (const struct target *t);
 /* The bytes of data that the target has got. */
 extern uint64_t target_sent (const struct target *t);
-/* For a file: how many levels above it its file system is mounted (B12).  Else 0. */
-extern unsigned int target_mount_depth (const struct target *t);
+/* For the next update. */
+extern struct backup_hints target_hints (const struct target *t);
 /* What this host would find on a target that is a disk, to be freed with g_free; or NULL. */
 extern char *target_visible_contents (const struct target *t);
 

@@ -30,7 +30,6 @@
 #include "tool/service/register.h"
 #include "tool/task.h"
 #include "tool/tool-private.h"
-#include "volume/backup-targets.h"
 
 /* More than this is copied ahead of the snapshot, as long as that gains on the clients. */
 #define SPOOL_BYTES (UINT64_C (1) << 30)
@@ -39,7 +38,9 @@
 #define IS_MEMBER "backup '%s': is a part of this mirror; name another place"
 
 struct run {
-  const char *name; /* of the target */
+  const char *name;   /* of the target */
+  const char *listed; /* its spelling in the status */
+  char *mark;         /* see tell_damage_mark */
   GVariant *status;
   struct source *source;
   struct target *target;
@@ -194,6 +195,15 @@ has_made (void *run, uint64_t instant)
   return false;
 }
 
+static bool
+is_reported (void *run, const struct backup_header *image)
+{
+  struct run *r = run;
+
+  r->mark = tell_damage_mark (image);
+  return r->mark != NULL || source_hints (r->source)->damage_reports > 0;
+}
+
 /* BACKUP is an object of the status, or NULL. */
 static uint64_t
 instant_of (GVariant *backup)
@@ -226,7 +236,7 @@ static void
 open_target (struct run *r, const char *text)
 {
   GVariant *const status = r->status;
-  g_autoptr (GVariant) recorded = target_name_find (status, r->name);
+  g_autoptr (GVariant) recorded = target_name_find (status, r->listed);
   struct target_options o = {
     .uuid = value_get_string (status, "uuid"),
     .name = value_get_string (status, "name"),
@@ -234,14 +244,14 @@ open_target (struct run *r, const char *text)
                                value_get_number (status, "chunk_size") / DM_IO_SECTOR_SIZE),
     .timeout = r->timeout,
     .has_4k_sectors = value_get_number (status, "sector_size") == DM_IO_PAGE_SIZE,
-    .full =
-      options.full || g_strcmp0 (value_get_string (recorded, "failure"), BACKUP_DAMAGE_FOUND) == 0,
+    .full = options.full,
     .overwrite = options.overwrite,
     .recorded = instant_of (recorded),
-    .mount_depth = source_mount_depth (r->source),
+    .hints = *source_hints (r->source),
     .history = value_get_string (status, "backup_history"),
     .keep = r->keep,
     .has_made = has_made,
+    .is_reported = is_reported,
     .broken = on_broken,
     .may_take = check_no_alias,
     .narrowing = on_narrowing,
@@ -358,9 +368,10 @@ finish (const struct run *r, bool is_thawed)
                                g_strconcat (fault != NULL && is_thawed ? "the image is made, but " :
                                                                          "the image is whole, but ",
                                             fault ?: flaw, NULL);
+  const struct backup_hints hints = target_hints (r->target);
 
   warn_of_same_uuid (r);
-  source_end (r->source, failure, target_mount_depth (r->target));
+  source_end (r->source, failure, &hints);
   if (fault != NULL)
     die ("%s", failure);
   backup_show_result (r->name, &target_metadata (r->target)->header, target_sent (r->target));
@@ -391,8 +402,10 @@ back_up (const char *text, const struct backup_keep *keep)
 
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autoptr (GVariant) status = call (stream, "status", no_params ());
+  g_autofree char *listed = target_name_in (status, text);
   struct run r = {
     .name = name,
+    .listed = listed ?: name,
     .status = status,
     .timeout = choose_timeout (text),
     .keep = keep,
@@ -400,7 +413,7 @@ back_up (const char *text, const struct backup_keep *keep)
 
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
-  r.source = source_begin (stream, name, r.timeout);
+  r.source = source_begin (stream, r.listed, r.timeout);
   hook_timeout ();
   check_not_member (&r);
   probe_or_die (text, r.timeout);
@@ -416,6 +429,7 @@ back_up (const char *text, const struct backup_keep *keep)
   const bool is_thawed = hook_end (&r.hook);
   send_spool (&r);
   must (target_seal (r.target, instant));
+  tell_remove_mark (r.mark);
   finish (&r, is_thawed);
   target_close (r.target);
   spool_free (r.spool);

@@ -16,11 +16,11 @@
 /* The exit status if a restore point exists, but has damage (B9). */
 #define BACKUP_EXIT_DAMAGE 2
 
-/* import.c: 'examine' and 'import' of a backup (B3).  Both are false if the SPEC TEXT is no backup.
- * The import makes it the only leg of a new mirror; NAME NULL: with the name of the volume.
+/* import.c: 'examine' and 'import' of a backup (B3).  Both are false if the SPEC GIVEN is no
+ * backup. The import makes it the only leg of a new mirror; NAME NULL: with the name of the volume.
  */
-extern bool backup_examine (const char *text);
-extern bool backup_import (const char *text, const char *name);
+extern bool backup_examine (const char *given);
+extern bool backup_import (const char *given, const char *name);
 
 /* show.c: what a backup holds, as text or JSON: after 'backup', and for 'examine'. */
 extern void backup_show_result (const char *target, const struct backup_header *h, uint64_t sent);
@@ -28,11 +28,7 @@ extern void backup_show_header (const char *target, const struct backup_header *
 
 /* points.c: the value of --keep, or NULL; to be freed with g_free. */
 extern struct backup_keep *backup_parse_keep (void);
-/* TEXT is a target, perhaps with @POINT.  Returns it, with the export of the backup in the place of
- * a machine; to be freed with g_free.
- */
-extern char *backup_resolve (const char *text);
-/* The process PID has read the point at that resolved TEXT, and ends without closing it. */
+/* The process PID has read the point at the resolved TEXT, and ends without closing it. */
 extern void backup_end_lease (const char *text, pid_t pid);
 
 /* snapshot.c: TEXT is MIRROR@SNAPSHOT.  The first is false if it is rather a file, or a point of a
@@ -70,9 +66,9 @@ typedef void source_sink (void *context, struct extent *extent);
 /* STREAM is good for nothing else afterwards.  The server hears of whatever makes dmioctl die. */
 extern struct source *source_begin (GIOStream *stream, const char *target, unsigned int timeout);
 /* The target is consistent.  FAILURE is empty, or what the status shows nevertheless.  Frees S. */
-extern void source_end (struct source *s, const char *failure, unsigned int mount_depth);
-/* The last one that it was given for this target, or 0. */
-extern unsigned int source_mount_depth (const struct source *s);
+extern void source_end (struct source *s, const char *failure, const struct backup_hints *hints);
+/* Those of the target when the backup began; all zero from an earlier release. */
+extern const struct backup_hints *source_hints (const struct source *s);
 /* The target is not consistent, or is about to be written. */
 extern void source_report_broken (struct source *s);
 

@@ -9,6 +9,7 @@
 
 #include "backup/target/archive.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/target-name.h"
 #include "tool/create/create.h"
 #include "tool/disks/member.h"
 #include "tool/options.h"
@@ -48,8 +49,9 @@ peek (const char *text, bool verified, struct backup_header *header)
 }
 
 bool
-backup_examine (const char *text)
+backup_examine (const char *given)
 {
+  g_autofree char *text = target_name_expand (given, 0);
   struct backup_header header;
 
   if (!peek (text, true, &header))
@@ -154,8 +156,9 @@ check_stands_alone (const char *text)
 }
 
 bool
-backup_import (const char *text, const char *name)
+backup_import (const char *given, const char *name)
 {
+  g_autofree char *text = target_name_expand (given, 0);
   struct backup_header header;
 
   if (!peek (text, options.dry_run, &header))

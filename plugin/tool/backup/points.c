@@ -15,13 +15,11 @@
 #include "cluster/machine.h"
 #include "control/message.h"
 #include "tool/backup/backup.h"
-#include "tool/backup/target-name.h"
+#include "tool/backup/resolve.h"
 #include "tool/disks/member.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
-#include "tool/names.h"
 #include "tool/options.h"
-#include "tool/probe.h"
 #include "tool/task.h"
 #include "tool/tool-private.h"
 
@@ -37,39 +35,6 @@ backup_parse_keep (void)
     die ("--keep %s: %s; say such as 24h,7d,4w, or 10 for the last ten, or none", options.keep,
          why);
   return options.keep != NULL ? g_memdup2 (&keep, sizeof keep) : NULL;
-}
-
-char *
-backup_resolve (const char *text)
-{
-  const char *at = archive_find_at (text) ?: text + strlen (text);
-  g_autofree char *target = g_strndup (text, at - text), *name = NULL;
-  AUTO_MACHINE m;
-  AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_auto (GStrv) exports = machine_parse (&m, target) ? machine_list (&m, 0, &why) : NULL;
-
-  probe_or_die (target, 0);
-  if (exports == NULL) {
-    g_autofree char *expanded = target_name_expand (target, 0);
-
-    return g_strconcat (expanded, at, NULL);
-  }
-  for (char **line = exports; *line != NULL && mirror_option == NULL; line++) {
-    if (strstr (*line, MACHINE_BACKUP REPLICA_LEG " ") == NULL)
-      continue;
-    if (name != NULL)
-      die ("%s: has several backups, as 'dmioctl list' shows for that address; name the mirror "
-           "with -m",
-           target);
-    name = g_strndup (*line, replica_name_length (*line));
-  }
-  if (mirror_option != NULL)
-    name = machine_backup_name (mirror_option);
-  if (name == NULL)
-    die ("%s: has no backup; name another machine", target);
-
-  g_autofree char *spec = machine_spec (&m, name, REPLICA_LEG);
-  return g_strconcat (spec, at, NULL);
 }
 
 void
@@ -89,7 +54,7 @@ backup_end_lease (const char *text, pid_t pid)
 static struct archive *
 open_archive (const char *text)
 {
-  g_autofree char *spec = backup_resolve (text);
+  g_autofree char *spec = resolve_for_reading (text);
 
   if (archive_find_at (spec) != NULL)
     die ("%s: this command is for all points; leave out %s", text, archive_find_at (spec));

@@ -12,23 +12,22 @@
 #include "backup/target/archive.h"
 #include "base/clock.h"
 #include "base/escape.h"
-#include "cluster/machine.h"
 #include "control/message.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/resolve.h"
 #include "tool/backup/target-name.h"
 #include "tool/backup/tell.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
-#include "tool/names.h"
 #include "tool/options.h"
 #include "tool/task.h"
 #include "tool/tool-private.h"
 
 struct deletion {
-  const char *given;
   char *spec;
   char *uuid; /* of the volume, if that runs here and lists the target */
+  char *mark; /* see tell_damage_mark */
   unsigned int removed;
 };
 
@@ -71,16 +70,9 @@ void
 backup_preview (const char *text)
 {
   const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+  g_autofree char *resolved = resolve_for_update (text);
 
-  if (socket_path == NULL && mirror_option == NULL) {
-    g_autoptr (Mirror) mirror = mirror_choose (NULL);
-
-    mirror_option = g_strdup (mirror->name);
-  }
-
-  g_autofree char *resolved = backup_resolve (text);
-  AUTO_SPEC *spec = spec_parse_region (resolved, NULL);
-  if (spec != NULL && !spec->is_uri && !g_file_test (spec->absolute, G_FILE_TEST_EXISTS))
+  if (resolved == NULL)
     show_preview (NULL);
   else
     preview_rule (resolved, &now);
@@ -90,7 +82,7 @@ void
 command_backup_prune (char **arguments)
 {
   g_autofree struct backup_keep *keep = backup_parse_keep ();
-  g_autofree char *spec = backup_resolve (arguments[0]);
+  g_autofree char *spec = resolve_for_removal (arguments[0]);
   unsigned int removed;
 
   if (options.dry_run) {
@@ -103,28 +95,6 @@ command_backup_prune (char **arguments)
     value_print (g_variant_new_parsed ("{'removed': <%u>}", removed));
   else
     printf ("%u %s removed\n", removed, removed == 1 ? "point is" : "points are");
-}
-
-/* Another host may have a mirror of the same name, so an address alone does not name its backup. */
-static void
-check_meant (const struct deletion *d, const char *uuid)
-{
-  g_autoptr (GPtrArray) mirrors = mirrors_list ();
-  bool has_other = false;
-  AUTO_MACHINE m;
-
-  if (!machine_parse (&m, d->given) || strcmp (d->given, d->spec) == 0)
-    return;
-  for (guint i = 0; i < mirrors->len; i++) {
-    const struct mirror *mirror = mirrors->pdata[i];
-
-    if (mirror_is_of (mirror, uuid))
-      return;
-    has_other |= mirror_option == NULL || strcmp (mirror->name, mirror_option) == 0;
-  }
-  if (has_other)
-    die ("%s: that backup is of no mirror of this host; to delete it, name it as %s", d->given,
-         d->spec);
 }
 
 /* No lock shows that a backup to a plain export is running. */
@@ -140,10 +110,10 @@ confirm_target (void *deletion, const struct backup_header *image)
                      *image->name != '\0' ? " of mirror " : "", image->name);
   gboolean is_running;
 
-  check_meant (d, image->uuid);
   if (listed != NULL && g_variant_lookup (listed, "running", "b", &is_running) && is_running)
     die ("a backup to '%s' is running; wait for it, or end its dmioctl", name);
   confirm_deletion (warning);
+  d->mark = tell_damage_mark (image);
   d->uuid = listed != NULL ? g_strdup (image->uuid) : NULL;
 }
 
@@ -159,12 +129,12 @@ count_removal (void *deletion, const struct backup_header *image, const struct h
 void
 command_backup_delete (char **arguments)
 {
-  g_autofree char *spec = backup_resolve (arguments[0]), *line = escape_line (spec);
-  struct deletion d = { arguments[0], .spec = spec };
+  g_autofree char *spec = resolve_for_removal (arguments[0]), *line = escape_line (spec);
+  struct deletion d = { .spec = spec };
 
   if (archive_find_at (spec) != NULL)
     die ("%s: this command deletes all points; 'dmioctl backup prune --keep' removes some",
-         d.given);
+         arguments[0]);
   if (options.dry_run) {
     g_autoptr (Archive) a = archive_open (&tool_task, spec);
 
@@ -176,9 +146,10 @@ command_backup_delete (char **arguments)
     &tool_task, spec,
     &(struct target_deletion){ options.force, confirm_target, { count_removal, &d } }));
   if (d.uuid != NULL)
-    tell_volume (d.uuid, "backup_forget", spec, NULL);
+    tell_deletion (spec, d.uuid);
   else
     note ("if its mirror still lists it, use 'dmioctl backup forget' there");
+  tell_remove_mark (d.mark);
   g_free (d.uuid);
   if (options.as_json)
     value_print (g_variant_new_parsed ("{'removed': <%u>}", d.removed));

@@ -62,13 +62,30 @@ read_as_systemd (const char **text)
   return g_strndup (value->str, length);
 }
 
+/* In words for a shell, a '#' between quotes begins no comment.  Returns the value of such a LINE
+ * without its comment, or NULL.
+ */
+static char *
+shell_words_of (const char *line)
+{
+  g_auto (GStrv) parts =
+    g_regex_split_simple ("^(?i:options|exec)\\s*=\\s*+(?![\"'#])"
+                          "((?:\\\\.?|\"(?:\\\\.|[^\"])*+\"|'[^']*'|(?<!\\s)#|[^#])*+)",
+                          line, G_REGEX_RAW, 0);
+
+  return g_strv_length (parts) > 1 ? g_strdup (g_strchomp (parts[1])) : NULL;
+}
+
 /* Both syntaxes take these lines, but only one as they are meant: a line that is continued, and a
  * variable in capitals with an escape.
  */
 static bool
 is_for_systemd (const char *line)
 {
-  return g_regex_match_simple ("^[^#]*\\\\$|^[A-Z_0-9]+\\s*=[^#]*\\\\[ $`\\\\]", line, G_REGEX_RAW,
+  g_autofree char *words = shell_words_of (line);
+
+  return (words != NULL && g_str_has_suffix (words, "\\") && g_str_has_suffix (line, words)) ||
+         g_regex_match_simple ("^[^#]*\\\\$|^[A-Z_0-9]+\\s*=[^#]*\\\\[ $`\\\\]", line, G_REGEX_RAW,
                                0);
 }
 
@@ -90,9 +107,14 @@ parse_entry (const char *path, const char *text, struct config_entry *entry)
   const bool is_parsed = entry->key != NULL;
   g_free (entry->key);
   entry->key = g_strndup (text, n);
-  if (is_parsed)
+
+  char *words = is_parsed ? shell_words_of (line) : NULL;
+  if (is_parsed && words == NULL)
     return text + strlen (line);
   g_free (entry->value);
+  entry->value = words;
+  if (words != NULL)
+    return text + strlen (line);
   entry->value = why == NULL || !g_ascii_islower (*text) ? read_as_systemd (&rest) : NULL;
   if (entry->value == NULL)
     die ("%s:%u: %s", path, entry->line, why ?: "a closing quote is missing");

@@ -16,6 +16,7 @@
 
 #include "backup/target/archive.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/resolve.h"
 #include "tool/backup/tell.h"
 #include "tool/options.h"
 #include "tool/service/daemon.h"
@@ -93,7 +94,7 @@ await_end (struct serving *s)
 void
 command_backup_serve (char **arguments)
 {
-  g_autofree char *spec = backup_resolve (arguments[0]);
+  g_autofree char *spec = resolve_for_reading (arguments[0]);
   g_autofree char *target = g_strndup (spec, strlen (spec) - strlen (archive_find_at (spec) ?: ""));
   g_autoptr (GError) error = NULL;
   struct point *trial = archive_open_point (&tool_task, spec);

@@ -5,7 +5,8 @@
 
 /* A snapshot of a rule is known by its name, such as 20270102-150000-60a3f1: the local time, two
  * digits for its offset from UTC, and four that check the rest.  So it needs no more room in the
- * log than any other, and any release can keep it.  No user gets such a name.
+ * log than any other, and any release can keep it.  No user gets such a name.  Once the clock has
+ * been set back, names end in -1, then in -2, and so on, which keeps the order of taking.
  */
 
 #include <config.h>
@@ -26,7 +27,8 @@
 
 #define DATE_LENGTH 8
 #define TIME_LENGTH 15
-#define NAME_LENGTH 22
+#define PLAIN_LENGTH 22
+#define NAME_LENGTH 33
 #define OFFSET_STEP 900
 #define OFFSET_ZERO 0x60
 
@@ -38,6 +40,7 @@
 struct timed {
   char name[NAME_LENGTH + 1];
   struct retention_point point;
+  unsigned int setbacks; /* of the clock, before it was taken */
   enum { INCOMPLETE, DAMAGED, WHOLE } state;
   bool is_kept;
 };
@@ -49,23 +52,26 @@ struct timed {
  */
 
 static char *
-name_of (struct retention_point p)
+name_of (const struct timed *t)
 {
+  const struct retention_point p = t->point;
   const int steps = p.utc_offset / OFFSET_STEP;
   g_autoptr (GDateTime) local =
     g_date_time_new_from_unix_utc (p.time + (int64_t)steps * OFFSET_STEP);
   g_autofree char *time = g_date_time_format (local, "%Y%m%d-%H%M%S");
   g_autofree char *stem = g_strdup_printf ("%s-%02x", time, (unsigned int)(OFFSET_ZERO + steps));
-  g_autofree char *check = g_compute_checksum_for_string (G_CHECKSUM_SHA256, stem, -1);
+  g_autofree char *end = t->setbacks > 0 ? g_strdup_printf ("-%u", t->setbacks) : g_strdup ("");
+  g_autofree char *checked = g_strconcat (stem, end, NULL);
+  g_autofree char *check = g_compute_checksum_for_string (G_CHECKSUM_SHA256, checked, -1);
 
   check[0] = (char)('a' + check[0] % 6); /* a user's name may end in microseconds */
-  return g_strdup_printf ("%s%.4s", stem, check);
+  return g_strdup_printf ("%s%.4s%s", stem, check, end);
 }
 
 static bool
-parse_name (const char *name, struct retention_point *p)
+parse_name (const char *name, struct timed *t)
 {
-  if (!g_regex_match_simple ("^\\d{8}-\\d{6}-[0-9a-f]{6}$", name, G_REGEX_RAW, 0))
+  if (!g_regex_match_simple ("^\\d{8}-\\d{6}-[0-9a-f]{6}(-\\d{1,9})?$", name, G_REGEX_RAW, 0))
     return false;
 
   g_autofree char *text = g_strdup_printf ("%.8sT%.6sZ", name, name + DATE_LENGTH + 1);
@@ -74,9 +80,11 @@ parse_name (const char *name, struct retention_point *p)
     ((int)(g_ascii_strtoull (name + TIME_LENGTH + 1, NULL, 16) >> 16) - OFFSET_ZERO) * OFFSET_STEP;
   if (local == NULL)
     return false;
-  *p = (struct retention_point){ g_date_time_to_unix (local) - offset, .utc_offset = offset };
+  t->setbacks =
+    name[PLAIN_LENGTH] == '-' ? g_ascii_strtoull (name + PLAIN_LENGTH + 1, NULL, 10) : 0;
+  t->point = (struct retention_point){ g_date_time_to_unix (local) - offset, .utc_offset = offset };
 
-  g_autofree char *right = name_of (*p);
+  g_autofree char *right = name_of (t);
   return strcmp (name, right) == 0;
 }
 
@@ -84,13 +92,13 @@ char *
 snapshot_rule_complete (const char *argument, const char *fallback)
 {
   const char *text = argument ?: "", *at = strchr (text, '@'), *name = at != NULL ? at + 1 : text;
-  struct retention_point point;
+  struct timed timed;
 
   if (options.keep != NULL && *name != '\0')
     die ("%s: with --keep a snapshot is named by its time; name only the mirror, with -m", text);
   if (options.keep == NULL && options.dry_run)
     die ("--dry-run shows what a rule would delete; say --keep RULE");
-  if (parse_name (name, &point))
+  if (parse_name (name, &timed))
     die ("%s: --keep would prune a snapshot of that name; choose another", text);
   return g_strconcat (text, argument == NULL || options.keep != NULL ? fallback : "", NULL);
 }
@@ -100,17 +108,18 @@ snapshot_rule_complete (const char *argument, const char *fallback)
  */
 
 static int
-by_time (const void *a, const void *b)
+by_order_of_taking (const void *a, const void *b)
 {
-  const int64_t x = ((const struct timed *)a)->point.time,
-                y = ((const struct timed *)b)->point.time;
+  const struct timed *x = a, *y = b;
 
-  return (x > y) - (x < y);
+  if (x->setbacks != y->setbacks)
+    return x->setbacks > y->setbacks ? 1 : -1;
+  return (x->point.time > y->point.time) - (x->point.time < y->point.time);
 }
 
-/* Nothing shows when a snapshot that is dated after NOW was taken, so that is left alone. */
+/* Those up to LAST, unless that is NULL. */
 static GArray *
-list_timed (snapshot_ask *ask, const struct server *s, int64_t now, unsigned int *ahead)
+list_timed (snapshot_ask *ask, const struct server *s, const struct timed *last)
 {
   g_autofree char *why = NULL;
   g_autoptr (GVariant) status = ask (s, "status", no_params (), &why);
@@ -122,7 +131,6 @@ list_timed (snapshot_ask *ask, const struct server *s, int64_t now, unsigned int
   g_autoptr (GPtrArray) all = value_get_list (snapshots, "list");
   GArray *list = g_array_new (FALSE, FALSE, sizeof (struct timed));
 
-  *ahead = 0;
   for (guint i = 0; i < all->len; i++) {
     const char *name = value_get_string (all->pdata[i], "name") ?: "",
                *state = value_get_string (all->pdata[i], "state") ?: "";
@@ -131,14 +139,11 @@ list_timed (snapshot_ask *ask, const struct server *s, int64_t now, unsigned int
                                                                     DAMAGED };
 
     g_strlcpy (t.name, name, sizeof t.name);
-    if (!parse_name (name, &t.point) || strcmp (state, "making") == 0)
-      continue;
-    if (t.point.time > now)
-      ++*ahead;
-    else
+    if (parse_name (name, &t) && strcmp (state, "making") != 0 &&
+        (last == NULL || by_order_of_taking (&t, last) <= 0))
       g_array_append_val (list, t);
   }
-  g_array_sort (list, by_time);
+  g_array_sort (list, by_order_of_taking);
   return list;
 }
 
@@ -180,15 +185,25 @@ apply_rule (GArray *list, GArray *unwanted)
  * The command
  */
 
-static void
-preview (GArray *list, struct retention_point next)
+/* Those of LIST that go before NEXT is made, and after that unless it is NULL. */
+static GArray *
+list_unwanted (GArray *list, const struct timed *next)
 {
-  g_autoptr (GArray) unwanted = g_array_new (FALSE, FALSE, sizeof (struct timed));
+  g_autoptr (GArray) rest = g_array_copy (list);
+  GArray *unwanted = g_array_new (FALSE, FALSE, sizeof (struct timed));
+
+  apply_rule (rest, unwanted);
+  if (next != NULL)
+    apply_rule (g_array_append_vals (rest, next, 1), unwanted);
+  return unwanted;
+}
+
+static void
+preview (GArray *list, const struct timed *next)
+{
+  g_autoptr (GArray) unwanted = list_unwanted (list, next);
   g_auto (GVariantBuilder) json = MESSAGE_LIST;
 
-  apply_rule (list, unwanted);
-  g_array_append_vals (list, &(struct timed){ .point = next, .state = WHOLE }, 1);
-  apply_rule (list, unwanted);
   for (guint i = 0; i < unwanted->len; i++)
     if (options.as_json)
       g_variant_builder_add_parsed (&json, "{'name': <%s>}", TIMED (unwanted, i)->name);
@@ -202,11 +217,10 @@ preview (GArray *list, struct retention_point next)
 
 /* The server makes an event of each deletion, and knows the readers. */
 static void
-prune (snapshot_ask *ask, const struct server *s, GArray *list)
+prune (snapshot_ask *ask, const struct server *s, GArray *list, const struct timed *next)
 {
-  g_autoptr (GArray) unwanted = g_array_new (FALSE, FALSE, sizeof (struct timed));
+  g_autoptr (GArray) unwanted = list_unwanted (list, next);
 
-  apply_rule (list, unwanted);
   for (guint i = 0; i < unwanted->len; i++) {
     const struct timed *t = TIMED (unwanted, i);
     g_autofree char *why = NULL;
@@ -231,8 +245,26 @@ report_death (void *unused)
   tell_reason (socket_path, "snapshot_failed", die_reason ());
 }
 
+/* No rule is stored, but the last one has left nothing to prune.  A refusal is no failure. */
 static void
-warn_of_trouble (unsigned int ahead)
+confirm_narrowing (GArray *list, const struct timed *next)
+{
+  g_autoptr (GArray) at_once = list_unwanted (list, NULL), all = list_unwanted (list, next);
+  g_autofree char *warning = g_strdup_printf (
+    "--keep %s removes %u of the snapshots; --dry-run shows which", options.keep, all->len);
+  bool is_narrower = false;
+
+  for (guint i = 0; i < at_once->len; i++)
+    is_narrower |= TIMED (at_once, i)->state != INCOMPLETE;
+  if (!is_narrower || options.yes)
+    return;
+  die_forget_undo ();
+  confirm (warning, "Go on?");
+  die_add_undo (report_death, NULL);
+}
+
+static void
+warn_of_trouble (bool is_set_back)
 {
   g_autofree struct backup_keep *keep = backup_parse_keep ();
   const char *control = options.dry_run ? NULL : socket_path;
@@ -242,40 +274,66 @@ warn_of_trouble (unsigned int ahead)
                   "the rule %s keeps up to %u snapshots, but the log has room for about %d; narrow "
                   "it, or use 'dmioctl backup --keep'",
                   options.keep, retention_total (keep), MOST_SNAPSHOTS);
-  if (ahead > 0)
-    tell_warning (control, "some snapshots have a time in the future, and are not pruned; set the "
-                           "clock, or delete them");
+  if (is_set_back)
+    tell_warning (control, "the last snapshot has a time in the future; check the clock");
 }
 
 char *
 snapshot_rule_begin (snapshot_ask *ask, const struct server *s)
 {
-  struct retention_point next = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
-  unsigned int ahead;
+  struct timed next = { .point = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC)),
+                        .state = WHOLE };
 
   if (!options.dry_run)
     die_add_undo (report_death, NULL);
 
-  g_autoptr (GArray) list = list_timed (ask, s, next.time + TOLERANCE, &ahead);
-  warn_of_trouble (ahead);
-  if (list->len > 0) /* the new one has to come last */
-    next.time = MAX (next.time, TIMED (list, list->len - 1)->point.time + 1);
+  g_autoptr (GArray) list = list_timed (ask, s, NULL);
+  const struct timed last =
+    list->len > 0 ? *TIMED (list, list->len - 1) : (struct timed){ .setbacks = 0 };
+  const bool is_set_back = last.point.time > next.point.time + TOLERANCE;
+  warn_of_trouble (is_set_back);
+  next.setbacks = last.setbacks + is_set_back;
+  if (!is_set_back) /* the new one has to come last */
+    next.point.time = MAX (next.point.time, last.point.time + 1);
   if (options.dry_run)
-    preview (list, next);
-  else
-    prune (ask, s, list);
-  return name_of (next);
+    preview (list, &next);
+  else {
+    confirm_narrowing (list, &next);
+    prune (ask, s, list, NULL);
+  }
+  return name_of (&next);
+}
+
+void
+snapshot_rule_create (snapshot_ask *ask, const struct server *s, const char *name, GVariant *params)
+{
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) owned = g_variant_ref_sink (params);
+  g_autoptr (GVariant) status = ask (s, "snapshot_create", owned, &why);
+  struct timed next = { .state = WHOLE };
+
+  if (status == NULL && strstr (why, "the log has no room") != NULL && parse_name (name, &next)) {
+    g_autoptr (GArray) list = list_timed (ask, s, &next);
+
+    tell_warning (socket_path, "the log is full, so snapshots are pruned before the new one is "
+                               "made; delete one that has a name, or narrow the rule");
+    prune (ask, s, list, &next);
+    g_clear_pointer (&why, g_free);
+    status = ask (s, "snapshot_create", owned, &why);
+  }
+  if (status == NULL)
+    die ("%s", why);
+  confirm_print_remarks (status);
 }
 
 void
 snapshot_rule_end (snapshot_ask *ask, const struct server *s, const char *name)
 {
-  struct retention_point made = { .time = 0 };
-  unsigned int ahead;
+  struct timed made = { .setbacks = 0 };
 
   die_add_undo (report_death, NULL);
   parse_name (name, &made);
 
-  g_autoptr (GArray) list = list_timed (ask, s, made.time, &ahead);
-  prune (ask, s, list);
+  g_autoptr (GArray) list = list_timed (ask, s, &made);
+  prune (ask, s, list, NULL);
 }

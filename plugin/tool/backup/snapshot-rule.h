@@ -24,6 +24,11 @@ extern char *snapshot_rule_complete (const char *argument, const char *fallback)
  * with g_free.  From then on the volume hears why dmioctl dies.
  */
 extern char *snapshot_rule_begin (snapshot_ask *ask, const struct server *s);
+/* Call snapshot_create with the floating PARAMS, also without a rule.  If the log is full, those
+ * that the rule would prune afterwards go first.
+ */
+extern void snapshot_rule_create (snapshot_ask *ask, const struct server *s, const char *name,
+                                  GVariant *params);
 /* That snapshot is made: prune again. */
 extern void snapshot_rule_end (snapshot_ask *ask, const struct server *s, const char *name);
 

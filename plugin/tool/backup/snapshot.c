@@ -241,7 +241,7 @@ command_snapshot_create (char **arguments)
     g_socket_set_timeout (g_socket_connection_get_socket (G_SOCKET_CONNECTION (s.stream)),
                           hook_timeout ());
   hook_freeze (&hook, options.exec);
-  g_variant_unref (ask (&s, "snapshot_create", params));
+  snapshot_rule_create (try_to_ask, &s, name, params);
   hook_thaw (&hook);
 
   const bool is_thawed = hook_end (&hook);

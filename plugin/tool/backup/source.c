@@ -26,8 +26,8 @@ struct source {
   int fd;
   int timeout; /* msec */
   struct extents extents;
-  unsigned int mount_depth;
-  bool is_copying;
+  struct backup_hints hints;
+  bool has_hints, is_copying;
 };
 
 static void __attribute__ ((__noreturn__))
@@ -141,24 +141,28 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
   s->fd = g_socket_get_fd (g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream)));
   if (!g_unix_set_fd_nonblocking (s->fd, FALSE, NULL))
     die_of_server ();
-  s->mount_depth = ask (s, (struct wire_message){ WIRE_BEGIN, .bytes = strlen (target) }, target).a;
+  s->has_hints =
+    ask (s, (struct wire_message){ WIRE_BEGIN, true, .bytes = strlen (target) }, target).bytes != 0;
+  if (s->has_hints && !wire_receive (s->fd, &s->hints, sizeof s->hints))
+    die_of_server ();
   die_add_undo (report_failure, s);
   return s;
 }
 
-unsigned int
-source_mount_depth (const struct source *s)
+const struct backup_hints *
+source_hints (const struct source *s)
 {
-  return s->mount_depth;
+  return &s->hints;
 }
 
 void
-source_end (struct source *s, const char *failure, unsigned int mount_depth)
+source_end (struct source *s, const char *failure, const struct backup_hints *hints)
 {
   struct wire_message m;
 
-  send_request (s, (struct wire_message){ WIRE_DONE, mount_depth, .bytes = strlen (failure) },
-                failure);
+  if (s->has_hints)
+    send_request (s, (struct wire_message){ WIRE_HINTS, .bytes = sizeof *hints }, hints);
+  send_request (s, (struct wire_message){ WIRE_DONE, .bytes = strlen (failure) }, failure);
   if (!await_message (s, &m))
     die_of_server ();
 

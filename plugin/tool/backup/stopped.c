@@ -4,7 +4,8 @@
  */
 
 /* A stopped volume gets a server without clients for the time of its backup.  On machines, that
- * gives way to any start (Q14).  Elsewhere 'dmioctl start' waits for it.
+ * gives way to any start (Q14).  Elsewhere 'dmioctl start' waits for it.  Any server that can write
+ * drops a leg that is absent, so none is started while such a leg is still in sync.
  */
 
 #include <config.h>
@@ -12,11 +13,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "control/attachment.h"
 #include "host/call.h"
 #include "tool/backup/backup.h"
 #include "tool/die.h"
+#include "tool/disks/member.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
 #include "tool/machines/own-server.h"
 #include "tool/machines/this-host.h"
@@ -45,7 +49,27 @@ use_server (const char *control)
 {
   socket_path = g_strdup (control);
   own.parent = getpid ();
+  own_server_show_warnings ();
   on_exit (end_server, NULL);
+}
+
+static void __attribute__ ((__noreturn__))
+die_of_absence (const struct mirror *mirror, const char *leg)
+{
+  die ("mirror '%s' is stopped, and its leg %s cannot be used, so a backup would put that out of "
+       "sync; bring it back, or go on without it by 'dmioctl start %s'",
+       mirror->name, leg, mirror->name);
+}
+
+static void
+check_legs_on_machines (const struct mirror *mirror, const struct inventory_volume *v)
+{
+  for (guint i = 0; i < v->legs->len && v->server == NULL; i++) {
+    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+
+    if (!leg->is_found && v->log->legs[leg->slot].state == DM_LOG_IN_SYNC)
+      die_of_absence (mirror, v->log->legs[leg->slot].names.id);
+  }
 }
 
 static void
@@ -54,7 +78,10 @@ serve_on_machines (const struct mirror *mirror)
   g_autofree char *why = NULL;
 
   own.all = known_inventory (NULL, SHARED_TIMEOUT);
-  own.callee = callee_open (this_host (), known_volume_or_die (own.all, mirror), &why);
+
+  const struct inventory_volume *v = known_volume_or_die (own.all, mirror);
+  check_legs_on_machines (mirror, v);
+  own.callee = callee_open (this_host (), v, &why);
   if (own.callee == NULL)
     die ("mirror '%s' is not running here: %s", mirror->name, why);
   if (callee_control (own.callee) == NULL)
@@ -65,22 +92,79 @@ serve_on_machines (const struct mirror *mirror)
     use_server (callee_control (own.callee));
 }
 
-static void
-serve_here (const struct mirror *mirror)
+static struct own_server *
+start_here (const struct mirror *mirror, bool is_read_only)
 {
   g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
   g_autofree char *why = NULL;
   bool is_for_now;
 
-  mirror_lock (mirror);
-  if (!rpc_client_is_stopped (mirror))
-    return;
+  if (is_read_only)
+    own_volume_add (parameters, "readonly", "yes");
   own_volume_add (parameters, "config", mirror->config);
   own_volume_add (parameters, "voters", mirror->voters);
   own_volume_add (parameters, "journal", mirror->journal);
-  own.local = own_server_start (NULL, parameters, &is_for_now, &why);
-  if (own.local == NULL)
+
+  struct own_server *s = own_server_start (NULL, parameters, &is_for_now, &why);
+  if (s == NULL)
     die ("mirror '%s' is not running, and cannot be started: %s", mirror->name, why);
+  return s;
+}
+
+static bool
+copy_has_in_sync (GVariant *copy, uint64_t leg)
+{
+  g_autofree char *place = escape_undo (value_get_string (copy, "place") ?: "");
+  g_auto (Member) member = member_read (place);
+
+  FOR_EACH_SLOT (i, member.membership)
+    if (member.membership->log.legs[i].number == leg)
+      return member.membership->log.legs[i].state == DM_LOG_IN_SYNC;
+  return false;
+}
+
+static bool
+is_recorded_in_sync (GVariant *status, uint64_t leg)
+{
+  g_autoptr (GVariant) log = value_get_object (status, "log");
+  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
+  gboolean is_used;
+
+  for (guint i = 0; i < copies->len; i++)
+    if (g_variant_lookup (copies->pdata[i], "in_use", "b", &is_used) && is_used &&
+        copy_has_in_sync (copies->pdata[i], leg))
+      return true;
+  return false;
+}
+
+/* A server that only reads shows which legs a start would find. */
+static void
+check_legs_here (const struct mirror *mirror)
+{
+  struct own_server *s = start_here (mirror, true);
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = try_to_call_mirror (
+    &(struct mirror){ .control = (char *)own_server_control (s) }, "status", no_params (), &why);
+
+  own_server_stop (s);
+  if (status == NULL)
+    die ("%s", why);
+
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+  for (guint i = 0; i < legs->len; i++)
+    if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "missing") == 0 &&
+        is_recorded_in_sync (status, value_get_number (legs->pdata[i], "number")))
+      die_of_absence (mirror, value_get_string (legs->pdata[i], "spec"));
+}
+
+static void
+serve_here (const struct mirror *mirror)
+{
+  mirror_lock (mirror);
+  if (!rpc_client_is_stopped (mirror))
+    return;
+  check_legs_here (mirror);
+  own.local = start_here (mirror, false);
   use_server (own_server_control (own.local));
 }
 

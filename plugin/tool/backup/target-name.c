@@ -55,9 +55,11 @@ target_name_expand (const char *text, unsigned int timeout)
 {
   g_autofree char *export = export_of (text, NULL);
   g_autofree char *address = export != NULL ? machine_address_of (export, REPLICA_LEG) : NULL;
+  AUTO_SPEC *spec = address != NULL ? spec_parse_region (text, NULL) : NULL;
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
-  g_auto (GStrv) exports =
-    address != NULL ? machine_list (&(struct machine){ .address = address }, timeout, &why) : NULL;
+  g_auto (GStrv) exports = spec != NULL ? machine_list (&(struct machine){ .address = address },
+                                                        timeout ?: spec->timeout, &why) :
+                                          NULL;
 
   return exports != NULL ? g_steal_pointer (&export) : g_strdup (text);
 }
@@ -74,22 +76,56 @@ target_name_find (GVariant *status, const char *name)
   return NULL;
 }
 
+const char *
+target_name_of_volume (GVariant *status)
+{
+  return value_get_string (status, "name") ?: value_get_string (status, "uuid");
+}
+
+static bool
+leads_to (const char *text, const char *backup, const char *volume)
+{
+  g_autofree char *export = export_of (text, volume);
+  AUTO_SPEC *a = spec_parse_at_start (export ?: text, false, NULL);
+  AUTO_SPEC *b = spec_parse_at_start (backup, false, NULL);
+
+  return machine_is_backup (a) && machine_is_backup (b) && !a->has_sector && !b->has_sector &&
+         strcmp (a->volume, b->volume) == 0 && machine_same_address (a->machine, b->machine);
+}
+
+bool
+target_name_is_same (const char *a, const char *b, const char *volume)
+{
+  AUTO_MACHINE x = { .address = NULL };
+  AUTO_MACHINE y = { .address = NULL };
+
+  if (machine_parse (&x, a) && machine_parse (&y, b))
+    return machine_same_address (x.address, y.address);
+  return leads_to (a, b, volume) || leads_to (b, a, volume);
+}
+
+char **
+target_names_in (GVariant *status, const char *text)
+{
+  g_autofree char *name = target_name (text);
+  g_autoptr (GPtrArray) backups = value_get_list (status, "backups");
+  GPtrArray *names = g_ptr_array_new ();
+
+  for (guint i = 0; i < backups->len; i++) {
+    g_autofree char *listed = escape_undo (value_get_string (backups->pdata[i], "target") ?: "");
+    const bool is_exact = strcmp (name, listed) == 0;
+
+    if (is_exact || target_name_is_same (name, listed, target_name_of_volume (status)))
+      g_ptr_array_insert (names, is_exact ? 0 : -1, g_steal_pointer (&listed));
+  }
+  g_ptr_array_add (names, NULL);
+  return (char **)g_ptr_array_free (names, FALSE);
+}
+
 char *
 target_name_in (GVariant *status, const char *text)
 {
-  const char *volume = value_get_string (status, "name") ?: value_get_string (status, "uuid");
-  g_autofree char *name = target_name (text), *export = export_of (name, volume);
-  g_autoptr (GVariant) exact = target_name_find (status, name);
-  g_autoptr (GPtrArray) backups = value_get_list (status, "backups");
+  g_auto (GStrv) names = target_names_in (status, text);
 
-  if (exact != NULL)
-    return g_steal_pointer (&name);
-  for (guint i = 0; i < backups->len; i++) {
-    g_autofree char *listed = escape_undo (value_get_string (backups->pdata[i], "target") ?: "");
-    g_autofree char *other = export_of (listed, volume);
-
-    if (g_strcmp0 (export, listed) == 0 || g_strcmp0 (name, other) == 0)
-      return g_steal_pointer (&listed);
-  }
-  return NULL;
+  return g_strdup (names[0]);
 }

@@ -10,6 +10,8 @@
 #ifndef DMIO_TOOL_BACKUP_TARGET_NAME_H
 #define DMIO_TOOL_BACKUP_TARGET_NAME_H
 
+#include <stdbool.h>
+
 #include <glib.h>
 
 /* As the status has it, but without escapes.  Exits if TEXT is malformed. */
@@ -18,7 +20,16 @@ extern char *target_name (const char *text);
  * else a copy of TEXT.  This may ask the machine.
  */
 extern char *target_name_expand (const char *text, unsigned int timeout);
-/* The name under which the STATUS of a mirror lists that target, or NULL.  This asks nobody. */
+/* What the volume with that STATUS calls its backup on a machine, unless the user names it. */
+extern const char *target_name_of_volume (GVariant *status);
+/* True if A and B are spellings of one backup on a machine.
+ * An address alone stands for the backup of VOLUME, which may be NULL.
+ */
+extern bool target_name_is_same (const char *a, const char *b, const char *volume);
+/* The names under which the STATUS of a mirror lists that target, to be freed with g_strfreev:
+ * earlier releases have listed each spelling.  And the best of them, or NULL.  These ask nobody.
+ */
+extern char **target_names_in (GVariant *status, const char *text);
 extern char *target_name_in (GVariant *status, const char *text);
 /* That object of the list, or NULL. */
 extern GVariant *target_name_find (GVariant *status, const char *name);

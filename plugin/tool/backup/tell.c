@@ -6,8 +6,12 @@
 #include <config.h>
 
 #include <inttypes.h>
+#include <unistd.h>
 
+#include "backup/target/archive.h"
 #include "control/message.h"
+#include "devices/write-gate.h"
+#include "host/files.h"
 #include "tool/backup/target-name.h"
 #include "tool/backup/tell.h"
 #include "tool/die.h"
@@ -53,7 +57,8 @@ send_to (const char *control, const char *method, GVariant *params)
   return result != NULL;
 }
 
-void
+/* Call METHOD with the name that the volume has for TARGET, and with TO unless that is NULL. */
+static void
 tell_volume (const char *uuid, const char *method, const char *target, const char *to)
 {
   g_autoptr (GVariant) status = tell_status (uuid);
@@ -78,8 +83,59 @@ tell_removal (void *target, const struct backup_header *image, const struct hist
 }
 
 void
+tell_deletion (const char *target, const char *uuid)
+{
+  g_autoptr (GVariant) status = tell_status (uuid);
+  g_auto (GStrv) names = status != NULL ? target_names_in (status, target) : NULL;
+
+  for (char **name = names; name != NULL && *name != NULL; name++)
+    tell_volume (uuid, "backup_forget", *name, NULL);
+}
+
+/* NULL if the volume is not known here. */
+static char *
+path_of_mark (const struct backup_header *image)
+{
+  g_autoptr (Host) host = mirrors_new_host ();
+  g_autoptr (Mirror) mirror = host_mirror_of (host, image->uuid);
+
+  return mirror != NULL ? g_strdup_printf ("%s/%s@%" PRIx64 ".damaged", host->state, mirror->name,
+                                           image->instant) :
+                          NULL;
+}
+
+char *
+tell_damage_mark (const struct backup_header *image)
+{
+  g_autofree char *mark = path_of_mark (image);
+
+  return mark != NULL && access (mark, F_OK) == 0 ? g_steal_pointer (&mark) : NULL;
+}
+
+void
+tell_remove_mark (char *mark)
+{
+  struct stat st;
+  const int err = mark != NULL && lstat (mark, &st) == 0 ? write_gate_remove (mark, &st) : 0;
+
+  if (err != 0)
+    note ("%s cannot be removed: %s", mark, g_strerror (err));
+  g_free (mark);
+}
+
+/* The header is read again, since updates go on beside a reader. */
+void
 tell_damage (const char *target, const char *uuid)
 {
+  const struct task task = { note, .is_interrupted = die_is_interrupted };
+  struct backup_header image;
+  g_autofree char *why = NULL;
+  g_autofree char *mark = archive_peek (&task, target, &image) ? path_of_mark (&image) : NULL;
+
+  if (mark == NULL || !host_make_directory_of (mark, &why) || !host_write_file (mark, "", &why))
+    note ("%s: its mirror may not hear of the damage; make its next backup with --full", target);
+  if (why != NULL)
+    note ("%s", why);
   tell_volume (uuid, "backup_damaged", target, NULL);
 }
 

@@ -14,14 +14,20 @@
 
 /* The status of the volume UUID; NULL if it does not run here. */
 extern GVariant *tell_status (const char *uuid);
-/* Call METHOD of that volume with the name that it has for TARGET, and with TO unless that is NULL.
- */
-extern void tell_volume (const char *uuid, const char *method, const char *target, const char *to);
+/* That volume forgets the TARGET. */
+extern void tell_deletion (const char *target, const char *uuid);
 
 /* For struct history_listener, and for struct task. */
 extern void tell_removal (void *target, const struct backup_header *image,
                           const struct history_entry *entry);
 extern void tell_damage (const char *target, const char *uuid);
+
+/* The volume may be stopped, or know the target by another path.  So tell_damage also leaves an
+ * empty file on this host, which is named after the IMAGE.  Returns its path, or NULL if there is
+ * none.  tell_remove_mark takes and frees either.
+ */
+extern char *tell_damage_mark (const struct backup_header *image);
+extern void tell_remove_mark (char *mark);
 
 /* Call METHOD at the socket CONTROL, which may be NULL.  False after a message. */
 extern bool tell_reason (const char *control, const char *method, const char *reason);

@@ -24,6 +24,7 @@
 #define START_SECONDS 120
 #define END_USEC (INT64_C (30) * G_USEC_PER_SEC)
 #define POLL_USEC 10000
+#define MESSAGE_BYTES 65536
 
 struct own_server {
   GPid pid;       /* 0: it has ended */
@@ -32,6 +33,8 @@ struct own_server {
   int messages;   /* its standard error: a file in memory */
   char *control;
 };
+
+static bool shows_warnings;
 
 static GPtrArray *
 command_line (const GPtrArray *parameters, const char *control)
@@ -57,16 +60,39 @@ has_ended (struct own_server *s)
 }
 
 static char *
-last_error (const struct own_server *s)
+last_messages (const struct own_server *s)
 {
-  char text[4096];
   const off_t size = lseek (s->messages, 0, SEEK_END);
-  const ssize_t n =
-    pread (s->messages, text, sizeof text - 1, MAX (size - (off_t)sizeof text + 1, 0));
+  char *text = g_malloc (MESSAGE_BYTES + 1);
+  const ssize_t n = pread (s->messages, text, MESSAGE_BYTES, MAX (size - MESSAGE_BYTES, 0));
 
   text[MAX (n, 0)] = '\0';
+  return text;
+}
 
+static void
+print_warnings (const struct own_server *s)
+{
+  g_autofree char *text = last_messages (s);
+
+  for (const char *at = text; (at = strstr (at, "error: ")) != NULL; at += strcspn (at, "\n")) {
+    at += strlen ("error: ");
+    note ("its server says: %.*s", (int)strcspn (at, "\n"), at);
+  }
+}
+
+void
+own_server_show_warnings (void)
+{
+  shows_warnings = true;
+}
+
+static char *
+last_error (const struct own_server *s)
+{
+  g_autofree char *text = last_messages (s);
   const char *error = g_strrstr (text, "error: ");
+
   if (error == NULL)
     return g_strdup ("the server that was started for it has ended without a word; try again");
   error += strlen ("error: ");
@@ -146,6 +172,8 @@ own_server_start (void *unused, const GPtrArray *parameters, bool *is_for_now, c
 void
 own_server_stop (struct own_server *s)
 {
+  if (shows_warnings) /* before nbdkit complains of the end of its connection */
+    print_warnings (s);
   shutdown (s->connection, SHUT_RDWR); /* a child that hangs may have it open, too */
   close (s->connection);
   end_within (s, END_USEC);

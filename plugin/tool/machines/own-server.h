@@ -20,4 +20,7 @@ extern void own_server_stop (struct own_server *s);
 extern const char *own_server_control (const struct own_server *s);
 extern char *own_server_failure (struct own_server *s);
 
+/* From now on the warnings of such a server are printed when it is stopped. */
+extern void own_server_show_warnings (void);
+
 #endif /* DMIO_TOOL_MACHINES_OWN_SERVER_H */
