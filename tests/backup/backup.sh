@@ -52,6 +52,16 @@ decay ()
   touch -r stamp "$1"
 }
 
+# As refused, but one new file tells the next backup of the rot.
+refused_for_rot ()
+{
+  local before mark='^> .*/m@[0-9a-f]+\.damaged 0$'
+  before=$(inventory)
+  exits 1 "$@"
+  ! diff <(echo "$before") <(inventory) > changes || die "the rot is not marked"
+  [[ $(wc -l < changes) -eq 2 && $(tail -n 1 changes) =~ $mark ]]
+}
+
 # restores SOURCE FILE [OPTION...]: 'create --from SOURCE' gives these bytes.
 restores ()
 {

@@ -125,7 +125,7 @@ sends 64 --overwrite image
 touch -r image stamp
 scribble image 3000000
 touch -r stamp image
-refused 'not whole' import image new
+refused_for_rot 'not whole' import image new
 exits 2 'had rotted, and were written again' backup --full image
 cmp image legs/b
 sends 0 image

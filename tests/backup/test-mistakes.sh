@@ -72,7 +72,7 @@ restored_damaged ()
 {
   dmioctl backup damaged
   scribble damaged 3000000
-  refused 'not whole.*--salvage' create new --from damaged legs/new
+  refused_for_rot 'not whole.*--salvage' create new --from damaged legs/new
   exits 0 'not whole' create new --from damaged --salvage salvaged
   cmp damaged salvaged
   dmioctl destroy new
