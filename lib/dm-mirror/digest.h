@@ -25,4 +25,9 @@ extern uint64_t digest_by_sums (struct dm_mirror *m, sector_t sector, sector_t c
 /* Grows when digests may have changed because writes were lost (F1). */
 extern unsigned int digest_losses (const struct dm_mirror *m);
 
+/* DATA and OTHER are two versions of COUNT sectors.  True if DATA has got that DIGEST by taking
+ * blocks of OTHER; else it is unchanged.  All choices are tried if up to 16 blocks differ.
+ */
+extern bool digest_merge (uint64_t digest, char *data, const char *other, sector_t count);
+
 #endif /* DMIO_DIGEST_H */
