@@ -88,6 +88,18 @@ status_summarize (GVariant *status)
   return g_string_free (line, FALSE);
 }
 
+static bool
+has_whole_snapshot (GVariant *status)
+{
+  g_autoptr (GVariant) all = value_get_object (status, "snapshots");
+  g_autoptr (GPtrArray) list = value_get_list (all, "list");
+
+  for (guint i = 0; i < list->len; i++)
+    if (g_strcmp0 (value_get_string (list->pdata[i], "state"), "whole") == 0)
+      return true;
+  return false;
+}
+
 static void
 print_damage (GVariant *status)
 {
@@ -104,6 +116,9 @@ print_damage (GVariant *status)
   if (ranges->len > MOST_PRINTED)
     printf ("damage: %u more places; 'dmioctl status --json' lists all\n",
             ranges->len - MOST_PRINTED);
+  if (ranges->len > 0 && has_whole_snapshot (status))
+    printf ("  if no scrub repairs that, copy the data from a snapshot, or roll back to one, even "
+            "a second time\n");
 }
 
 void
