@@ -12,11 +12,11 @@
 #include <sys/stat.h>
 
 #include "backup/catalog.h"
+#include "config/record-room.h"
 #include "dm-log/record.h"
 
 #define ID "%011" PRIx64
 #define IMAGE ".img"
-#define MAX_COMBINED_BLOCKS 8
 
 static int
 by_id (const void *a, const void *b)
@@ -66,6 +66,16 @@ catalog_write (struct record *record, const struct catalog_entry *e)
   record_remove (record, RECORD_SNAPSHOT, old);
   if (e->state != CATALOG_NONE)
     record_add (record, RECORD_SNAPSHOT, line);
+}
+
+void
+catalog_make_room (struct record *record)
+{
+  g_autoptr (GArray) catalog = catalog_read (record);
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DELETED && !record_room_admits (record, RECORD_SNAPSHOT))
+      catalog_write (record, &(struct catalog_entry){ .id = e->id });
 }
 
 struct catalog_entry
@@ -121,6 +131,15 @@ catalog_owns_file (const struct catalog_entry *e, const char *file)
   return g_str_has_suffix (image, end);
 }
 
+bool
+catalog_knows_file (const GArray *catalog, const char *file)
+{
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (catalog_owns_file (e, file))
+      return true;
+  return false;
+}
+
 char *
 catalog_folder_name (const struct record *record, const char *uuid)
 {
@@ -168,29 +187,10 @@ struct open_snapshot {
   bool is_pinned; /* there */
 };
 
-/* If many blocks differ, only one of DATA may be wrong. */
 bool
 catalog_combine (const struct label *l, uint64_t index, char *data, const char *other)
 {
-  const uint64_t bytes = extents_bytes (l->header.extents, index);
-  g_autofree char *own = g_memdup2 (data, bytes);
-  uint64_t offsets[EXTENT_MAX_BYTES / DM_SUM_BYTES];
-  unsigned int n = 0;
-
-  for (uint64_t at = 0; at < bytes; at += DM_SUM_BYTES)
-    if (memcmp (own + at, other + at, MIN (DM_SUM_BYTES, bytes - at)) != 0)
-      offsets[n++] = at;
-
-  const bool are_few = n <= MAX_COMBINED_BLOCKS;
-  for (unsigned int choice = are_few ? 1U << n : n; choice-- > 0;) {
-    for (unsigned int i = 0; i < n; i++)
-      if (are_few ? choice >> i & 1 : choice == i)
-        memcpy (data + offsets[i], other + offsets[i], MIN (DM_SUM_BYTES, bytes - offsets[i]));
-    if (label_matches (l, index, data))
-      return true;
-    memcpy (data, own, bytes);
-  }
-  return false;
+  return digest_merge (l->digests[index], data, other, extents_sectors (l->header.extents, index));
 }
 
 /* Keep the first wrong copy of an extent that is more than a gap, which reads as zeroes. */
@@ -253,14 +253,37 @@ pin (struct open_snapshot *c)
     c->is_pinned = folder_pin (c->folders->pdata[c->good], c->point.label.header.number) == 0;
 }
 
+static gboolean
+is_at (const void *folder, const void *location)
+{
+  return strcmp (folder_location (folder), location) == 0;
+}
+
+/* True if any is new.  LOCATIONS may be NULL. */
+static bool
+add_folders (struct open_snapshot *c, char *const *locations)
+{
+  const guint known = c->folders->len;
+
+  for (; locations != NULL && *locations != NULL; locations++)
+    if (!g_ptr_array_find_with_equal_func (c->folders, *locations, is_at, NULL))
+      g_ptr_array_add (c->folders, folder_new (*locations, (struct folder_options){
+                                                             .timeout = c->reader.timeout }));
+  return c->folders->len > known;
+}
+
 static int
 fetch (struct point *point, uint64_t index, void *data)
 {
   struct open_snapshot *c = (struct open_snapshot *)point;
   bool has_rot = false;
   int err = read_any (c, index, data, &has_rot);
+  const bool may_be_repaired =
+    has_rot && report_rot (c, extents_offset (point->label.header.extents, index));
+  g_auto (GStrv) locations =
+    err != 0 && c->reader.recover != NULL ? c->reader.recover (c->reader.context) : NULL;
 
-  if (has_rot && report_rot (c, extents_offset (point->label.header.extents, index)) && err != 0)
+  if (err != 0 && (add_folders (c, locations) || may_be_repaired))
     err = read_any (c, index, data, &has_rot);
   if (err == 0)
     pin (c);
@@ -298,7 +321,7 @@ find_label (struct open_snapshot *c, const struct catalog_entry *e, char **error
          refuse (
            error,
            "no copy of snapshot '%s' can be read (%s); bring back the directory " POINTS_FOLDER
-           " that had it, or delete it",
+           " that had it, name its new place with 'dmioctl snapshot use', or delete it",
            e->name, folder_strerror (err));
 }
 
@@ -314,9 +337,7 @@ catalog_open (const struct catalog_entry *e, char *const *locations, struct cata
                             reader,
                             .folders =
                               g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
-  for (; *locations != NULL; locations++)
-    g_ptr_array_add (c->folders,
-                     folder_new (*locations, (struct folder_options){ .timeout = reader.timeout }));
+  add_folders (c, locations);
   if (!find_label (c, e, error)) {
     point_free (&c->point);
     return NULL;

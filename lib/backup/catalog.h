@@ -46,6 +46,9 @@ catalog_is_readable (const struct catalog_entry *e)
 extern GArray *catalog_read (const struct record *record);
 /* Replace the entry with that id; with CATALOG_NONE, by none. */
 extern void catalog_write (struct record *record, const struct catalog_entry *e);
+/* Drop the entries of deleted snapshots while RECORD is too long; their files on absent disks stay.
+ */
+extern void catalog_make_room (struct record *record);
 
 /* The entry with that name, or with that id if NAME is NULL.  All zero if there is none. */
 extern struct catalog_entry catalog_find (const struct record *record, const char *name,
@@ -60,6 +63,7 @@ extern struct catalog_files catalog_files (const struct catalog_entry *e);
 /* FILES are those of a folder, or NULL. */
 extern bool catalog_has_copy (const struct catalog_entry *e, char *const *files);
 extern bool catalog_owns_file (const struct catalog_entry *e, const char *file);
+extern bool catalog_knows_file (const GArray *catalog, const char *file);
 
 /* Returns 0 or an errno. */
 extern int catalog_read_label (struct label *l, struct folder *f, const struct catalog_entry *e);
@@ -83,8 +87,11 @@ extern bool catalog_combine (const struct label *l, uint64_t index, char *data, 
 struct catalog_reader {
   unsigned int timeout; /* seconds */
   bool pins;            /* see folder_pin; the number is the snapshot's id */
-  /* A copy is wrong at OFFSET, which is 0 for its label.  True if it may be right now. */
+  /* A copy is wrong at OFFSET, which is 0 for its label.  True if it may be right after the next
+   * function. */
   bool (*report_rot) (void *context, uint64_t offset);
+  /* No copy could be read.  Waits for repairs, and returns where the copies are now, or NULL. */
+  char **(*recover) (void *context);
   GDestroyNotify end; /* when the point is freed, or cannot be opened */
   void *context;
 };

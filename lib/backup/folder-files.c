@@ -471,9 +471,15 @@ change_name (const struct paths *p, const struct folder_request *r)
   return err;
 }
 
+bool
+folder_files_is_snapshot (const char *name)
+{
+  return g_regex_match_simple ("\\.[0-9a-f]{11,}\\.img(\\.dm[a-z]+)?$", name, G_REGEX_RAW, 0);
+}
+
 int
-folder_files_remove_all (const char *location, bool (*stays) (const char *path, const char *uuid),
-                         const char *uuid)
+folder_files_remove_all (const char *location,
+                         bool (*stays) (const char *path, const void *context), const void *context)
 {
   AUTO_PATHS p = paths_of (location);
   struct stat st;
@@ -485,8 +491,8 @@ folder_files_remove_all (const char *location, bool (*stays) (const char *path, 
   for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
     g_autofree char *path = path_of (&p, name);
 
-    if (g_regex_match_simple ("\\.[0-9a-f]{11,}\\.img(\\.dm[a-z]+)?$", name, G_REGEX_RAW, 0) &&
-        (stays == NULL || !stays (path, uuid)) && unlink (path) == -1)
+    if (folder_files_is_snapshot (name) && (stays == NULL || !stays (path, context)) &&
+        unlink (path) == -1)
       return errno;
   }
   rmdir (p.folder);

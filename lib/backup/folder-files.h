@@ -95,10 +95,12 @@ extern struct folder_range folder_range_swap (struct folder_range range);
  */
 extern int folder_files_run (const char *location, struct folder_mount *mount,
                              const struct folder_request *r, void *data);
+/* True for the name of the image of any snapshot, or of a file beside that. */
+extern bool folder_files_is_snapshot (const char *name);
 /* Remove the snapshots, and the folder unless it has other files.  STAYS may be NULL. */
 extern int folder_files_remove_all (const char *location,
-                                    bool (*stays) (const char *path, const char *uuid),
-                                    const char *uuid);
+                                    bool (*stays) (const char *path, const void *context),
+                                    const void *context);
 
 /* FOLDER_PIN, which lasts until *FD is closed.  That is -1 at first. */
 extern int folder_files_pin (const char *location, uint64_t number, int *fd);

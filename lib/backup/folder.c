@@ -5,7 +5,9 @@
 
 #include <config.h>
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -88,6 +90,29 @@ folder_strerror (int err)
  * On this machine, in a thread that may hang (P2)
  */
 
+/* A sandbox binds directories to themselves, also bare mount points, which must not count.  The
+ * entry in the parent still has the inode that the mount covers.
+ */
+static bool
+is_bound_from_elsewhere (const char *directory)
+{
+  g_autofree char *parent = g_path_get_dirname (directory), *name = g_path_get_basename (directory);
+  bool is_other = false;
+  struct statx st;
+
+  if (statx (AT_FDCWD, directory, 0, STATX_INO, &st) == -1 ||
+      !(st.stx_attributes & STATX_ATTR_MOUNT_ROOT))
+    return false;
+
+  DIR *dir = opendir (parent);
+  if (dir == NULL)
+    return false;
+  for (const struct dirent *entry; (entry = readdir (dir)) != NULL;)
+    is_other |= strcmp (entry->d_name, name) == 0 && entry->d_ino != st.stx_ino;
+  closedir (dir);
+  return is_other;
+}
+
 unsigned int
 folder_mount_depth (const char *location)
 {
@@ -99,7 +124,8 @@ folder_mount_depth (const char *location)
        end = strchr (end + 1, '/'), depth++) {
     g_autofree char *directory = g_strndup (location, MAX (end - location, 1));
 
-    if (stat (directory, &st) == 0 && st.st_dev != device) {
+    if (stat (directory, &st) == 0 &&
+        (st.st_dev != device || is_bound_from_elsewhere (directory))) {
       device = st.st_dev;
       found = depth;
     }

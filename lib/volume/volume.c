@@ -526,6 +526,12 @@ volume_snapshot_cancel (struct volume *v, struct volume_change *change, char **e
 }
 
 bool
+volume_snapshot_use (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) && snapshots_use (v->snapshots, change->what, error);
+}
+
+bool
 volume_snapshot_forget (struct volume *v, struct volume_change *change, char **error)
 {
   return volume_may_change (v, true, error) &&

@@ -169,6 +169,7 @@ extern volume_command volume_snapshot_create;   /* what, to (a directory, or NUL
 extern volume_command volume_snapshot_delete;   /* what, cmd */
 extern volume_command volume_snapshot_rollback; /* what */
 extern volume_command volume_snapshot_cancel;   /* what */
+extern volume_command volume_snapshot_use;      /* what (a directory) */
 extern volume_command volume_snapshot_forget;   /* what (a directory), cmd */
 extern volume_command volume_snapshot_repair;   /* what: NAME:OFFSET */
 extern volume_command volume_snapshot_list;     /* no arguments */

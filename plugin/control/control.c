@@ -151,6 +151,7 @@ static const struct change_method {
   { "snapshot_list", NULL, CHANGE_NO_TO, volume_snapshot_list },
   { "snapshot_rollback", "name", CHANGE_NO_TO, device_roll_back },
   { "snapshot_cancel", "name", CHANGE_NO_TO, volume_snapshot_cancel },
+  { "snapshot_use", "directory", CHANGE_NO_TO, volume_snapshot_use },
   { "snapshot_forget", "directory", CHANGE_NO_TO, volume_snapshot_forget },
   { "snapshot_repair", "at", CHANGE_NO_TO, volume_snapshot_repair },
 };

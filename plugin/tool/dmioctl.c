@@ -628,9 +628,12 @@ static const struct command {
   { "snapshot delete", "SNAP", command_snapshot_delete, snapshot_delete_options,
     "delete a snapshot",
     "Delete a snapshot.  No other depends on it." },
+  { "snapshot use", "DIRECTORY", command_snapshot_use, NULL,
+    "name a directory for snapshots",
+    "Find the snapshots in a directory, and keep a copy of each there from now on." },
   { "snapshot forget", "DIRECTORY", command_snapshot_forget, snapshot_forget_options,
     "give up a directory for snapshots",
-    "Keep no more snapshots in a directory that --dir has named.  Its files stay." },
+    "Keep no more snapshots in a directory.  Its files stay." },
   { "snapshot rollback", "SNAP", command_snapshot_rollback, stop_options,
     "set the volume back to a snapshot",
     "Verify what differs in a snapshot, and write that to the volume, which must have no client and no\n"

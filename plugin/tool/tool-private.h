@@ -28,6 +28,7 @@ extern void command_snapshot_scheduled (char **arguments);
 extern void command_snapshot_create (char **arguments);
 extern void command_snapshot_list (char **unused);
 extern void command_snapshot_delete (char **arguments);
+extern void command_snapshot_use (char **arguments);
 extern void command_snapshot_forget (char **arguments);
 extern void command_snapshot_rollback (char **arguments);
 

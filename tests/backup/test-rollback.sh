@@ -60,9 +60,26 @@ for integrity in '' --no-integrity; do
   dmioctl destroy --data --yes m
 done
 
+# Rot in the unchanged part of the volume is cured once it is known, and the status says so.
+dmioctl create m --from instant legs/a
+dmioctl snapshot create s
+dmioctl stop
+decay legs/a 8192
+dmioctl start
+! change 'read 8k 4k' || die "rot is served"
+exits 0 'snapshot, or roll back' status
+dmioctl snapshot rollback --yes s
+serves m instant
+dmioctl destroy --data --yes m
+
 roll_back ()
 {
   exec env --default-signal=INT "${no_aslr[@]}" "$DMIOCTL" snapshot rollback --yes s 2> said
+}
+
+has_failure ()
+{
+  status m .snapshots.failure | grep 'no copy'
 }
 
 # interrupt GATE TEXT
@@ -98,5 +115,31 @@ rm read.gate
 wait_for grep 'rollback \[' screen
 rm write.gate
 wait "$held"
+dmioctl stop
+stop_server
+
+# A rollback that waits for its directory can be told where that is.
+on there
+make_regions 256K failing.img
+start_nbdkit --filter=error -t 1 file failing.img error-pwrite-rate=1 "error-pwrite-file=$tmp/failing"
+dmioctl create m "$uri,timeout=2"
+change 'write -P 1 0 256k'
+dmioctl snapshot create --dir kept s
+for command in use 'create new --dir'; do
+  change 'write -P 4 0 4k'
+  touch failing
+  exits 1 'rollback has not ended' snapshot rollback --yes s
+  mv kept away
+  crash_server
+  rm failing
+  dmioctl start
+  wait_for has_failure
+  exits 1 'rollback.*--force' snapshot forget kept
+  exits 0 'rollback' snapshot forget --force kept
+  mv away kept
+  # shellcheck disable=SC2086  # several words
+  dmioctl snapshot $command kept || [ "$command" != use ]
+  wait_for change 'read -P 1 0 256k'
+done
 dmioctl stop
 stop_server

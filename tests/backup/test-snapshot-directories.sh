@@ -75,6 +75,46 @@ dmioctl snapshot delete test@one
 dmioctl destroy --data --yes test
 same instant linked/{one,two}.*.img
 [ -z "$(find linked -name 'mine.*')" ]
+cp -a legs again
+dmioctl import again/a test
+dmioctl snapshot create test@mine
+exits 0 'mine.* stays' destroy --data --yes m
+restores test@mine instant
+[ -z "$(find linked -name 'one.*')" ]
+dmioctl destroy --data --yes test
+
+# A refused snapshot forgets no directory.
+mount_new full 8M ext4
+fallocate -l "$(($(df -B1 --output=avail full | tail -1) - 200000))" full/filler
+mkdir odd even turns
+at_exit "umount -l $(printf %q "$tmp/turns") || :"
+mount --bind odd turns
+dmioctl create m --from instant legs/b
+dmioctl snapshot create --dir turns one
+wait_for umount turns
+exits 1 'no room' snapshot create --dir full two
+[ "$(status m '.snapshots.places[1:][]')" = "$tmp/turns/$(ls odd)" ]
+
+# A bind mount counts, but not that of a bare mount point on itself, which a sandbox makes.
+exits 1 'not mounted' snapshot use turns
+mount --bind turns turns
+exits 1 'not mounted' snapshot use turns
+wait_for umount turns
+
+# A disk that returns loses what was deleted meanwhile.  Unknown images are reported.
+mount --bind even turns
+dmioctl snapshot create two
+wait_for snapshots_are 'one whole 2 two whole 2'
+dmioctl snapshot delete one
+dmioctl restart
+wait_for umount turns
+mount --bind odd turns
+wait_for snapshots_are 'two whole 2'
+[ -z "$(find odd -name 'one.*')" ]
+dmioctl status --check
+touch "$(echo odd/*)/unknown.12345678901.img"
+dmioctl snapshot list
+has_problem snapshot-degraded
 dmioctl destroy --data --yes m
 
 # A clone of a disk gets its own copies of what it has inherited.
@@ -102,4 +142,34 @@ dmioctl stop test
 snapshot_is one instant
 dmioctl -m m snapshot forget --force kept
 exits 1 'name a directory' snapshot create m@two
+mv kept moved
+snapshots_are 'one missing 0'
+
+# A directory with the only copy stays named, even if the snapshot is refused.
+exits 1 'already.*is in use from now on' snapshot create --dir moved m@one
+dmioctl restart m
+snapshots_are 'one whole 1'
+
+# The copy that stays is repaired first, and a reader follows it.
+change 'write -P 1 0 1M'
+dmioctl snapshot create m@two
+change 'write -P 2 0 1M'
+mkfifo commands
+bounded qemu-io -r -f raw "$(dmioctl uri m@two)" < commands > answers &
+reader=$!
+exec 7> commands
+echo 'read -P 1 0 4k' >&7
+wait_for grep 'read 4096' answers
+mkdir last
+dmioctl -m m snapshot use last
+wait_for snapshots_are 'one whole 2 two whole 2'
+scribble last/*/one.*.img 8192
+scribble last/*/one.*.dmbackup 100
+dmioctl -m m snapshot forget moved
+rm -r moved
+snapshot_is one instant
+echo 'read -P 1 512k 8k' >&7
+exec 7>&-
+wait "$reader"
+grep 'read 8192' answers
 dmioctl stop m

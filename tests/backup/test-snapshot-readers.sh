@@ -34,9 +34,20 @@ scribble legs/a.dmpoints/s.*.img 300000
 restores m@s instant
 same instant legs/a.dmpoints/s.*.img
 
-# The leg with the right copy does not leave before the repair.
+# Each block of an extent is right in only one copy.
+for offset in {0..57344..8192}; do
+  scribble legs/a.dmpoints/s.*.img "$offset"
+  scribble legs/b.dmpoints/s.*.img $((offset + 4096))
+done
+restores m@s instant
+same instant legs/{a,b}.dmpoints/s.*.img
+
+# The leg with the right copy does not leave before the repair, even of rot that nobody has met.
 scribble legs/a.dmpoints/s.*.img 500000
 dmioctl snapshot rollback --yes s
+wait_for cmp instant legs/a.dmpoints/s.*.img
+change 'write -P 1 512k 4k'
+scribble legs/a.dmpoints/s.*.img 524288
 dmioctl remove 1
 same instant legs/a.dmpoints/s.*.img
 dmioctl status --check
@@ -44,6 +55,8 @@ dmioctl status --check
 # The volume mends the only copy, unless it has changed there.
 scribble legs/a.dmpoints/s.*.img 0
 restores m@s instant
+scribble legs/a.dmpoints/s.*.img 0
+snapshot_is s instant
 change 'write -P 1 0 4k'
 scribble legs/a.dmpoints/s.*.img 0
 exits 1 'it is damaged' create new --from m@s new

@@ -35,7 +35,8 @@ all+='status, events, metrics, wait, fail, add, remove, replace, move, spare add
 all+='rename, grow, upgrade, rate, pause, resume, '
 all+='log, log list, log add, log remove, log move, '
 all+='integrity on, integrity off, scrub, scrub start, scrub pause, scrub resume, scrub stop, scrub status, '
-all+='snapshot create, snapshot scheduled, snapshot list, snapshot delete, snapshot forget, snapshot rollback, '
+all+='snapshot create, snapshot scheduled, snapshot list, snapshot delete, '
+all+='snapshot use, snapshot forget, snapshot rollback, '
 all+='backup, backup list, backup verify, backup prune, backup serve, backup scheduled, backup forget, '
 all+='backup delete, backup probe, help'
 fails "what to do: $all"

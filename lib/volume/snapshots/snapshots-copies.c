@@ -100,6 +100,20 @@ repair_batch (const struct snapshots *s, struct point *p, struct folder *f, cons
   return err == 0 && is_written ? folder_sync (f, image) : err;
 }
 
+static int
+repair_label (const struct point *p, const struct catalog_entry *e, struct folder *f,
+              struct scrub_step *step)
+{
+  struct label label;
+  const int err = catalog_read_label (&label, f, e);
+
+  g_free (label.digests);
+  if (err != EBADMSG && err != EIO)
+    return err;
+  step->repaired += BACKUP_BLOCK;
+  return copies_seal (f, e, &p->label);
+}
+
 /*----------------------------------------------------------------------
  * New copies
  */
@@ -259,7 +273,7 @@ repair_copy (struct snapshots *s, const struct place *place, const struct catalo
 {
   g_autoptr (Point) p = snapshots_open_entry (s, e, NULL);
   g_autoptr (Folder) f = place_open (s, place, false);
-  int err = p != NULL ? 0 : EBADMSG;
+  int err = p != NULL ? repair_label (p, e, f, found) : EBADMSG;
 
   for (uint64_t i = 0; err == 0 && i < extents_count (p->label.header.extents);
        i += batch_at (p, i))
@@ -419,23 +433,10 @@ scrubbing_new (struct snapshots *s, const struct catalog_entry *e)
 }
 
 static int
-repair_label (const struct scrubbing *b, struct folder *f, struct scrub_step *step)
-{
-  struct label label;
-  const int err = catalog_read_label (&label, f, &b->entry);
-
-  g_free (label.digests);
-  if (err != EBADMSG && err != EIO)
-    return err;
-  step->repaired += BACKUP_BLOCK;
-  return copies_seal (f, &b->entry, &b->point->label);
-}
-
-static int
 repair_next (const struct snapshots *s, const struct scrubbing *b, struct folder *f,
              struct scrub_step *step)
 {
-  return (b->next == 0 ? repair_label (b, f, step) : 0) ?:
+  return (b->next == 0 ? repair_label (b->point, &b->entry, f, step) : 0) ?:
            repair_batch (s, b->point, f, catalog_files (&b->entry).image, b->next, false, step);
 }
 
@@ -589,4 +590,52 @@ copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
 
   if (catalog_is_readable (&e) && !(may_repair && repair_everywhere (s, &e, offset)))
     record_damage (s, id);
+}
+
+/*----------------------------------------------------------------------
+ * Before a place is given up
+ */
+
+static int
+verify_another (struct snapshots *s, const GArray *places, const struct place *old,
+                const struct catalog_entry *e)
+{
+  int err = ENOENT;
+
+  FOR_EACH_PLACE (p, places) {
+    struct scrub_step found = { .lost = 0 };
+
+    if (err == 0 || p == old || !p->is_ready || !place_has (p, e))
+      continue;
+    err = repair_copy (s, p, e, &found);
+    if (err == 0 && found.repaired > 0)
+      notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
+              "the copy of snapshot '%s' at %s was damaged; %" PRIu64 " bytes are repaired",
+              e->name, p->location, found.repaired);
+    if (found.lost > 0 && e->state == CATALOG_WHOLE) {
+      record_damage (s, e->id);
+      err = err ?: EBADMSG;
+    }
+  }
+  return err;
+}
+
+bool
+copies_verify_others (struct snapshots *s, const GArray *places, const struct place *old,
+                      char **error)
+{
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    const int err = catalog_is_readable (e) && (!old->is_listed || place_has (old, e)) ?
+                      verify_another (s, places, old, e) :
+                      0;
+
+    if (err != 0)
+      return refuse (error,
+                     "the other copies of snapshot '%s' may lack blocks that %s has (%s); mend "
+                     "that and try again, or delete that snapshot",
+                     e->name, old->location, folder_strerror (err));
+  }
+  return true;
 }

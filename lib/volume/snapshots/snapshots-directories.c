@@ -5,6 +5,7 @@
 
 /* The directories that the user has given for snapshots (B12).  The record has the location of the
  * volume's folder in each, and as its identity the depth at which its file system is mounted.
+ * ROTATED follows once the folder had to be made again, as on a second disk.
  */
 
 #include <config.h>
@@ -14,10 +15,20 @@
 
 #include "volume/snapshots/snapshots-private.h"
 
+#define ROTATED " rotated"
+
 static bool
 is_directory (const struct place *p)
 {
   return p->slot < 0 && !p->is_former;
+}
+
+static bool
+is_rolling_back (const struct snapshots *s)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+
+  return record_has (record, RECORD_ROLLBACK, NULL);
 }
 
 static const struct place *
@@ -40,18 +51,27 @@ directories_mount_depth (const struct record *record, const char *location)
                            10);
 }
 
+bool
+directories_is_rotated (const struct record *record, const char *location)
+{
+  return g_str_has_suffix (record_identity (record, RECORD_SNAPSHOT_DIR, location) ?: "", ROTATED);
+}
+
+/* IS_MADE: the folder was not there. */
 static bool
-record_folder (struct snapshots *s, const char *location, char **error)
+record_folder (struct snapshots *s, const char *location, bool is_made, char **error)
 {
   const unsigned int depth = folder_mount_depth (location);
-  g_autofree char *text = g_strdup_printf ("%u", depth);
   struct record *record = registry_begin (s->v->registry);
   const bool is_new = !record_has (record, RECORD_SNAPSHOT_DIR, location);
+  const bool is_rotated = !is_new && (is_made || directories_is_rotated (record, location));
+  g_autofree char *text = g_strdup_printf ("%u%s", depth, is_rotated ? ROTATED : "");
 
   if (is_new)
     record_add (record, RECORD_SNAPSHOT_DIR, location);
   if (is_new || depth >= directories_mount_depth (record, location))
     record_set_identity (record, RECORD_SNAPSHOT_DIR, location, text);
+  catalog_make_room (record);
   return registry_end (s->v->registry, record, error);
 }
 
@@ -59,17 +79,50 @@ record_folder (struct snapshots *s, const char *location, char **error)
  * Giving one up
  */
 
-bool
-directories_forget (struct snapshots *s, const char *location, char **error)
+void
+directories_remove (struct record *record, const char *location)
+{
+  record_remove (record, RECORD_SNAPSHOT_DIR, location);
+  record_set_identity (record, RECORD_SNAPSHOT_DIR, location, NULL);
+}
+
+static bool
+forget_folder (struct snapshots *s, const char *location, char **error)
 {
   struct record *record = registry_begin (s->v->registry);
 
-  record_remove (record, RECORD_SNAPSHOT_DIR, location);
-  record_set_identity (record, RECORD_SNAPSHOT_DIR, location, NULL);
+  directories_remove (record, location);
 
   const bool ok = registry_end (s->v->registry, record, error);
   g_array_unref (places_survey (s));
   return ok;
+}
+
+static bool
+may_forget (struct snapshots *s, const GArray *places, const struct place *p,
+            struct command_context *cmd, char **error)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_autoptr (GArray) catalog = catalog_read (record);
+
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    const bool is_awaited = record_has (record, RECORD_ROLLBACK, e->name);
+
+    if (places_can_spare (s, places, p, e))
+      continue;
+    if (!cmd->overwrite)
+      return refuse (error,
+                     "%s: may have the only right copy of snapshot '%s'%s give it another place "
+                     "with 'dmioctl snapshot use', or say --force",
+                     p->location, e->name,
+                     is_awaited ? ", which the rollback needs;" : "; delete that,");
+    if (is_awaited)
+      remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+              "the volume is not served until the rollback has snapshot '%s'; name its directory "
+              "with 'dmioctl snapshot use'",
+              e->name);
+  }
+  return cmd->overwrite || copies_verify_others (s, places, p, error);
 }
 
 static bool
@@ -80,7 +133,7 @@ forget_locked (struct snapshots *s, const char *directory, struct command_contex
   const bool is_making = s->making_id != 0;
   pthread_mutex_unlock (&s->lock);
 
-  g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
+  g_autoptr (GArray) places = places_survey (s);
   const struct place *p = find_directory (places, directory);
   if (p == NULL)
     return refuse (error,
@@ -89,16 +142,9 @@ forget_locked (struct snapshots *s, const char *directory, struct command_contex
                    directory);
   if (is_making)
     return refuse (error, "a snapshot is being made; try again when that has ended");
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (!cmd->overwrite && !places_can_spare (s, places, p, e))
-      return refuse (
-        error,
-        "%s: may have the only right copy of snapshot '%s'; delete that, give it another "
-        "place with 'dmioctl snapshot create --dir', or say --force",
-        directory, e->name);
-  if (!directories_forget (s, p->location, error))
+  if (!may_forget (s, places, p, cmd, error) || !forget_folder (s, p->location, error))
     return false;
-  if (!p->is_listed || p->files[0] != NULL)
+  if ((!p->is_listed || p->files[0] != NULL) && !is_rolling_back (s))
     remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
             "any files in %s stay; remove that folder to free their room", p->location);
   job_schedule (s->copier, JOB_NOW);
@@ -117,17 +163,8 @@ snapshots_forget (struct snapshots *s, const char *directory, struct command_con
 }
 
 /*----------------------------------------------------------------------
- * Before a new snapshot
+ * Naming one
  */
-
-static bool
-has_snapshots (const GArray *catalog)
-{
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (catalog_is_readable (e))
-      return true;
-  return false;
-}
 
 static bool
 is_mount_point_above (const char *location)
@@ -176,11 +213,11 @@ find_alias (const GArray *places, const char *location)
   return NULL;
 }
 
-/* Sets *LOCATION to that of its folder, and *ADDED if that is new. */
-static bool
-add_directory (struct snapshots *s, const GArray *places, const char *directory, char **location,
-               char **added, char **error)
+bool
+directories_add (struct snapshots *s, const char *directory, struct directory_change *c,
+                 char **error)
 {
+  g_autoptr (GArray) places = places_survey (s);
   g_autoptr (Record) record = dm_log_record (s->v->log);
   g_autofree char *name = catalog_folder_name (record, dm_log_uuid (s->v->log));
   g_autofree char *own = g_build_filename (directory, name, NULL);
@@ -191,21 +228,58 @@ add_directory (struct snapshots *s, const GArray *places, const char *directory,
   if (dm_log_voters (s->v->log) != 0)
     return refuse (
       error,
-      "other hosts could not reach %s; leave out --dir, since the machines keep the snapshots",
+      "other hosts could not reach %s; name no directory, since the machines keep the snapshots",
       directory);
   if (known != NULL && may_be_unmounted (s, known))
     return refuse (error,
                    "%s: the file system that had its snapshots is not mounted there; mount it, or "
                    "first give the directory up with 'dmioctl snapshot forget'",
                    directory);
-  *location = g_strdup (known != NULL ? known->location : own);
-  if (*directory != '/' || (mkdir (*location, S_IRWXU) == -1 && errno != EEXIST))
+  c->named = g_strdup (known != NULL ? known->location : own);
+
+  const bool is_made = *directory == '/' && mkdir (c->named, S_IRWXU) == 0;
+  if (*directory != '/' || (!is_made && errno != EEXIST))
     return refuse (error, "%s: %s; name a directory that the server can write%s", directory,
                    *directory != '/' ? "is no absolute path" : g_strerror (errno),
                    sandbox_hint (directory));
-  *added = known == NULL ? g_steal_pointer (&own) : NULL;
+  c->is_new = known == NULL;
   add_related_folders (s, directory);
-  return record_folder (s, *location, error);
+  return record_folder (s, c->named, is_made, error);
+}
+
+static void
+wake_jobs (struct snapshots *s)
+{
+  g_array_unref (places_survey (s));
+  job_schedule (s->copier, JOB_NOW);
+  if (is_rolling_back (s))
+    job_schedule (s->roller, JOB_NOW);
+}
+
+bool
+snapshots_use (struct snapshots *s, const char *directory, char **error)
+{
+  struct directory_change c = { .named = NULL };
+
+  pthread_mutex_lock (&s->command_lock);
+  const bool ok = directories_add (s, directory, &c, error);
+  wake_jobs (s);
+  pthread_mutex_unlock (&s->command_lock);
+  g_free (c.named);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * Around a new snapshot
+ */
+
+static bool
+has_snapshots (const GArray *catalog)
+{
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (catalog_is_readable (e))
+      return true;
+  return false;
 }
 
 /* True if P is not seen to hold a snapshot, and none is missing that it may have. */
@@ -230,36 +304,69 @@ is_abandoned (const struct place *p, const GArray *places, const GArray *catalog
 
 /* A directory that the user has emptied gets its folder again. */
 static bool
-review (struct snapshots *s, const GArray *places, const struct place *p, bool is_another_named,
-        struct command_context *cmd, char **error)
+review (struct snapshots *s, const GArray *places, const struct place *p,
+        const struct directory_change *c, char **error)
 {
   g_autoptr (GArray) catalog = snapshots_catalog (s);
-  const bool is_replaced = is_another_named && is_unused (p, places, catalog);
+  const bool is_replaced = c->named != NULL && is_unused (p, places, catalog);
 
   if (!is_replaced && (p->is_listed || (p->error == ENOENT && !may_be_unmounted (s, p) &&
                                         mkdir (p->location, S_IRWXU) == 0)))
-    return record_folder (s, p->location, error);
-  if (!is_replaced && !is_abandoned (p, places, catalog))
-    return true;
-  remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
-          "%s is forgotten, since no snapshot is found there; --dir names it again", p->location);
-  return directories_forget (s, p->location, error);
+    return record_folder (s, p->location, !p->is_listed, error);
+  if (is_replaced || is_abandoned (p, places, catalog))
+    g_ptr_array_add (c->obsolete, g_strdup (p->location));
+  return true;
 }
 
 bool
-directories_prepare (struct snapshots *s, const char *directory, struct command_context *cmd,
-                     char **added, char **error)
+directories_review (struct snapshots *s, const struct directory_change *c, char **error)
 {
   g_autoptr (Record) record = dm_log_record (s->v->log);
-  g_autofree char *named = NULL;
 
-  if (directory == NULL && !record_has (record, RECORD_SNAPSHOT_DIR, NULL))
+  if (!record_has (record, RECORD_SNAPSHOT_DIR, NULL))
     return true;
 
-  g_autoptr (GArray) places = places_survey (s);
-  bool ok = directory == NULL || add_directory (s, places, directory, &named, added, error);
+  g_autoptr (GArray) places = c->named != NULL ? places_get (s) : places_survey (s);
   FOR_EACH_PLACE (p, places)
-    if (ok && is_directory (p) && g_strcmp0 (p->location, named) != 0)
-      ok = review (s, places, p, named != NULL, cmd, error);
-  return ok;
+    if (is_directory (p) && g_strcmp0 (p->location, c->named) != 0 &&
+        !review (s, places, p, c, error))
+      return false;
+  return true;
+}
+
+/* The folder of the original counts, too, if this mirror is a copy. */
+static bool
+has_only_copy (const GArray *places, const char *directory, const struct catalog_entry *e)
+{
+  bool is_here = false;
+
+  FOR_EACH_PLACE (p, places) {
+    g_autofree char *parent = g_path_get_dirname (p->location);
+
+    if (p->slot < 0 && strcmp (parent, directory) == 0)
+      is_here |= place_has (p, e);
+    else if (!p->is_former && place_has (p, e) && e->state == CATALOG_WHOLE)
+      return false;
+  }
+  return is_here;
+}
+
+void
+directories_undo (struct snapshots *s, const struct directory_change *c, char **error)
+{
+  if (!c->is_new)
+    return;
+
+  g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
+  g_autofree char *directory = g_path_get_dirname (c->named), *why = NULL;
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (find_directory (places, c->named) != NULL && has_only_copy (places, directory, e)) {
+      why = g_steal_pointer (error);
+      refuse (error, "%s (but %s is in use from now on, since it has snapshot '%s')", why,
+              directory, e->name);
+      wake_jobs (s);
+      return;
+    }
+  if (!forget_folder (s, c->named, &why))
+    owner_error (&s->v->owner, "%s may stay a place for snapshots: %s", c->named, why);
 }

@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "backup/tracker.h"
-#include "config/record-room.h"
 #include "volume/snapshots/making.h"
 
 #define CHECK_BATCHES 16
@@ -129,7 +128,7 @@ make_job (void *context)
  */
 
 static struct making *
-making_new (struct snapshots *s, const char *name, const GArray *places)
+making_new (struct snapshots *s, const char *name, const GArray *places, GPtrArray *obsolete)
 {
   struct making *m = g_malloc0 (sizeof *m + places->len * sizeof *m->images);
   struct backup_header *h = &m->label.header;
@@ -148,7 +147,8 @@ making_new (struct snapshots *s, const char *name, const GArray *places)
   g_strlcpy (h->name, s->v->params.name ?: "", sizeof h->name);
   m->label.digests = g_new0 (uint64_t, extents_count (h->extents));
   FOR_EACH_PLACE (p, places)
-    if (!p->is_former)
+    if (!p->is_former &&
+        !g_ptr_array_find_with_equal_func (obsolete, p->location, g_str_equal, NULL))
       m->images[m->n++] = (struct new_image){ place_open (s, p, true), p->slot,
                                               .error = p->is_ready ? 0 :
                                                        p->error    ?:
@@ -219,18 +219,24 @@ check_room (struct snapshots *s, struct making *m, struct command_context *cmd, 
   return has_enough_copies (m, error);
 }
 
-/* The entries of deleted snapshots give way; their files on absent legs then stay. */
 static bool
-record_begin (struct snapshots *s, const struct catalog_entry *entry, char **error)
+record_begin (struct snapshots *s, const struct catalog_entry *entry, const GPtrArray *obsolete,
+              struct command_context *cmd, char **error)
 {
   struct record *record = registry_begin (s->v->registry);
-  g_autoptr (GArray) catalog = catalog_read (record);
 
+  for (guint i = 0; i < obsolete->len; i++)
+    directories_remove (record, obsolete->pdata[i]);
   catalog_write (record, entry);
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED && !record_room_admits (record, RECORD_SNAPSHOT))
-      catalog_write (record, &(struct catalog_entry){ .id = e->id });
-  return registry_end (s->v->registry, record, error);
+  catalog_make_room (record);
+  if (!registry_end (s->v->registry, record, error))
+    return false;
+  for (guint i = 0; i < obsolete->len; i++)
+    remark (
+      &s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+      "%s is forgotten, since no snapshot is found there; 'dmioctl snapshot use' names it again",
+      (const char *)obsolete->pdata[i]);
+  return true;
 }
 
 /* Those releases serve the volume itself under any export name, also that of a snapshot. */
@@ -248,14 +254,15 @@ exclude_early_releases (struct snapshots *s, struct command_context *cmd, char *
 
 /* Whatever fails after the entry is recorded, the job tells of it. */
 static bool
-begin (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
+begin (struct snapshots *s, const char *name, GPtrArray *obsolete, struct command_context *cmd,
+       char **error)
 {
   g_autoptr (GArray) places = places_survey (s);
-  struct making *m = making_new (s, name, places);
+  struct making *m = making_new (s, name, places, obsolete);
 
   set_making_id (s, m->entry.id);
   if (!check_room (s, m, cmd, error) || !exclude_early_releases (s, cmd, error) ||
-      !record_begin (s, &m->entry, error)) {
+      !record_begin (s, &m->entry, obsolete, cmd, error)) {
     set_making_id (s, 0);
     making_free (m);
     return false;
@@ -293,21 +300,36 @@ may_create (struct snapshots *s, const char *name, char **error)
   return catalog_check_name (name, error);
 }
 
+static bool
+has_failure (struct snapshots *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool has = s->failure != NULL;
+  pthread_mutex_unlock (&s->lock);
+  return has;
+}
+
+/* A rollback that fails may be waiting for DIRECTORY.  One that runs holds the command lock. */
 bool
 snapshots_create (struct snapshots *s, const char *name, const char *directory,
                   struct command_context *cmd, char **error)
 {
-  if (!snapshots_enter (s, error))
-    return false;
+  g_autoptr (GPtrArray) obsolete = g_ptr_array_new_with_free_func (g_free);
+  struct directory_change c = { .obsolete = obsolete };
+  g_autofree char *why = NULL;
+  const bool has_entered = snapshots_enter (s, &why);
+
+  if (!has_entered && (directory == NULL || !has_failure (s)))
+    return refuse (error, "%s", why);
   pthread_mutex_lock (&s->command_lock);
-  g_autofree char *added = NULL, *why = NULL;
-  const bool ok = may_create (s, name, error) &&
-                  directories_prepare (s, directory, cmd, &added, error) &&
-                  begin (s, name, cmd, error);
-  if (!ok && added != NULL && !directories_forget (s, added, &why))
-    owner_error (&s->v->owner, "%s may stay a place for snapshots: %s", added, why);
-  pthread_mutex_unlock (&s->command_lock);
+  const bool ok = (directory == NULL || directories_add (s, directory, &c, error)) &&
+                  (has_entered || refuse (error, "%s", why)) && may_create (s, name, error) &&
+                  directories_review (s, &c, error) && begin (s, name, obsolete, cmd, error);
   if (!ok)
+    directories_undo (s, &c, error);
+  pthread_mutex_unlock (&s->command_lock);
+  g_free (c.named);
+  if (!ok && has_entered)
     snapshots_leave (s);
   return ok;
 }

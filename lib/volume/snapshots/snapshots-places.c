@@ -37,12 +37,20 @@ new_places (void)
   return places;
 }
 
+static bool
+has_place (const GArray *places, const char *location)
+{
+  FOR_EACH_PLACE (p, places)
+    if (strcmp (p->location, location) == 0)
+      return true;
+  return false;
+}
+
 static void
 add_place (GArray *places, struct place p)
 {
-  FOR_EACH_PLACE (other, places)
-    if (strcmp (other->location, p.location) == 0)
-      return;
+  if (has_place (places, p.location))
+    return;
   p.location = g_strdup (p.location);
   p.files = g_strdupv (p.files);
   g_array_append_val (places, p);
@@ -246,6 +254,7 @@ places_remove (struct snapshots *s, const struct catalog_entry *e)
   return any;
 }
 
+/* A former place that could not be listed may have any snapshot. */
 static bool
 is_needed (const struct place *former, const GArray *places, const GArray *catalog)
 {
@@ -254,7 +263,8 @@ is_needed (const struct place *former, const GArray *places, const GArray *catal
 
     FOR_EACH_PLACE (p, places)
       is_elsewhere |= !p->is_former && place_has (p, e);
-    if (place_has (former, e) && !is_elsewhere)
+    if (!is_elsewhere && (former->is_former && former->files == NULL ? catalog_is_readable (e) :
+                                                                       place_has (former, e)))
       return true;
   }
   return false;
@@ -264,6 +274,55 @@ static bool
 can_search (const struct snapshots *s)
 {
   return s->v->cluster != NULL && s->v->owner.list_machines != NULL;
+}
+
+/* NULL if that fails. */
+static char **
+list_files (const struct snapshots *s, const char *location)
+{
+  g_autoptr (Folder) f = folder_new (location, (struct folder_options){ .timeout = s->timeout });
+  g_auto (GStrv) files = NULL;
+
+  return folder_list (f, &files) == 0 ? g_steal_pointer (&files) : NULL;
+}
+
+/* A machine that does not answer would hold up each survey, so it is left to the copier's search.
+ */
+static void
+keep_former (const struct snapshots *s, GArray *places, char *location)
+{
+  g_auto (GStrv) files = list_files (s, location);
+
+  if (files != NULL || !nbdev_is_uri (location) || !can_search (s))
+    add_place (places, (struct place){ location, -1, .is_former = true, .files = files });
+  else
+    job_schedule (s->copier, JOB_NOW);
+}
+
+static bool
+is_rotated (const struct snapshots *s, const struct place *p)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+
+  return directories_is_rotated (record, p->location);
+}
+
+/* A disk can be away for longer than the log remembers a deletion.  CATALOG is older than PLACES.
+ */
+static char *
+describe_leftover (const struct snapshots *s, const GArray *places, const GArray *catalog)
+{
+  g_autoptr (GArray) now = snapshots_catalog (s);
+
+  FOR_EACH_PLACE (p, places)
+    if (p->is_listed && is_rotated (s, p))
+      for (char **file = p->files; *file != NULL; file++)
+        if (!catalog_knows_file (catalog, *file) && !catalog_knows_file (now, *file) &&
+            folder_files_is_snapshot (*file))
+          return g_strdup_printf (
+            "files of snapshots that are no longer listed are left in %s, such as %s: remove them",
+            p->location, *file);
+  return NULL;
 }
 
 /* The first thing that the user has to act on, or NULL. */
@@ -315,7 +374,8 @@ static void
 publish (struct snapshots *s, GArray *places, const GArray *catalog)
 {
   bool is_lacking = false;
-  g_autofree char *fault = describe_fault (s, places, catalog, &is_lacking);
+  g_autofree char *fault =
+    describe_fault (s, places, catalog, &is_lacking) ?: describe_leftover (s, places, catalog);
 
   pthread_mutex_lock (&s->lock);
   g_clear_pointer (&s->places, g_array_unref);
@@ -372,12 +432,12 @@ places_survey (struct snapshots *s)
     p->is_ready &= p->is_listed;
     if (p->error == EMEDIUMTYPE)
       continue;
-    is_tidy &= may_change && tidy (s, f, p, catalog, making_id);
+    is_tidy &= may_change && tidy (s, f, p, catalog, making_id) && !is_rotated (s, p);
     add_place (places, *p);
   }
   FOR_EACH_PLACE (p, before)
-    if (is_needed (p, places, catalog))
-      add_place (places, (struct place){ p->location, -1, .is_former = true, .files = p->files });
+    if (!has_place (places, p->location) && is_needed (p, places, catalog))
+      keep_former (s, places, p->location);
   FOR_EACH_SNAPSHOT (e, catalog)
     if (e->state == CATALOG_DELETED && is_tidy && e->id != making_id &&
         !may_be_on_retired (s, found, e))
@@ -409,10 +469,9 @@ take_inventory (const struct volume *v)
 bool
 places_add_former (struct snapshots *s, const char *location)
 {
-  g_autoptr (Folder) f = folder_new (location, (struct folder_options){ .timeout = s->timeout });
-  g_auto (GStrv) files = NULL;
+  g_auto (GStrv) files = list_files (s, location);
 
-  if (folder_list (f, &files) != 0)
+  if (files == NULL)
     return false;
   pthread_mutex_lock (&s->survey_lock);
   pthread_mutex_lock (&s->lock);
@@ -525,7 +584,17 @@ is_redundant (struct snapshots *s, const GArray *places, const struct place *old
                    e->name, old->is_listed ? "wait until they are copied" : "bring the leg back");
   return refuse (
     error, "no other place has a copy of snapshot '%s'; delete that, or first %s", e->name,
-    old->is_listed ? "give it a place with 'dmioctl snapshot create --dir'" : "bring the leg back");
+    old->is_listed ? "give it a place with 'dmioctl snapshot use'" : "bring the leg back");
+}
+
+/* A leg that has failed may still have a folder that can be read. */
+static bool
+can_supply (const struct snapshots *s, const struct place *old)
+{
+  g_auto (GStrv) files =
+    old->is_listed || nbdev_is_uri (old->location) ? NULL : list_files (s, old->location);
+
+  return old->is_listed || files != NULL;
 }
 
 bool
@@ -569,5 +638,9 @@ snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
     else if (old != NULL && !is_redundant (s, places, old, e, error))
       return false;
   }
-  return !waits || !is_making || old == NULL;
+  if (!waits || old == NULL)
+    return true;
+  /* A replace has just verified what it has copied. */
+  return !is_making && (successor != NULL || old->is_successor || !can_supply (s, old) ||
+                        copies_verify_others (s, places, old, error));
 }

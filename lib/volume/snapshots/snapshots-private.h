@@ -97,14 +97,29 @@ extern void readers_repair (struct snapshots *s);
 extern bool readers_exclude (struct snapshots *s, const struct catalog_entry *e);
 extern void readers_admit (struct snapshots *s);
 
-/* snapshots-directories.c.  The last two need the command lock. */
+/* snapshots-directories.c.  Those with S need the command lock. */
 
 /* For struct folder_options. */
 extern unsigned int directories_mount_depth (const struct record *record, const char *location);
-/* Before a new snapshot.  DIRECTORY may be NULL.  *ADDED gets its location if it was not known. */
-extern bool directories_prepare (struct snapshots *s, const char *directory,
-                                 struct command_context *cmd, char **added, char **error);
-extern bool directories_forget (struct snapshots *s, const char *location, char **error);
+/* True if several disks may take turns there. */
+extern bool directories_is_rotated (const struct record *record, const char *location);
+extern void directories_remove (struct record *record, const char *location);
+
+/* What a new snapshot does to the directories.  These are locations of folders. */
+struct directory_change {
+  char *named; /* or NULL */
+  bool is_new;
+  GPtrArray *obsolete; /* to be removed when the snapshot is recorded */
+};
+
+/* The first sets the first two fields, and the second adds to the last. */
+extern bool directories_add (struct snapshots *s, const char *directory, struct directory_change *c,
+                             char **error);
+extern bool directories_review (struct snapshots *s, const struct directory_change *c,
+                                char **error);
+/* The snapshot is refused.  A new directory stays only if it is needed, which is added to *ERROR.
+ */
+extern void directories_undo (struct snapshots *s, const struct directory_change *c, char **error);
 
 /* snapshots-places.c.  The arrays have struct place, and are the caller's. */
 
@@ -155,6 +170,9 @@ extern void copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
 /* DATA is what the copies have of an extent.  True if the volume has supplied what was wrong. */
 extern bool copies_complete_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index,
                                          void *data);
+/* Before OLD is given up: verify and repair one other copy of each snapshot that it may have. */
+extern bool copies_verify_others (struct snapshots *s, const GArray *places,
+                                  const struct place *old, char **error);
 extern void copies_end_scrub (struct snapshots *s);
 extern job_fn copies_job;
 

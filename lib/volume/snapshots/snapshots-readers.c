@@ -18,6 +18,9 @@ struct rot_report {
 };
 
 struct snapshot_readers {
+  pthread_mutex_t owner_lock; /* held while a client uses the next; before the repair lock */
+  struct snapshots *owner;    /* NULL after the stop */
+
   pthread_mutex_t lock; /* owns the rest; a leaf */
   unsigned int refs;
   struct job *repairer; /* NULL after the stop */
@@ -53,7 +56,7 @@ report_rot (void *reader, uint64_t offset)
     job_schedule (all->repairer, JOB_NOW);
   }
   pthread_mutex_unlock (&all->lock);
-  return false;
+  return r->is_client;
 }
 
 static GArray *
@@ -78,6 +81,21 @@ readers_repair (struct snapshots *s)
     copies_repair_at (s, report->id, report->offset);
   }
   pthread_mutex_unlock (&s->repair_lock);
+}
+
+static char **
+recover (void *reader)
+{
+  struct snapshot_readers *all = ((struct snapshot_reader *)reader)->all;
+  char **locations = NULL;
+
+  pthread_mutex_lock (&all->owner_lock);
+  if (all->owner != NULL) {
+    readers_repair (all->owner);
+    locations = places_locations (all->owner);
+  }
+  pthread_mutex_unlock (&all->owner_lock);
+  return locations;
 }
 
 static uint64_t
@@ -112,15 +130,20 @@ void
 readers_start (struct snapshots *s)
 {
   s->readers = g_new (struct snapshot_readers, 1);
-  *s->readers = (struct snapshot_readers){ .refs = 1,
+  *s->readers = (struct snapshot_readers){ .owner = s,
+                                           .refs = 1,
                                            .repairer = job_new (s->v->scheduler, repair_job, s),
                                            .reports = new_reports () };
+  pthread_mutex_init (&s->readers->owner_lock, NULL);
   pthread_mutex_init (&s->readers->lock, NULL);
 }
 
 void
 readers_stop (struct snapshots *s)
 {
+  pthread_mutex_lock (&s->readers->owner_lock);
+  s->readers->owner = NULL;
+  pthread_mutex_unlock (&s->readers->owner_lock);
   pthread_mutex_lock (&s->readers->lock);
   struct job *repairer = g_steal_pointer (&s->readers->repairer);
   pthread_mutex_unlock (&s->readers->lock);
@@ -136,6 +159,7 @@ readers_unref (struct snapshot_readers *all)
   pthread_mutex_unlock (&all->lock);
   if (!is_last)
     return;
+  pthread_mutex_destroy (&all->owner_lock);
   pthread_mutex_destroy (&all->lock);
   g_array_unref (all->reports);
   g_free (all);
@@ -169,8 +193,10 @@ readers_open (struct snapshots *s, uint64_t id, bool is_client, char **error)
   pthread_mutex_unlock (&all->lock);
 
   const struct catalog_entry e = snapshots_find (s, NULL, is_closed ? 0 : id);
-  return catalog_open (
-    &e, locations, (struct catalog_reader){ s->timeout, false, report_rot, end_reader, r }, error);
+  return catalog_open (&e, locations,
+                       (struct catalog_reader){ s->timeout, false, report_rot,
+                                                is_client ? recover : NULL, end_reader, r },
+                       error);
 }
 
 /* 'create --from' reads the images itself. */

@@ -31,6 +31,9 @@ extern bool snapshots_cancel (struct snapshots *s, const char *name, char **erro
 /* With cmd->overwrite, a rollback to it is given up, and its readers fail. */
 extern bool snapshots_delete (struct snapshots *s, const char *name, struct command_context *cmd,
                               char **error);
+/* Find the snapshots in DIRECTORY, and keep copies there.  A pending rollback does not prevent it.
+ */
+extern bool snapshots_use (struct snapshots *s, const char *directory, char **error);
 /* Keep no more copies in DIRECTORY, whose files stay.  With cmd->overwrite they may be the last. */
 extern bool snapshots_forget (struct snapshots *s, const char *directory,
                               struct command_context *cmd, char **error);
@@ -75,7 +78,8 @@ extern void snapshots_leave_client (struct snapshots *s, bool is_local);
 /* For the watcher of the mirror, which does not wait; and after a leg was added or moved. */
 extern void snapshots_review (struct snapshots *s, const struct dm_mirror_status *status);
 extern void snapshots_follow_legs (struct snapshots *s);
-/* False if a snapshot needs the leg in SLOT; without a message while it is being copied from it. */
+/* False if a snapshot needs the leg in SLOT; without a message while it is being copied from it.
+ * This may read a whole copy of each. */
 extern bool snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error);
 
 /* A scrub_extra, which verifies and repairs all copies. */

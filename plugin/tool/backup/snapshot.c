@@ -178,24 +178,24 @@ named (const char *name)
 
 /* A write to the volume would wait for its own copy, if the directory were on it. */
 static GVariant *
-with_directory (GVariant *params)
+checked_directory (const char *option, const char *directory)
 {
-  g_autofree char *given = path_absolute (options.directory, NULL), *spec = spec_quote (given, "");
+  g_autofree char *given = path_absolute (directory, NULL), *spec = spec_quote (given, "");
   g_autoptr (GPtrArray) below = g_ptr_array_new_with_free_func (g_free);
 
   probe_or_die (spec, 0);
 
   g_autofree char *path = realpath (given, NULL);
-  if (*options.directory == '\0' || path == NULL || !g_file_test (path, G_FILE_TEST_IS_DIR))
-    die ("--dir %s: is no directory; make it, or name another", options.directory);
+  if (*directory == '\0' || path == NULL || !g_file_test (path, G_FILE_TEST_IS_DIR))
+    die ("%s%s: is no directory; make it, or name another", option, directory);
   mounted_find_mirrors (path, below);
   if (server_mirror () != NULL &&
       g_ptr_array_find_with_equal_func (below, server_mirror ()->socket, g_str_equal, NULL))
-    die ("--dir %s: lies on this mirror itself; name another", options.directory);
+    die ("%s%s: lies on this mirror itself; name another", option, directory);
   if (mirrors_use_systemd () && g_regex_match_simple ("^(/var)?/tmp(/|$)", path, G_REGEX_RAW, 0))
-    die ("--dir %s: the server has a private one, which is emptied when it ends; name another",
-         options.directory);
-  return message_with (params, "to", message_name (path));
+    die ("%s%s: the server has a private one, which is emptied when it ends; name another", option,
+         directory);
+  return message_name (path);
 }
 
 static void
@@ -231,7 +231,10 @@ command_snapshot_create (char **arguments)
   if (options.dry_run)
     return;
 
-  GVariant *params = options.directory != NULL ? with_directory (named (name)) : named (name);
+  GVariant *params =
+    options.directory != NULL ?
+      message_with (named (name), "to", checked_directory ("--dir ", options.directory)) :
+      named (name);
   struct hook hook = { .pid = 0 };
 
   g_variant_unref (ask (&s, "status", no_params ()));
@@ -293,6 +296,21 @@ command_snapshot_delete (char **arguments)
     value_print (all);
   else
     printf ("snapshot %s is deleted\n", name);
+}
+
+void
+command_snapshot_use (char **arguments)
+{
+  g_autofree char *line = escape_line (arguments[0]);
+  AUTO_SERVER s = { .stream = connect_to_server (0) };
+  g_autoptr (GVariant) all =
+    ask (&s, "snapshot_use",
+         g_variant_new_parsed ("{'directory': %v}", checked_directory ("", arguments[0])));
+
+  if (options.as_json)
+    value_print (all);
+  else
+    printf ("directory %s keeps a copy of each snapshot\n", line);
 }
 
 /* The directory may be gone, so only a link that still leads there is followed. */
@@ -414,20 +432,27 @@ locate_on_machines (const struct mirror *mirror, const char *name, GStrvBuilder 
   return catalog_find (v->log->record, name, 0);
 }
 
-static struct catalog_entry
-locate_by_server (const char *name, GStrvBuilder *locations)
+static void
+add_places (GStrvBuilder *locations, GVariant *snapshots)
 {
-  AUTO_SERVER s = { .stream = connect_to_server (0) };
-  g_autoptr (GVariant) all = ask (&s, "status", no_params ()), snapshot = find_complete (all, name);
-  g_autoptr (GPtrArray) places = value_get_list (all, "places");
-  struct catalog_entry e = { value_get_number (snapshot, "id"), CATALOG_WHOLE,
-                             value_get_number (snapshot, "size") / DM_IO_SECTOR_SIZE, "" };
+  g_autoptr (GPtrArray) places = value_get_list (snapshots, "places");
 
   for (guint i = 0; i < places->len; i++) {
     g_autofree char *location = escape_undo (g_variant_get_string (places->pdata[i], NULL));
 
     g_strv_builder_add (locations, location);
   }
+}
+
+static struct catalog_entry
+locate_by_server (const char *name, GStrvBuilder *locations)
+{
+  AUTO_SERVER s = { .stream = connect_to_server (0) };
+  g_autoptr (GVariant) all = ask (&s, "status", no_params ()), snapshot = find_complete (all, name);
+  struct catalog_entry e = { value_get_number (snapshot, "id"), CATALOG_WHOLE,
+                             value_get_number (snapshot, "size") / DM_IO_SECTOR_SIZE, "" };
+
+  add_places (locations, all);
   g_strlcpy (e.name, name, sizeof e.name);
   return e;
 }
@@ -437,7 +462,8 @@ struct rot_reporter {
   struct catalog_entry entry;
   struct mirror *mirror; /* if its server is not on this host */
   struct server server;
-  uint64_t next; /* the server has heard of all before this offset */
+  uint64_t next;  /* the server has heard of all before this offset */
+  bool is_silent; /* it has not told where the copies are */
 };
 
 static bool
@@ -483,6 +509,25 @@ report_rot (void *reporter, uint64_t offset)
   return status != NULL;
 }
 
+/* The locations that another host uses may not work here.  Without any, the read reports its error.
+ */
+static char **
+locate_again (void *reporter)
+{
+  struct rot_reporter *r = reporter;
+  g_autoptr (GStrvBuilder) locations = g_strv_builder_new ();
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = r->mirror == NULL && !r->is_silent && reach_server (r, &why) ?
+                                  try_to_ask (&r->server, "status", no_params (), &why) :
+                                  NULL;
+  g_autoptr (GVariant) all = status != NULL ? value_get_object (status, "snapshots") : NULL;
+
+  r->is_silent = all == NULL;
+  if (all != NULL)
+    add_places (locations, all);
+  return g_strv_builder_end (locations);
+}
+
 static void
 rot_reporter_free (void *reporter)
 {
@@ -506,9 +551,10 @@ snapshot_open (const char *text)
 
   *r = (struct rot_reporter){ e, .mirror = g_steal_pointer (&mirror) };
 
-  struct point *p = catalog_open (
-    &e, locations,
-    (struct catalog_reader){ DM_BDEV_TIMEOUT, true, report_rot, rot_reporter_free, r }, &why);
+  struct point *p = catalog_open (&e, locations,
+                                  (struct catalog_reader){ DM_BDEV_TIMEOUT, true, report_rot,
+                                                           locate_again, rot_reporter_free, r },
+                                  &why);
   if (p == NULL)
     die ("--from %s: %s", text, why);
   return p;

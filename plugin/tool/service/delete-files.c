@@ -19,6 +19,7 @@
 #include "tool/task.h"
 
 struct files {
+  const char *name;        /* of the mirror */
   struct state_file state; /* with the legs and the copies of the log */
   struct inspections *seen;
   const struct membership *log; /* the one that this host has served last; or NULL */
@@ -50,7 +51,7 @@ add_configured (GPtrArray *specs, const struct mirror *mirror, const char *key,
 static struct files
 find_files (const struct mirror *mirror)
 {
-  struct files f = { .seen = inspections_new () };
+  struct files f = { mirror->name, .seen = inspections_new () };
   g_autofree char *why = NULL;
 
   if (!state_file_read (mirror->state, &f.state, &why))
@@ -152,26 +153,39 @@ remove_seen (const char *path, const struct stat *seen)
          g_strerror (err));
 }
 
+/* A copy of the mirror has its UUID, and may keep its own snapshots in the same folder (B12). */
 static bool
-is_foreign (const char *path, const char *uuid)
+is_foreign (const char *path, const void *files)
 {
+  const struct files *f = files;
+  g_autoptr (GArray) catalog = catalog_read (f->log->log.record);
+  g_autofree char *folder = g_path_get_dirname (path);
   g_autofree char *label =
     g_strdup_printf ("%.*s" BACKUP_SIDECAR, (int)path_stem_length (path), path);
   struct backup_header h;
+  const bool has_label = backup_header_in_file (label, &h);
 
-  return backup_header_in_file (label, &h) && strcmp (h.uuid, uuid) != 0;
+  if (has_label && strcmp (h.uuid, f->log->log.uuid) != 0)
+    return true;
+
+  const bool may_be_of_copy =
+    !catalog_knows_file (catalog, path) &&
+    (g_file_test (folder, G_FILE_TEST_IS_SYMLINK) || (has_label && strcmp (h.name, f->name) != 0));
+  if (may_be_of_copy)
+    note ("%s stays, since a copy of this mirror may have taken that snapshot", path);
+  return may_be_of_copy;
 }
 
 static void
 remove_snapshots (const struct files *f, const char *location, const char *uuid)
 {
-  if (f->log != NULL && catalog_may_share_folder (f->log->log.record, uuid, location)) {
+  if (catalog_may_share_folder (f->log->log.record, uuid, location)) {
     note ("the snapshots of %s stay, since the original of this mirror may use their folder",
           location);
     return;
   }
 
-  const int err = folder_files_remove_all (location, is_foreign, uuid);
+  const int err = folder_files_remove_all (location, is_foreign, f);
 
   if (err != 0)
     die ("%s: its snapshots cannot be deleted: %s; mend that, and give this command again",
