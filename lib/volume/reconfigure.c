@@ -30,8 +30,8 @@
 #include "volume/volume-private.h"
 #include "volume/volume.h"
 
-/* So long a cancel waits for an attempt to end its replace. */
-#define CANCEL_NSEC (20 * NSEC_PER_SEC)
+/* So long a command waits for another removal. */
+#define REMOVAL_NSEC (20 * NSEC_PER_SEC)
 
 bool
 volume_is_writable (const struct volume *v, char **error)
@@ -444,6 +444,42 @@ remark_on_damage (struct volume *v, const char *removed, struct command_context 
             removed);
 }
 
+struct removal {
+  enum { REMOVAL_NAMED, REMOVAL_REPLACED, REMOVAL_SUCCESSOR } kind;
+  unsigned int slot, number;
+  unsigned int replaced;       /* the slot of the leg that a successor was to replace */
+  struct command_context *cmd; /* NULL for the job that ends a replace */
+};
+
+static bool
+may_remove (struct volume *v, const struct removal *r, char **error)
+{
+  if (claim_is_lost (v->claim) || dm_mirror_leg_number (v->mirror, r->slot) != r->number ||
+      (r->kind == REMOVAL_REPLACED && dm_mirror_find_replacement (v->mirror, r->slot) < 0) ||
+      (r->kind == REMOVAL_SUCCESSOR &&
+       dm_mirror_find_replacement (v->mirror, r->replaced) != (int)r->slot))
+    return r->cmd != NULL &&
+           refuse (error, "the legs have changed meanwhile; see 'dmioctl status', and try again");
+  return (r->kind != REMOVAL_NAMED || quorum_may_remove (v, r->slot, error)) &&
+         dm_mirror_may_remove (v->mirror, r->slot, error);
+}
+
+/* The job does not wait for a command that is changing the legs: it tries again. */
+static bool
+lock_removals (struct volume *v, const struct removal *r, char **error)
+{
+  const uint64_t until = clock_now () + REMOVAL_NSEC;
+
+  if (r->cmd == NULL)
+    return (!legs_are_changing (v->legs) && pthread_mutex_trylock (&v->removal_lock) == 0) ||
+           refuse (error, "legs are being changed");
+  for (; pthread_mutex_trylock (&v->removal_lock) != 0; g_usleep (G_USEC_PER_SEC / 100))
+    if (clock_now () > until)
+      return refuse (error,
+                     "a replace or removal is just ending; see 'dmioctl status', and try again");
+  return true;
+}
+
 /* The sidecar goes first: if the server dies in between, the next one finds a leg without a copy,
  * and not a copy in use that nobody names.
  */
@@ -452,14 +488,6 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
-  if (!dm_mirror_may_remove (v->mirror, slot, error))
-    return false;
-  if (!snapshots_can_spare (v->snapshots, slot, error)) /* a replace just waits for copies */
-    return cmd != NULL && *error == NULL &&
-           refuse (error, "a snapshot is being made or copied; try again when that has ended");
-  retire_record (v, id);
-  if (!dm_mirror_hand_over (v->mirror, slot, error))
-    return false;
   if (!pass_vote (v, slot, cmd, error) || !log_files_remove_sidecar (v->files, id, cmd, error))
     return false;
 
@@ -474,19 +502,37 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
   return ok;
 }
 
-/* This does not wait for a command that is changing the legs: the job tries again. */
+/* The repair of listed damage takes time, in which another leg can fail. */
+static bool
+remove_locked (struct volume *v, const struct removal *r, char **error)
+{
+  retire_record (v, dm_mirror_leg_id (v->mirror, r->slot));
+  return dm_mirror_hand_over (v->mirror, r->slot, error) && may_remove (v, r, error) &&
+         remove_slot (v, r->slot, r->cmd, error);
+}
+
+/* Snapshots can take hours to verify.  That holds no lock, so all checks are repeated after it. */
+static bool
+remove_leg (struct volume *v, struct removal r, char **error)
+{
+  r.number = dm_mirror_leg_number (v->mirror, r.slot);
+
+  bool ok = may_remove (v, &r, error) && snapshots_can_spare (v->snapshots, r.slot, error) &&
+            lock_removals (v, &r, error);
+  if (ok) {
+    ok = may_remove (v, &r, error) && remove_locked (v, &r, error);
+    pthread_mutex_unlock (&v->removal_lock);
+  }
+  if (!ok && *error == NULL && r.cmd != NULL) /* a replace just waits for copies */
+    refuse (error, "a snapshot is being made or copied; try again when that has ended");
+  return ok;
+}
+
 bool
 volume_remove_replaced (struct volume *v, unsigned int slot, char **error)
 {
-  if (claim_is_lost (v->claim) || legs_are_changing (v->legs) ||
-      __atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST))
-    return refuse (error, "legs are being changed");
-
-  const bool ok = dm_mirror_find_replacement (v->mirror, slot) < 0 || /* it has been cancelled */
-                  remove_slot (v, slot, NULL, error);
-
-  __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
-  return volume_end_change (v, ok);
+  return volume_end_change (
+    v, remove_leg (v, (struct removal){ REMOVAL_REPLACED, .slot = slot }, error));
 }
 
 /* Begin a command that takes the vote of the witness at LOCATION. */
@@ -510,34 +556,22 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
-  if (slot < 0 || !quorum_may_remove (v, slot, error) || !remove_slot (v, slot, &c->cmd, error))
+  if (slot < 0 || !remove_leg (v, (struct removal){ REMOVAL_NAMED, slot, .cmd = &c->cmd }, error))
     return volume_end_change (v, false);
   remark_on_quorum (v, quorum, &c->cmd);
   return volume_end_change (v, true);
 }
 
-/* Keep the leg, and remove its successor.  That waits for each attempt to remove the leg itself, as
- * both would lose their copies of the log.
- */
+/* Keep the leg, and remove its successor. */
 static bool
 cancel_replace (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
 {
-  const char *id = dm_mirror_leg_id (v->mirror, slot);
-  const uint64_t until = clock_now () + CANCEL_NSEC;
-
-  while (__atomic_exchange_n (&v->ends_replace, true, __ATOMIC_SEQ_CST)) {
-    if (clock_now () > until)
-      return refuse (
-        error, "region '%s': a replace is just ending; see 'dmioctl status', and try again", id);
-    g_usleep (G_USEC_PER_SEC / 100);
-  }
-
   const int other = dm_mirror_find_replacement (v->mirror, slot);
-  const bool ok = other >= 0 ? remove_slot (v, other, cmd, error) :
-                               refuse (error, "region '%s' is not being replaced", id);
 
-  __atomic_store_n (&v->ends_replace, false, __ATOMIC_SEQ_CST);
-  return ok;
+  if (other < 0)
+    return refuse (error, "region '%s' is not being replaced", dm_mirror_leg_id (v->mirror, slot));
+  return remove_leg (v, (struct removal){ REMOVAL_SUCCESSOR, other, .replaced = slot, .cmd = cmd },
+                     error);
 }
 
 /* The leg that is replaced is removed later, when no command can tell of this (Q13). */

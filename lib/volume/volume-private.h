@@ -52,12 +52,14 @@ struct volume {
   struct dm_mirror *mirror;
   bool in_sidecars;     /* see struct plan */
   bool may_start_later; /* see volume_may_start_later */
-  bool ends_replace;    /* atomic: a thread is completing or cancelling a replace */
   struct scrub *scrub;  /* from volume_start_jobs on, as is the next */
   struct health_events *health;
   struct reach *reach;         /* likewise, with a majority log */
   struct backups *backups;     /* likewise, if there is a log */
   struct snapshots *snapshots; /* likewise */
+
+  /* Held from the last checks until a leg or a directory for snapshots is given up. */
+  pthread_mutex_t removal_lock;
 };
 
 #define VOLUME_RECONNECT_WINDOW_NSEC (120 * NSEC_PER_SEC)

@@ -38,6 +38,7 @@ volume_new (const struct volume_owner *owner)
   v->owner = *owner;
   v->owner.notices = events_sink (v->events);
   v->claim = claim_new (&v->owner);
+  pthread_mutex_init (&v->removal_lock, NULL);
   return v;
 }
 
@@ -210,6 +211,7 @@ volume_free (struct volume *v)
   events_free (v->events);
   params_source_free (v->source);
   params_clear (&v->params);
+  pthread_mutex_destroy (&v->removal_lock);
   g_free (v);
 }
 
