@@ -511,6 +511,7 @@ libdmio_volume_la_SOURCES = \
 	volume/snapshots/making.h \
 	volume/snapshots/snapshots-copies.c \
 	volume/snapshots/snapshots-directories.c \
+	volume/snapshots/snapshots-leases.c \
 	volume/snapshots/snapshots-make.c \
 	volume/snapshots/snapshots-places.c \
 	volume/snapshots/snapshots-private.h \
@@ -518,6 +519,7 @@ libdmio_volume_la_SOURCES = \
 	volume/snapshots/snapshots-restore.c \
 	volume/snapshots/snapshots-rollback.c \
 	volume/snapshots/snapshots-room.c \
+	volume/snapshots/snapshots-spare.c \
 	volume/snapshots/snapshots.c \
 	volume/snapshots/snapshots.h \
 	volume/start-mirror.c \

@@ -146,6 +146,8 @@ plugin_tests = \
 	backup/test-snapshot-machines.sh \
 	backup/test-snapshot-mounts.sh \
 	backup/test-snapshot-readers.sh \
+	backup/test-snapshot-races.sh \
+	backup/test-snapshot-rot.sh \
 	backup/test-snapshot-writes.sh \
 	backup/test-snapshots.sh \
 	compat/test-stored.sh \

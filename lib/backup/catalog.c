@@ -12,7 +12,8 @@
 #include <sys/stat.h>
 
 #include "backup/catalog.h"
-#include "config/record-room.h"
+#include "backup/old-blocks.h"
+#include "base/clock.h"
 #include "dm-log/record.h"
 
 #define ID "%011" PRIx64
@@ -66,16 +67,6 @@ catalog_write (struct record *record, const struct catalog_entry *e)
   record_remove (record, RECORD_SNAPSHOT, old);
   if (e->state != CATALOG_NONE)
     record_add (record, RECORD_SNAPSHOT, line);
-}
-
-void
-catalog_make_room (struct record *record)
-{
-  g_autoptr (GArray) catalog = catalog_read (record);
-
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED && !record_room_admits (record, RECORD_SNAPSHOT))
-      catalog_write (record, &(struct catalog_entry){ .id = e->id });
 }
 
 struct catalog_entry
@@ -172,6 +163,62 @@ catalog_read_label (struct label *l, struct folder *f, const struct catalog_entr
     return err;
   g_clear_pointer (&l->digests, g_free);
   return EBADMSG;
+}
+
+struct backup_header
+catalog_header (const struct catalog_entry *e)
+{
+  return (struct backup_header){ BACKUP_CONSISTENT, extents_choose (e->sectors, PIECE_SECTORS),
+                                 e->id * (NSEC_PER_SEC / 1000), .number = e->id,
+                                 .flags = BACKUP_IS_SNAPSHOT };
+}
+
+/* NULL if that fails. */
+static uint64_t *
+digest_image (struct folder *f, const char *image, struct extents extents, const bool *stops)
+{
+  const uint64_t n = extents_count (extents), unit = extents_offset (extents, 1);
+  uint64_t *digests = g_try_new (uint64_t, n);
+
+  for (uint64_t i = 0; digests != NULL && i < n; i += FOLDER_MAX_WORK / unit)
+    if (__atomic_load_n (stops, __ATOMIC_RELAXED) ||
+        folder_digests (f, image, unit, i, MIN (FOLDER_MAX_WORK / unit, n - i), digests + i) != 0)
+      g_clear_pointer (&digests, g_free);
+  return digests;
+}
+
+static bool
+is_stored_table (const struct label *l, struct folder *f, const char *name)
+{
+  const uint64_t bytes = extents_count (l->header.extents) * sizeof *l->digests;
+  char *table = g_try_malloc (bytes);
+  const bool is = table != NULL && folder_read (f, name, table, bytes, BACKUP_BLOCK) == 0 &&
+                  memcmp (table, l->digests, bytes) == 0;
+
+  g_free (table);
+  return is;
+}
+
+/* Only the header lists the blocks that the volume had lost, so a damaged snapshot needs it. */
+bool
+catalog_rebuild_label (struct label *l, struct folder *f, const struct catalog_entry *e,
+                       const bool *stops)
+{
+  const struct catalog_files files = catalog_files (e);
+  struct backup_header stored;
+  const bool has_header = label_read_header (&stored, f, files.label, 0) == 0;
+
+  l->digests = NULL;
+  if (has_header && (stored.number != e->id || stored.extents.volume != e->sectors))
+    return false;
+  if (has_header)
+    l->header = stored;
+  l->digests = digest_image (f, files.image, l->header.extents, stops);
+  if (l->digests == NULL)
+    return false;
+  label_hash_table (&l->header, l->digests);
+  return has_header ? l->header.table_hash == stored.table_hash :
+                      e->state == CATALOG_WHOLE && is_stored_table (l, f, files.label);
 }
 
 /*----------------------------------------------------------------------
@@ -272,6 +319,16 @@ add_folders (struct open_snapshot *c, char *const *locations)
   return c->folders->len > known;
 }
 
+/* True if another attempt may succeed. */
+static bool
+recover (struct open_snapshot *c, bool may_be_repaired)
+{
+  g_auto (GStrv) locations =
+    c->reader.recover != NULL ? c->reader.recover (c->reader.context) : NULL;
+
+  return add_folders (c, locations) || may_be_repaired;
+}
+
 static int
 fetch (struct point *point, uint64_t index, void *data)
 {
@@ -280,10 +337,8 @@ fetch (struct point *point, uint64_t index, void *data)
   int err = read_any (c, index, data, &has_rot);
   const bool may_be_repaired =
     has_rot && report_rot (c, extents_offset (point->label.header.extents, index));
-  g_auto (GStrv) locations =
-    err != 0 && c->reader.recover != NULL ? c->reader.recover (c->reader.context) : NULL;
 
-  if (err != 0 && (add_folders (c, locations) || may_be_repaired))
+  if (err != 0 && recover (c, may_be_repaired))
     err = read_any (c, index, data, &has_rot);
   if (err == 0)
     pin (c);
@@ -300,29 +355,63 @@ clear (struct point *point)
     c->reader.end (c->reader.context);
 }
 
+static int
+read_any_label (struct open_snapshot *c, const struct catalog_entry *e, bool *has_rot)
+{
+  int err = ENOENT;
+
+  for (guint i = 0; i < c->folders->len && err != 0; i++) {
+    c->good = i;
+    err = catalog_read_label (&c->point.label, c->folders->pdata[i], e);
+    *has_rot |= err == EBADMSG || err == EIO;
+  }
+  return err;
+}
+
+/* An image without any label may be an unfinished copy, so those come last. */
+static bool
+salvage_label (struct open_snapshot *c, const struct catalog_entry *e)
+{
+  struct label *l = &c->point.label;
+
+  for (guint i = 0, n = c->folders->len; i < 2 * n && l->digests == NULL; i++) {
+    struct folder *f = c->folders->pdata[i % n];
+
+    if ((label_read_header (&l->header, f, c->files.label, 0) != ENOENT) != (i < n))
+      continue;
+    c->good = i % n;
+    l->header = catalog_header (e);
+    *c->reader.is_unverified = !catalog_rebuild_label (l, f, e, &(bool){ false });
+  }
+  return l->digests != NULL;
+}
+
 static bool
 find_label (struct open_snapshot *c, const struct catalog_entry *e, char **error)
 {
   bool has_rot = false;
-  int err = ENOENT;
 
   if (!catalog_is_readable (e))
     return refuse (error, "%s; see 'dmioctl snapshot list'",
                    e->state == CATALOG_BEGUN ? "that snapshot is incomplete" :
                                                "there is no such snapshot");
-  for (guint i = 0; i < c->folders->len && err != 0; i++) {
-    c->good = i;
-    err = catalog_read_label (&c->point.label, c->folders->pdata[i], e);
-    has_rot |= err == EBADMSG || err == EIO;
-  }
+
+  int err = read_any_label (c, e, &has_rot);
+  const bool may_be_repaired = has_rot && report_rot (c, 0);
+  if (err != 0 && recover (c, may_be_repaired))
+    err = read_any_label (c, e, &has_rot);
+  if (err == 0 || (c->reader.is_unverified != NULL && salvage_label (c, e)))
+    return true;
   if (has_rot)
-    report_rot (c, 0);
-  return err == 0 ||
-         refuse (
-           error,
-           "no copy of snapshot '%s' can be read (%s); bring back the directory " POINTS_FOLDER
-           " that had it, name its new place with 'dmioctl snapshot use', or delete it",
-           e->name, folder_strerror (err));
+    return refuse (error,
+                   "no copy of snapshot '%s' can be read (its label is damaged); 'dmioctl create "
+                   "--salvage --from' copies it unverified",
+                   e->name);
+  return refuse (
+    error,
+    "no copy of snapshot '%s' can be read (%s); bring back the directory " POINTS_FOLDER
+    " that had it, name its new place with 'dmioctl snapshot use', or delete it",
+    e->name, folder_strerror (err));
 }
 
 struct point *

@@ -46,9 +46,6 @@ catalog_is_readable (const struct catalog_entry *e)
 extern GArray *catalog_read (const struct record *record);
 /* Replace the entry with that id; with CATALOG_NONE, by none. */
 extern void catalog_write (struct record *record, const struct catalog_entry *e);
-/* Drop the entries of deleted snapshots while RECORD is too long; their files on absent disks stay.
- */
-extern void catalog_make_room (struct record *record);
 
 /* The entry with that name, or with that id if NAME is NULL.  All zero if there is none. */
 extern struct catalog_entry catalog_find (const struct record *record, const char *name,
@@ -67,6 +64,14 @@ extern bool catalog_knows_file (const GArray *catalog, const char *file);
 
 /* Returns 0 or an errno. */
 extern int catalog_read_label (struct label *l, struct folder *f, const struct catalog_entry *e);
+/* What the entry alone says of its label. */
+extern struct backup_header catalog_header (const struct catalog_entry *e);
+/* For a copy whose label is damaged: take the digests of its whole image.  L comes with a header,
+ * for the case that the stored one is lost.  True if the rest of the stored label proves L right.
+ * Otherwise L has no digests if the image cannot be read, or once the atomic *STOPS is set.
+ */
+extern bool catalog_rebuild_label (struct label *l, struct folder *f, const struct catalog_entry *e,
+                                   const bool *stops);
 
 /* The name of the volume's folder in a directory for snapshots, to be freed with g_free.  A copy of
  * a mirror has its UUID, but another folder (B12).
@@ -94,6 +99,8 @@ struct catalog_reader {
   char **(*recover) (void *context);
   GDestroyNotify end; /* when the point is freed, or cannot be opened */
   void *context;
+  /* With this, an image without a label is taken as it is; then it is set, unless that is right. */
+  bool *is_unverified;
 };
 
 /* Reads from whichever of the folders at LOCATIONS has the right data.  NULL with *ERROR. */

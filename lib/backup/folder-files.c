@@ -15,6 +15,7 @@
 #include <sys/ioctl.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "backup/folder-files.h"
 #include "backup/byte-reader.h"
@@ -163,6 +164,19 @@ list (const struct paths *p, char *text, uint64_t length)
   const int err = used < length ? errno : EFBIG;
   closedir (dir);
   return err;
+}
+
+uint64_t
+folder_files_identity (const char *location)
+{
+  AUTO_PATHS p = paths_of (location);
+  struct stat st;
+
+  if (stat (p.folder, &st) == -1)
+    return 0;
+
+  const uint64_t numbers[] = { st.st_dev, st.st_ino };
+  return XXH3_64bits (numbers, sizeof numbers);
 }
 
 static uint64_t

@@ -95,6 +95,8 @@ extern struct folder_range folder_range_swap (struct folder_range range);
  */
 extern int folder_files_run (const char *location, struct folder_mount *mount,
                              const struct folder_request *r, void *data);
+/* A number for the device and inode of the folder; 0 if it is not there. */
+extern uint64_t folder_files_identity (const char *location);
 /* True for the name of the image of any snapshot, or of a file beside that. */
 extern bool folder_files_is_snapshot (const char *name);
 /* Remove the snapshots, and the folder unless it has other files.  STAYS may be NULL. */

@@ -26,8 +26,10 @@
 struct folder {
   char *location;
   struct folder_options o;
-  int pins;          /* see folder_files_pin */
-  int failure;       /* atomic: of all requests from now on, or 0 */
+  int pins;        /* see folder_files_pin */
+  bool is_late;    /* atomic, as are the next two: a request here has timed out */
+  bool is_written; /* a change was requested here */
+  uint64_t identity;
   unsigned int refs; /* atomic: its user, and calls that have not ended */
   struct folder_mount mount;
 
@@ -168,10 +170,23 @@ run_request (struct work *work)
                     ENOMEDIUM :
                     folder_files_run (c->folder->location, &c->folder->mount, &c->request, c->data);
 
+  if (c->request.op == FOLDER_LIST && err == 0)
+    __atomic_store_n (&c->folder->identity, folder_files_identity (c->folder->location),
+                      __ATOMIC_RELAXED);
   closer_call_end (blocking);
   __atomic_store_n (&c->error, err, __ATOMIC_RELEASE);
   sem_post (&c->done);
   unref_request (c);
+}
+
+/* A reader goes on once its late request has ended.  A writer does not know what became of it. */
+static bool
+is_held_up (struct folder *f)
+{
+  if (__atomic_load_n (&f->refs, __ATOMIC_ACQUIRE) == 1 &&
+      !__atomic_load_n (&f->is_written, __ATOMIC_RELAXED))
+    __atomic_store_n (&f->is_late, false, __ATOMIC_RELAXED);
+  return __atomic_load_n (&f->is_late, __ATOMIC_RELAXED);
 }
 
 static int
@@ -183,6 +198,8 @@ run_here (struct folder *f, const struct folder_request *r, void *data)
   *c = (struct local_request){ .work.run = run_request, .refs = 2, .folder = f, .request = *r };
   __atomic_add_fetch (&f->refs, 1, __ATOMIC_RELAXED);
   sem_init (&c->done, 0, 0);
+  if (r->op >= FOLDER_CREATE)
+    __atomic_store_n (&f->is_written, true, __ATOMIC_RELAXED);
   if (r->op >= FOLDER_CREATE && data != NULL)
     memcpy (c->data, data, r->length);
   if (!io_thread_start (&c->work)) {
@@ -190,7 +207,7 @@ run_here (struct folder *f, const struct folder_request *r, void *data)
     err = EAGAIN;
   }
   else if (!semaphore_wait (&c->done, clock_now () + f->o.timeout * NSEC_PER_SEC))
-    __atomic_store_n (&f->failure, err, __ATOMIC_RELAXED);
+    __atomic_store_n (&f->is_late, true, __ATOMIC_RELAXED);
   else if ((err = __atomic_load_n (&c->error, __ATOMIC_ACQUIRE)) == 0 && r->op < FOLDER_CREATE &&
            data != NULL)
     memcpy (data, c->data, r->length);
@@ -287,7 +304,7 @@ run (struct folder *f, struct folder_request r, const char *name, const char *ot
     return run_there (f, &r, data);
   if (f->o.timeout == 0)
     return folder_files_run (f->location, &f->mount, &r, data);
-  return __atomic_load_n (&f->failure, __ATOMIC_RELAXED) ?: run_here (f, &r, data);
+  return is_held_up (f) ? ETIMEDOUT : run_here (f, &r, data);
 }
 
 void
@@ -312,6 +329,12 @@ folder_list (struct folder *f, char ***names)
   *names = g_strsplit (err == 0 ? g_strchomp (text) : "", "\n", -1);
   qsort (*names, g_strv_length (*names), sizeof **names, by_name);
   return err;
+}
+
+uint64_t
+folder_identity (const struct folder *f)
+{
+  return __atomic_load_n (&f->identity, __ATOMIC_RELAXED);
 }
 
 static int

@@ -50,6 +50,8 @@ extern const char *folder_strerror (int err);
 
 /* *NAMES is sorted, and to be freed with g_strfreev in any case. */
 extern int folder_list (struct folder *f, char ***names);
+/* With a timeout: folder_files_identity at the last listing.  0 on a leg server. */
+extern uint64_t folder_identity (const struct folder *f);
 extern int folder_space (struct folder *f, struct folder_space *space);
 /* A leg server of 0.6.0 leaves the reserve out anyway. */
 extern int folder_space_with_reserve (struct folder *f, struct folder_space *space);

@@ -221,7 +221,7 @@ replicas_find_damaged (const struct inventory_volume *v, struct inventory_place 
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DAMAGED && may_have (at, e) && !is_redundant (v, at, e))
+    if (catalog_is_readable (e) && may_have (at, e) && !is_redundant (v, at, e))
       return g_strdup (e->name);
   return NULL;
 }

@@ -29,7 +29,9 @@ extern char *replicas_find_only_copy (const struct inventory_volume *v, struct i
 extern char *replicas_find_last_copy (const struct inventory_volume *v, struct inventory_place at,
                                       const GPtrArray *without);
 
-/* The name of a damaged snapshot of V, whose missing blocks may be AT; or NULL. */
+/* The name of a snapshot with blocks that are right on no leg of V, and may be so AT; or NULL.
+ * The machines read a whole copy of each for this.
+ */
 extern char *replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at);
 
 #endif /* DMIO_BACKUP_REPLICAS_H */

@@ -5,6 +5,8 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include "config/record-room.h"
 #include "config/refuse.h"
 #include "config/retired.h"
@@ -14,6 +16,8 @@
  */
 #define SMALL_RESERVE 200
 #define LARGE_RESERVE 600
+/* Two snapshots of a rule: a new one, and a damaged one beside the last that is whole. */
+#define LOAN 128
 /* The configuration that 'dmioctl create' has written names the first locations. */
 #define KEPT_LOCATIONS 16
 
@@ -33,26 +37,66 @@ count_values (const struct record *record, enum record_key key)
   return g_strv_length (values);
 }
 
+/* A deleted snapshot has no name.  Its line only helps to find its files on absent disks. */
+static void
+drop_deleted (struct record *record, size_t most)
+{
+  g_auto (GStrv) lines = record_values (record, RECORD_SNAPSHOT);
+
+  for (char **line = lines; *line != NULL && record_length (record) > most; line++)
+    if (strstr (*line, " d ") != NULL && g_str_has_suffix (*line, " "))
+      record_remove (record, RECORD_SNAPSHOT, *line);
+}
+
+void
+record_room_trim (struct record *record)
+{
+  drop_deleted (record, DM_LOG_MAX_ID - LARGE_RESERVE + record_length_of (record, RECORD_RETIRED));
+}
+
+/* Without the lines that give way to all others. */
+static struct record *
+copy_lasting (const struct record *record)
+{
+  struct record *rest = record_copy (record);
+
+  drop_deleted (rest, 0);
+  record_forget_identities (rest, RECORD_SNAPSHOT);
+  record_remove (rest, RECORD_RETIRED, NULL);
+  return rest;
+}
+
 /* Backups give way to members, but not to snapshots. */
 bool
 record_room_admits (const struct record *record, enum record_key key)
 {
-  const size_t yielding = record_length_of (record, RECORD_RETIRED) +
-                          (key == RECORD_SPARE ? record_length_of (record, RECORD_BACKUP) : 0);
+  g_autoptr (Record) rest = copy_lasting (record);
+  const size_t yielding = key == RECORD_SPARE ? record_length_of (rest, RECORD_BACKUP) : 0;
 
-  return record_length (record) - yielding + reserve_of (key) <= DM_LOG_MAX_ID;
+  return record_length (rest) - yielding + reserve_of (key) <= DM_LOG_MAX_ID;
+}
+
+bool
+record_room_lends (const struct record *record)
+{
+  g_autoptr (Record) rest = copy_lasting (record);
+
+  return record_length (rest) + LARGE_RESERVE - LOAN <= DM_LOG_MAX_ID;
 }
 
 bool
 record_room_check (const struct record *record, const struct record *old, char **error)
 {
+  g_autoptr (Record) now = copy_lasting (record), before = copy_lasting (old);
+
   for (unsigned int key = 0; key < RECORD_KEYS; key++)
-    if (reserve_of (key) != 0 && record_length_of (record, key) > record_length_of (old, key) &&
-        !record_room_admits (record, key))
-      return refuse (error, "the log has no room for %s",
-                     key == RECORD_SPARE ?
-                       "more settings and spares; remove a spare, or delete a snapshot" :
-                       "another snapshot; delete one, or use 'dmioctl backup --keep'");
+    if (reserve_of (key) != 0 && record_length_of (now, key) > record_length_of (before, key) &&
+        !(key == RECORD_SNAPSHOT ? record_room_lends (now) : record_room_admits (now, key)))
+      return refuse (
+        error, "%s",
+        key == RECORD_SPARE ?
+          "the log has no room for more settings and spares; remove a spare, or delete a snapshot" :
+          RECORD_ROOM_NO_SNAPSHOT);
   return true;
 }
 
@@ -60,6 +104,16 @@ static bool
 fits (const struct record *record)
 {
   return record_length (record) <= DM_LOG_MAX_ID;
+}
+
+static void
+drop_leases (struct record *record, GPtrArray *messages)
+{
+  if (fits (record) || !record_has_identities (record, RECORD_SNAPSHOT))
+    return;
+  record_forget_identities (record, RECORD_SNAPSHOT);
+  g_ptr_array_add (messages, g_strdup ("the log has no room to tell the next server which "
+                                       "snapshots are being read; delete a snapshot"));
 }
 
 static void
@@ -114,6 +168,8 @@ record_room_make (struct record *record, const struct record *old, const struct 
 {
   GPtrArray *messages = g_ptr_array_new ();
 
+  drop_deleted (record, DM_LOG_MAX_ID);
+  drop_leases (record, messages);
   drop_retired (record, messages);
   drop_locations (record, old, present, messages);
   if (!fits (record))

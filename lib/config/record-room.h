@@ -16,6 +16,15 @@
 /* True if RECORD leaves the reserve that new lines with KEY have to leave. */
 extern bool record_room_admits (const struct record *record, enum record_key key);
 
+#define RECORD_ROOM_NO_SNAPSHOT                                                                    \
+  "the log has no room for another snapshot; delete one, or use 'dmioctl backup --keep'"
+
+/* The same for a snapshot after which an older one is pruned.  It may borrow from the reserve. */
+extern bool record_room_lends (const struct record *record);
+
+/* Drop the lines of deleted snapshots while RECORD does not leave the reserve of snapshots. */
+extern void record_room_trim (struct record *record);
+
 /* RECORD is to replace OLD.  False with *ERROR if what it adds takes from a reserve. */
 extern bool record_room_check (const struct record *record, const struct record *old, char **error);
 

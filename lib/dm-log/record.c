@@ -391,6 +391,7 @@ record_disinherit (struct record *record, const char *name)
   record_remove (record, RECORD_BACKUP, NULL);
   record_remove (record, RECORD_SNAPSHOT_DIR, NULL);
   record_remove (record, RECORD_COPY, NULL);
+  record_forget_identities (record, RECORD_SNAPSHOT);
   record_forget_identities (record, RECORD_SNAPSHOT_DIR);
   record_forget_identities (record, RECORD_COPY);
   record_forget_identities (record, RECORD_DISK);

@@ -71,6 +71,12 @@ extents_have_damage (struct dm_mirror *m, sector_t sector, sector_t count)
   return mirror_damage_find (m, sector, count, DAMAGE_FAILS_READS | 1U << DAMAGE_UNDECIDED, &found);
 }
 
+bool
+extents_can_give_up (struct dm_mirror *m, uint64_t ranges)
+{
+  return ranges == 0 || mirror_damage_can_skip (m, ranges);
+}
+
 /* False if a block cannot be read for another reason than damage. */
 static bool
 read_blocks (struct dm_mirror *m, struct extent *extent, sector_t sector, sector_t count)

@@ -79,6 +79,8 @@ extern struct extent *extent_read (struct dm_mirror *m, struct extents p, uint64
 extern unsigned long extents_sources (struct dm_mirror *m, sector_t sector, sector_t count);
 /* True if some of these sectors are listed as damaged on all legs, or as undecided. */
 extern bool extents_have_damage (struct dm_mirror *m, sector_t sector, sector_t count);
+/* True if dm_mirror_give_up has room for so many RANGES, once no others are listed. */
+extern bool extents_can_give_up (struct dm_mirror *m, uint64_t ranges);
 extern bool extents_are_hole (struct dm_mirror *m, sector_t sector, sector_t count);
 
 #endif /* DMIO_MIRROR_EXTENTS_H */

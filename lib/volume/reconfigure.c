@@ -515,12 +515,16 @@ remove_locked (struct volume *v, const struct removal *r, char **error)
 static bool
 remove_leg (struct volume *v, struct removal r, char **error)
 {
+  struct spare_check check = { .is_repeated = false };
+
   r.number = dm_mirror_leg_number (v->mirror, r.slot);
 
-  bool ok = may_remove (v, &r, error) && snapshots_can_spare (v->snapshots, r.slot, error) &&
+  bool ok = may_remove (v, &r, error) &&
+            snapshots_can_spare (v->snapshots, r.slot, &check, error) &&
             lock_removals (v, &r, error);
   if (ok) {
-    ok = may_remove (v, &r, error) && remove_locked (v, &r, error);
+    ok = may_remove (v, &r, error) && snapshots_can_spare (v->snapshots, r.slot, &check, error) &&
+         remove_locked (v, &r, error);
     pthread_mutex_unlock (&v->removal_lock);
   }
   if (!ok && *error == NULL && r.cmd != NULL) /* a replace just waits for copies */

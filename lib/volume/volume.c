@@ -502,15 +502,13 @@ volume_snapshots (const struct volume *v)
 bool
 volume_snapshot_create (struct volume *v, struct volume_change *change, char **error)
 {
-  return volume_may_change (v, true, error) &&
-         snapshots_create (v->snapshots, change->what, change->to, &change->cmd, error);
+  return volume_may_change (v, true, error) && snapshots_create (v->snapshots, change, error);
 }
 
 bool
 volume_snapshot_delete (struct volume *v, struct volume_change *change, char **error)
 {
-  return volume_may_change (v, true, error) &&
-         snapshots_delete (v->snapshots, change->what, &change->cmd, error);
+  return volume_may_change (v, true, error) && snapshots_delete (v->snapshots, change, error);
 }
 
 bool
@@ -536,8 +534,7 @@ volume_snapshot_use (struct volume *v, struct volume_change *change, char **erro
 bool
 volume_snapshot_forget (struct volume *v, struct volume_change *change, char **error)
 {
-  return volume_may_change (v, true, error) &&
-         snapshots_forget (v->snapshots, change->what, &change->cmd, error);
+  return volume_may_change (v, true, error) && snapshots_forget (v->snapshots, change, error);
 }
 
 bool

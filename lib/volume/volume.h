@@ -137,6 +137,9 @@ struct volume_change {
   bool repair;
   struct command_context cmd;
   const struct identity *recorded; /* of a spare that is used; NULL if the user has named it */
+  bool by_rule;                    /* a retention rule creates or deletes the snapshot */
+  /* NULL, or true once the client no longer waits for the answer. */
+  bool (*is_abandoned) (const struct volume_change *change);
 };
 typedef bool volume_command (struct volume *v, struct volume_change *change, char **error);
 
@@ -165,12 +168,12 @@ extern volume_command volume_scrub_stop;    /* no arguments */
 extern volume_command volume_backup_forget; /* what */
 extern volume_command volume_backup_failed; /* what: why; empty if that is not known */
 
-extern volume_command volume_snapshot_create;   /* what, to (a directory, or NULL), cmd */
-extern volume_command volume_snapshot_delete;   /* what, cmd */
+extern volume_command volume_snapshot_create;   /* what, to (a directory, or NULL), and more */
+extern volume_command volume_snapshot_delete;   /* what, by_rule, cmd */
 extern volume_command volume_snapshot_rollback; /* what */
 extern volume_command volume_snapshot_cancel;   /* what */
 extern volume_command volume_snapshot_use;      /* what (a directory) */
-extern volume_command volume_snapshot_forget;   /* what (a directory), cmd */
+extern volume_command volume_snapshot_forget;   /* what (a directory), to, cmd */
 extern volume_command volume_snapshot_repair;   /* what: NAME:OFFSET */
 extern volume_command volume_snapshot_list;     /* no arguments */
 

@@ -79,6 +79,15 @@ attachment_read (const char *control, struct attachment *a)
 }
 
 void
+attachment_read_snapshot (const char *control, const char *name, struct attachment *a)
+{
+  g_autofree char *directory = g_path_get_dirname (control);
+  g_autofree char *own = g_strconcat (directory, "@", name, "/control", NULL);
+
+  attachment_read (own, a);
+}
+
+void
 attachment_clear (struct attachment *a)
 {
   g_clear_pointer (&a->change_lock, g_free);

@@ -47,6 +47,8 @@ extern char *attachment_path (const char *control);
 
 /* The relay must not call this: closing the file would release its lock. */
 extern void attachment_read (const char *control, struct attachment *a);
+/* The same for the device of the snapshot NAME of that mirror. */
+extern void attachment_read_snapshot (const char *control, const char *name, struct attachment *a);
 extern void attachment_clear (struct attachment *a);
 #define AUTO_ATTACHMENT __attribute__ ((cleanup (attachment_clear))) struct attachment
 

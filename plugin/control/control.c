@@ -19,6 +19,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -152,7 +153,7 @@ static const struct change_method {
   { "snapshot_rollback", "name", CHANGE_NO_TO, device_roll_back },
   { "snapshot_cancel", "name", CHANGE_NO_TO, volume_snapshot_cancel },
   { "snapshot_use", "directory", CHANGE_NO_TO, volume_snapshot_use },
-  { "snapshot_forget", "directory", CHANGE_NO_TO, volume_snapshot_forget },
+  { "snapshot_forget", "directory", CHANGE_MAY_HAVE_TO, volume_snapshot_forget },
   { "snapshot_repair", "at", CHANGE_NO_TO, volume_snapshot_repair },
 };
 
@@ -163,6 +164,7 @@ struct job {
   pthread_t thread;
   const struct change_method *method;
   struct volume_change change;
+  int socket;                   /* of a client that has to stay; or -1 */
   bool ok;                      /* what the method returned */
   char *error;                  /* its message, if it was false */
 };
@@ -199,6 +201,8 @@ static void
 free_job (struct job *job)
 {
   g_ptr_array_unref (job->change.cmd.remarks);
+  if (job->socket != -1)
+    close (job->socket);
   g_free (job->error);
   g_free (job->change.what);
   g_free (job->change.to);
@@ -275,10 +279,38 @@ parse_change (const struct change_method *method, struct rpc_call *call, GVarian
     rpc_error (call, RPC_INVALID_PARAMS, "ask must be true or false");
   else if (!message_get_flag (params, "repair", &change->repair))
     rpc_error (call, RPC_INVALID_PARAMS, "repair must be true or false");
+  else if (!message_get_flag (params, "by_rule", &change->by_rule))
+    rpc_error (call, RPC_INVALID_PARAMS, "by_rule must be true or false");
   else if (rate < 0)
     rpc_error (call, RPC_INVALID_PARAMS, "rate must be a number of bytes per second; 0 is no limit");
   else {
     change->rate = rate;
+    return true;
+  }
+  return false;
+}
+
+/* The control thread may learn this too late. */
+static bool
+has_hung_up (const struct volume_change *change)
+{
+  const struct job *job = (const void *) ((const char *) change - offsetof (struct job, change));
+
+  return poll (&(struct pollfd) { .fd = job->socket }, 1, 0) > 0;
+}
+
+/* False after an answer. */
+static bool
+watch_client (struct job *job, GVariant *params)
+{
+  bool is_attended = false;
+
+  if (!message_get_flag (params, "attended", &is_attended))
+    rpc_error (job->call, RPC_INVALID_PARAMS, "attended must be true or false");
+  else if (is_attended && (job->socket = rpc_dup_socket (job->call)) == -1)
+    rpc_error (job->call, RPC_FAILED, "the server has too many open files; raise its limit (ulimit -n)");
+  else {
+    job->change.is_abandoned = is_attended ? has_hung_up : NULL;
     return true;
   }
   return false;
@@ -290,9 +322,9 @@ start_job (struct control *control, struct rpc_call *call, GVariant *params,
 {
   struct job *job = g_new0 (struct job, 1);
 
-  *job = (struct job) { .control = control, .call = call, .method = method };
+  *job = (struct job) { .control = control, .call = call, .method = method, .socket = -1 };
   job->change.cmd.remarks = g_ptr_array_new_with_free_func (g_free);
-  if (!parse_change (method, call, params, &job->change))
+  if (!parse_change (method, call, params, &job->change) || !watch_client (job, params))
     free_job (job);
   else if (create_thread (&job->thread, job_thread, job) != 0) {
     rpc_error (call, RPC_FAILED, "the server cannot start a thread; try again");
@@ -467,6 +499,7 @@ control_thread (void *arg)
   control->backups = backup_streams_new (control->volume);
   events_listen (volume_events (control->volume), wake, control);
   device_review (control->volume);
+  device_watch_snapshots (control->volume);
   control->rpc = rpc_new (control->fd, G_MAXUINT, on_call, control);
   if (control->status_fd != -1)
     control->readers = rpc_new (control->status_fd, MOST_READERS, on_reader, control);

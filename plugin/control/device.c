@@ -13,6 +13,7 @@
 #include "control/device.h"
 #include "control/message.h"
 #include "volume/run.h"
+#include "volume/snapshots/snapshots.h"
 
 /* Two hosts can have one name, and containers share a boot; but each has its own /run/dmio.  The
  * digest has the inode of /run/dmio, since each server makes the directory of its socket again.
@@ -140,20 +141,40 @@ device_roll_back (struct volume *v, struct volume_change *change, char **error)
   return volume_snapshot_rollback (v, change, error);
 }
 
+/* The relay names its export before it first connects, and its device only later. */
+static bool
+is_attached (const struct volume *v, const struct catalog_entry *e)
+{
+  g_autofree char *export = g_strconcat (CATALOG_EXPORT, catalog_files (e).stem, NULL);
+  AUTO_ATTACHMENT a;
+
+  attachment_read_snapshot (volume_control_path (v) ?: "", e->name, &a);
+  return a.is_served && a.failure == NULL && g_strcmp0 (a.run_id, export) == 0;
+}
+
+void
+device_watch_snapshots (struct volume *volume)
+{
+  g_autofree char *host = device_location (volume);
+
+  snapshots_watch_devices (volume_snapshots (volume), host, is_attached);
+}
+
 /* An idle device has no connection, so the volume does not know of it. */
 bool
 device_delete_snapshot (struct volume *v, struct volume_change *change, char **error)
 {
   g_autofree char *directory = g_path_get_dirname (volume_control_path (v) ?: "");
-  g_autofree char *control = g_strconcat (directory, "@", change->what, "/control", NULL);
   g_autofree char *mirror = g_path_get_basename (directory);
   AUTO_ATTACHMENT a = { .device = NULL };
 
   if (!change->cmd.overwrite && catalog_check_name (change->what, NULL))
-    attachment_read (control, &a);
+    attachment_read_snapshot (volume_control_path (v) ?: "", change->what, &a);
   if (a.device != NULL && a.failure == NULL)
-    return refuse (
-      error, "snapshot '%s' is being read as %s; use 'dmioctl detach %s@%s' first, or --force",
-      change->what, a.device, mirror, change->what);
+    return change->by_rule ||
+           refuse (
+             error,
+             "snapshot '%s' is being read as %s; use 'dmioctl detach %s@%s' first, or --force",
+             change->what, a.device, mirror, change->what);
   return volume_snapshot_delete (v, change, error);
 }

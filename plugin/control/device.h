@@ -21,6 +21,9 @@ extern char *device_location (const struct volume *volume);
 /* Check the device, and bring the health of VOLUME up to date. */
 extern void device_review (struct volume *volume);
 
+/* Let the volume see the devices of its snapshots (B11). */
+extern void device_watch_snapshots (struct volume *volume);
+
 /* The server ends in order.  Unless a device waits for the next one, it counts as dead (Q12). */
 extern void device_note_stop (struct volume *volume);
 

@@ -29,13 +29,16 @@
 
 #define MAX_REPLY (256 << 10)
 #define WRITE_BACK_SECONDS 60 /* half of what the caller waits */
+/* The caller thaws when it gives up, so this side hangs up before that. */
+#define SNAPSHOT_SECONDS 100
 
 static const char *const methods[] = {
   "status",  "replace",         "remove",          "spare_add",     "spare_remove",
   "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", "snapshot_repair",
   NULL,
 };
-static const char *const plain_keys[] = { "size", "name", "setting", "at", NULL };
+static const char *const plain_keys[] = { "size",    "name",     "setting", "at",
+                                          "by_rule", "attended", NULL };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 
 /* An address without its host, port or socket: what is left says which keys are read. */
@@ -157,20 +160,24 @@ converse (int fd, const char *request)
   return frame == FRAME_COMPLETE ? g_strndup (stream->str + begin, length) : NULL;
 }
 
-/* Returns the reply of the control socket at PATH; or NULL. */
+/* Returns the reply of the control socket at PATH; or NULL, also after SECONDS unless they are 0.
+ */
 static char *
-pass_on (const char *path, const char *request, char **error)
+pass_on (const char *path, const char *request, time_t seconds, char **error)
 {
   struct sockaddr_un address = { .sun_family = AF_UNIX };
   const int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const struct timeval limit = { .tv_sec = seconds };
   char *reply = NULL;
 
   g_strlcpy (address.sun_path, path, sizeof address.sun_path);
-  if (fd == -1 || connect (fd, (struct sockaddr *)&address, sizeof address) == -1)
+  if (fd == -1 || setsockopt (fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) == -1 ||
+      connect (fd, (struct sockaddr *)&address, sizeof address) == -1)
     refuse (error, "%s on host %s: %s; restart the mirror there", path, g_get_host_name (),
             g_strerror (errno));
   else if ((reply = converse (fd, request)) == NULL)
-    refuse (error, "the server on host %s is ending; try again", g_get_host_name ());
+    refuse (error, "the server on host %s is ending%s; try again", g_get_host_name (),
+            seconds != 0 ? " or busy" : "");
   if (fd != -1)
     close (fd);
   return reply;
@@ -190,10 +197,13 @@ static char *
 handle (void *volume, const char *text)
 {
   const char *control = volume_control_path (volume);
+  const int64_t begun = g_get_monotonic_time ();
   bool is_snapshot = false;
   g_autofree char *why = NULL, *request = admit (volume, text, &is_snapshot, &why);
   g_autofree char *unwritten = is_snapshot ? write_back_device (control, WRITE_BACK_SECONDS) : NULL;
-  g_autofree char *reply = request != NULL ? pass_on (control, request, &why) : NULL;
+  const time_t left = SNAPSHOT_SECONDS - (g_get_monotonic_time () - begun) / G_USEC_PER_SEC;
+  g_autofree char *reply =
+    request != NULL ? pass_on (control, request, is_snapshot ? MAX (left, 1) : 0, &why) : NULL;
 
   if (reply != NULL && (unwritten == NULL || !has_result (reply)))
     return g_steal_pointer (&reply);

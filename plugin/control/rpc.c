@@ -282,6 +282,12 @@ rpc_hand_over (struct rpc_call *call)
   return fd;
 }
 
+int
+rpc_dup_socket (const struct rpc_call *call)
+{
+  return fcntl (call->connection->fd, F_DUPFD_CLOEXEC, 0);
+}
+
 bool
 rpc_is_gone (const struct rpc_call *call)
 {

@@ -55,4 +55,7 @@ extern int rpc_hand_over (struct rpc_call *call);
 /* True if the client has gone, so that an answer would not be sent. */
 extern bool rpc_is_gone (const struct rpc_call *call);
 
+/* Another descriptor of the socket, on which any thread can poll for that; or -1. */
+extern int rpc_dup_socket (const struct rpc_call *call);
+
 #endif /* DMIO_RPC_H */

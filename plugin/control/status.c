@@ -332,6 +332,7 @@ snapshots_as_variant (struct volume *volume)
   message_put (&all, "left", g_variant_new_uint64 (status.left));
   message_put (&all, "failure", message_string (status.failure));
   message_put (&all, "to_copy", g_variant_new_uint64 (status.to_copy));
+  message_put (&all, "revision", g_variant_new_uint64 (1));
   return g_variant_builder_end (&all);
 }
 

@@ -172,4 +172,22 @@ echo 'read -P 1 512k 8k' >&7
 exec 7>&-
 wait "$reader"
 grep 'read 8192' answers
+
+# A link to a directory that has moved is no second copy.
+mv last final
+dmioctl -m m snapshot use final
+ln -s final last
+snapshots_are 'one whole 1 two whole 1'
+exits 0 'keep the files' -m m snapshot forget last
+rm last
+snapshots_are 'one whole 1 two whole 1'
+
+# A folder of any name is found in a directory, also by the next server.
+mkdir empty elsewhere
+mv final/*.dmpoints elsewhere/old.dmpoints
+exits 0 "'two' is still missing" -m m snapshot use empty
+dmioctl stop m
+mv elsewhere/old.dmpoints empty
+dmioctl start m
+snapshot_is one instant
 dmioctl stop m

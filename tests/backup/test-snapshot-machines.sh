@@ -32,6 +32,7 @@ dmioctl machine add "$(at x)" "$(at y)" "$(at z)" "$(at spare)"
 dmioctl snapshot create m@brief
 dmioctl snapshot delete m@brief
 restores m@one first
+exits 1 'attach its snapshot there' attach m@one
 
 on here
 kill_named x
@@ -62,6 +63,7 @@ dmioctl snapshot delete m@two
 for machine in x z spare; do
   scribble $machine/m/leg.img.dmpoints/one.*.img 1048576
 done
+exits 0 "damaged snapshot 'one'" machine prune --yes
 on here
 dmioctl start m
 dmioctl scrub start --wait || snapshots_are 'one damaged 3'
@@ -79,6 +81,16 @@ dmioctl start m
 dmioctl snapshot rollback --yes one
 serves m first
 snapshot_is stopped second
+
+# The machine of a failed leg still supplies what the others lack.
+change 'write -P 7 0 4k'
+for machine in z spare; do
+  scribble $machine/m/leg.img.dmpoints/one.*.img 0
+done
+dmioctl fail "$(at x)"
+dmioctl remove "$(at x)"
+dmioctl machine prune --yes
+snapshot_is one first
 dmioctl destroy --data --yes m
 [ -z "$(find x z spare -name '*.img*')" ]
 

@@ -48,5 +48,23 @@ dmioctl remove 2
 end_verification
 change 'write -P 2 128k 4k'
 
+# Two commands do not rely on each other's copy, and no snapshot waits for a verification.
+dmioctl log add "$tmp/extra.dmlog"
+dmioctl set quorum=1
+dmioctl restart
+hold_verification exits 1 "snapshot 's'" snapshot forget kept
+answer=$(dmioctl snapshot create s 2>&1 || :)
+[[ $answer == *already* ]]
+dmioctl remove 1
+end_verification
+snapshots_are 's whole 1'
+
+# The server gets to the request only after the thaw.
+server=$(< "$DMIO_ROOT/run/dmio/m/pid")
+exits 1 'timed out' snapshot create late --exec-timeout 3 --exec \
+  "if [ \$1 = freeze ]; then kill -STOP $server; else kill -CONT $server; fi"
+dmioctl snapshot list
+dmioctl restart
+snapshots_are 's whole 1'
 dmioctl stop
 stop_server

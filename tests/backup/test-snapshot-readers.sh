@@ -15,6 +15,7 @@
 . "$srcdir/lib/leg-servers.sh"
 # shellcheck source=names/cluster.sh
 . "$srcdir/names/cluster.sh"
+requires strace strace
 set -x
 
 random_file instant 1048576
@@ -75,8 +76,44 @@ wait_for has_client
 exits 1 'is being read' snapshot delete s
 dmioctl snapshot create other
 dmioctl snapshot delete other
+
+# The log keeps a lease for it, but none for a reader that has ended.
+dmioctl snapshot create other
+bounded qemu-img info "$(dmioctl uri m@other)"
+dmioctl restart m
+dmioctl snapshot delete other
+exits 1 'earlier server.* seconds' snapshot delete s
+crash_server
+dmioctl start m
+exits 1 'earlier server' snapshot delete s
 dmioctl snapshot delete --force s
 kill "$reader"
+
+# A reader goes on after its folder was late.
+reads_again ()
+{
+  echo 'read -P 1 512k 4k' >&7
+  grep 'at offset 524288' answers
+}
+
+dmioctl snapshot create s
+dmioctl set timeout=3
+dmioctl restart m
+mkfifo commands
+bounded qemu-io -r -f raw "$(dmioctl uri m@s)" < commands > answers &
+reader=$!
+exec 7> commands
+wait_for has_client
+strace -f -p "$(< "$DMIO_ROOT/run/dmio/m/pid")" -P "$tmp"/legs/a.dmpoints/s.*.img -e trace=openat \
+  -e inject=openat:delay_enter=5s 2> traced &
+tracer=$!
+wait_for grep attached traced
+echo 'read 0 4k' >&7
+wait_for grep failed answers
+kill "$tracer"
+wait_for reads_again
+exec 7>&-
+! wait "$reader" || die "no read has failed"
 dmioctl destroy --data --yes m
 
 # On machines the server can be on another host, or be stopped.

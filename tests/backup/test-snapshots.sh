@@ -127,6 +127,7 @@ exits 1 'rollback has not ended' snapshot rollback --yes one
 crash_server
 dmioctl start
 has_problem rolling-back
+exits 0 "HALF ROLLED BACK to snapshot 'one'" examine "$(find "$DMIO_ROOT" -name '*.dmlog')"
 ! change 'read 0 4k' || die "a half of a rollback is served"
 exits 1 'being rolled back' backup image
 exits 1 'being rolled back to it' snapshot delete one

@@ -45,6 +45,13 @@ restart_as 43df8f5
 restart_as today
 exits 0 'cannot start this volume' snapshot create --dir kept new
 change 'write -P 1 0 1M'
+
+# It ignores the lease of a reader.
+qemu-io -r -f raw -c 'sleep 900000' "$(dmioctl uri m@old)" &
+reader=$!
+wait_for grep -qaE 'snapshot-[0-9a-f]{12}=0' legs/a.dmlog
+dmioctl restart m
+kill "$reader"
 dmioctl stop m
 use_release 43df8f5
 exits 1 'has not started' start m
@@ -54,6 +61,17 @@ dmioctl start m
 snapshots_are 'old whole 3 new whole 3'
 snapshot_is new instant
 dmioctl snapshot delete old
+
+# Its server does not look for the device of a snapshot.
+if is_root && [ -c /dev/fuse ] && losetup -f; then
+  use_release today
+  timed=$(dmioctl snapshot create --keep 1 --json | jq -r .name)
+  dmioctl attach "m@$timed"
+  exits 0 'stays while it is read' snapshot create --keep 1
+  exits 1 'is being read' snapshot delete "$timed"
+  dmioctl detach "m@$timed"
+  use_release d8e7ba04
+fi
 dmioctl stop m
 
 # It has also let a copy of the mirror into the folder of the original.

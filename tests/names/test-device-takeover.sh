@@ -108,5 +108,20 @@ exits 2 'another server has had the volume' status vol --check
 dmioctl attach vol
 bounded dd "if=$device" of=seen bs=4096 count=1 iflag=direct
 holds seen 0 4096 6
+
+# B11: the lease of an attached snapshot binds only the servers that cannot see its device.
+dmioctl detach vol
+for name in brief kept; do
+  dmioctl snapshot create vol@$name
+  dmioctl attach vol@$name
+done
+dmioctl restart vol
+dmioctl detach vol@brief
+dmioctl snapshot delete vol@brief
+on two
+dmioctl start vol --takeover
+exits 1 'device of an earlier server' snapshot delete vol@kept
+dmioctl stop vol
+on one
 dmioctl stop vol
 stop_named n s w

@@ -168,6 +168,23 @@ test_reserves (void)
 }
 
 static void
+test_deleted_snapshots (void)
+{
+  g_autoptr (Record) record = record_parse ("snapshot=00000000000 w 800 d\nbackup=1 1 /old\n");
+
+  for (unsigned int id = 1; record_length (record) < DM_LOG_MAX_ID - 100; id++) {
+    g_autofree char *line = g_strdup_printf ("%011x d 800 ", id);
+
+    record_add (record, RECORD_SNAPSHOT, line);
+  }
+  g_assert_true (record_room_admits (record, RECORD_SPARE));
+  g_assert_cmpuint (overfill (record, NULL, 1), ==, 0);
+  g_assert_true (record_has (record, RECORD_SNAPSHOT, "00000000000 w 800 d"));
+  g_assert_false (record_has (record, RECORD_SNAPSHOT, "00000000001 d 800 "));
+  g_assert_true (record_has (record, RECORD_SNAPSHOT, "00000000002 d 800 "));
+}
+
+static void
 test_retired_again (void)
 {
   g_autoptr (Record) record = record_new ();
@@ -189,6 +206,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/record/stored/d8e7ba04", "d8e7ba04", test_stored);
   g_test_add_func ("/record/giving-way", test_giving_way);
   g_test_add_func ("/record/reserves", test_reserves);
+  g_test_add_func ("/record/deleted-snapshots", test_deleted_snapshots);
   g_test_add_func ("/record/retired-again", test_retired_again);
   return g_test_run ();
 }

@@ -132,6 +132,12 @@ mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, sector_t sector, 
   take_out (m, kinds & ~(1U << DAMAGE_SKIPPED), sector, count);
 }
 
+bool
+mirror_damage_can_skip (struct dm_mirror *m, uint64_t ranges)
+{
+  return ranges + KEPT_FOR_LEGS + KEPT_FOR_WRITES <= dm_log_room_for_skipped (m->log);
+}
+
 /* A block that follows a range seldom takes an entry, so it may use the room of the writes. */
 bool
 mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count, unsigned long lacking)

@@ -29,6 +29,8 @@ extern void mirror_damage_remove (struct dm_mirror *m, unsigned int kinds, secto
  * that. */
 extern bool mirror_damage_skip (struct dm_mirror *m, sector_t sector, sector_t count,
                                 unsigned long lacking);
+/* True if an empty list would take so many RANGES of them. */
+extern bool mirror_damage_can_skip (struct dm_mirror *m, uint64_t ranges);
 extern bool mirror_damage_is_skipped (struct dm_mirror *m, sector_t sector, sector_t count);
 /* The legs that may have other data in skipped blocks.  The log records them with the list. */
 extern unsigned long mirror_damage_lacking (struct dm_mirror *m);

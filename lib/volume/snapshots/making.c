@@ -206,7 +206,9 @@ write_saved (const struct transfer *t, unsigned int pieces)
   return folder_scatter (t->image->folder, m->files.image, (const char *)data->data, ranges);
 }
 
-/* Rot in a leg is cloned, too.  A clone is read back only if no other could make up for that. */
+/* Rot in a leg is copied, too, so a full copy is read back.  A clone shares such a block with the
+ * older snapshots, and is read back only if another leg, but no other image, can make up for it.
+ */
 static bool
 is_trusted (const struct making *m, const struct new_image *image, const struct piece *p)
 {
@@ -215,7 +217,7 @@ is_trusted (const struct making *m, const struct new_image *image, const struct 
   for (const struct new_image *other = m->images; other < m->images + m->n; other++)
     if (image->space.can_clone && other != image && other->error == 0)
       return true;
-  return dm_mirror_count_legs (m->mirror) == 1 ||
+  return (image->space.can_clone && dm_mirror_count_legs (m->mirror) == 1) ||
          (folder_digests (image->folder, m->files.image,
                           extents_offset (m->label.header.extents, 1), p->first, p->n,
                           digests) == 0 &&

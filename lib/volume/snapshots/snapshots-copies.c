@@ -114,6 +114,46 @@ repair_label (const struct point *p, const struct catalog_entry *e, struct folde
   return copies_seal (f, e, &p->label);
 }
 
+static bool
+has_label (const struct snapshots *s, const GArray *places, const struct catalog_entry *e)
+{
+  FOR_EACH_PLACE (p, places) {
+    g_autoptr (Folder) f = place_open (s, p, true);
+    struct label label;
+
+    if (place_has (p, e) && catalog_read_label (&label, f, e) == 0) {
+      g_free (label.digests);
+      return true;
+    }
+  }
+  return false;
+}
+
+/* Whoever then opens the snapshot reports a failure. */
+void
+copies_rebuild_label (struct snapshots *s, const struct catalog_entry *e)
+{
+  g_autoptr (GArray) places = places_get (s);
+
+  if (!catalog_is_readable (e) || s->v->params.readonly || has_label (s, places, e))
+    return;
+  FOR_EACH_PLACE (p, places) {
+    g_autoptr (Folder) f = place_open (s, p, false);
+    struct label label = { snapshots_header (s, e), NULL };
+    const bool ok = p->is_listed && place_has (p, e) &&
+                    catalog_rebuild_label (&label, f, e, &s->is_stopping) &&
+                    copies_seal (f, e, &label) == 0;
+
+    g_free (label.digests);
+    if (ok) {
+      notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
+              "the label of snapshot '%s' at %s was damaged, and is rebuilt from its image",
+              e->name, p->location);
+      return;
+    }
+  }
+}
+
 /*----------------------------------------------------------------------
  * New copies
  */
@@ -376,7 +416,7 @@ copies_job (void *context)
   snapshots_set_text (s, &s->copy_failure, failure);
   is_troubled |= !merge_damaged (s);
   pthread_mutex_lock (&s->lock);
-  const bool is_space_low = s->is_space_low;
+  const bool is_space_low = s->is_space_low, has_leftover = s->has_leftover;
   pthread_mutex_unlock (&s->lock);
 
   const bool needs_advice = is_space_low || failure != NULL;
@@ -389,11 +429,11 @@ copies_job (void *context)
     is_troubled || failure != NULL ? CLAMP (2 * s->retry_nsec, NSEC_PER_SEC, SURVEY_NSEC) : 0;
   if (awaits_retired)
     s->retry_nsec = RETIRED_NSEC;
-  if (catalog->len == 0)
+  if (catalog->len == 0 && !has_leftover)
     return JOB_NEVER;
 
   const uint64_t next = clock_now () + (s->retry_nsec ?: SURVEY_NSEC);
-  return measures ? next : MIN (next, s->measure_at);
+  return measures || catalog->len == 0 ? next : MIN (next, s->measure_at);
 }
 
 /*----------------------------------------------------------------------
@@ -423,6 +463,7 @@ scrubbing_new (struct snapshots *s, const struct catalog_entry *e)
   g_autoptr (GArray) places = places_survey (s);
   struct scrubbing *b = g_new (struct scrubbing, 1);
 
+  copies_rebuild_label (s, e);
   *b =
     (struct scrubbing){ *e, snapshots_open_entry (s, e, NULL),
                         .folders = g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
@@ -536,6 +577,9 @@ static bool
 repair_everywhere (struct snapshots *s, const struct catalog_entry *e, uint64_t offset)
 {
   g_autoptr (GArray) places = places_survey (s);
+
+  copies_rebuild_label (s, e);
+
   g_autoptr (Point) point = snapshots_open_entry (s, e, NULL);
   bool is_lost = false, is_repaired = false, are_all_seen = true;
 
@@ -596,46 +640,20 @@ copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
  * Before a place is given up
  */
 
-static int
-verify_another (struct snapshots *s, const GArray *places, const struct place *old,
-                const struct catalog_entry *e)
+int
+copies_verify (struct snapshots *s, const struct place *place, const struct catalog_entry *e)
 {
-  int err = ENOENT;
+  struct scrub_step found = { .lost = 0 };
 
-  FOR_EACH_PLACE (p, places) {
-    struct scrub_step found = { .lost = 0 };
+  copies_rebuild_label (s, e);
 
-    if (err == 0 || p == old || !p->is_ready || !place_has (p, e))
-      continue;
-    err = repair_copy (s, p, e, &found);
-    if (err == 0 && found.repaired > 0)
-      notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
-              "the copy of snapshot '%s' at %s was damaged; %" PRIu64 " bytes are repaired",
-              e->name, p->location, found.repaired);
-    if (found.lost > 0 && e->state == CATALOG_WHOLE) {
-      record_damage (s, e->id);
-      err = err ?: EBADMSG;
-    }
-  }
-  return err;
-}
-
-bool
-copies_verify_others (struct snapshots *s, const GArray *places, const struct place *old,
-                      char **error)
-{
-  g_autoptr (GArray) catalog = snapshots_catalog (s);
-
-  FOR_EACH_SNAPSHOT (e, catalog) {
-    const int err = catalog_is_readable (e) && (!old->is_listed || place_has (old, e)) ?
-                      verify_another (s, places, old, e) :
-                      0;
-
-    if (err != 0)
-      return refuse (error,
-                     "the other copies of snapshot '%s' may lack blocks that %s has (%s); mend "
-                     "that and try again, or delete that snapshot",
-                     e->name, old->location, folder_strerror (err));
-  }
-  return true;
+  const int err = repair_copy (s, place, e, &found);
+  if (err == 0 && found.repaired > 0)
+    notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
+            "the copy of snapshot '%s' at %s was damaged; %" PRIu64 " bytes are repaired", e->name,
+            place->location, found.repaired);
+  if (found.lost == 0 || e->state != CATALOG_WHOLE)
+    return err;
+  record_damage (s, e->id);
+  return err ?: EBADMSG;
 }

@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "config/record-room.h"
 #include "volume/snapshots/snapshots-private.h"
 
 #define ROTATED " rotated"
@@ -31,16 +32,20 @@ is_rolling_back (const struct snapshots *s)
   return record_has (record, RECORD_ROLLBACK, NULL);
 }
 
+static bool
+is_in (const char *location, const char *directory)
+{
+  g_autofree char *parent = g_path_get_dirname (location);
+
+  return g_strcmp0 (parent, directory) == 0 || g_strcmp0 (location, directory) == 0;
+}
+
 static const struct place *
 find_directory (const GArray *places, const char *directory)
 {
-  FOR_EACH_PLACE (p, places) {
-    g_autofree char *parent = g_path_get_dirname (p->location);
-
-    if (is_directory (p) &&
-        (strcmp (parent, directory) == 0 || strcmp (p->location, directory) == 0))
+  FOR_EACH_PLACE (p, places)
+    if (is_directory (p) && is_in (p->location, directory))
       return p;
-  }
   return NULL;
 }
 
@@ -71,7 +76,7 @@ record_folder (struct snapshots *s, const char *location, bool is_made, char **e
     record_add (record, RECORD_SNAPSHOT_DIR, location);
   if (is_new || depth >= directories_mount_depth (record, location))
     record_set_identity (record, RECORD_SNAPSHOT_DIR, location, text);
-  catalog_make_room (record);
+  record_room_trim (record);
   return registry_end (s->v->registry, record, error);
 }
 
@@ -100,7 +105,7 @@ forget_folder (struct snapshots *s, const char *location, char **error)
 
 static bool
 may_forget (struct snapshots *s, const GArray *places, const struct place *p,
-            struct command_context *cmd, char **error)
+            const struct spare_check *check, struct command_context *cmd, char **error)
 {
   g_autoptr (Record) record = dm_log_record (s->v->log);
   g_autoptr (GArray) catalog = catalog_read (record);
@@ -122,42 +127,69 @@ may_forget (struct snapshots *s, const GArray *places, const struct place *p,
               "with 'dmioctl snapshot use'",
               e->name);
   }
-  return cmd->overwrite || copies_verify_others (s, places, p, error);
+  return cmd->overwrite || places_verify_others (s, p->location, check, error);
 }
 
+/* A folder that is no place is the alias of one. */
 static bool
-forget_locked (struct snapshots *s, const char *directory, struct command_context *cmd,
-               char **error)
+forget_locked (struct snapshots *s, const char *location, const struct spare_check *check,
+               struct command_context *cmd, char **error)
 {
-  pthread_mutex_lock (&s->lock);
-  const bool is_making = s->making_id != 0;
-  pthread_mutex_unlock (&s->lock);
+  if (snapshots_is_making (s))
+    return refuse (error, "a snapshot is being made; try again when that has ended");
 
   g_autoptr (GArray) places = places_survey (s);
-  const struct place *p = find_directory (places, directory);
-  if (p == NULL)
-    return refuse (error,
-                   "%s: is no directory for snapshots of this mirror; 'dmioctl status --json' "
-                   "lists their places",
-                   directory);
-  if (is_making)
-    return refuse (error, "a snapshot is being made; try again when that has ended");
-  if (!may_forget (s, places, p, cmd, error) || !forget_folder (s, p->location, error))
+  const struct place *p = find_directory (places, location);
+  if ((p != NULL && !may_forget (s, places, p, check, cmd, error)) ||
+      !forget_folder (s, location, error))
     return false;
-  if ((!p->is_listed || p->files[0] != NULL) && !is_rolling_back (s))
+  if (p == NULL || p->has_alias)
     remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
-            "any files in %s stay; remove that folder to free their room", p->location);
+            "keep the files in %s, since that folder is in use under another path", location);
+  else if ((!p->is_listed || p->files[0] != NULL) && !is_rolling_back (s))
+    remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+            "any files in %s stay; remove that folder to free their room", location);
   job_schedule (s->copier, JOB_NOW);
   return true;
 }
 
-bool
-snapshots_forget (struct snapshots *s, const char *directory, struct command_context *cmd,
-                  char **error)
+/* The location of the folder in DIRECTORY, which may be NULL; or NULL. */
+static char *
+find_recorded (const struct snapshots *s, const char *directory)
 {
-  pthread_mutex_lock (&s->command_lock);
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  g_auto (GStrv) locations = record_values (record, RECORD_SNAPSHOT_DIR);
+
+  for (char **location = locations; *location != NULL; location++)
+    if (is_in (*location, directory))
+      return g_strdup (*location);
+  return NULL;
+}
+
+/* The verification holds no lock, so all checks are repeated after it. */
+bool
+snapshots_forget (struct snapshots *s, struct volume_change *change, char **error)
+{
+  g_autofree char *location = find_recorded (s, change->what) ?: find_recorded (s, change->to);
+  struct spare_check check = { .since = clock_now () };
+
+  if (location == NULL)
+    return refuse (error,
+                   "%s: is no directory for snapshots of this mirror; 'dmioctl status --json' "
+                   "lists their places",
+                   change->what);
   readers_repair (s);
-  const bool ok = forget_locked (s, directory, cmd, error);
+
+  g_autoptr (GArray) places = places_survey (s);
+  const struct place *p = find_directory (places, location);
+  if (p != NULL && !change->cmd.overwrite &&
+      !may_forget (s, places, p, &check, &change->cmd, error))
+    return false;
+  check.is_repeated = true;
+  pthread_mutex_lock (&s->command_lock);
+  pthread_mutex_lock (&s->v->removal_lock);
+  const bool ok = forget_locked (s, location, &check, &change->cmd, error);
+  pthread_mutex_unlock (&s->v->removal_lock);
   pthread_mutex_unlock (&s->command_lock);
   return ok;
 }
@@ -186,29 +218,13 @@ may_be_unmounted (const struct snapshots *s, const struct place *p)
           record_has (record, RECORD_SNAPSHOT, NULL) && !is_mount_point_above (p->location));
 }
 
-/* A copy of a mirror finds the snapshots that it has inherited in the folder of the original. */
-static void
-add_related_folders (struct snapshots *s, const char *directory)
-{
-  g_autoptr (GDir) dir = g_dir_open (directory, 0, NULL);
-
-  for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
-    g_autofree char *location = g_build_filename (directory, name, NULL);
-
-    if (g_str_has_prefix (name, dm_log_uuid (s->v->log)) && g_str_has_suffix (name, POINTS_FOLDER))
-      places_add_former (s, location);
-  }
-}
-
-/* A bind mount gives a folder a second path, but no second copy. */
 static const struct place *
 find_alias (const GArray *places, const char *location)
 {
-  struct stat own, other;
+  const uint64_t identity = folder_files_identity (location);
 
   FOR_EACH_PLACE (p, places)
-    if (is_directory (p) && p->is_listed && stat (location, &own) == 0 &&
-        stat (p->location, &other) == 0 && own.st_dev == other.st_dev && own.st_ino == other.st_ino)
+    if (is_directory (p) && identity != 0 && p->identity == identity)
       return p;
   return NULL;
 }
@@ -243,7 +259,6 @@ directories_add (struct snapshots *s, const char *directory, struct directory_ch
                    *directory != '/' ? "is no absolute path" : g_strerror (errno),
                    sandbox_hint (directory));
   c->is_new = known == NULL;
-  add_related_folders (s, directory);
   return record_folder (s, c->named, is_made, error);
 }
 
@@ -341,9 +356,7 @@ has_only_copy (const GArray *places, const char *directory, const struct catalog
   bool is_here = false;
 
   FOR_EACH_PLACE (p, places) {
-    g_autofree char *parent = g_path_get_dirname (p->location);
-
-    if (p->slot < 0 && strcmp (parent, directory) == 0)
+    if (p->slot < 0 && is_in (p->location, directory))
       is_here |= place_has (p, e);
     else if (!p->is_former && place_has (p, e) && e->state == CATALOG_WHOLE)
       return false;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "backup/tracker.h"
+#include "config/record-room.h"
 #include "volume/snapshots/making.h"
 
 #define CHECK_BATCHES 16
@@ -21,6 +22,8 @@
 /* A leg and a folder may each take the timeout to fail.  A write waits so much longer for the job.
  */
 #define STALL_SECONDS 5
+
+#define ABANDONED "its command has ended before the instant"
 
 static void
 making_free (struct making *m)
@@ -118,7 +121,10 @@ make_job (void *context)
   snapshots_set_text (s, &s->failure, why);
   __atomic_store_n (&s->left, 0, __ATOMIC_RELAXED);
   snapshots_leave (s);
-  set_making_id (s, 0);
+  pthread_mutex_lock (&s->lock);
+  s->making_id = 0;
+  s->failed_id = ok ? s->failed_id : e.id;
+  pthread_mutex_unlock (&s->lock);
   job_schedule (s->copier, JOB_NOW);
   return JOB_NEVER;
 }
@@ -140,11 +146,7 @@ making_new (struct snapshots *s, const char *name, const GArray *places, GPtrArr
     m->entry.id++;
   g_strlcpy (m->entry.name, name, sizeof m->entry.name);
   m->files = catalog_files (&m->entry);
-  *h = (struct backup_header){ BACKUP_CONSISTENT, extents_choose (m->entry.sectors, PIECE_SECTORS),
-                               .number = m->entry.id, .flags = BACKUP_IS_SNAPSHOT };
-  h->flags |= dm_mirror_block_size (m->mirror) == DM_IO_PAGE_SIZE ? BACKUP_HAS_4K_SECTORS : 0;
-  g_strlcpy (h->uuid, dm_log_uuid (s->v->log), sizeof h->uuid);
-  g_strlcpy (h->name, s->v->params.name ?: "", sizeof h->name);
+  *h = snapshots_header (s, &m->entry);
   m->label.digests = g_new0 (uint64_t, extents_count (h->extents));
   FOR_EACH_PLACE (p, places)
     if (!p->is_former &&
@@ -221,19 +223,24 @@ check_room (struct snapshots *s, struct making *m, struct command_context *cmd, 
 
 static bool
 record_begin (struct snapshots *s, const struct catalog_entry *entry, const GPtrArray *obsolete,
-              struct command_context *cmd, char **error)
+              struct volume_change *change, char **error)
 {
   struct record *record = registry_begin (s->v->registry);
 
   for (guint i = 0; i < obsolete->len; i++)
     directories_remove (record, obsolete->pdata[i]);
   catalog_write (record, entry);
-  catalog_make_room (record);
-  if (!registry_end (s->v->registry, record, error))
+  record_room_trim (record);
+
+  const bool fits = change->by_rule || record_room_admits (record, RECORD_SNAPSHOT) ||
+                    refuse (error, RECORD_ROOM_NO_SNAPSHOT);
+  if (!fits)
+    g_clear_pointer (&record, record_free);
+  if (!registry_end (s->v->registry, record, error) || !fits)
     return false;
   for (guint i = 0; i < obsolete->len; i++)
     remark (
-      &s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
+      &s->v->owner, &change->cmd, G_LOG_LEVEL_MESSAGE,
       "%s is forgotten, since no snapshot is found there; 'dmioctl snapshot use' names it again",
       (const char *)obsolete->pdata[i]);
   return true;
@@ -252,17 +259,25 @@ exclude_early_releases (struct snapshots *s, struct command_context *cmd, char *
          refuse (error, "the log cannot be written; 'dmioctl status' shows why");
 }
 
+/* The client may have thawed what it had frozen. */
+static bool
+is_abandoned (const struct volume_change *change)
+{
+  return change->is_abandoned != NULL && change->is_abandoned (change);
+}
+
 /* Whatever fails after the entry is recorded, the job tells of it. */
 static bool
-begin (struct snapshots *s, const char *name, GPtrArray *obsolete, struct command_context *cmd,
-       char **error)
+begin (struct snapshots *s, struct volume_change *change, GPtrArray *obsolete, char **error)
 {
+  struct command_context *cmd = &change->cmd;
   g_autoptr (GArray) places = places_survey (s);
-  struct making *m = making_new (s, name, places, obsolete);
+  struct making *m = making_new (s, change->what, places, obsolete);
 
   set_making_id (s, m->entry.id);
   if (!check_room (s, m, cmd, error) || !exclude_early_releases (s, cmd, error) ||
-      !record_begin (s, &m->entry, obsolete, cmd, error)) {
+      (is_abandoned (change) && !refuse (error, ABANDONED)) ||
+      !record_begin (s, &m->entry, obsolete, change, error)) {
     set_making_id (s, 0);
     making_free (m);
     return false;
@@ -278,6 +293,8 @@ begin (struct snapshots *s, const char *name, GPtrArray *obsolete, struct comman
   trackers_set_old_blocks (s->v->trackers, m->old_blocks);
   if (dm_mirror_sectors (m->mirror) != m->entry.sectors)
     old_blocks_abandon (m->old_blocks, "the volume has grown meanwhile");
+  if (is_abandoned (change))
+    old_blocks_abandon (m->old_blocks, ABANDONED);
   __atomic_store_n (&s->making, m, __ATOMIC_RELEASE);
   job_schedule (s->maker, JOB_NOW);
   return true;
@@ -286,14 +303,10 @@ begin (struct snapshots *s, const char *name, GPtrArray *obsolete, struct comman
 static bool
 may_create (struct snapshots *s, const char *name, char **error)
 {
-  pthread_mutex_lock (&s->lock);
-  const bool is_busy = s->making_id != 0;
-  pthread_mutex_unlock (&s->lock);
-
   if (snapshots_find (s, name, 0).state != CATALOG_NONE)
     return refuse (error, "there is a snapshot '%s' already; delete it, or choose another name",
                    name);
-  if (is_busy)
+  if (snapshots_is_making (s))
     return refuse (
       error,
       "another snapshot is being made; try again when 'dmioctl snapshot list' shows it whole");
@@ -311,9 +324,9 @@ has_failure (struct snapshots *s)
 
 /* A rollback that fails may be waiting for DIRECTORY.  One that runs holds the command lock. */
 bool
-snapshots_create (struct snapshots *s, const char *name, const char *directory,
-                  struct command_context *cmd, char **error)
+snapshots_create (struct snapshots *s, struct volume_change *change, char **error)
 {
+  const char *name = change->what, *directory = change->to;
   g_autoptr (GPtrArray) obsolete = g_ptr_array_new_with_free_func (g_free);
   struct directory_change c = { .obsolete = obsolete };
   g_autofree char *why = NULL;
@@ -324,7 +337,7 @@ snapshots_create (struct snapshots *s, const char *name, const char *directory,
   pthread_mutex_lock (&s->command_lock);
   const bool ok = (directory == NULL || directories_add (s, directory, &c, error)) &&
                   (has_entered || refuse (error, "%s", why)) && may_create (s, name, error) &&
-                  directories_review (s, &c, error) && begin (s, name, obsolete, cmd, error);
+                  directories_review (s, &c, error) && begin (s, change, obsolete, error);
   if (!ok)
     directories_undo (s, &c, error);
   pthread_mutex_unlock (&s->command_lock);

@@ -18,9 +18,6 @@
 #include "volume/members/cluster.h"
 #include "volume/snapshots/snapshots-private.h"
 
-/* Seconds.  The end of the server waits for a search. */
-#define SEARCH_TIMEOUT 3
-
 static void
 clear_place (void *place)
 {
@@ -46,10 +43,22 @@ has_place (const GArray *places, const char *location)
   return false;
 }
 
+/* A link or a bind mount gives a folder a second path, but no second copy. */
+static bool
+merge_alias (GArray *places, const struct place *alias)
+{
+  FOR_EACH_PLACE (p, places)
+    if (alias->identity != 0 && p->identity == alias->identity) {
+      p->has_alias = true;
+      return true;
+    }
+  return false;
+}
+
 static void
 add_place (GArray *places, struct place p)
 {
-  if (has_place (places, p.location))
+  if (has_place (places, p.location) || merge_alias (places, &p))
     return;
   p.location = g_strdup (p.location);
   p.files = g_strdupv (p.files);
@@ -221,18 +230,29 @@ is_of_original (const struct snapshots *s, struct folder *f, const char *file)
   return true;
 }
 
+/* A clone of a disk may pass for its original, whose server is still filling an image in their
+ * directory.  So there a server gives up only what it has begun itself.
+ */
+static bool
+is_given_up (struct snapshots *s, const struct place *p, const struct catalog_entry *e)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool is_own = p->slot >= 0 || e->id == s->failed_id;
+  pthread_mutex_unlock (&s->lock);
+  return e->state == CATALOG_BEGUN && is_own && !place_has (p, e);
+}
+
 /* Files that the catalog does not know stay: they may be of another history (L8).  So does a whole
  * copy of a snapshot that was interrupted.  False if a file may be left.
  */
 static bool
-tidy (const struct snapshots *s, struct folder *f, const struct place *p, const GArray *catalog,
+tidy (struct snapshots *s, struct folder *f, const struct place *p, const GArray *catalog,
       uint64_t making_id)
 {
   bool ok = p->is_listed;
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED ||
-        (e->state == CATALOG_BEGUN && e->id != making_id && !place_has (p, e)))
+    if (e->state == CATALOG_DELETED || (e->id != making_id && is_given_up (s, p, e)))
       for (char **file = p->files; ok && *file != NULL; file++)
         ok = !catalog_owns_file (e, *file) || is_of_original (s, f, *file) ||
              folder_remove (f, *file) == 0;
@@ -276,11 +296,10 @@ can_search (const struct snapshots *s)
   return s->v->cluster != NULL && s->v->owner.list_machines != NULL;
 }
 
-/* NULL if that fails. */
-static char **
-list_files (const struct snapshots *s, const char *location)
+char **
+places_list (const char *location, unsigned int seconds)
 {
-  g_autoptr (Folder) f = folder_new (location, (struct folder_options){ .timeout = s->timeout });
+  g_autoptr (Folder) f = folder_new (location, (struct folder_options){ .timeout = seconds });
   g_auto (GStrv) files = NULL;
 
   return folder_list (f, &files) == 0 ? g_steal_pointer (&files) : NULL;
@@ -291,12 +310,69 @@ list_files (const struct snapshots *s, const char *location)
 static void
 keep_former (const struct snapshots *s, GArray *places, char *location)
 {
-  g_auto (GStrv) files = list_files (s, location);
+  g_auto (GStrv) files = places_list (location, s->timeout);
 
   if (files != NULL || !nbdev_is_uri (location) || !can_search (s))
     add_place (places, (struct place){ location, -1, .is_former = true, .files = files });
   else
     job_schedule (s->copier, JOB_NOW);
+}
+
+/* True if LABEL is of this volume, or of a copy of it. */
+static bool
+read_own_header (const struct snapshots *s, const struct place *p, const char *label,
+                 struct backup_header *h)
+{
+  g_autoptr (Folder) f = place_open (s, p, true);
+
+  return label_read_header (h, f, label, 0) == 0 && strcmp (h->uuid, dm_log_uuid (s->v->log)) == 0;
+}
+
+static bool
+is_missing (const GArray *places, const struct catalog_entry *e)
+{
+  return catalog_is_readable (e) && places_count (places, e) == 0;
+}
+
+static bool
+is_any_missing (const GArray *places, const GArray *catalog)
+{
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (is_missing (places, e))
+      return true;
+  return false;
+}
+
+/* Timers can give the snapshots of two volumes the same name and id. */
+static void
+search_folder (const struct snapshots *s, GArray *places, const GArray *catalog, char *location)
+{
+  if (!g_str_has_suffix (location, POINTS_FOLDER) || has_place (places, location))
+    return;
+
+  g_auto (GStrv) files = places_list (location, s->timeout);
+  const struct place found = { location, -1, .is_former = true, .files = files };
+  struct backup_header h;
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (is_missing (places, e) && place_has (&found, e) &&
+        read_own_header (s, &found, catalog_files (e).label, &h))
+      add_place (places, found);
+}
+
+/* The directory of the folder OWN may have one that was moved, or that of this mirror's original.
+ */
+static void
+search_directory (const struct snapshots *s, GArray *places, const GArray *catalog, const char *own)
+{
+  g_autofree char *directory = g_path_get_dirname (own);
+  g_autoptr (GDir) dir = g_dir_open (directory, 0, NULL);
+
+  search_folder (s, places, catalog, directory);
+  for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
+    g_autofree char *location = g_build_filename (directory, name, NULL);
+
+    search_folder (s, places, catalog, location);
+  }
 }
 
 static bool
@@ -307,6 +383,17 @@ is_rotated (const struct snapshots *s, const struct place *p)
   return directories_is_rotated (record, p->location);
 }
 
+/* The folder beside a leg may also have the snapshots of another mirror. */
+static bool
+is_own_file (const struct snapshots *s, const struct place *p, const char *file)
+{
+  struct backup_header h;
+
+  return is_rotated (s, p) ||
+         (g_str_has_suffix (file, BACKUP_SIDECAR) && read_own_header (s, p, file, &h) &&
+          strcmp (h.name, s->v->params.name ?: "") == 0);
+}
+
 /* A disk can be away for longer than the log remembers a deletion.  CATALOG is older than PLACES.
  */
 static char *
@@ -315,13 +402,14 @@ describe_leftover (const struct snapshots *s, const GArray *places, const GArray
   g_autoptr (GArray) now = snapshots_catalog (s);
 
   FOR_EACH_PLACE (p, places)
-    if (p->is_listed && is_rotated (s, p))
+    if (p->is_listed)
       for (char **file = p->files; *file != NULL; file++)
         if (!catalog_knows_file (catalog, *file) && !catalog_knows_file (now, *file) &&
-            folder_files_is_snapshot (*file))
+            folder_files_is_snapshot (*file) && is_own_file (s, p, *file))
           return g_strdup_printf (
-            "files of snapshots that are no longer listed are left in %s, such as %s: remove them",
-            p->location, *file);
+            "files of snapshots that are no longer listed are left %s %s, such as %s: remove them, "
+            "or move them away if you need their data",
+            p->slot < 0 ? "in" : "beside", p->location, *file);
   return NULL;
 }
 
@@ -374,14 +462,15 @@ static void
 publish (struct snapshots *s, GArray *places, const GArray *catalog)
 {
   bool is_lacking = false;
-  g_autofree char *fault =
-    describe_fault (s, places, catalog, &is_lacking) ?: describe_leftover (s, places, catalog);
+  g_autofree char *fault = describe_fault (s, places, catalog, &is_lacking);
+  g_autofree char *leftover = fault == NULL ? describe_leftover (s, places, catalog) : NULL;
 
   pthread_mutex_lock (&s->lock);
   g_clear_pointer (&s->places, g_array_unref);
   s->places = places;
+  s->has_leftover = leftover != NULL;
   pthread_mutex_unlock (&s->lock);
-  dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SNAPSHOT_DEGRADED, fault);
+  dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SNAPSHOT_DEGRADED, fault ?: leftover);
   dm_mirror_set_concern (
     s->v->mirror, DM_MIRROR_SNAPSHOT_COPYING,
     is_lacking ? "snapshots lack a copy until all legs are in sync and have got theirs" : NULL);
@@ -430,6 +519,7 @@ places_survey (struct snapshots *s)
     p->error = p->is_listed ? folder_list (f, &p->files) : 0;
     p->is_listed &= p->error == 0;
     p->is_ready &= p->is_listed;
+    p->identity = p->is_ready ? folder_identity (f) : 0;
     if (p->error == EMEDIUMTYPE)
       continue;
     is_tidy &= may_change && tidy (s, f, p, catalog, making_id) && !is_rotated (s, p);
@@ -438,6 +528,9 @@ places_survey (struct snapshots *s)
   FOR_EACH_PLACE (p, before)
     if (!has_place (places, p->location) && is_needed (p, places, catalog))
       keep_former (s, places, p->location);
+  FOR_EACH_PLACE (p, found)
+    if (p->slot < 0 && p->is_listed && is_any_missing (places, catalog))
+      search_directory (s, places, catalog, p->location);
   FOR_EACH_SNAPSHOT (e, catalog)
     if (e->state == CATALOG_DELETED && is_tidy && e->id != making_id &&
         !may_be_on_retired (s, found, e))
@@ -466,10 +559,11 @@ take_inventory (const struct volume *v)
   return inventory_take ((const char *const *)addresses, SEARCH_TIMEOUT);
 }
 
-bool
-places_add_former (struct snapshots *s, const char *location)
+/* It is read while it has a snapshot that all places lack.  False if it cannot be listed. */
+static bool
+add_former (struct snapshots *s, const char *location)
 {
-  g_auto (GStrv) files = list_files (s, location);
+  g_auto (GStrv) files = places_list (location, s->timeout);
 
   if (files == NULL)
     return false;
@@ -494,7 +588,7 @@ add_former_legs (struct snapshots *s)
     g_autofree char *location = replicas_location (at);
 
     if (replicas_is_former_leg (v, at))
-      is_all &= places_add_former (s, location);
+      is_all &= add_former (s, location);
   }
   return is_all;
 }
@@ -503,12 +597,8 @@ GArray *
 places_survey_with_retired (struct snapshots *s, bool *is_awaited)
 {
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
-  bool is_missing = false;
-
-  FOR_EACH_SNAPSHOT (e, catalog)
-    is_missing |= catalog_is_readable (e) && places_count (places, e) == 0;
-
-  const bool searches = is_missing && can_search (s) && snapshots_may_go_on (s, NULL);
+  const bool searches =
+    is_any_missing (places, catalog) && can_search (s) && snapshots_may_go_on (s, NULL);
   if (searches)
     *is_awaited = !add_former_legs (s);
   __atomic_store_n (&s->is_search_due, false, __ATOMIC_RELAXED);
@@ -518,14 +608,6 @@ places_survey_with_retired (struct snapshots *s, bool *is_awaited)
 /*----------------------------------------------------------------------
  * Legs
  */
-
-static bool
-has_any (const struct snapshots *s)
-{
-  g_autoptr (Record) record = s != NULL ? dm_log_record (s->v->log) : NULL;
-
-  return record_has (record, RECORD_SNAPSHOT, NULL);
-}
 
 void
 snapshots_review (struct snapshots *s, const struct dm_mirror_status *status)
@@ -545,102 +627,18 @@ snapshots_review (struct snapshots *s, const struct dm_mirror_status *status)
   s->legs_seen = seen;
   s->is_space_low = is_low;
   pthread_mutex_unlock (&s->lock);
-  if (is_news && has_any (s))
+  if (is_news && snapshots_exist (s))
     job_schedule (s->copier, JOB_NOW);
 }
 
 void
 snapshots_follow_legs (struct snapshots *s)
 {
-  if (!has_any (s))
+  if (!snapshots_exist (s))
     return;
+  pthread_mutex_lock (&s->lock);
+  s->followed_at = clock_now ();
+  pthread_mutex_unlock (&s->lock);
   g_array_unref (places_survey (s));
   job_schedule (s->copier, JOB_NOW);
-}
-
-bool
-places_can_spare (struct snapshots *s, const GArray *places, const struct place *old,
-                  const struct catalog_entry *e)
-{
-  if (!catalog_is_readable (e) || (old->is_listed && !place_has (old, e)))
-    return true;
-  FOR_EACH_PLACE (p, places)
-    if (p != old && place_has (p, e) &&
-        (e->state == CATALOG_WHOLE || places_are_merged (s, e, p->location, old->location)))
-      return true;
-  return false;
-}
-
-static bool
-is_redundant (struct snapshots *s, const GArray *places, const struct place *old,
-              const struct catalog_entry *e, char **error)
-{
-  if (places_can_spare (s, places, old, e))
-    return true;
-  if (places_count (places, e) > (place_has (old, e) ? 1 : 0))
-    return refuse (error,
-                   "the other copies of snapshot '%s' may lack blocks that this leg has; %s, or "
-                   "delete that snapshot; 'dmioctl create --salvage --from' saves the rest",
-                   e->name, old->is_listed ? "wait until they are copied" : "bring the leg back");
-  return refuse (
-    error, "no other place has a copy of snapshot '%s'; delete that, or first %s", e->name,
-    old->is_listed ? "give it a place with 'dmioctl snapshot use'" : "bring the leg back");
-}
-
-/* A leg that has failed may still have a folder that can be read. */
-static bool
-can_supply (const struct snapshots *s, const struct place *old)
-{
-  g_auto (GStrv) files =
-    old->is_listed || nbdev_is_uri (old->location) ? NULL : list_files (s, old->location);
-
-  return old->is_listed || files != NULL;
-}
-
-bool
-snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error)
-{
-  if (!has_any (s))
-    return true;
-  readers_repair (s);
-
-  g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
-  const int next = dm_mirror_find_replacement (s->v->mirror, slot);
-  const struct place *old = NULL, *successor = NULL;
-
-  FOR_EACH_PLACE (p, places) {
-    old = p->slot == (int)slot ? p : old;
-    successor = next >= 0 && p->slot == next ? p : successor;
-  }
-
-  const bool waits = next < 0 || (old != NULL && old->is_listed);
-  const bool is_dead_successor = old != NULL && old->is_successor && !old->is_listed;
-  /* A dead machine must not hold up a replace.  'machine prune' spares what only it has. */
-  if ((!waits || is_dead_successor) && (old == NULL || nbdev_is_uri (old->location)))
-    return true;
-  pthread_mutex_lock (&s->lock);
-  g_autofree char *failure = g_strdup (s->copy_failure);
-  const bool is_making = s->making_id != 0;
-  pthread_mutex_unlock (&s->lock);
-
-  FOR_EACH_SNAPSHOT (e, catalog) {
-    if (waits && successor != NULL && place_lacks (successor, e) && places_count (places, e) > 0) {
-      if (successor->error != 0 || failure != NULL)
-        refuse (error, "its snapshots have to follow first: %s",
-                failure ?: folder_strerror (successor->error));
-      return false;
-    }
-    if (!waits && e->state == CATALOG_DAMAGED &&
-        places_count (places, e) > (place_has (old, e) ? 1 : 0))
-      owner_error (&s->v->owner,
-                   "snapshot '%s' is damaged, and %s may have what it lacks; keep that disk",
-                   e->name, old->location);
-    else if (old != NULL && !is_redundant (s, places, old, e, error))
-      return false;
-  }
-  if (!waits || old == NULL)
-    return true;
-  /* A replace has just verified what it has copied. */
-  return !is_making && (successor != NULL || old->is_successor || !can_supply (s, old) ||
-                        copies_verify_others (s, places, old, error));
 }

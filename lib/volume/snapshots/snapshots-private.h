@@ -13,11 +13,15 @@
 #include "volume/registry.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume-private.h"
+#include "volume/volume.h"
 
 /* Holes are sought in ranges of this size first, since each question can be a round trip. */
 #define HOLE_SECTORS ((sector_t)1 << 19)
 /* The end of a connection is noticed a moment after its client has ended. */
 #define LEAVING_NSEC NSEC_PER_SEC
+
+/* Seconds for a machine that may be dead.  The end of the server waits for that. */
+#define SEARCH_TIMEOUT 3
 
 #define ROLLBACK_CANCELLED "the rollback is cancelled, and nothing was changed"
 
@@ -31,6 +35,8 @@ struct place {
   bool is_former;    /* its leg has left, or it is another mirror's, so it is only read */
   int error;         /* of the listing, or 0 */
   char **files;
+  uint64_t identity; /* see folder_identity */
+  bool has_alias;    /* another leg or directory leads to its folder, and is no place of its own */
 };
 
 #define FOR_EACH_PLACE(p, places)                                                                  \
@@ -41,6 +47,7 @@ struct snapshots {
   unsigned int timeout; /* seconds for which a client may wait for a place */
   struct job *maker, *copier, *roller;
   struct snapshot_readers *readers;
+  struct snapshot_leases *leases;
 
   bool is_stopping;   /* atomic, as are the next four */
   bool is_search_due; /* a command waits for the copier to look on former legs */
@@ -56,7 +63,10 @@ struct snapshots {
   GArray *places;       /* as they were seen last */
   GHashTable *rooms;    /* bytes by id */
   GHashTable *merged;   /* a set: see places_note_merged */
+  GHashTable *verified; /* clock_now by copy: see snapshots-spare.c */
+  uint64_t followed_at; /* clock_now of the last snapshots_follow_legs */
   uint64_t making_id;   /* or 0 */
+  uint64_t failed_id;   /* the last that this server has left incomplete; or 0 */
   char *failure, *copy_failure;
   char *ending;     /* the snapshot of the rollback whose end is being recorded, or NULL */
   GSList *requests; /* the rollbacks that can still be cancelled */
@@ -64,7 +74,7 @@ struct snapshots {
   uint64_t cut_off_until; /* clock_now until which a client may return */
   bool is_closed;         /* to users, until a rollback is recorded */
   uint64_t legs_seen;     /* a digest of their states */
-  bool is_space_low;
+  bool is_space_low, has_leftover;
 };
 
 /* snapshots.c */
@@ -77,6 +87,11 @@ extern bool snapshots_set_state (struct snapshots *s, uint64_t id, enum catalog_
                                  char **error);
 /* Set a text that the lock owns to a copy of TEXT, which may be NULL. */
 extern void snapshots_set_text (struct snapshots *s, char **field, const char *text);
+extern bool snapshots_exist (const struct snapshots *s);
+extern bool snapshots_is_making (struct snapshots *s);
+/* For the label of E. */
+extern struct backup_header snapshots_header (const struct snapshots *s,
+                                              const struct catalog_entry *e);
 extern void snapshots_measure (struct snapshots *s);
 extern bool snapshots_may_go_on (const struct snapshots *s, char **error);
 /* For repairs, which need no report of rot. */
@@ -96,6 +111,16 @@ extern void readers_repair (struct snapshots *s);
 /* Around a deletion, under the command lock.  False if the snapshot is being read. */
 extern bool readers_exclude (struct snapshots *s, const struct catalog_entry *e);
 extern void readers_admit (struct snapshots *s);
+extern unsigned int readers_count (struct snapshots *s, uint64_t id);
+
+/* snapshots-leases.c */
+
+/* Returns the job, which is to run whenever a client has come or gone. */
+extern struct job *leases_start (struct snapshots *s);
+extern void leases_stop (struct snapshots *s);
+extern void leases_free (struct snapshot_leases *l);
+/* For how many seconds a reader of an earlier server keeps the snapshot; or 0. */
+extern unsigned int leases_seconds_left (struct snapshots *s, uint64_t id);
 
 /* snapshots-directories.c.  Those with S need the command lock. */
 
@@ -133,12 +158,8 @@ extern GArray *places_survey_with_retired (struct snapshots *s, bool *is_awaited
 extern GArray *places_get (struct snapshots *s);
 extern char **places_locations (struct snapshots *s);
 
-/* Read from that folder, too, while it has a snapshot that all places lack.  False if it cannot be
- * listed. */
-extern bool places_add_former (struct snapshots *s, const char *location);
-/* False if OLD may have a part of the snapshot that no other place has. */
-extern bool places_can_spare (struct snapshots *s, const GArray *places, const struct place *old,
-                              const struct catalog_entry *e);
+/* The files at LOCATION; NULL if it does not answer within so many SECONDS. */
+extern char **places_list (const char *location, unsigned int seconds);
 
 /* Remove the images beside legs that are short of space.  False if there are none. */
 extern bool places_remove (struct snapshots *s, const struct catalog_entry *e);
@@ -170,11 +191,22 @@ extern void copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
 /* DATA is what the copies have of an extent.  True if the volume has supplied what was wrong. */
 extern bool copies_complete_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index,
                                          void *data);
-/* Before OLD is given up: verify and repair one other copy of each snapshot that it may have. */
-extern bool copies_verify_others (struct snapshots *s, const GArray *places,
-                                  const struct place *old, char **error);
+/* Read and repair the whole copy at PLACE.  Returns 0 or an errno. */
+extern int copies_verify (struct snapshots *s, const struct place *place,
+                          const struct catalog_entry *e);
+/* If all labels are damaged, make one again from its image. */
+extern void copies_rebuild_label (struct snapshots *s, const struct catalog_entry *e);
 extern void copies_end_scrub (struct snapshots *s);
 extern job_fn copies_job;
+
+/* snapshots-spare.c */
+
+/* False if OLD may have a part of the snapshot that no other place has. */
+extern bool places_can_spare (struct snapshots *s, const GArray *places, const struct place *old,
+                              const struct catalog_entry *e);
+/* False unless each snapshot at OLD has a verified copy that stays.  See snapshots_can_spare. */
+extern bool places_verify_others (struct snapshots *s, const char *old,
+                                  const struct spare_check *check, char **error);
 
 /* snapshots-room.c.  PLACE is as it was listed before the copies began, the newest first. */
 

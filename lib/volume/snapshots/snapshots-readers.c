@@ -23,10 +23,10 @@ struct snapshot_readers {
 
   pthread_mutex_t lock; /* owns the rest; a leaf */
   unsigned int refs;
-  struct job *repairer; /* NULL after the stop */
-  GSList *clients;      /* the id of its snapshot, for each */
-  uint64_t closed_id;   /* of the snapshot that is being deleted; or 0 */
-  GArray *reports;      /* struct rot_report */
+  struct job *repairer, *leaser; /* NULL after the stop */
+  GSList *clients;               /* the id of its snapshot, for each */
+  uint64_t closed_id;            /* of the snapshot that is being deleted; or 0 */
+  GArray *reports;               /* struct rot_report */
 };
 
 struct snapshot_reader {
@@ -83,6 +83,17 @@ readers_repair (struct snapshots *s)
   pthread_mutex_unlock (&s->repair_lock);
 }
 
+/* Just after a start, nobody has searched the directories yet. */
+static void
+await_survey (struct snapshots *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool is_due = s->places == NULL;
+  pthread_mutex_unlock (&s->lock);
+  if (is_due)
+    g_array_unref (places_survey (s));
+}
+
 static char **
 recover (void *reader)
 {
@@ -92,6 +103,7 @@ recover (void *reader)
   pthread_mutex_lock (&all->owner_lock);
   if (all->owner != NULL) {
     readers_repair (all->owner);
+    await_survey (all->owner);
     locations = places_locations (all->owner);
   }
   pthread_mutex_unlock (&all->owner_lock);
@@ -133,9 +145,14 @@ readers_start (struct snapshots *s)
   *s->readers = (struct snapshot_readers){ .owner = s,
                                            .refs = 1,
                                            .repairer = job_new (s->v->scheduler, repair_job, s),
+                                           .leaser = leases_start (s),
                                            .reports = new_reports () };
   pthread_mutex_init (&s->readers->owner_lock, NULL);
   pthread_mutex_init (&s->readers->lock, NULL);
+
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  if (record_has_identities (record, RECORD_SNAPSHOT))
+    job_schedule (s->readers->leaser, JOB_NOW);
 }
 
 void
@@ -146,6 +163,7 @@ readers_stop (struct snapshots *s)
   pthread_mutex_unlock (&s->readers->owner_lock);
   pthread_mutex_lock (&s->readers->lock);
   struct job *repairer = g_steal_pointer (&s->readers->repairer);
+  s->readers->leaser = NULL;
   pthread_mutex_unlock (&s->readers->lock);
   job_free (repairer);
   readers_repair (s);
@@ -173,6 +191,8 @@ end_reader (void *reader)
   pthread_mutex_lock (&r->all->lock);
   if (r->is_client)
     r->all->clients = g_slist_remove (r->all->clients, GSIZE_TO_POINTER (r->id));
+  if (r->is_client && r->all->leaser != NULL)
+    job_schedule (r->all->leaser, JOB_NOW);
   pthread_mutex_unlock (&r->all->lock);
   readers_unref (r->all);
 }
@@ -190,13 +210,28 @@ readers_open (struct snapshots *s, uint64_t id, bool is_client, char **error)
   all->refs++;
   if (is_client)
     all->clients = g_slist_prepend (all->clients, GSIZE_TO_POINTER (id));
+  if (is_client && all->leaser != NULL)
+    job_schedule (all->leaser, JOB_NOW);
   pthread_mutex_unlock (&all->lock);
 
   const struct catalog_entry e = snapshots_find (s, NULL, is_closed ? 0 : id);
   return catalog_open (&e, locations,
                        (struct catalog_reader){ s->timeout, false, report_rot,
-                                                is_client ? recover : NULL, end_reader, r },
+                                                is_client ? recover : NULL, end_reader,
+                                                .context = r },
                        error);
+}
+
+unsigned int
+readers_count (struct snapshots *s, uint64_t id)
+{
+  unsigned int n = 0;
+
+  pthread_mutex_lock (&s->readers->lock);
+  for (const GSList *client = s->readers->clients; client != NULL; client = client->next)
+    n += GPOINTER_TO_SIZE (client->data) == id;
+  pthread_mutex_unlock (&s->readers->lock);
+  return n;
 }
 
 /* 'create --from' reads the images itself. */

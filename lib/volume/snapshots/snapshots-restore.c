@@ -154,18 +154,18 @@ change_at (const uint64_t *present, const char *data, uint64_t bytes, uint64_t a
   return memory_is_zero (data + at, n) ? TO_ZERO : TO_DATA;
 }
 
-/* Rot does not matter in a block that the volume still has. */
+/* Rot does not matter in a block that the volume still has.  For ENODATA see list_lost. */
 static bool
 read_snapshot (const struct restoring *r, uint64_t index, char *data, char **error)
 {
   const uint64_t offset = extents_offset (r->extents, index);
   const int err = r->source.read (&r->source, data, extents_bytes (r->extents, index), offset);
 
-  if (err == 0 || (wanted_digest (r, index) != DIGEST_UNKNOWN &&
-                   copies_complete_from_volume (r->s->v->mirror, r->point, index, data)))
+  if (err == 0 || err == ENODATA ||
+      copies_complete_from_volume (r->s->v->mirror, r->point, index, data))
     return true;
   return refuse (error, "the snapshot cannot be read near offset %" PRIu64 ": %s%s", offset,
-                 folder_strerror (err == ENODATA ? EBADMSG : err),
+                 folder_strerror (err),
                  r->budgets != NULL ?
                    "; nothing was changed, and 'dmioctl create --salvage --from' copies the rest" :
                    "");
@@ -293,6 +293,33 @@ zero_skipped (const struct restoring *r, char **error)
   return true;
 }
 
+/* A listed block is served again once it matches its checksum (S7), so that is made wrong. */
+static bool
+give_up_block (const struct volume *v, sector_t sector)
+{
+  const sector_t count = MIN (DM_SUM_SECTORS, dm_mirror_sectors (v->mirror) - sector);
+  const uint64_t wrong = ~dm_sum_of (NULL, count) | 1;
+  const struct dm_sum_run run = { sector / DM_SUM_SECTORS, 1, &wrong, DM_SUM_SURE };
+
+  return (!dm_sum_is_on (v->sums) || dm_sum_learn (v->sums, dm_sum_ticket (v->sums), &run, true)) &&
+         dm_mirror_give_up (v->mirror, sector, count);
+}
+
+/* What the volume had lost at the snapshot is lost after the rollback. */
+static bool
+list_lost (const struct restoring *r, char **error)
+{
+  const struct backup_damage *d = &r->point->label.header.damage;
+
+  for (const struct backup_range *range = d->ranges; range < d->ranges + d->n; range++)
+    for (sector_t at = 0; at < range->count; at += DM_SUM_SECTORS)
+      if (!give_up_block (r->s->v, range->sector + at))
+        return refuse (
+          error,
+          "the log cannot list the blocks that the snapshot lacks; see whether its copies answer");
+  return true;
+}
+
 bool
 restore_volume (struct snapshots *s, struct point *p, char **error)
 {
@@ -302,7 +329,7 @@ restore_volume (struct snapshots *s, struct point *p, char **error)
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   struct dm_mirror_client client;
 
-  if (!zero_skipped (&r, error) || !restore_all (&r, error))
+  if (!zero_skipped (&r, error) || !restore_all (&r, error) || !list_lost (&r, error))
     return false;
 
   /* The first flush may tell of a loss from before the rollback. */
@@ -356,6 +383,12 @@ restore_check (struct snapshots *s, struct point *p, const bool *is_cancelled, c
   if (!has_quorum (s))
     return refuse (error, "the volume cannot be written now, so nothing was changed; 'dmioctl "
                           "status' shows what to mend");
+
+  if (!extents_can_give_up (s->v->mirror, p->label.header.damage.n))
+    return refuse (
+      error, "the log cannot list the blocks that the snapshot lacks, so nothing was changed; %s",
+      dm_log_features (s->v->log) & DM_LOG_LOST_BLOCKS ? "'dmioctl create --from' copies the rest" :
+                                                         "use 'dmioctl upgrade' first");
 
   bool ok = restore_all (&r, error);
   for (guint i = 0; i < budgets->len && ok; i++)

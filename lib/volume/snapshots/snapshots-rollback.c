@@ -231,7 +231,11 @@ snapshots_cancel (struct snapshots *s, const char *name, char **error)
 static bool
 verify (struct snapshots *s, const struct rollback_request *r, char **error)
 {
-  g_autoptr (Point) p = readers_open (s, snapshots_find (s, r->name, 0).id, false, error);
+  const struct catalog_entry e = snapshots_find (s, r->name, 0);
+
+  copies_rebuild_label (s, &e);
+
+  g_autoptr (Point) p = readers_open (s, e.id, false, error);
 
   dm_mirror_set_concern (s->v->mirror, DM_MIRROR_ROLLING_BACK,
                          "the volume is not served while a snapshot is verified for a rollback");

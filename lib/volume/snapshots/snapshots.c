@@ -54,6 +54,34 @@ snapshots_set_text (struct snapshots *s, char **field, const char *text)
 }
 
 bool
+snapshots_exist (const struct snapshots *s)
+{
+  g_autoptr (Record) record = s != NULL ? dm_log_record (s->v->log) : NULL;
+
+  return record_has (record, RECORD_SNAPSHOT, NULL);
+}
+
+bool
+snapshots_is_making (struct snapshots *s)
+{
+  pthread_mutex_lock (&s->lock);
+  const bool is = s->making_id != 0;
+  pthread_mutex_unlock (&s->lock);
+  return is;
+}
+
+struct backup_header
+snapshots_header (const struct snapshots *s, const struct catalog_entry *e)
+{
+  struct backup_header h = catalog_header (e);
+
+  h.flags |= dm_mirror_block_size (s->v->mirror) == DM_IO_PAGE_SIZE ? BACKUP_HAS_4K_SECTORS : 0;
+  g_strlcpy (h.uuid, dm_log_uuid (s->v->log), sizeof h.uuid);
+  g_strlcpy (h.name, s->v->params.name ?: "", sizeof h.name);
+  return h;
+}
+
+bool
 snapshots_may_go_on (const struct snapshots *s, char **error)
 {
   return (!__atomic_load_n (&s->is_stopping, __ATOMIC_RELAXED) && !claim_is_lost (s->v->claim)) ||
@@ -73,6 +101,7 @@ snapshots_new (struct volume *v)
     job_new (v->scheduler, rollback_job, s),
     .rooms = g_hash_table_new (NULL, NULL),
     .merged = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
+    .verified = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free),
   };
   pthread_mutex_init (&s->command_lock, NULL);
   pthread_mutex_init (&s->repair_lock, NULL);
@@ -94,6 +123,7 @@ snapshots_stop (struct snapshots *s)
   job_stop (s->copier);
   job_stop (s->roller);
   readers_stop (s);
+  leases_stop (s);
   copies_end_scrub (s);
   rollback_stop (s);
 }
@@ -105,6 +135,7 @@ snapshots_free (struct snapshots *s)
   job_free (s->copier);
   job_free (s->roller);
   readers_unref (s->readers);
+  leases_free (s->leases);
   pthread_mutex_destroy (&s->command_lock);
   pthread_mutex_destroy (&s->repair_lock);
   pthread_mutex_destroy (&s->survey_lock);
@@ -112,6 +143,7 @@ snapshots_free (struct snapshots *s)
   g_clear_pointer (&s->places, g_array_unref);
   g_hash_table_destroy (s->rooms);
   g_hash_table_destroy (s->merged);
+  g_hash_table_destroy (s->verified);
   g_free (s->failure);
   g_free (s->copy_failure);
   g_free (s);
@@ -157,8 +189,26 @@ record_deletion (struct snapshots *s, const struct catalog_entry *e, char **erro
 }
 
 static bool
-delete_locked (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
+exclude_readers (struct snapshots *s, const struct catalog_entry *e, char **error)
 {
+  const unsigned int seconds = leases_seconds_left (s, e->id);
+
+  if (seconds > 0)
+    return refuse (error,
+                   "snapshot '%s' is being read by a client or device of an earlier server, which "
+                   "may return; try again in %u seconds, or say --force",
+                   e->name, seconds);
+  return readers_exclude (s, e) || refuse (error,
+                                           "snapshot '%s' is being read; end its client, device or "
+                                           "'dmioctl create --from' first, or say --force",
+                                           e->name);
+}
+
+static bool
+delete_locked (struct snapshots *s, struct volume_change *change, char **error)
+{
+  const char *name = change->what;
+  struct command_context *cmd = &change->cmd;
   g_autoptr (Record) record = dm_log_record (s->v->log);
   const struct catalog_entry e = catalog_find (record, name, 0);
   const bool is_needed = record_has (record, RECORD_ROLLBACK, name);
@@ -168,11 +218,8 @@ delete_locked (struct snapshots *s, const char *name, struct command_context *cm
   if (is_needed && !cmd->overwrite)
     return refuse (error, "the volume is being rolled back to it; mend what keeps that from "
                           "ending, or say --force to serve the volume half rolled back");
-  if (!cmd->overwrite && !readers_exclude (s, &e))
-    return refuse (error,
-                   "snapshot '%s' is being read; end its client, device or 'dmioctl create --from' "
-                   "first, or say --force",
-                   name);
+  if (!cmd->overwrite && !exclude_readers (s, &e, change->by_rule ? NULL : error))
+    return change->by_rule;
   if ((is_needed && !rollback_end (s, error)) || !record_deletion (s, &e, error))
     return false;
   notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DELETED, -1, name, "snapshot '%s' is deleted",
@@ -188,10 +235,10 @@ delete_locked (struct snapshots *s, const char *name, struct command_context *cm
 }
 
 bool
-snapshots_delete (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
+snapshots_delete (struct snapshots *s, struct volume_change *change, char **error)
 {
   pthread_mutex_lock (&s->command_lock);
-  const bool ok = delete_locked (s, name, cmd, error);
+  const bool ok = delete_locked (s, change, error);
   readers_admit (s);
   pthread_mutex_unlock (&s->command_lock);
   return ok;

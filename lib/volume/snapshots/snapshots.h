@@ -16,27 +16,31 @@
 
 struct snapshots;
 struct volume;
+struct volume_change;
 
 /* For a volume with a log.  No job runs after snapshots_stop, which takes NULL. */
 extern struct snapshots *snapshots_new (struct volume *v);
 extern void snapshots_stop (struct snapshots *s);
 extern void snapshots_free (struct snapshots *s);
 
-/* These two return when they are recorded; a job does the rest.  DIRECTORY may be NULL. */
-extern bool snapshots_create (struct snapshots *s, const char *name, const char *directory,
-                              struct command_context *cmd, char **error);
+/* These two return when they are recorded; a job does the rest.  With by_rule, an older
+ * snapshot will be pruned, so the new one may borrow room in the log.
+ */
+extern bool snapshots_create (struct snapshots *s, struct volume_change *change, char **error);
 extern bool snapshots_roll_back (struct snapshots *s, const char *name, char **error);
 /* Make snapshots_roll_back fail in another thread.  False if it is too late for that. */
 extern bool snapshots_cancel (struct snapshots *s, const char *name, char **error);
-/* With cmd->overwrite, a rollback to it is given up, and its readers fail. */
-extern bool snapshots_delete (struct snapshots *s, const char *name, struct command_context *cmd,
-                              char **error);
+/* With overwrite, a rollback to it is given up, and its readers fail.  With by_rule, it is no error
+ * that it stays for them.
+ */
+extern bool snapshots_delete (struct snapshots *s, struct volume_change *change, char **error);
 /* Find the snapshots in DIRECTORY, and keep copies there.  A pending rollback does not prevent it.
  */
 extern bool snapshots_use (struct snapshots *s, const char *directory, char **error);
-/* Keep no more copies in DIRECTORY, whose files stay.  With cmd->overwrite they may be the last. */
-extern bool snapshots_forget (struct snapshots *s, const char *directory,
-                              struct command_context *cmd, char **error);
+/* Keep no more copies in the directory WHAT, or if that is not recorded, in TO.  Its files stay.
+ * With overwrite they may be the last.
+ */
+extern bool snapshots_forget (struct snapshots *s, struct volume_change *change, char **error);
 /* Another process has met rot AT NAME:OFFSET.  Returns when that is repaired or recorded. */
 extern bool snapshots_repair (struct snapshots *s, const char *at, char **error);
 /* Find out, for the status, which copies there are and how much room they take; and have the
@@ -45,6 +49,13 @@ extern void snapshots_refresh (struct snapshots *s);
 
 /* STEM is that of catalog_files.  The point does not need S. */
 extern struct point *snapshots_open (struct snapshots *s, const char *stem, char **error);
+
+/* An idle device has no connection, so IS_ATTACHED is asked.  HOST is a word that only servers
+ * share which see the same devices.  S may be NULL.
+ */
+typedef bool snapshot_is_attached (const struct volume *v, const struct catalog_entry *e);
+extern void snapshots_watch_devices (struct snapshots *s, const char *host,
+                                     snapshot_is_attached *is_attached);
 
 struct snapshot_status {
   struct catalog_entry entry;
@@ -78,9 +89,20 @@ extern void snapshots_leave_client (struct snapshots *s, bool is_local);
 /* For the watcher of the mirror, which does not wait; and after a leg was added or moved. */
 extern void snapshots_review (struct snapshots *s, const struct dm_mirror_status *status);
 extern void snapshots_follow_legs (struct snapshots *s);
+
+/* What snapshots_can_spare remembers between its two calls.  All zero at first. */
+struct spare_check {
+  bool is_repeated;
+  bool needs_copies; /* the place answers, so others have to be verified */
+  uint64_t since;    /* clock_now from which a verification counts */
+};
+
 /* False if a snapshot needs the leg in SLOT; without a message while it is being copied from it.
- * This may read a whole copy of each. */
-extern bool snapshots_can_spare (struct snapshots *s, unsigned int slot, char **error);
+ * The first call may read a whole copy of each.  The second, under the removal lock, only checks
+ * that those copies still stay.
+ */
+extern bool snapshots_can_spare (struct snapshots *s, unsigned int slot, struct spare_check *check,
+                                 char **error);
 
 /* A scrub_extra, which verifies and repairs all copies. */
 struct scrub_step;

@@ -33,6 +33,8 @@ extern GPtrArray *attach_list (const struct mirror *mirror);
 extern char *attach_find_export (const struct mirror *mirror, GVariant *status);
 /* The same, but this exits if there is none. */
 extern char *attach_require_export (const struct mirror *mirror, GVariant *status);
+/* Exits if ARGUMENT, which may be NULL, names a snapshot whose volume another host serves. */
+extern void attach_refuse_if_elsewhere (const char *argument);
 /* Run its supervisor as a transient unit, and wait for the device. */
 extern void attach_start_snapshot_unit (const struct mirror *mirror);
 

@@ -360,6 +360,8 @@ remove_scheduler (const struct mirror *mirror)
 void
 command_attach (char **arguments)
 {
+  attach_refuse_if_elsewhere (arguments[0]);
+
   g_autoptr (Mirror) mirror = attach_choose (arguments[0]);
   g_autofree char *link = attach_link (mirror);
 

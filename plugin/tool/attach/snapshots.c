@@ -15,6 +15,8 @@
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/known.h"
+#include "tool/rpc-client.h"
 
 #define DIRECTORY_SUFFIX "@attach"
 
@@ -62,6 +64,28 @@ attach_choose (const char *argument)
   if (!catalog_check_name (at + 1, &why))
     die ("%s: %s", argument, why);
   return of_snapshot (origin, at + 1);
+}
+
+void
+attach_refuse_if_elsewhere (const char *argument)
+{
+  const char *at = argument != NULL ? strchr (argument, '@') : NULL;
+  g_autofree char *name = at != NULL ? g_strndup (argument, at - argument) : NULL;
+
+  if (name == NULL || (*name != '\0' && mirror_check_name (name) != NULL))
+    return;
+
+  g_autoptr (Mirror) origin = *name != '\0' ? mirror_new (name) : mirror_choose (NULL);
+  if (g_file_test (origin->config, G_FILE_TEST_EXISTS) &&
+      !(mirror_is_shared (origin) && rpc_client_is_stopped (origin)))
+    return;
+
+  g_autoptr (Inventory) all = known_inventory (NULL, known_timeout ());
+  const struct inventory_volume *v = known_volume (all, origin);
+  if (v != NULL && v->server != NULL && !term_is_maintenance (v->server))
+    die ("%s is served on host %s; attach its snapshot there, or copy it here with 'dmioctl create "
+         "NEW --from %s%s LEG'",
+         origin->name, term_host (v->server), origin->name, at);
 }
 
 static void

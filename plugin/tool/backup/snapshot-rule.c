@@ -15,6 +15,7 @@
 
 #include "backup/retention.h"
 #include "base/clock.h"
+#include "control/attachment.h"
 #include "control/message.h"
 #include "tool/backup/backup.h"
 #include "tool/backup/snapshot-rule.h"
@@ -117,17 +118,22 @@ by_order_of_taking (const void *a, const void *b)
   return (x->point.time > y->point.time) - (x->point.time < y->point.time);
 }
 
-/* Those up to LAST, unless that is NULL. */
-static GArray *
-list_timed (snapshot_ask *ask, const struct server *s, const struct timed *last)
+static GVariant *
+get_snapshots (snapshot_ask *ask, const struct server *s)
 {
   g_autofree char *why = NULL;
   g_autoptr (GVariant) status = ask (s, "status", no_params (), &why);
 
   if (status == NULL)
     die ("%s", why);
+  return value_get_object (status, "snapshots");
+}
 
-  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
+/* Those up to LAST, unless that is NULL. */
+static GArray *
+list_timed (snapshot_ask *ask, const struct server *s, const struct timed *last)
+{
+  g_autoptr (GVariant) snapshots = get_snapshots (ask, s);
   g_autoptr (GPtrArray) all = value_get_list (snapshots, "list");
   GArray *list = g_array_new (FALSE, FALSE, sizeof (struct timed));
 
@@ -215,27 +221,71 @@ preview (GArray *list, const struct timed *next)
     printf ("no snapshot would be removed\n");
 }
 
+bool
+snapshot_server_is_revised (snapshot_ask *ask, const struct server *s)
+{
+  g_autoptr (GVariant) snapshots = get_snapshots (ask, s);
+
+  return snapshots != NULL && value_get_number (snapshots, "revision") >= 1;
+}
+
+bool
+snapshot_has_device (const char *name)
+{
+  AUTO_ATTACHMENT a = { .device = NULL };
+
+  if (socket_path != NULL)
+    attachment_read_snapshot (socket_path, name, &a);
+  return a.device != NULL && a.failure == NULL;
+}
+
+static bool
+is_listed (GVariant *status, const char *name)
+{
+  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
+  g_autoptr (GPtrArray) all = value_get_list (snapshots, "list");
+
+  for (guint i = 0; i < all->len; i++)
+    if (g_strcmp0 (value_get_string (all->pdata[i], "name"), name) == 0)
+      return true;
+  return false;
+}
+
+/* Returns the status; NULL if the snapshot is being read, which earlier servers say only in words.
+ */
+static GVariant *
+delete_unless_read (snapshot_ask *ask, const struct server *s, const char *name)
+{
+  const bool is_revised = snapshot_server_is_revised (ask, s);
+  GVariant *params = g_variant_new_parsed ("{'name': <%s>}", name);
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = ask (
+    s, "snapshot_delete",
+    is_revised ? message_with (params, "by_rule", g_variant_new_boolean (TRUE)) : params, &why);
+
+  if (status == NULL && (is_revised || strstr (why, "is being read") == NULL))
+    die ("snapshot '%s' cannot be pruned: %s", name, why);
+  return status != NULL && !is_listed (status, name) ? g_steal_pointer (&status) : NULL;
+}
+
 /* The server makes an event of each deletion, and knows the readers. */
 static void
-prune (snapshot_ask *ask, const struct server *s, GArray *list, const struct timed *next)
+prune (snapshot_ask *ask, const struct server *s, GArray *list)
 {
-  g_autoptr (GArray) unwanted = list_unwanted (list, next);
+  g_autoptr (GArray) unwanted = list_unwanted (list, NULL);
 
   for (guint i = 0; i < unwanted->len; i++) {
     const struct timed *t = TIMED (unwanted, i);
-    g_autofree char *why = NULL;
     g_autoptr (GVariant) status =
-      ask (s, "snapshot_delete", g_variant_new_parsed ("{'name': <%s>}", t->name), &why);
+      snapshot_has_device (t->name) ? NULL : delete_unless_read (ask, s, t->name);
 
     if (status != NULL) {
       note ("removed snapshot %s%s", t->name,
             t->state == INCOMPLETE ? ", which was incomplete" : "");
       confirm_print_remarks (status);
     }
-    else if (strstr (why, "is being read") != NULL)
-      note ("snapshot %s stays while it is read", t->name);
     else
-      die ("snapshot '%s' cannot be pruned: %s", t->name, why);
+      note ("snapshot %s stays while it is read", t->name);
   }
 }
 
@@ -299,31 +349,20 @@ snapshot_rule_begin (snapshot_ask *ask, const struct server *s)
     preview (list, &next);
   else {
     confirm_narrowing (list, &next);
-    prune (ask, s, list, NULL);
+    prune (ask, s, list);
   }
   return name_of (&next);
 }
 
-void
-snapshot_rule_create (snapshot_ask *ask, const struct server *s, const char *name, GVariant *params)
+bool
+snapshot_rule_frees_room (snapshot_ask *ask, const struct server *s, const char *name)
 {
-  g_autofree char *why = NULL;
-  g_autoptr (GVariant) owned = g_variant_ref_sink (params);
-  g_autoptr (GVariant) status = ask (s, "snapshot_create", owned, &why);
   struct timed next = { .state = WHOLE };
 
-  if (status == NULL && strstr (why, "the log has no room") != NULL && parse_name (name, &next)) {
-    g_autoptr (GArray) list = list_timed (ask, s, &next);
+  parse_name (name, &next);
 
-    tell_warning (socket_path, "the log is full, so snapshots are pruned before the new one is "
-                               "made; delete one that has a name, or narrow the rule");
-    prune (ask, s, list, &next);
-    g_clear_pointer (&why, g_free);
-    status = ask (s, "snapshot_create", owned, &why);
-  }
-  if (status == NULL)
-    die ("%s", why);
-  confirm_print_remarks (status);
+  g_autoptr (GArray) list = list_timed (ask, s, &next), unwanted = list_unwanted (list, &next);
+  return unwanted->len > 0;
 }
 
 void
@@ -335,5 +374,5 @@ snapshot_rule_end (snapshot_ask *ask, const struct server *s, const char *name)
   parse_name (name, &made);
 
   g_autoptr (GArray) list = list_timed (ask, s, &made);
-  prune (ask, s, list, NULL);
+  prune (ask, s, list);
 }

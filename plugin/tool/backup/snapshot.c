@@ -217,6 +217,35 @@ report_made (GVariant *all, const char *name)
     options.exit_status = BACKUP_EXIT_DAMAGE;
 }
 
+static GVariant *
+params_for_create (const struct server *s, const char *name)
+{
+  GVariant *params = named (name);
+
+  if (options.directory != NULL)
+    params = message_with (params, "to", checked_directory ("--dir ", options.directory));
+  if (!snapshot_server_is_revised (try_to_ask, s))
+    return params;
+  if (options.keep != NULL && snapshot_rule_frees_room (try_to_ask, s, name))
+    params = message_with (params, "by_rule", g_variant_new_boolean (TRUE));
+  return message_with (params, "attended", g_variant_new_boolean (TRUE));
+}
+
+/* The server has to see the end of the connection before anything is thawed. */
+static void
+take_instant (const struct server *s, GVariant *params)
+{
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = try_to_ask (s, "snapshot_create", params, &why);
+
+  if (status == NULL && s->stream != NULL)
+    g_socket_shutdown (g_socket_connection_get_socket (G_SOCKET_CONNECTION (s->stream)), TRUE, TRUE,
+                       NULL);
+  if (status == NULL)
+    die ("%s", why);
+  confirm_print_remarks (status);
+}
+
 void
 command_snapshot_create (char **arguments)
 {
@@ -231,10 +260,7 @@ command_snapshot_create (char **arguments)
   if (options.dry_run)
     return;
 
-  GVariant *params =
-    options.directory != NULL ?
-      message_with (named (name), "to", checked_directory ("--dir ", options.directory)) :
-      named (name);
+  GVariant *params = params_for_create (&s, name);
   struct hook hook = { .pid = 0 };
 
   g_variant_unref (ask (&s, "status", no_params ()));
@@ -244,7 +270,7 @@ command_snapshot_create (char **arguments)
     g_socket_set_timeout (g_socket_connection_get_socket (G_SOCKET_CONNECTION (s.stream)),
                           hook_timeout ());
   hook_freeze (&hook, options.exec);
-  snapshot_rule_create (try_to_ask, &s, name, params);
+  take_instant (&s, params);
   hook_thaw (&hook);
 
   const bool is_thawed = hook_end (&hook);
@@ -287,6 +313,11 @@ command_snapshot_delete (char **arguments)
 {
   const char *name = take_name (arguments[0]);
   AUTO_SERVER s = find_server ();
+
+  if (!options.force && snapshot_has_device (name) && !snapshot_server_is_revised (try_to_ask, &s))
+    die ("snapshot '%s' is being read as a device; use 'dmioctl detach' on it first, or --force",
+         name);
+
   g_autoptr (GVariant) all =
     ask (&s, "snapshot_delete",
          options.force ? message_with (named (name), "overwrite", g_variant_new_boolean (TRUE)) :
@@ -298,6 +329,23 @@ command_snapshot_delete (char **arguments)
     printf ("snapshot %s is deleted\n", name);
 }
 
+/* True if any snapshot has no copy. */
+static bool
+note_missing (GVariant *snapshots)
+{
+  g_autoptr (GPtrArray) list = value_get_list (snapshots, "list");
+  bool any = false;
+
+  for (guint i = 0; i < list->len; i++)
+    if (is_in_state (list->pdata[i], "missing")) {
+      note ("snapshot '%s' is still missing; name the directory that has its folder, whose name "
+            "must end in " POINTS_FOLDER,
+            value_get_string (list->pdata[i], "name"));
+      any = true;
+    }
+  return any;
+}
+
 void
 command_snapshot_use (char **arguments)
 {
@@ -306,23 +354,31 @@ command_snapshot_use (char **arguments)
   g_autoptr (GVariant) all =
     ask (&s, "snapshot_use",
          g_variant_new_parsed ("{'directory': %v}", checked_directory ("", arguments[0])));
+  const bool lacks_any = note_missing (all);
 
   if (options.as_json)
     value_print (all);
   else
-    printf ("directory %s keeps a copy of each snapshot\n", line);
+    printf ("directory %s keeps a copy of each snapshot%s\n", line,
+            lacks_any ? " that is found" : "");
 }
 
-/* The directory may be gone, so only a link that still leads there is followed. */
+/* The directory may be gone, or have become a link.  So a link is followed only if the server does
+ * not know its path.
+ */
 void
 command_snapshot_forget (char **arguments)
 {
   g_autofree char *given = path_absolute (arguments[0], NULL), *real = realpath (given, NULL);
-  g_autofree char *path = g_canonicalize_filename (real ?: given, NULL), *line = escape_line (path);
+  g_autofree char *path = g_canonicalize_filename (given, NULL), *line = escape_line (path);
   AUTO_SERVER s = { .stream = connect_to_server (0) };
-  g_autoptr (GVariant) all = ask (&s, "snapshot_forget",
-                                  g_variant_new_parsed ("{'directory': %v, 'overwrite': <%b>}",
-                                                        message_name (path), options.force));
+  GVariant *params = snapshot_server_is_revised (try_to_ask, &s) ?
+                       g_variant_new_parsed ("{'directory': %v, 'to': %v}", message_name (path),
+                                             message_name (real ?: path)) :
+                       g_variant_new_parsed ("{'directory': %v}", message_name (real ?: path));
+  g_autoptr (GVariant) all =
+    ask (&s, "snapshot_forget",
+         message_with (params, "overwrite", g_variant_new_boolean (options.force)));
 
   if (options.as_json)
     value_print (all);
@@ -346,6 +402,26 @@ roll_back (GIOStream *stream, const char *name, char **error)
   return NULL;
 }
 
+/* A rollback has cured all other damage. */
+static void
+note_lost_blocks (const struct server *s)
+{
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = try_to_ask (s, "status", no_params (), &why);
+
+  if (status == NULL)
+    die ("%s", why);
+
+  g_autoptr (GPtrArray) damage = value_get_list (status, "damage");
+  for (guint i = 0; i < damage->len; i++)
+    if (g_strcmp0 (value_get_string (damage->pdata[i], "kind"), "lost") == 0) {
+      note ("the blocks that the snapshot lacks cannot be read until they are written; 'dmioctl "
+            "scrub status' lists them");
+      options.exit_status = BACKUP_EXIT_DAMAGE;
+      return;
+    }
+}
+
 /* Only the host that serves the volume knows its clients and its device. */
 void
 command_snapshot_rollback (char **arguments)
@@ -355,8 +431,10 @@ command_snapshot_rollback (char **arguments)
   g_autoptr (GVariant) before = ask (&s, "status", no_params ()),
                        snapshot = find_complete (before, name);
   g_autofree char *time = text_time (snapshot, "instant");
-  g_autofree char *warning =
-    g_strdup_printf ("a rollback discards all that was written since %s", time);
+  g_autofree char *warning = g_strdup_printf (
+    "a rollback discards all that was written since %s%s", time,
+    is_in_state (snapshot, "damaged") ? ", and the blocks that were lost then will be lost again" :
+                                        "");
 
   if (!options.yes && !confirm (warning, "Roll it back?"))
     die ("%s; say --yes, and to keep that, take a snapshot first", warning);
@@ -374,6 +452,8 @@ command_snapshot_rollback (char **arguments)
     value_print (all);
   else
     printf ("the volume is as it was at snapshot %s\n", name);
+  if (is_in_state (snapshot, "damaged"))
+    note_lost_blocks (&s);
 }
 
 void
@@ -449,7 +529,8 @@ locate_by_server (const char *name, GStrvBuilder *locations)
 {
   AUTO_SERVER s = { .stream = connect_to_server (0) };
   g_autoptr (GVariant) all = ask (&s, "status", no_params ()), snapshot = find_complete (all, name);
-  struct catalog_entry e = { value_get_number (snapshot, "id"), CATALOG_WHOLE,
+  struct catalog_entry e = { value_get_number (snapshot, "id"),
+                             is_in_state (snapshot, "whole") ? CATALOG_WHOLE : CATALOG_DAMAGED,
                              value_get_number (snapshot, "size") / DM_IO_SECTOR_SIZE, "" };
 
   add_places (locations, all);
@@ -464,6 +545,7 @@ struct rot_reporter {
   struct server server;
   uint64_t next;  /* the server has heard of all before this offset */
   bool is_silent; /* it has not told where the copies are */
+  bool is_unverified;
 };
 
 static bool
@@ -551,11 +633,14 @@ snapshot_open (const char *text)
 
   *r = (struct rot_reporter){ e, .mirror = g_steal_pointer (&mirror) };
 
-  struct point *p = catalog_open (&e, locations,
-                                  (struct catalog_reader){ DM_BDEV_TIMEOUT, true, report_rot,
-                                                           locate_again, rot_reporter_free, r },
-                                  &why);
+  struct point *p = catalog_open (
+    &e, locations,
+    (struct catalog_reader){ DM_BDEV_TIMEOUT, true, report_rot, locate_again, rot_reporter_free, r,
+                             options.salvage ? &r->is_unverified : NULL },
+    &why);
   if (p == NULL)
     die ("--from %s: %s", text, why);
+  if (r->is_unverified)
+    note ("--from %s: its label is lost, so its image is copied unverified; check the data", text);
   return p;
 }

@@ -196,6 +196,7 @@ describe (const struct examination *e)
     json_object_set_object_member (object, "leg", describe_leg (e));
   else
     json_object_set_null_member (object, "leg");
+  value_put_name (object, "rollback", record_get (e->newest->log.record, RECORD_ROLLBACK));
   value_put_name (object, "log", log);
   put_time (object, "written", m->membership->log.date);
   value_put_name (object, "newer_log", e->newest_location);
@@ -288,6 +289,7 @@ print_text (const struct examination *e, JsonObject *all)
   g_autofree char *size = text_size (json_object_get_int_member (all, "size"));
   g_autofree char *written = text_of_date (e->member.membership->log.date);
   g_autofree char *newer_written = text_of_date (e->newest->log.date);
+  g_autofree char *rollback = line_of (all, "rollback");
   const int64_t unread = json_object_get_int_member (all, "unread_copies");
 
   printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)",
@@ -296,6 +298,10 @@ print_text (const struct examination *e, JsonObject *all)
     printf ("         known here as '%s'\n", known);
   if (record_has (e->newest->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
     printf ("         INCOMPLETE: 'dmioctl create' was interrupted; run that command again\n");
+  if (rollback != NULL)
+    printf (
+      "         HALF ROLLED BACK to snapshot '%s': start the mirror before you use its data\n",
+      rollback);
   if (e->member.leg != NULL)
     print_leg (json_object_get_object_member (all, "leg"));
   printf ("%-8s %s, written %s\n", e->member.leg != NULL ? "label:" : "log:", log, written);

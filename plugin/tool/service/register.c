@@ -138,6 +138,22 @@ register_remove_state (const struct mirror *mirror)
   remove_file (mirror->state);
 }
 
+/* Those of its backups: see tell_damage_mark. */
+static void
+remove_damage_marks (const struct mirror *mirror)
+{
+  g_autofree char *directory = g_path_get_dirname (mirror->state);
+  g_autofree char *pattern = g_strconcat (mirror->name, "@*.damaged", NULL);
+  g_autoptr (GDir) dir = g_dir_open (directory, 0, NULL);
+
+  for (const char *name; dir != NULL && (name = g_dir_read_name (dir)) != NULL;) {
+    g_autofree char *path = g_build_filename (directory, name, NULL);
+
+    if (g_pattern_match_simple (pattern, name))
+      remove_file (path);
+  }
+}
+
 /* The state goes last: without it the configuration could start legs that are outdated. */
 void
 register_forget (const struct mirror *mirror)
@@ -155,6 +171,7 @@ register_forget (const struct mirror *mirror)
   remove_file (mirror->journal);
   remove_file (mirror->messages);
   remove_file (old_messages);
+  remove_damage_marks (mirror);
 }
 
 static void
