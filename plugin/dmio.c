@@ -86,6 +86,7 @@
   "retry=yes      Exit with 75, not 1, if a later start may succeed.\n" \
   "maintenance=yes\n"                                                   \
   "               Use only machines, and give way to any other start.\n"\
+  "keep-legs=yes  Refuse a start that would put a leg out of sync.\n"   \
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \

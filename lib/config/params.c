@@ -342,6 +342,7 @@ static const struct parameter {
   { "takeover", set_takeover, .of_log = true },
   { "retry", FLAG (retry), .of_log = true },
   { "maintenance", FLAG (maintenance), .of_log = true },
+  { "keep-legs", FLAG (keep_legs), .of_log = true },
   { "grow", FLAG (grow), .of_log = true },
   { "quorum", set_quorum, .of_log = true, .is_setting = true },
   { "resync-rate", set_resync_rate, .of_log = true, .is_setting = true },
@@ -365,6 +366,7 @@ static const struct parameter {
   { "owner", set_owner, .is_setting = true },
   { "journal", set_journal, .of_log = false },
 };
+G_STATIC_ASSERT (G_N_ELEMENTS (known) <= 32); /* the bits of "given" */
 
 static bool
 set_value (const struct parameter *which, struct params *p, const char *value, char **error)
@@ -393,8 +395,8 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "name=NAME, volume=UUID, state=FILE, voters=FILE, label-disks=yes, spare-after=TIME, "
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "
-      "control=SOCKET, config=FILE, readonly=yes, maintenance=yes, read=balance|first and "
-      "timeout=SECONDS (a file with '=' in its "
+      "control=SOCKET, config=FILE, readonly=yes, maintenance=yes, keep-legs=yes, "
+      "read=balance|first and timeout=SECONDS (a file with '=' in its "
       "name needs region= before it)",
       key);
   if (known[i].is_spec)

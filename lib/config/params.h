@@ -36,7 +36,7 @@ struct params {
   enum dm_mirror_slow slow;
   unsigned int timeout; /* seconds; 0: the default */
   enum params_log_quorum log_quorum;
-  bool degraded, takeover, retry, grow;
+  bool degraded, takeover, retry, grow, keep_legs;
   bool only_if_dead; /* takeover=if-dead; takeover is set, too */
   bool readonly, maintenance, label_disks, has_reconnect_window;
   bool degraded_auto;   /* degraded is set when the members have been looked for */

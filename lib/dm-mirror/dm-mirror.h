@@ -150,6 +150,7 @@ struct dm_mirror_options {
   unsigned long labelled;       /* the legs on labelled disks, whose own copies show if another server has used them */
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */
+  bool keeps_legs;              /* refuse a start that would put a leg out of sync */
   bool keeps_replaced;
   bool is_thick;                /* a resync or repair makes no hole in any leg */
   bool has_no_clients;          /* so reconnect_window is left to the next server */

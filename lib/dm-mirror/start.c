@@ -498,6 +498,29 @@ may_hand_over (const struct dm_mirror *m, const struct findings *f, char **error
                           "copy it and its checksums to a writable place, and name that instead");
 }
 
+/* After a crash, a leg that is there may lack writes although the log has it in sync. */
+static bool
+check_none_dropped (const struct dm_mirror *m, const struct findings *f, char **error)
+{
+  FOR_EACH_LEG (i, evidence_legs (&f->evidence, FACT_IN_SYNC)) {
+    const uint32_t facts = f->evidence.legs[i].facts;
+    const char *why = NULL;
+
+    if (!(facts & FACT_OPEN) || facts & FACT_HUNG)
+      why = f->why_missing[i] ?: "it is missing";
+    else if (members_bdev (m, i)->read_only)
+      why = "it is read-only";
+    else if (!(f->choice.in_sync & 1UL << i) && !f->evidence.is_dirty)
+      why = f->choice.legs[i].reason;
+    if (why != NULL)
+      return REFUSE (error,
+                     "leg %s would be put out of sync (%s); mend that, or accept it by a start "
+                     "without keep-legs=yes, such as 'dmioctl start'",
+                     members_leg (m, i)->name, why);
+  }
+  return true;
+}
+
 static bool
 choose_legs (struct dm_mirror *m, struct findings *f, char **error)
 {
@@ -506,7 +529,8 @@ choose_legs (struct dm_mirror *m, struct findings *f, char **error)
     if (!answer (m, f, &f->choice.question, error))
       return false;
   } while (f->choice.question.kind != ASK_NOTHING);
-  return may_start (m, f, error) && may_hand_over (m, f, error);
+  return may_start (m, f, error) && may_hand_over (m, f, error) &&
+         (!m->options.keeps_legs || check_none_dropped (m, f, error));
 }
 
 /*----------------------------------------------------------------------

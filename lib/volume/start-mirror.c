@@ -121,6 +121,7 @@ start_make_mirror (struct volume *v, const struct findings *found, char **error)
     .pause = v->owner.pause != NULL && !p->readonly ? pause_request : NULL,
     .admit = admit,
     .before_recovery = before_recovery,
+    .keeps_legs = p->keep_legs,
     .keeps_replaced = true,
     .is_superseded = is_superseded,
     .context = v,

@@ -4,8 +4,8 @@
  */
 
 /* A stopped volume gets a server without clients for the time of its backup.  On machines, that
- * gives way to any start (Q14).  Elsewhere 'dmioctl start' waits for it.  Any server that can write
- * drops a leg that is absent, so none is started while such a leg is still in sync.
+ * gives way to any start (Q14).  Elsewhere 'dmioctl start' waits for it.  It refuses to start
+ * rather than put a leg out of sync.
  */
 
 #include <config.h>
@@ -13,23 +13,23 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/escape.h"
 #include "control/attachment.h"
 #include "host/call.h"
 #include "tool/backup/backup.h"
 #include "tool/die.h"
-#include "tool/disks/member.h"
 #include "tool/dmioctl-server.h"
-#include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
 #include "tool/machines/own-server.h"
 #include "tool/machines/this-host.h"
 #include "tool/rpc-client.h"
+#include "tool/service/last-backup.h"
 
 static struct {
   pid_t parent; /* of the server; 0: there is none */
   struct own_server *local;
   struct inventory *all;
+  struct host host; /* this one, but with start_server */
+  struct host_ops ops;
   struct callee *callee;
 } own;
 
@@ -42,6 +42,16 @@ end_server (int status, void *unused)
   g_clear_pointer (&own.local, own_server_stop);
   g_clear_pointer (&own.callee, callee_close);
   g_clear_pointer (&own.all, inventory_free);
+}
+
+static struct own_server *
+start_server (void *context, const GPtrArray *parameters, bool *is_for_now, char **error)
+{
+  g_autoptr (GPtrArray) all = g_ptr_array_new ();
+
+  g_ptr_array_extend (all, (GPtrArray *)parameters, NULL, NULL);
+  g_ptr_array_add (all, (char *)"keep-legs=yes");
+  return own_server_start (context, all, is_for_now, error);
 }
 
 static void
@@ -61,6 +71,7 @@ die_of_absence (const struct mirror *mirror, const char *leg)
        mirror->name, leg, mirror->name);
 }
 
+/* The server would refuse that, too, but only after it has taken a term. */
 static void
 check_legs_on_machines (const struct mirror *mirror, const struct inventory_volume *v)
 {
@@ -81,9 +92,15 @@ serve_on_machines (const struct mirror *mirror)
 
   const struct inventory_volume *v = known_volume_or_die (own.all, mirror);
   check_legs_on_machines (mirror, v);
-  own.callee = callee_open (this_host (), v, &why);
+  own.host = *this_host ();
+  own.ops = *own.host.ops;
+  own.ops.start_server = start_server;
+  own.host.ops = &own.ops;
+  own.callee = callee_open (&own.host, v, &why);
   if (own.callee == NULL)
     die ("mirror '%s' is not running here: %s", mirror->name, why);
+  if (callee_control (own.callee) == NULL && v->server != NULL && !term_is_maintenance (v->server))
+    last_backup_cancel (mirror);
   if (callee_control (own.callee) == NULL)
     die ("mirror '%s' is not running here, but has another server; run this command on the host "
          "that 'dmioctl list' shows",
@@ -93,68 +110,20 @@ serve_on_machines (const struct mirror *mirror)
 }
 
 static struct own_server *
-start_here (const struct mirror *mirror, bool is_read_only)
+start_here (const struct mirror *mirror)
 {
   g_autoptr (GPtrArray) parameters = g_ptr_array_new_with_free_func (g_free);
   g_autofree char *why = NULL;
   bool is_for_now;
 
-  if (is_read_only)
-    own_volume_add (parameters, "readonly", "yes");
   own_volume_add (parameters, "config", mirror->config);
   own_volume_add (parameters, "voters", mirror->voters);
   own_volume_add (parameters, "journal", mirror->journal);
 
-  struct own_server *s = own_server_start (NULL, parameters, &is_for_now, &why);
+  struct own_server *s = start_server (NULL, parameters, &is_for_now, &why);
   if (s == NULL)
     die ("mirror '%s' is not running, and cannot be started: %s", mirror->name, why);
   return s;
-}
-
-static bool
-copy_has_in_sync (GVariant *copy, uint64_t leg)
-{
-  g_autofree char *place = escape_undo (value_get_string (copy, "place") ?: "");
-  g_auto (Member) member = member_read (place);
-
-  FOR_EACH_SLOT (i, member.membership)
-    if (member.membership->log.legs[i].number == leg)
-      return member.membership->log.legs[i].state == DM_LOG_IN_SYNC;
-  return false;
-}
-
-static bool
-is_recorded_in_sync (GVariant *status, uint64_t leg)
-{
-  g_autoptr (GVariant) log = value_get_object (status, "log");
-  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
-  gboolean is_used;
-
-  for (guint i = 0; i < copies->len; i++)
-    if (g_variant_lookup (copies->pdata[i], "in_use", "b", &is_used) && is_used &&
-        copy_has_in_sync (copies->pdata[i], leg))
-      return true;
-  return false;
-}
-
-/* A server that only reads shows which legs a start would find. */
-static void
-check_legs_here (const struct mirror *mirror)
-{
-  struct own_server *s = start_here (mirror, true);
-  g_autofree char *why = NULL;
-  g_autoptr (GVariant) status = try_to_call_mirror (
-    &(struct mirror){ .control = (char *)own_server_control (s) }, "status", no_params (), &why);
-
-  own_server_stop (s);
-  if (status == NULL)
-    die ("%s", why);
-
-  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
-  for (guint i = 0; i < legs->len; i++)
-    if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "missing") == 0 &&
-        is_recorded_in_sync (status, value_get_number (legs->pdata[i], "number")))
-      die_of_absence (mirror, value_get_string (legs->pdata[i], "spec"));
 }
 
 static void
@@ -163,8 +132,7 @@ serve_here (const struct mirror *mirror)
   mirror_lock (mirror);
   if (!rpc_client_is_stopped (mirror))
     return;
-  check_legs_here (mirror);
-  own.local = start_here (mirror, false);
+  own.local = start_here (mirror);
   use_server (own_server_control (own.local));
 }
 

@@ -24,6 +24,7 @@
 
 #include "control/control-socket.h"
 #include "tool/service/daemon.h"
+#include "tool/service/last-backup.h"
 #include "tool/die.h"
 #include "tool/rpc-client.h"
 
@@ -399,6 +400,7 @@ spawn (const struct mirror *mirror, enum takeover takeover, int messages)
   munmap (o.server, sizeof (pid_t));
   if (pid <= 0)
     die ("cannot start another process");
+  last_backup_request (mirror);
   return pid;
 }
 

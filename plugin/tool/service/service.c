@@ -23,6 +23,7 @@
 #include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
 #include "tool/service/daemon.h"
+#include "tool/service/last-backup.h"
 #include "tool/service/service.h"
 
 /* Seconds for the first answer of a server that has assembled its mirror. */
@@ -429,4 +430,5 @@ service_end_backups (const struct mirror *mirror)
 {
   end_timer (mirror, BACKUP);
   end_timer (mirror, SNAPSHOT);
+  last_backup_cancel (mirror);
 }
