@@ -30,17 +30,20 @@ dmioctl backup scheduled m
 [ "$(xargs < calls)" = 'freeze onetwo thaw onetwo' ]
 exits 0 'keep: 2' backup list 'my image'
 for end in '' " # it's a comment" $' \\\n --full'; do
-  printf '%s\n' TARGET=image "OPTIONS=--exec \"echo 'job #1' > calls\"$end" > "$settings.backup"
+  printf '%s\n' "TARGET=$tmp/image" "OPTIONS=--exec \"echo 'job #1' > calls\"$end" > "$settings.backup"
   rm calls
   dmioctl backup scheduled m
   grep 'job #1' calls
 done
-[ "$(count_events schedule-warning)" -eq 0 ]
-printf '%s\n' 'target=image keep=7d' kepp=7d 'keep 7d' > "$settings.backup"
+[ "$(count_events schedule-warning)" -eq 1 ]
+[ "$(count_events 'schedule-warning.*my image.*absolute path')" -eq 1 ]
+printf '%s\n' "target=$tmp/image keep=7d" kepp=7d 'keep 7d' > "$settings.backup"
 for _ in 1 2; do
   exits 0 'backup:2: kepp is no setting' backup scheduled m
-  [ "$(count_events schedule-warning)" -eq 3 ]
+  [ "$(count_events schedule-warning)" -eq 4 ]
 done
+printf '%s\n' "target=$tmp/image" keep=9 'options=--keep 1' > "$settings.backup"
+exits 0 "keep is given twice, and '1' overrides '9'" backup scheduled m
 
 exits 1 'named by its time' snapshot create --keep 2 name
 exits 1 m.snapshot snapshot scheduled m

@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "block-device/nbd/nbd-uri.h"
+#include "config/tag.h"
 #include "tool/backup/schedule-file.h"
 #include "tool/backup/tell.h"
 #include "tool/die.h"
@@ -115,6 +117,39 @@ add_entry (const struct schedule *s, const struct config_entry *entry)
     add_variable (s, entry);
 }
 
+/* The working directory of a unit is /. */
+static void
+warn_if_relative (const struct schedule *s, const char *key)
+{
+  const char *value = g_hash_table_lookup (s->settings, key);
+  g_autofree char *directory = g_get_current_dir ();
+
+  if (value != NULL && *value != '/' && !nbdev_is_uri (value) && !tag_is_tag (value))
+    tell_warning (s->mirror->control, "%s: %s=%s is taken as a path in %s; give an absolute path%s",
+                  s->path, key, value, directory,
+                  s->kind == &backups ? ", or a machine as nbds://HOST" : "");
+}
+
+static void
+warn_if_repeated (const struct schedule *s, char *const *argv, const char *key)
+{
+  g_autofree char *alone = g_strconcat ("--", key, NULL), *joined = g_strconcat (alone, "=", NULL);
+  const char *last = NULL;
+
+  for (; *argv != NULL; argv++) {
+    const char *value = strcmp (*argv, alone) == 0       ? argv[1] :
+                        g_str_has_prefix (*argv, joined) ? *argv + strlen (joined) :
+                                                           NULL;
+
+    if (value != NULL && last != NULL && strcmp (value, last) != 0)
+      tell_warning (
+        s->mirror->control,
+        "%s: with options=, %s is given twice, and '%s' overrides '%s'; remove one of them",
+        s->path, key, value, last);
+    last = value ?: last;
+  }
+}
+
 static void __attribute__ ((__noreturn__))
 run (const struct kind *kind, const struct mirror *mirror)
 {
@@ -142,7 +177,12 @@ run (const struct kind *kind, const struct mirror *mirror)
     die ("%s: has no %s; add a line such as %s", path, kind->keys[0], kind->example);
   if (kind == &backups)
     g_strv_builder_add_many (s.argv, "--", needed, NULL);
-  execvp (self ?: "dmioctl", g_strv_builder_end (s.argv));
+  warn_if_relative (&s, kind == &backups ? "target" : "dir");
+
+  char **argv = g_strv_builder_end (s.argv);
+  for (const char *const *key = kind->keys; *key != NULL; key++)
+    warn_if_repeated (&s, argv, *key);
+  execvp (self ?: "dmioctl", argv);
   die ("dmioctl cannot be run: %m");
 }
 
