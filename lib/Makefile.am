@@ -578,6 +578,7 @@ libdmio_offline_la_SOURCES = \
 	backup/target/history-area.c \
 	backup/target/history-private.h \
 	backup/target/history-prune.c \
+	backup/target/history-verify.c \
 	backup/target/history.c \
 	backup/target/history.h \
 	backup/target/io.c \
@@ -586,8 +587,10 @@ libdmio_offline_la_SOURCES = \
 	backup/target/qcow2.c \
 	backup/target/qcow2.h \
 	backup/target/target-private.h \
+	backup/target/signatures.c \
 	backup/target/space.c \
 	backup/target/target-location.c \
+	backup/target/target-plan.c \
 	backup/target/target-remove.c \
 	backup/target/target.c \
 	backup/target/target.h \

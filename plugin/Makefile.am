@@ -253,6 +253,8 @@ dmioctl_SOURCES = \
 	tool/service/delete-files.h \
 	tool/service/dry-run.c \
 	tool/service/mirrors.c \
+	tool/service/last-backup.c \
+	tool/service/last-backup.h \
 	tool/service/register.c \
 	tool/service/register.h \
 	tool/service/service.c \

@@ -135,6 +135,8 @@ plugin_tests = \
 	backup/test-hung-leg.sh \
 	backup/test-instant.sh \
 	backup/test-lost-record.sh \
+	backup/test-guards.sh \
+	backup/test-stopped.sh \
 	backup/test-mistakes.sh \
 	backup/test-media.sh \
 	backup/test-schedules.sh \

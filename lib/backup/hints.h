@@ -15,7 +15,10 @@
 struct backup_hints {
   uint64_t instant;        /* of the last consistent image */
   uint64_t damage_reports; /* by readers, since an update has verified all of the image */
-  uint32_t mount_depth;    /* of a file: how many levels above it its file system was mounted */
+  union {
+    uint32_t mount_depth; /* of a file: how many levels above it its file system was mounted */
+    uint32_t blocks;      /* of a disk or plain export: the low bits of its size in BACKUP_BLOCK */
+  };
   struct backup_keep keep;
 };
 

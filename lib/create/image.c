@@ -70,13 +70,7 @@ use_backup (struct source_image *image)
   struct backup_metadata meta;
   const bool found = backup_find (&meta, image->task, image->spec, &image->region);
   const char *flaw =
-    !found && (meta.is_sidecar ||
-               backup_header_read (&image->region, false, &meta.header) == BACKUP_DAMAGED ||
-               (machine_is_backup (image->spec) && !image->spec->has_count &&
-                !backup_is_replica (&image->region))) ?
-      "its label is damaged" :
-      NULL;
-
+    !found && history_has_lost_label (&meta) ? "its label is damaged or missing" : NULL;
   const bool is_interrupted =
     found && meta.header.flags & BACKUP_HAS_UNDO && meta.header.state != BACKUP_CHANGED;
 
@@ -86,11 +80,11 @@ use_backup (struct source_image *image)
   if (task_is_ok (image->task) && (is_interrupted || (found && flaw == NULL)))
     return use_archive (image, image->spec->text);
   if (flaw != NULL && (!image->salvage || !task_is_ok (image->task)))
-    return image_fail (
-      image,
-      "is a backup that is not whole: %s; use another backup, or say --salvage to copy it as it "
-      "is; while its mirror runs, 'dmioctl backup --full --overwrite' mends it",
-      flaw);
+    return image_fail (image,
+                       "is a backup that is not whole: %s; name a point of 'dmioctl backup list' "
+                       "as TARGET@POINT, or say --salvage to copy it as it is; while its mirror "
+                       "runs, 'dmioctl backup --full --overwrite' mends it",
+                       flaw);
   if (flaw != NULL)
     image_report (image, "is a backup that is not whole: %s", flaw);
   if (found && !meta.is_sidecar) {

@@ -29,7 +29,8 @@ struct stored_header {
   uint64_t rest_hash, number, flags, verified, undo_at;
   struct backup_keep keep;
   uint32_t utc_offset; /* plus OFFSET_BIAS; 0: it is not known */
-  char unused[144];
+  struct backup_signature signatures[BACKUP_SIGNATURES];
+  char unused[48];
   struct backup_damage damage;
 };
 G_STATIC_ASSERT (sizeof (struct stored_header) == BACKUP_BLOCK);
@@ -59,6 +60,14 @@ swap_lists (struct backup_keep *keep, struct backup_damage *d)
     *r = (struct backup_range){ GUINT64_TO_LE (r->sector), GUINT64_TO_LE (r->count) };
 }
 
+static void
+swap_signatures (struct backup_signature *to, const struct backup_signature *from)
+{
+  for (size_t i = 0; i < BACKUP_SIGNATURES; i++)
+    to[i] =
+      (struct backup_signature){ GUINT32_TO_LE (from[i].before), GUINT32_TO_LE (from[i].after) };
+}
+
 static bool
 decode_rest (const struct stored_header *s, struct backup_header *h)
 {
@@ -73,6 +82,7 @@ decode_rest (const struct stored_header *s, struct backup_header *h)
   h->utc_offset = h->has_utc_offset ? (int32_t)(GUINT32_FROM_LE (s->utc_offset) - OFFSET_BIAS) : 0;
   h->damage = s->damage;
   swap_lists (&h->keep, &h->damage);
+  swap_signatures (h->signatures, s->signatures);
   return h->damage.n <= BACKUP_DAMAGED_RANGES;
 }
 
@@ -100,10 +110,12 @@ backup_header_decode (const char block[BACKUP_BLOCK], struct backup_header *h)
   struct stored_header s;
 
   memcpy (&s, block, sizeof s);
-  if (memcmp (s.magic, MAGIC, sizeof s.magic) != 0)
-    return BACKUP_NOT_FOUND;
-  if (GUINT64_FROM_LE (s.hash) != hash_header (&s))
-    return BACKUP_DAMAGED;
+  memcpy (s.magic, MAGIC, sizeof s.magic); /* so that the hash also shows rot in that */
+
+  const bool has_magic = memcmp (block, MAGIC, sizeof s.magic) == 0;
+  const bool has_hash = GUINT64_FROM_LE (s.hash) == hash_header (&s);
+  if (!has_magic || !has_hash)
+    return has_magic || has_hash ? BACKUP_DAMAGED : BACKUP_NOT_FOUND;
 
   const uint64_t state = GUINT64_FROM_LE (s.state);
   if (GUINT64_FROM_LE (s.format) > FORMAT_POINTS || state < BACKUP_NEW || state > BACKUP_CHANGED)
@@ -151,6 +163,7 @@ backup_header_encode (const struct backup_header *h, char block[BACKUP_BLOCK])
   g_strlcpy (s.name, h->name, sizeof s.name);
   s.hash = GUINT64_TO_LE (hash_header (&s));
   swap_lists (&s.keep, &s.damage);
+  swap_signatures (s.signatures, h->signatures);
   s.rest_hash = GUINT64_TO_LE (hash_rest (&s));
   memcpy (block, &s, sizeof s);
 }

@@ -31,6 +31,7 @@ enum backup_flag {
   BACKUP_IS_SNAPSHOT = 4,
   BACKUP_HAS_POINTS = 8,      /* some stay for their readers, whatever the rule says */
   BACKUP_HAS_4K_SECTORS = 16, /* as the clients of the volume saw it */
+  BACKUP_HAS_ROTTED = 32,     /* of an older point: it has failed a verification */
 };
 
 /* How many points are kept: the last ones; and one for so many hours, days, weeks, months, years.
@@ -47,6 +48,14 @@ struct backup_damage {
   struct backup_range {
     uint64_t sector, count;
   } ranges[BACKUP_DAMAGED_RANGES];
+};
+
+/* Hashes of a sector in which file systems have their signatures, before and after the last write
+ * of an update.  Both are 0 if nothing is known.
+ */
+#define BACKUP_SIGNATURES 12
+struct backup_signature {
+  uint32_t before, after;
 };
 
 struct backup_header {
@@ -67,6 +76,7 @@ struct backup_header {
   struct backup_damage damage;
   bool has_utc_offset;
   int32_t utc_offset; /* of the local time at INSTANT, in seconds */
+  struct backup_signature signatures[BACKUP_SIGNATURES];
 };
 
 enum backup_found { BACKUP_NOT_FOUND, BACKUP_FOUND, BACKUP_DAMAGED, BACKUP_OF_LATER_RELEASE };

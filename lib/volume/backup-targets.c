@@ -261,13 +261,21 @@ backup_delta (const struct backup *b)
 }
 
 struct backup_hints
-backup_hints (const struct backup *b)
+backup_hints (const struct volume *v, const char *target)
 {
-  g_autoptr (Record) record = dm_log_record (b->all->v->log);
-  struct backup_hints hints = read_hints (record, b->status.target);
+  g_autoptr (Record) record = v->log != NULL ? dm_log_record (v->log) : record_new ();
+  g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
+  struct backup_hints hints = { .instant = 0 };
 
-  hints.instant = b->status.instant;
-  return b->is_recorded ? hints : (struct backup_hints){ .instant = 0 };
+  for (char **line = lines; *line != NULL; line++) {
+    g_auto (GStrv) words = g_strsplit (*line, " ", 3);
+
+    if (g_strv_length (words) == 3 && strcmp (words[2], target) == 0) {
+      hints = read_hints (record, target);
+      hints.instant = g_ascii_strtoull (words[0], NULL, 10);
+    }
+  }
+  return hints;
 }
 
 void

@@ -80,10 +80,10 @@ extern void backup_end (struct backup *b, const char *failure);
  */
 extern bool backup_record (struct backup *b, uint64_t instant, char **error);
 
-/* New HINTS are stored with the next consistent image.  Their damage_reports are those that the
+/* New HINTS are stored by the next backup_record.  Their damage_reports are those that the
  * update has heeded; any that have come since then stay.
  */
-extern struct backup_hints backup_hints (const struct backup *b);
+extern struct backup_hints backup_hints (const struct volume *v, const char *target);
 extern void backup_set_hints (struct backup *b, const struct backup_hints *hints);
 
 /* The history of the volume is the periods in which it has handed out snapshots for backups, one

@@ -97,15 +97,15 @@ begin (struct stream *s, const struct wire_message *message, char **error)
 
   if (target == NULL)
     return refuse (error, CUT_OFF);
-  s->backup = volume_backup_begin (s->volume, target, error);
-  s->stage = BEGUN;
-  if (s->backup == NULL)
+  s->stage = message->kind == WIRE_BEGIN ? BEGUN : DONE;
+  if (s->stage == BEGUN && (s->backup = volume_backup_begin (s->volume, target, error)) == NULL)
     return false;
 
-  const struct backup_hints hints = backup_hints (s->backup);
-  return wire_send (s->fd,
-                    (struct wire_message){ WIRE_OK, .bytes = message->a != 0 ? sizeof hints : 0 },
-                    &hints) ||
+  const struct backup_hints hints = backup_hints (s->volume, target);
+  return wire_send (
+           s->fd,
+           (struct wire_message){ WIRE_OK, true, .bytes = message->a != 0 ? sizeof hints : 0 },
+           &hints) ||
          refuse (error, CUT_OFF);
 }
 
@@ -182,7 +182,7 @@ serve_one (struct stream *s, char **error)
 
   if (!wire_receive (s->fd, &m, sizeof m))
     return refuse (error, CUT_OFF);
-  if (m.kind == WIRE_BEGIN && s->stage == NEW)
+  if ((m.kind == WIRE_BEGIN || m.kind == WIRE_PEEK) && s->stage == NEW)
     return begin (s, &m, error);
   if (m.kind == WIRE_TABLE && s->stage == BEGUN)
     return take_table (s, &m, error);
@@ -193,7 +193,7 @@ serve_one (struct stream *s, char **error)
   if ((m.kind == WIRE_BROKEN || m.kind == WIRE_BREAKING) && s->stage != NEW)
     return backup_record (s->backup, 0, error) &&
            (m.kind == WIRE_BREAKING || answer (s, 0, 0, error));
-  if (m.kind == WIRE_HINTS && s->stage == DRAINED && m.bytes == sizeof (struct backup_hints))
+  if (m.kind == WIRE_HINTS && s->stage != NEW && m.bytes == sizeof (struct backup_hints))
     return take_hints (s, error);
   if (m.kind == WIRE_DONE && s->stage == DRAINED)
     return finish (s, &m, error);

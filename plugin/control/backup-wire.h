@@ -29,7 +29,10 @@ enum wire_kind {
   WIRE_DONE,     /* the image is made; data: what has failed nevertheless */
   WIRE_DAMAGE,   /* before an extent, if the method has "damage"; a: right_digest; data: damaged */
   WIRE_BREAKING, /* as WIRE_BROKEN, but during WIRE_COPY, and without an answer */
-  WIRE_HINTS,    /* before WIRE_DONE, if the server has sent some; data: the new ones; no answer */
+  /* Before WIRE_DONE, if the server has sent some; and before WIRE_BROKEN, if that answer had a
+   * set. data: the new ones.  No answer. */
+  WIRE_HINTS,
+  WIRE_PEEK, /* as WIRE_BEGIN, but no backup begins.  Earlier releases fail */
 };
 
 struct wire_message {

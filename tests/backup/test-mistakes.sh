@@ -128,7 +128,7 @@ grown_on_machine ()
     is_current vault/m.dmbackup/leg.img
   done
   sends 0 --full "$(at vault)"
-  exits 1 'is a machine.*m.dmbackup/leg' create new --from "$(at vault)" legs/new
+  restores "$(at vault)" legs/a
   exits 1 'is a backup' import "$(at vault)" m
   stop_named vault
 }

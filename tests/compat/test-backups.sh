@@ -33,6 +33,7 @@ for server in $earlier today $earlier; do
     change "write -P $((++n)) ${n}00k 4k"
     cp legs/a "was.$n"
     for target in image "$named"; do
+      [ "$tool" != today ] || dmioctl backup --dry-run "$target"
       dmioctl backup --keep 3 "$target"
       dmioctl backup verify "$target"
     done
@@ -60,6 +61,19 @@ done
 use_release $earlier
 exits 1 'label of point 5' create new --from image@5 new
 restores image@4 was.4
+
+# It goes on after a failed update, and reads a point that is marked as damaged.
+use_release today
+exits 1 'failed to freeze' backup --keep 9 --exec false marked
+use_release $earlier
+dmioctl backup marked
+use_release today
+change 'write -P 9 100k 4k'
+decay marked 102400
+exits 2 'had rotted' backup --full marked
+(($(od -An -td8 -j4416 -N8 marked.dmpoints/00000001-*) & 32))
+use_release $earlier
+exits 2 ' 1 .* bytes are damaged' backup verify marked
 
 # An image of which only that release has known is moved away.
 dmioctl backup rotated

@@ -8,12 +8,14 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "backup/reader-lease.h"
 #include "backup/target/archive.h"
 #include "backup/target/qcow2.h"
 #include "base/clock.h"
 #include "base/value.h"
+#include "block-device/file/file-lock.h"
 #include "cluster/machine.h"
 #include "inspect/contents.h"
 
@@ -26,7 +28,8 @@ struct archive {
   struct task *task;
   struct spec *spec;
   struct io_region image;
-  struct block_device *lock; /* of a disk, which can keep no point for its reader; or NULL */
+  int lock;                   /* see lock_disk; or -1 */
+  struct block_device *claim; /* likewise; or NULL */
   struct backup_metadata meta;
   struct history *history;
   struct reader_lease *lease;
@@ -37,8 +40,9 @@ struct archived {
   struct point point;
   struct archive *archive;
   bool owns_archive;
+  bool is_loss_told;
   struct digest_window window; /* of the image */
-  uint64_t number;
+  struct history_entry entry;
   struct origin {
     uint64_t offset;
     guint entry; /* of the history, or IN_IMAGE */
@@ -66,7 +70,7 @@ bool
 archive_peek (const struct task *task, const char *text, struct backup_header *h)
 {
   struct task own = { task->report, .is_interrupted = task->is_interrupted };
-  g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = &own }, sizeof *a);
+  g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = &own, .lock = -1 }, sizeof *a);
 
   a->spec = spec_parse_region (text, NULL);
 
@@ -80,7 +84,7 @@ archive_peek (const struct task *task, const char *text, struct backup_header *h
 struct archive *
 archive_open (struct task *task, const char *text)
 {
-  g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = task }, sizeof *a);
+  g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = task, .lock = -1 }, sizeof *a);
 
   a->spec = spec_parse_region (text, &task->error);
   if (a->spec == NULL || !open_image (a))
@@ -108,9 +112,10 @@ archive_open (struct task *task, const char *text)
                     "its label is damaged");
   if (!has_header && a->entries->len == 0)
     task_fail (
-      task,
-      "%s: is no backup, or its label is damaged; 'dmioctl status' lists the backups of a mirror",
-      text);
+      task, "%s: %s", text,
+      history_has_lost_label (&a->meta) ?
+        "its label is damaged or missing; 'dmioctl create --salvage --from' copies it as it is" :
+        "is no backup; 'dmioctl status' lists the backups of a mirror");
   return task_is_ok (task) ? g_steal_pointer (&a) : NULL;
 }
 
@@ -121,7 +126,9 @@ archive_close (struct archive *a)
   g_clear_pointer (&a->lease, reader_lease_free);
   g_clear_pointer (&a->history, history_free);
   backup_close (&a->meta);
-  dm_bdev_close (a->lock);
+  dm_bdev_close (a->claim);
+  if (a->lock != -1)
+    close (a->lock);
   dm_bdev_close (a->image.bdev);
   spec_unref (a->spec);
   g_free (a);
@@ -153,18 +160,51 @@ archive_is_interrupted (const struct archive *a)
   return h->state == BACKUP_WRITING || (h->state == BACKUP_NEW && h->flags & BACKUP_HAS_UNDO);
 }
 
-GArray *
-archive_unwanted (const struct archive *a, const struct backup_keep *keep,
-                  const struct retention_point *next)
+/* True if the image still stands for the point that it did at archive_open. */
+static bool
+is_image_unchanged (const struct archive *a)
 {
-  return history_unwanted (a->history, keep, next);
+  struct task own = { a->task->report, .is_interrupted = a->task->is_interrupted };
+  const struct backup_header *then = &a->meta.header;
+  struct backup_metadata now;
+  const bool is_same = backup_find (&now, &own, a->spec, &a->image) &&
+                       now.header.instant == then->instant &&
+                       (history_has_folder (a->history) ||
+                        (now.header.writer == then->writer && now.header.undo_at == then->undo_at));
+
+  backup_close (&now);
+  g_free (own.error);
+  return is_same;
 }
 
-void
-archive_pin_all (const struct archive *a)
+/* A disk can keep no point for its reader, so updates are locked out.  Only one reader can also
+ * claim it, which keeps it from being mounted.
+ */
+static bool
+lock_disk (struct archive *a)
+{
+  if (history_has_folder (a->history) || a->spec->is_uri || a->lock != -1)
+    return true;
+  a->lock = file_lock_path (a->spec->absolute);
+  if (a->lock == -1 && errno != EAGAIN)
+    a->task->report ("%s: cannot be locked (%m); do not update it while it is read", a->spec->text);
+  else if (a->lock == -1 || !is_image_unchanged (a))
+    return task_fail (
+      a->task,
+      "%s: is being written, and can keep no point for a reader; try again when that has ended",
+      a->spec->text);
+  else
+    a->claim = inspect_open_with (a->spec->device,
+                                  (struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
+  return true;
+}
+
+bool
+archive_pin_all (struct archive *a)
 {
   for (guint i = 0; i < a->entries->len; i++)
     reader_lease_add (a->lease, ENTRY (a->entries, i)->number);
+  return lock_disk (a);
 }
 
 bool
@@ -206,13 +246,13 @@ find_origins (const struct archived *p)
 
   for (uint64_t i = 0; i < extents_count (extents); i++)
     p->origins[i] = (struct origin){ extents_offset (extents, i), IN_IMAGE };
-  folder_pin (history_folder (h), p->number); /* also on a new connection */
+  folder_pin (history_folder (h), p->entry.number); /* also on a new connection */
 
   const int err = history_reload (h);
   for (guint k = entries->len; k-- > 0;) {
     g_autoptr (Qcow2) q = NULL;
 
-    if (ENTRY (entries, k)->number >= p->number &&
+    if (ENTRY (entries, k)->number >= p->entry.number &&
         qcow2_open (&q, history_folder (h), ENTRY (entries, k)->file) == 0)
       for (uint64_t i = 0; i < extents_count (extents); i++)
         if (qcow2_find (q, i) != QCOW2_IN_BACKING)
@@ -245,10 +285,66 @@ archive_target (const struct point *p)
   return ((const struct archived *)p)->archive->image;
 }
 
+/* The file that was opened stays as it is when a clone replaces it, or when it is moved away. */
+static bool
+read_opened_image (const struct archived *p, uint64_t index, void *data)
+{
+  const struct archive *a = p->archive;
+  const struct label *l = &p->point.label;
+  const struct extents extents = l->header.extents;
+
+  if (!a->meta.is_sidecar)
+    return false;
+
+  g_autofree char *own = g_malloc (extents_bytes (extents, index));
+  if (backup_io_run (&a->image, DM_IO_READ, index * extents.each, extents_sectors (extents, index),
+                     own) != 0 ||
+      !label_matches (l, index, own))
+    return false;
+  memcpy (data, own, extents_bytes (extents, index));
+  return true;
+}
+
+/* Otherwise wrong data is no sign of rot. */
+static bool
+is_still_there (const struct archived *p)
+{
+  const struct archive *a = p->archive;
+  struct folder *f = history_folder (a->history);
+  struct backup_header h;
+  const int err = history_has_folder (a->history) ?
+                    label_read_header (&h, f, p->entry.file, QCOW2_LABEL_AT) :
+                    ENOENT;
+
+  if (err == ENOENT)
+    return p->point.label.header.instant == a->meta.header.instant && is_image_unchanged (a);
+  return err != 0 ||
+         (h.instant == p->point.label.header.instant && !qcow2_is_given_up (f, p->entry.file));
+}
+
+/* Returns the errno for an extent that does not have its digest. */
+static int
+explain_mismatch (struct archived *p)
+{
+  struct archive *a = p->archive;
+
+  if (is_still_there (p)) {
+    backup_tell_damage (&a->meta);
+    return EBADMSG;
+  }
+  if (!p->is_loss_told)
+    a->task->report (
+      "%s: point %" PRIu64
+      " was moved, removed or overwritten while it was read; see 'dmioctl backup list'",
+      a->spec->text, p->entry.number);
+  p->is_loss_told = true;
+  return ENOENT;
+}
+
 static int
 fetch (struct point *point, uint64_t index, void *data)
 {
-  const struct archived *p = (struct archived *)point;
+  struct archived *p = (struct archived *)point;
   const uint64_t bytes = extents_bytes (point->label.header.extents, index);
   int err = 0;
 
@@ -259,16 +355,14 @@ fetch (struct point *point, uint64_t index, void *data)
     err = offset == QCOW2_ZERO ? 0 :
                                  folder_read (history_folder (p->archive->history),
                                               file_of (p, index), data, bytes, offset);
-    if (err == 0 && label_matches (&point->label, index, data))
+    if ((err == 0 && label_matches (&point->label, index, data)) ||
+        read_opened_image (p, index, data))
       return 0;
     err = find_origins (p) ?: err;
     if (origin == archive_origin (point, index) && (i > 0 || err != ENOTCONN))
       break;
   }
-  if (err != 0 && err != EIO)
-    return err;
-  backup_tell_damage (&p->archive->meta);
-  return EBADMSG;
+  return err != 0 && err != EIO ? err : explain_mismatch (p);
 }
 
 int
@@ -299,15 +393,16 @@ archive_point (struct archive *a, const struct history_entry *entry)
   struct label label = { .header = a->meta.header };
   int err = 0;
 
-  if (!history_has_folder (a->history) && !a->spec->is_uri && a->lock == NULL)
-    a->lock = inspect_open_with (a->spec->device,
-                                 (struct dm_bdev_options){ .flags = DM_BDEV_BUFFERED }, NULL);
+  if (!lock_disk (a))
+    return NULL;
   reader_lease_add (a->lease, entry->number);
   if (archive_is_image (a, entry))
     label.digests =
       g_memdup2 (a->meta.digests, extents_count (label.header.extents) * sizeof *label.digests);
   else if ((err = label_read (&label, history_folder (a->history), entry->file, QCOW2_LABEL_AT)) !=
            0) {
+    if (qcow2_is_given_up (history_folder (a->history), entry->file))
+      err = ENOENT;
     if (err == EBADMSG || err == EIO)
       backup_tell_damage (&a->meta);
     task_fail (a->task,
@@ -320,7 +415,7 @@ archive_point (struct archive *a, const struct history_entry *entry)
   struct archived *p = g_new (struct archived, 1);
   *p = (struct archived){ { label, fetch, clear, .lock = PTHREAD_MUTEX_INITIALIZER },
                           a,
-                          .number = entry->number,
+                          .entry = *entry,
                           g_new (struct origin, extents_count (label.header.extents)) };
   find_origins (p);
   return &p->point;
@@ -416,7 +511,7 @@ archive_open_quietly (struct task *task, const char *text)
 uint64_t
 archive_number (const struct point *p)
 {
-  return ((const struct archived *)p)->number;
+  return ((const struct archived *)p)->entry.number;
 }
 
 struct point *

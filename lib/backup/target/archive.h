@@ -31,11 +31,8 @@ extern const struct backup_header *archive_header (const struct archive *a);
 extern bool archive_is_image (const struct archive *a, const struct history_entry *entry);
 /* True if an update has not ended, which is no damage. */
 extern bool archive_is_interrupted (const struct archive *a);
-/* See history_unwanted. */
-extern GArray *archive_unwanted (const struct archive *a, const struct backup_keep *keep,
-                                 const struct retention_point *next);
-/* No point is pruned until archive_close. */
-extern void archive_pin_all (const struct archive *a);
+/* No point is pruned or overwritten until archive_close. */
+extern bool archive_pin_all (struct archive *a);
 
 /* See history_is_linked. */
 extern bool archive_is_linked (const struct archive *a, const struct history_entry *entry);

@@ -23,6 +23,7 @@ struct history {
   bool has_folder;
   char *image; /* as a backing file */
   GArray *entries;
+  GHashTable *damaged; /* the files of the points that history_judge has found so */
 
   /* During an update: the point that gets what is overwritten, or NULL; and its label, whose
    * digests are NULL if it is damaged.
@@ -43,6 +44,13 @@ static inline bool
 is_image (const struct history *h, guint i)
 {
   return strcmp (ENTRY (h, i)->file, history_entry_of (&h->area.meta->header).file) == 0;
+}
+
+/* True if the point that the image was, or still is, has an overlay. */
+static inline bool
+image_has_overlay (const struct history *h)
+{
+  return h->entries->len > 0 && is_image (h, h->entries->len - 1);
 }
 
 /* Fails the task unless ERR is 0. */

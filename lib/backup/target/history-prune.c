@@ -19,9 +19,17 @@
 /* A prune commits after so many bytes, so that no sync takes long. */
 #define MERGE_BYTES (UINT64_C (64) << 20)
 
+struct candidate {
+  struct history_entry entry;
+  struct retention_point point;
+  bool is_damaged;
+};
+
+#define CANDIDATE(c, i) (&g_array_index ((c)->candidates, struct candidate, i))
+
 struct choice {
   const struct history *h;
-  GArray *entries, *points; /* of those that stay so far */
+  GArray *candidates; /* those that stay so far */
   GArray *unwanted;
 };
 
@@ -46,8 +54,11 @@ add_candidate (const struct choice *c, struct history_entry entry,
     point.utc_offset = header->utc_offset;
   else
     point.is_guessed = true;
-  g_array_append_val (c->entries, entry);
-  g_array_append_val (c->points, point);
+
+  const struct candidate candidate = { entry, point,
+                                       header == NULL || header->flags & BACKUP_HAS_ROTTED ||
+                                         g_hash_table_contains (c->h->damaged, entry.file) };
+  g_array_append_val (c->candidates, candidate);
 }
 
 static void
@@ -62,21 +73,33 @@ add_older (const struct choice *c, const struct history_entry *entry)
     add_candidate (c, *entry, err == 0 ? &header : NULL);
 }
 
+static bool *
+choose (const struct choice *c, const struct backup_keep *keep, bool with_damaged)
+{
+  g_autoptr (GArray) points = g_array_new (FALSE, FALSE, sizeof (struct retention_point));
+
+  for (guint i = 0; i < c->candidates->len; i++)
+    if (with_damaged || !CANDIDATE (c, i)->is_damaged)
+      g_array_append_val (points, CANDIDATE (c, i)->point);
+  return retention_choose (points, keep);
+}
+
+/* A damaged point stays as long as if it were whole, but takes the place of none that is. */
 static void
 apply_rule (const struct choice *c, const struct backup_keep *keep)
 {
-  g_autofree bool *is_kept = retention_choose (c->points, keep);
+  g_autofree bool *among_all = choose (c, keep, true), *among_whole = choose (c, keep, false);
 
-  for (guint k = 0, i = 0; i < c->entries->len; k++) {
-    const struct history_entry *entry = ENTRY (c, i);
+  for (guint k = 0, whole = 0, i = 0; i < c->candidates->len; k++) {
+    const struct candidate *each = CANDIDATE (c, i);
 
-    if (is_kept[k] || folder_is_pinned (c->h->folder, entry->number)) {
+    if ((!each->is_damaged && among_whole[whole++]) || among_all[k] ||
+        folder_is_pinned (c->h->folder, each->entry.number)) {
       i++;
       continue;
     }
-    g_array_append_val (c->unwanted, *entry);
-    g_array_remove_index (c->entries, i);
-    g_array_remove_index (c->points, i);
+    g_array_append_val (c->unwanted, each->entry);
+    g_array_remove_index (c->candidates, i);
   }
 }
 
@@ -99,9 +122,9 @@ history_unwanted (const struct history *h, const struct backup_keep *keep,
                   const struct retention_point *next)
 {
   const struct backup_header *image = &h->area.meta->header;
-  g_autoptr (GArray) entries = g_array_new (FALSE, FALSE, sizeof (struct history_entry));
-  g_autoptr (GArray) points = g_array_new (FALSE, FALSE, sizeof (struct retention_point));
-  const struct choice c = { h, entries, points, g_array_copy (entries) };
+  g_autoptr (GArray) candidates = g_array_new (FALSE, FALSE, sizeof (struct candidate));
+  const struct choice c = { h, candidates,
+                            g_array_new (FALSE, FALSE, sizeof (struct history_entry)) };
 
   if (!h->has_folder)
     return c.unwanted;
@@ -112,7 +135,9 @@ history_unwanted (const struct history *h, const struct backup_keep *keep,
     add_candidate (&c, history_entry_of (image), image);
   apply_rule (&c, keep);
   if (next != NULL) {
-    g_array_append_val (points, *next);
+    if (!image_is_point (h) && h->area.meta->has_point && !image_has_overlay (h))
+      add_candidate (&c, history_entry_of (image), image);
+    g_array_append_vals (candidates, &(struct candidate){ .point = *next }, 1);
     apply_rule (&c, keep);
   }
   return c.unwanted;
@@ -265,7 +290,7 @@ remove_point (const struct pruning *p, guint i)
 
   if (bdev_lacks_room (err))
     err = give_up_unwanted (p, i - 1) ?: hand_down (p->h, i);
-  if (err != 0)
+  if (err != 0 || (i > 0 && !may_go (p, i)))
     return err;
   announce (p, i);
   err = folder_remove (p->h->folder, ENTRY (p->h, i)->file);

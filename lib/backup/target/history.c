@@ -11,7 +11,6 @@
 
 #include "backup/target/history-private.h"
 #include "base/clock.h"
-#include "base/memory.h"
 #include "cluster/machine.h"
 
 #define SUFFIX ".qcow2"
@@ -68,6 +67,31 @@ history_reload (struct history *h)
   return err != ENOENT ? err : 0; /* the image may be still to be made */
 }
 
+static bool
+has_points_beside (const struct spec *spec)
+{
+  if (spec->is_uri || spec->has_sector || spec->has_count)
+    return false;
+
+  g_autofree char *path = spec_canonical_path (spec);
+  g_autoptr (Folder) folder = folder_new (path, (struct folder_options){ .owner = NULL });
+  g_autoptr (GArray) entries = g_array_new (FALSE, FALSE, sizeof (struct history_entry));
+
+  return history_reload (&(struct history){ .folder = folder, .entries = entries }) == 0 &&
+         entries->len > 0;
+}
+
+bool
+history_has_lost_label (const struct backup_metadata *m)
+{
+  struct backup_header h;
+
+  return task_is_ok (m->task) && !m->is_leg &&
+         (m->is_sidecar || (machine_is_backup (m->spec) && !m->spec->has_count) ||
+          backup_header_read (&m->region, false, &h) == BACKUP_DAMAGED ||
+          has_points_beside (m->spec));
+}
+
 bool
 history_check (const struct history *h, const char *what, int err)
 {
@@ -92,6 +116,7 @@ history_open (struct backup_metadata *m, const struct spec *spec, const struct i
   *h = (struct history){ m->task,
                          { m, image },
                          .image = g_strconcat ("../", name, NULL),
+                         .damaged = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
                          .entries = g_array_new (FALSE, FALSE, sizeof (struct history_entry)) };
   h->folder =
     folder_new (location, (struct folder_options){ spec->is_uri ? timeout : 0, .owner = owner });
@@ -119,6 +144,7 @@ history_free (struct history *h)
   h->area.meta->machine = NULL;
   g_free (h->label.digests);
   g_array_unref (h->entries);
+  g_hash_table_unref (h->damaged);
   folder_free (h->folder);
   g_free (h->image);
   g_free (h);
@@ -251,6 +277,11 @@ conclude_saving (struct history *h, int err)
       "%s: the new image does not fit, or would take the reserve for legs, so the last one "
       "stays; free some space there, or name another place",
       folder_location (h->folder));
+  else if (bdev_lacks_room (err) && is_only && history_has_reader (h))
+    task_fail (h->task,
+               "%s: the last image is being read, and cannot be kept: %s; end its reader, or free "
+               "some space there",
+               folder_location (h->folder), g_strerror (err));
   else if (h->has_folder ? bdev_lacks_room (err) && is_only && h->may_lose : err == EFBIG) {
     g_clear_pointer (&h->newest, qcow2_free);
     err = folder_remove (h->folder, ENTRY (h, 0)->file) ?: history_reload (h);
@@ -270,7 +301,7 @@ add_point (struct history *h, const struct label *last)
 {
   struct backup_header *header = &h->area.meta->header;
 
-  if (h->entries->len > 0 && is_image (h, h->entries->len - 1))
+  if (image_has_overlay (h))
     return 0;
   if (h->entries->len > 0)
     header->number = MAX (header->number, ENTRY (h, h->entries->len - 1)->number + 1);
@@ -331,7 +362,7 @@ history_save (struct history *h, const GPtrArray *batch, bool keeps_reserve)
 }
 
 /*----------------------------------------------------------------------
- * Mending and verifying
+ * Tables and readers
  */
 
 void
@@ -351,39 +382,5 @@ history_has_reader (const struct history *h)
   for (guint i = 0; i < h->entries->len; i++)
     if (folder_is_pinned (h->folder, ENTRY (h, i)->number))
       return true;
-  return false;
-}
-
-bool
-history_verify_some (struct history *h, uint64_t most)
-{
-  if (!h->has_folder || h->entries->len == 0)
-    return true;
-
-  const struct history_entry *entry = ENTRY (h, g_random_int_range (0, h->entries->len));
-  g_autofree char *data = memory_new (EXTENT_MAX_BYTES);
-  g_autoptr (Qcow2) q = NULL;
-  struct label l;
-  int err = label_read (&l, h->folder, entry->file, QCOW2_LABEL_AT) ?:
-              qcow2_open (&q, h->folder, entry->file);
-  const uint64_t n = err == 0 ? extents_count (l.header.extents) : 0, first = g_random_int ();
-
-  for (uint64_t i = 0, done = 0; i < n && done < most && err == 0 && task_may_continue (h->task);
-       i++) {
-    const uint64_t index = (first + i) % n, at = qcow2_find (q, index),
-                   bytes = extents_bytes (l.header.extents, index);
-
-    if (at != QCOW2_IN_BACKING && at != QCOW2_ZERO) {
-      err = folder_read (h->folder, entry->file, data, bytes, at) ?:
-              label_matches (&l, index, data)                     ? 0 :
-                                                                    EBADMSG;
-      done += bytes;
-    }
-  }
-  g_free (l.digests);
-  if (err == 0 || qcow2_is_given_up (h->folder, entry->file))
-    return true;
-  h->task->report ("%s: point %" PRIu64 " cannot be read: %s; see 'dmioctl backup verify'",
-                   folder_location (h->folder), entry->number, folder_strerror (err));
   return false;
 }

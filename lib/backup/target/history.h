@@ -35,6 +35,9 @@ extern struct history *history_open (struct backup_metadata *m, const struct spe
                                      unsigned int timeout);
 extern void history_free (struct history *h);
 
+/* backup_find has found no header for M.  True if other traces show that it is a backup. */
+extern bool history_has_lost_label (const struct backup_metadata *m);
+
 /* False for a disk or export, which has at most one older point, during an update. */
 extern bool history_has_folder (const struct history *h);
 extern struct folder *history_folder (const struct history *h);
@@ -65,6 +68,21 @@ extern bool history_is_linked (const struct history *h, guint index);
 extern void history_mend_tables (const struct history *h);
 
 extern bool history_has_reader (const struct history *h);
+
+/* history-verify.c: what speaks against a backup, before any of it is verified. */
+enum history_doubt {
+  DOUBT_NONE,
+  DOUBT_IMAGE, /* a quick check of it has failed */
+  DOUBT_ALL,   /* a reader has found damage, or the user asks for it */
+};
+
+/* Before KEEP is applied: find the damaged points, which then take none of its places.  The table
+ * has to be loaded.  Nothing is written.  *CHANGED is as for backup_verify.
+ */
+extern bool history_judge (struct history *h, const struct backup_keep *keep,
+                           enum history_doubt doubt, uint64_t *changed);
+/* After an update, which may have mended some of those: the others get BACKUP_HAS_ROTTED. */
+extern void history_note_damage (struct history *h);
 
 /* Verify up to MOST bytes of what one of the points has of its own.  False after a report. */
 extern bool history_verify_some (struct history *h, uint64_t most);

@@ -13,11 +13,15 @@
 
 #include "backup/target/target-private.h"
 #include "base/clock.h"
+#include "base/memory.h"
 #include "block-device/file/open-file.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
 
 #define PER_BLOCK (BACKUP_BLOCK / sizeof (uint64_t))
+
+/* So many round sizes are tried for a disk whose former size is not recorded. */
+#define ROUND_SIZES 1024
 
 sector_t
 backup_metadata_sectors (struct extents extents)
@@ -139,8 +143,37 @@ backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
   *m = (struct backup_metadata){ task, *image, .is_sidecar = sidecar != NULL, .spec = spec };
   if (sidecar != NULL && (m->region = inspect_open (sidecar, &why)).bdev == NULL)
     return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
-  return task_is_ok (task) && log == NULL && !backup_is_replica (image) && m->region.bdev != NULL &&
-         read_header (m, &m->header);
+  m->is_leg = log != NULL || backup_is_replica (image);
+  return task_is_ok (task) && !m->is_leg && m->region.bdev != NULL && read_header (m, &m->header);
+}
+
+static bool
+find_at_size (struct backup_metadata *m, const char *uuid, uint64_t blocks)
+{
+  struct backup_metadata smaller = *m;
+
+  smaller.region.count = blocks * BACKUP_SECTORS;
+  if (!task_may_continue (m->task) || !read_header (&smaller, &smaller.header) ||
+      strcmp (smaller.header.uuid, uuid) != 0)
+    return false;
+  *m = smaller;
+  return true;
+}
+
+bool
+backup_find_in_enlarged (struct backup_metadata *m, const char *uuid, uint32_t blocks)
+{
+  const uint64_t all = m->region.count / BACKUP_SECTORS;
+  const uint64_t step =
+    MAX (UINT64_C (1) << g_bit_storage (all / ROUND_SIZES), (1U << 20) / BACKUP_BLOCK);
+
+  for (uint64_t size = blocks; size < all; size += UINT64_C (1) << 32)
+    if (find_at_size (m, uuid, size))
+      return true;
+  for (uint64_t size = all / step * step; size > 0; size -= step)
+    if (find_at_size (m, uuid, size))
+      return true;
+  return false;
 }
 
 bool
@@ -296,6 +329,20 @@ backup_rewrite (struct backup_metadata *m, enum backup_state state)
   memset (m->unsaved, true, label_table_blocks (m->header.extents));
   return backup_write_header (m, BACKUP_NEW) && backup_write_table (m) &&
          backup_write_header (m, state);
+}
+
+bool
+backup_move_to_end (struct backup_metadata *m, const struct io_region *image)
+{
+  const struct backup_metadata old = *m;
+  const sector_t count = header_at (m) - table_at (m);
+  g_autofree char *table = memory_new (count * DM_IO_SECTOR_SIZE);
+
+  m->region = *image;
+  return backup_io (m->task, image, DM_IO_READ, table_at (&old), count, table) &&
+         backup_io (m->task, image, DM_IO_WRITE, table_at (m), count, table) &&
+         backup_io (m->task, image, DM_IO_FLUSH, 0, 0, NULL) && backup_store_header (m) &&
+         (header_at (&old) >= table_at (m) || store_header (&old, (char[BACKUP_BLOCK]){ 0 }));
 }
 
 bool

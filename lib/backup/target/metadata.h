@@ -16,6 +16,7 @@ struct backup_metadata {
   struct task *task;
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
   bool is_sidecar;
+  bool is_leg;             /* so backup_find has not looked for a header */
   const struct spec *spec; /* from backup_find */
   struct backup_header header;
   uint64_t *digests;      /* one for each extent; changed by backup_set_digest */
@@ -39,6 +40,12 @@ extern const char *backup_flaw (const struct backup_header *h);
  */
 extern bool backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
                          const struct io_region *image);
+/* After it has failed: the same for a disk or export that was smaller when it got a backup of the
+ * volume UUID.  BLOCKS is from struct backup_hints.  The region of M then has the former size.
+ */
+extern bool backup_find_in_enlarged (struct backup_metadata *m, const char *uuid, uint32_t blocks);
+/* Move such metadata to the end of IMAGE. */
+extern bool backup_move_to_end (struct backup_metadata *m, const struct io_region *image);
 extern void backup_close (struct backup_metadata *m);
 
 /* If the table is damaged, the state becomes BACKUP_NEW. */

@@ -104,7 +104,7 @@ target_check_mounted (const struct location *l, const char *path, const struct t
                       const struct backup_header *h)
 {
   return path == NULL || o->overwrite || o->hints.mount_depth == 0 ||
-         h->instant == o->hints.instant || !is_on_bare_mount_point (path, o) ||
+         (h->instant != 0 && h->instant == o->hints.instant) || !is_on_bare_mount_point (path, o) ||
          location_fail (l,
                         "is not the last backup, nor on the file system of that; mount its disk, "
                         "or say --overwrite to go on with this one");
@@ -114,9 +114,12 @@ target_check_mounted (const struct location *l, const char *path, const struct t
 bool
 target_check_vanished (const struct location *l, const char *path, const struct target_options *o)
 {
+  const bool is_known = o->recorded != 0 || (path != NULL && o->hints.mount_depth != 0);
+
+  if (!is_known || o->overwrite)
+    return true;
   if (path != NULL ? is_on_bare_mount_point (path, o) : machine_is_backup (l->dev.spec))
-    return location_fail (l, "the backup that was there has vanished; mount its disk, or say "
-                             "--overwrite to make a new one");
+    return location_fail (l, TARGET_VANISHED);
   l->task->report ("%s: the last backup is not there any more, so a new one is made",
                    l->dev.spec->text);
   return true;
@@ -140,10 +143,11 @@ target_open_history (const struct location *l, struct backup_metadata *m,
 }
 
 bool
-target_is_leg (const struct location *l)
+target_store_rule (const struct location *l, const char *path, struct backup_metadata *m,
+                   const struct history *h, const struct backup_keep *keep)
 {
-  g_autoptr (Inspections) all = inspections_new ();
-  AUTO_SPEC *log = member_find_log (all, l->dev.spec, NULL);
-
-  return log != NULL || backup_is_replica (&l->dev.region);
+  m->header.keep = *keep;
+  if (history_has_folder (h) && history_entries (h)->len > 0 && retention_total (keep) == 0)
+    m->header.flags |= BACKUP_HAS_POINTS;
+  return backup_attach (m, m->is_sidecar ? path : NULL, &l->dev.region) && backup_store_header (m);
 }

@@ -56,11 +56,9 @@ extern enum backup_sidecar backup_sidecar_at (const char *path);
  */
 
 extern bool target_check_names (const struct location *l, const char *path, const char *sidecar);
-extern bool target_is_leg (const struct location *l);
 /* See struct backup_hints. */
 extern unsigned int target_measure_depth (const char *path);
-/* The backup that the mirror has recorded at L is gone.  True if the user may have moved it away.
- */
+/* L has no backup.  True if the mirror knows of none there, or the user may have moved it away. */
 extern bool target_check_vanished (const struct location *l, const char *path,
                                    const struct target_options *o);
 /* L has a backup with that header.  False if it is one that a missing disk used to hide. */
@@ -70,6 +68,10 @@ extern bool target_check_mounted (const struct location *l, const char *path,
  */
 extern struct history *target_open_history (const struct location *l, struct backup_metadata *m,
                                             const struct backup_keep *keep, unsigned int timeout);
+/* Store the header of M with the rule KEEP. */
+extern bool target_store_rule (const struct location *l, const char *path,
+                               struct backup_metadata *m, const struct history *h,
+                               const struct backup_keep *keep);
 
 /*----------------------------------------------------------------------
  * space.c
@@ -96,10 +98,25 @@ extern bool backup_has_recorded_mtime (const struct backup_metadata *m,
 extern uint64_t backup_share (const struct backup_header *h);
 extern bool backup_share_differs (struct backup_metadata *m, const struct io_region *image);
 
+/* IS_CHOSEN has a bool for each extent. */
+extern bool backup_chosen_differ (const struct backup_metadata *m, const struct io_region *image,
+                                  const bool *is_chosen);
+
 /* Read all of IMAGE.  *CHANGED gets the bytes of the extents that differ; they lose their digests.
  */
 extern bool backup_verify (struct backup_metadata *m, const struct io_region *image,
                            uint64_t *changed);
+
+/*----------------------------------------------------------------------
+ * signatures.c.  H is changed only in memory.
+ */
+
+extern void signatures_read (struct backup_header *h, const struct io_region *image);
+/* True if H has to be stored before EXTENT is written. */
+extern bool signatures_expect (struct backup_header *h, const struct extent *extent);
+/* True if somebody else has written to a signature in that extent. */
+extern bool signatures_differ (const struct backup_header *h, const struct io_region *image,
+                               uint64_t index);
 
 /*----------------------------------------------------------------------
  * clone.c.  PATH is that of the backup, which the caller has locked.
@@ -141,5 +158,57 @@ extern void watch_resume (struct watch *w);
  * hole (B9). */
 extern void backup_keep_last_good (const struct backup_metadata *m, const struct io_region *image,
                                    struct extent *extent);
+
+/*----------------------------------------------------------------------
+ * target-plan.c
+ */
+
+#define OR_OVERWRITE "name another place, or say --overwrite if that may be lost"
+
+enum target_plan {
+  PLAN_START_AFRESH,
+  PLAN_RESUME,        /* it holds the last backup of this volume, which may have grown since */
+  PLAN_RECOVER_LABEL, /* older points need the image, so it gets a label without digests */
+  PLAN_MOVE_LABEL,    /* the disk or export has been enlarged */
+};
+
+struct target {
+  struct task *task;
+  struct target_options o;
+  struct devices *devices;
+  struct location *location;
+  char *path;              /* of a file that has a sidecar, or is to get one; else NULL */
+  struct location *clone;  /* or NULL */
+  bool is_cloned;          /* a clone was made, whether or not it could be opened */
+  struct io_region *image; /* of the clone if there is one, else of the location */
+  struct watch watch;      /* likewise */
+  bool is_cloned_suspect;  /* the last image had signs of an outside write when it was cloned */
+  struct backup_metadata meta;
+  struct history *history;
+  enum target_plan plan;
+  uint64_t changed;            /* bytes of the last image that another program may have written */
+  struct label last;           /* as it was found; without digests unless it was consistent */
+  struct backup_damage damage; /* of the new image */
+  uint64_t rotten;             /* bytes of the last image that are written again */
+  bool is_resized;             /* the table has another size than the stored one */
+  bool is_begun;
+  GPtrArray *batch; /* struct extent */
+  size_t batch_bytes;
+  uint64_t sent;
+};
+
+/* Lock the target, and set its plan. */
+extern bool target_plan (struct target *t);
+/* Those that the new image has. */
+extern struct extents target_planned_extents (const struct target *t);
+extern bool target_check_room (const struct target *t);
+/* True if its machine has to enlarge the export first. */
+extern bool target_must_grow (const struct target *t);
+
+/* Unless it starts afresh: load the table, verify what is due, and set "last", "changed" and
+ * "rotten". */
+extern bool target_judge (struct target *t);
+/* After that: false if the user has not allowed to overwrite what has changed. */
+extern bool target_check_unchanged (const struct target *t);
 
 #endif /* DMIO_BACKUP_TARGET_PRIVATE_H */

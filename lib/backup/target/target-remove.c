@@ -8,7 +8,9 @@
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
+#include "backup/target/qcow2.h"
 #include "backup/target/target-private.h"
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
@@ -54,8 +56,12 @@ removal_open (struct removal *r, struct task *task, const char *text)
     location_lock (l, r->devices) && backup_find (&r->meta, task, l->dev.spec, &l->dev.region);
   if (!r->has_header)
     r->meta.header = (struct backup_header){ .number = 0 };
-  return r->meta.header.flags & BACKUP_IS_SNAPSHOT ? location_fail (l, NO_BACKUP) :
-                                                     task_is_ok (task);
+  if (!task_is_ok (task))
+    return false;
+  if (r->meta.header.flags & BACKUP_IS_SNAPSHOT ||
+      !(r->has_header || history_has_lost_label (&r->meta)))
+    return location_fail (l, NO_BACKUP);
+  return true;
 }
 
 static bool
@@ -65,31 +71,65 @@ claim (const struct removal *r)
          (r->location->is_missing || location_claim (r->location));
 }
 
+static bool
+judge (struct removal *r, const struct target_pruning *p)
+{
+  struct backup_metadata *m = &r->meta;
+  enum history_doubt doubt = DOUBT_NONE;
+  uint64_t changed;
+
+  if (!task_is_ok (r->task) || !backup_load_table (m))
+    return false;
+  if (p->is_reported (&m->header))
+    doubt = DOUBT_ALL;
+  else if (m->has_point && backup_is_suspect (m, &r->location->dev.region))
+    doubt = DOUBT_IMAGE;
+  if (history_judge (r->history, &m->header.keep, doubt, &changed) && changed > 0 &&
+      doubt != DOUBT_ALL && p->preview == NULL)
+    backup_tell_damage (m);
+  return task_is_ok (r->task);
+}
+
+static bool
+preview_prune (const struct removal *r, GArray *preview)
+{
+  g_autoptr (GArray) unwanted = history_unwanted (r->history, &r->meta.header.keep, NULL);
+
+  g_array_append_vals (preview, unwanted->data, unwanted->len);
+  return task_is_ok (r->task);
+}
+
 /* The header comes last, since it may need room. */
 bool
-target_prune (struct task *task, const char *text, const struct backup_keep *keep,
-              struct history_listener listener, unsigned int *removed)
+target_prune (struct task *task, const char *text, const struct target_pruning *p,
+              unsigned int *removed)
 {
   AUTO_REMOVAL r;
   struct backup_metadata *m = &r.meta;
 
   if (!removal_open (&r, task, text))
     return false;
-  if (r.location->is_missing || !r.has_header)
-    return location_fail (r.location, NO_BACKUP);
-  if (keep != NULL)
-    m->header.keep = *keep;
-  r.history = target_open_history (r.location, m, keep, 0);
-  if (!claim (&r) || !backup_attach (m, m->is_sidecar ? r.path : NULL, &r.location->dev.region))
-    return false;
+  if (r.location->is_missing)
+    return location_fail (r.location,
+                          "has lost its image; put that back, or use 'dmioctl backup delete'");
+  if (!r.has_header)
+    return location_fail (
+      r.location, "its label is damaged or missing; 'dmioctl backup --overwrite' makes a new one");
+  if (p->keep != NULL)
+    m->header.keep = *p->keep;
+  r.history = target_open_history (r.location, m, p->keep, 0);
+  if (p->preview != NULL)
+    return judge (&r, p) && preview_prune (&r, p->preview);
 
   const struct backup_header header = m->header;
-  backup_is_consistent (m, &r.location->dev.region, false);
-  *removed = history_prune (r.history, &header.keep, listener);
+  if (!claim (&r) || !backup_attach (m, m->is_sidecar ? r.path : NULL, &r.location->dev.region) ||
+      !judge (&r, p))
+    return false;
+  *removed = history_prune (r.history, &header.keep, p->listener);
   history_mend_tables (r.history);
   m->header = header;
-  m->header.flags |= history_has_reader (r.history) ? BACKUP_HAS_POINTS : 0;
-  return task_is_ok (task) && (keep == NULL || backup_store_header (m));
+  return task_is_ok (task) &&
+         (p->keep == NULL || target_store_rule (r.location, r.path, m, r.history, p->keep));
 }
 
 /* A file or disk may have got another use, and still have its label.  A leg server locks its files.
@@ -108,21 +148,27 @@ may_hold_other_data (struct removal *r)
 }
 
 static bool
+check_unread (const struct removal *r)
+{
+  if (history_has_reader (r->history) ||
+      folder_is_pinned (history_folder (r->history), r->meta.header.number))
+    return location_fail (
+      r->location,
+      "a point of it is being read; end that, or wait five minutes if its reader was cut off");
+  return true;
+}
+
+static bool
 check_deletion (struct removal *r, bool force)
 {
   const struct location *l = r->location;
   const bool is_on_machine = machine_is_backup (l->dev.spec);
 
-  if (target_is_leg (l) || (is_on_machine && (l->dev.spec->has_sector || l->dev.spec->has_count)))
+  if (is_on_machine && (l->dev.spec->has_sector || l->dev.spec->has_count))
     return location_fail (l, NO_BACKUP);
   r->history = target_open_history (l, &r->meta, NULL, 0);
-  if (!r->has_header && !r->meta.is_sidecar && !is_on_machine &&
-      history_entries (r->history)->len == 0)
-    return location_fail (l, NO_BACKUP);
-  if (history_has_reader (r->history) ||
-      folder_is_pinned (history_folder (r->history), r->meta.header.number))
-    return location_fail (
-      l, "a point of it is being read; end that, or wait five minutes if its reader was cut off");
+  if (!check_unread (r))
+    return false;
   if (!force && may_hold_other_data (r))
     return location_fail (
       l,
@@ -167,6 +213,24 @@ erase (struct removal *r)
   return true;
 }
 
+static void
+preview_deletion (const struct removal *r, GArray *preview)
+{
+  const GArray *entries = history_entries (r->history);
+  const struct history_entry image = history_entry_of (&r->meta.header);
+
+  for (guint i = 0; i < entries->len; i++) {
+    const struct history_entry *entry = &g_array_index (entries, struct history_entry, i);
+
+    if (!qcow2_is_given_up (history_folder (r->history), entry->file))
+      g_array_append_val (preview, *entry);
+    if (strcmp (entry->file, image.file) == 0)
+      return;
+  }
+  if (r->meta.header.state == BACKUP_CONSISTENT)
+    g_array_append_val (preview, image);
+}
+
 bool
 target_delete (struct task *task, const char *text, const struct target_deletion *d)
 {
@@ -174,11 +238,15 @@ target_delete (struct task *task, const char *text, const struct target_deletion
 
   if (!removal_open (&r, task, text) || !check_deletion (&r, d->force))
     return false;
+  if (d->preview != NULL) {
+    preview_deletion (&r, d->preview);
+    return true;
+  }
 
   const struct backup_header *h = &r.meta.header;
   const struct history_entry image = history_entry_of (h);
   d->confirm (d->listener.context, h);
-  if (!claim (&r) || !history_remove_all (r.history, d->listener))
+  if (!check_unread (&r) || !claim (&r) || !history_remove_all (r.history, d->listener))
     return false;
   if (h->state == BACKUP_CONSISTENT)
     d->listener.removing (d->listener.context, h, &image);

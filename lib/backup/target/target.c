@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Decides whether a target may be taken, and writes its image and its metadata in an order that
+/* Takes a target as planned, and writes its image and its metadata in an order that
  * survives a crash (B2).
  */
 
@@ -20,40 +20,22 @@
 #include "cluster/machine.h"
 #include "inspect/contents.h"
 #include "inspect/sidecar.h"
-#include "volume/backup-targets.h"
 
 /* Up to two batches are sent again after an interruption. */
 #define BATCH_BYTES ((size_t)32 << 20)
 #define BATCH_EXTENTS 4096
 
-#define OR_OVERWRITE "name another place, or say --overwrite if that may be lost"
-
-struct target {
-  struct task *task;
-  struct target_options o;
-  struct devices *devices;
-  struct location *location;
-  char *path;              /* of a file that has a sidecar, or is to get one; else NULL */
-  struct location *clone;  /* or NULL */
-  bool is_cloned;          /* a clone was made, whether or not it could be opened */
-  struct io_region *image; /* of the clone if there is one, else of the location */
-  struct watch watch;      /* likewise */
-  bool is_cloned_suspect;  /* the last image had signs of an outside write when it was cloned */
-  struct backup_metadata meta;
-  struct history *history;
-  struct label last;           /* as it was found; without digests unless it was consistent */
-  struct backup_damage damage; /* of the new image */
-  uint64_t rotten;             /* bytes of the last image that are written again */
-  bool is_resized;             /* the table has another size than the stored one */
-  bool is_begun;
-  GPtrArray *batch; /* struct extent */
-  size_t batch_bytes;
-  uint64_t sent;
-};
-
 /*----------------------------------------------------------------------
- * May the target be taken?
+ * Taking the target
  */
+
+static void
+tell_broken (const struct target *t)
+{
+  const struct backup_hints hints = target_hints (t);
+
+  t->o.broken (t->o.context, &hints);
+}
 
 /* The metadata becomes writable, and belongs to this backup. */
 static bool
@@ -70,14 +52,13 @@ take_metadata (struct target *t, const char *path)
 /* Have a machine enlarge the export of a backup.  TAIL is the size of its present metadata, or 0.
  */
 static bool
-make_room (struct target *t, struct extents extents, uint64_t tail)
+make_room (struct target *t, uint64_t tail)
 {
   const struct spec *spec = t->location->dev.spec;
-  const uint64_t needed = backup_least_bytes (extents);
+  const uint64_t needed = backup_least_bytes (target_planned_extents (t));
   g_autofree char *why = NULL;
 
-  if (t->location->size >= needed || !machine_is_backup (spec) || spec->has_sector ||
-      spec->has_count || t->location->size % BACKUP_BLOCK != 0)
+  if (!target_must_grow (t))
     return true;
   location_close (t->location, t->devices);
   if (!machine_grow (spec->text, MAX (needed, t->location->size + tail), tail, t->o.timeout, &why))
@@ -85,112 +66,39 @@ make_room (struct target *t, struct extents extents, uint64_t tail)
                           "is too small, and its leg server does not make it larger (upgrade one "
                           "that knows no backups): %s",
                           why);
-  return location_lock (t->location, t->devices) && backup_attach (&t->meta, NULL, t->image);
+  return location_lock (t->location, t->devices) && backup_attach (&t->meta, NULL, t->image) &&
+         target_check_room (t);
+}
+
+/* The first image on the next disk in turn continues the rule of the last. */
+static void
+inherit_rule (struct target *t)
+{
+  g_autofree char *rule = retention_describe (&t->o.hints.keep);
+  const bool has_rule = retention_total (&t->o.hints.keep) > 0;
+
+  if (t->o.keep != NULL || (t->o.recorded == 0 && !has_rule) || t->meta.header.instant != 0 ||
+      backup_keeps_points (&t->meta.header) || !history_has_folder (t->history))
+    return;
+  if (has_rule)
+    t->o.keep = &t->o.hints.keep;
+  t->task->report ("%s: the new backup gets the rule --keep %s", t->location->dev.spec->text, rule);
 }
 
 static bool
-check_room (const struct target *t, struct extents extents)
-{
-  const uint64_t bytes = extents.volume * DM_IO_SECTOR_SIZE;
-  const uint64_t needed = backup_least_bytes (extents);
-  const unsigned int block = t->location->block_size;
-
-  if (t->path != NULL)
-    return true;
-  if (t->location->size < needed)
-    return location_fail (t->location,
-                          "is too small: it has %" PRIu64
-                          " bytes, and the volume with the label behind it needs %" PRIu64
-                          "; make it larger, or name another place",
-                          t->location->size, needed);
-  if (block > BACKUP_BLOCK || bytes % block != 0)
-    return location_fail (
-      t->location,
-      "has blocks of %u bytes, which do not fit the volume or the label; name another place",
-      block);
-  return true;
-}
-
-static bool
-is_larger (const struct target *t)
-{
-  return t->meta.header.extents.volume > t->o.extents.volume ||
-         (t->meta.is_sidecar && t->location->size > t->o.extents.volume * DM_IO_SECTOR_SIZE);
-}
-
-/* Why a target with a backup header is not the last backup of this volume, or NULL. */
-static char *
-why_foreign (const struct target *t)
-{
-  const struct backup_header *h = &t->meta.header;
-
-  if (strcmp (h->uuid, t->o.uuid) != 0)
-    return g_strdup_printf ("holds a backup of another mirror, %s%s", h->uuid,
-                            machine_is_backup (t->location->dev.spec) ?
-                              " (a backup can have its own name there, as in nbds://HOST/NAME)" :
-                              "");
-  if (!t->o.has_made (t->o.context, h->instant) && t->o.name != NULL && h->name[0] != '\0' &&
-      strcmp (h->name, t->o.name) != 0)
-    return g_strdup_printf ("holds a backup of '%s', of which this mirror may be a copy", h->name);
-  if (is_larger (t))
-    return g_strdup ("is larger than the volume is now");
-  if (h->flags & BACKUP_IS_RECORDED && t->o.history != NULL &&
-      !t->o.has_made (t->o.context, h->instant) &&
-      !backups_history_has (t->o.history, h->instant, t->o.recorded))
-    return g_strdup ("holds a backup that this volume does not continue, as after the import of a "
-                     "stale leg, so it may have the only copy of later writes");
-  return NULL;
-}
-
-static bool
-spare_history (const struct target *t, const char *holds)
-{
-  struct location *l = t->location;
-
-  if (l->size == 0 || t->meta.header.extents.volume == 0)
-    return location_fail (l,
-                          "%s, and a new image would spoil its older points; name another place, "
-                          "or delete the directory " POINTS_FOLDER " beside it",
-                          holds ?: "has lost its image");
-  if (is_larger (t))
-    return location_fail (
-      l,
-      "is larger than the volume is now; name another place, or grow the volume to %" PRIu64
-      " bytes and say --overwrite, which keeps the older points",
-      MAX (t->meta.header.extents.volume * DM_IO_SECTOR_SIZE, t->meta.is_sidecar ? l->size : 0));
-  return location_fail (l,
-                        "%s; name another place, or say --overwrite to add to its points, which "
-                        "are then pruned by its rule",
-                        holds);
-}
-
-/* HOLDS is what a backup header or a sidecar has shown to be there, or NULL. */
-static bool
-start_afresh (struct target *t, const char *holds)
+start_afresh (struct target *t)
 {
   const uint64_t bytes = t->o.extents.volume * DM_IO_SECTOR_SIZE;
   struct location *l = t->location;
 
-  if (history_has_folder (t->history) && history_entries (t->history)->len > 0)
-    return spare_history (t, holds);
-  if (!location_inspect (l))
-    return false;
-  if (holds == NULL && backup_is_replica (t->image))
-    holds = "is a member of a mirror, says its leg server";
-  if (holds != NULL) {
-    g_free (l->holds);
-    l->holds = g_strdup (holds);
-  }
-  if (l->holds != NULL && !t->o.overwrite)
-    return (machine_is_backup (l->dev.spec) || check_room (t, t->o.extents)) &&
-           location_fail (l, "%s; " OR_OVERWRITE, l->holds);
-  if (t->o.recorded != 0 && !t->o.overwrite && !target_check_vanished (l, t->path, &t->o))
-    return false;
-  if (!make_room (t, t->o.extents, 0) || !check_room (t, t->o.extents) || !location_make (l, bytes))
+  if (!make_room (t, 0) || !location_make (l, bytes))
     return false;
   t->meta.header = (struct backup_header){ .state = BACKUP_NEW };
+  inherit_rule (t);
+  if (t->o.keep != NULL)
+    t->meta.header.keep = *t->o.keep;
   history_reload (t->history);
-  t->o.broken (t->o.context);
+  tell_broken (t);
   if (!location_take (l, bytes))
     return false;
   if (l->type == WHOLE_FILE) {
@@ -223,69 +131,39 @@ await_late_writes (const struct target *t)
   g_usleep (late / 1000);
 }
 
-static bool
-is_blank (const struct target *t)
-{
-  struct io_region data = *t->image;
-
-  data.count = MIN (data.count, t->meta.header.extents.volume);
-  return contents_are_blank (&data);
-}
-
-/* True if no program can have written to the image: a leg server locks its files. */
-static bool
-is_untouched (const struct target *t)
-{
-  if (t->meta.is_sidecar)
-    return t->meta.header.state == BACKUP_CONSISTENT &&
-           backup_has_recorded_mtime (&t->meta, t->image);
-  return t->meta.header.state != BACKUP_CHANGED && machine_is_backup (t->location->dev.spec);
-}
-
 /* The header records an outside write, since the samples of the next backup may miss it. */
 static bool
-check_unchanged (struct target *t)
+record_change (struct target *t)
 {
-  const bool is_suspect = t->o.is_reported (t->o.context, &t->meta.header) || t->o.full ||
-                          backup_is_suspect (&t->meta, t->image) ||
-                          backup_share_differs (&t->meta, t->image);
-  uint64_t changed = 0;
-
-  if (is_suspect && !backup_verify (&t->meta, t->image, &changed))
-    return false;
-  if (t->meta.header.state == BACKUP_NEW && !(t->meta.header.flags & BACKUP_HAS_UNDO) &&
-      !t->o.overwrite && !is_blank (t))
-    return location_fail (
-      t->location, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
-  if (changed == 0)
-    return task_is_ok (t->task);
-  t->o.broken (t->o.context);
-  if (is_untouched (t) && !t->o.overwrite) {
-    t->rotten = changed;
+  if (t->changed > 0 || t->rotten > 0)
+    tell_broken (t);
+  if (t->changed == 0)
     return true;
-  }
   t->meta.header.state = BACKUP_CHANGED;
-  if (!take_metadata (t, t->path) || !backup_store_header (&t->meta))
+  if (!take_metadata (t, t->path) || !backup_store_header (&t->meta) || !target_check_unchanged (t))
     return false;
-  if (!t->o.overwrite)
-    return location_fail (t->location,
-                          "was changed by somebody else, or is damaged, in up to %" PRIu64
-                          " bytes; " OR_OVERWRITE,
-                          changed);
-  t->task->report ("overwriting up to %" PRIu64 " bytes that were changed or damaged", changed);
+  t->task->report ("overwriting up to %" PRIu64 " bytes that were changed or damaged", t->changed);
   return true;
+}
+
+static GArray *
+unwanted_after_update (const struct target *t, const struct backup_keep *keep)
+{
+  const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+
+  return history_unwanted (t->history, keep, &now);
 }
 
 /* The update may need the room.  If points cannot be pruned, it is still tried. */
 static bool
-prune_ahead (struct target *t)
+apply_rule (struct target *t)
 {
   const struct backup_keep *stored = &t->meta.header.keep, *keep = t->o.keep ?: stored;
-  const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+  const bool is_new = memcmp (keep, stored, sizeof *keep) != 0;
 
-  if (backup_keeps_points (&t->meta.header) && memcmp (keep, stored, sizeof *keep) != 0) {
-    g_autoptr (GArray) before = history_unwanted (t->history, stored, &now);
-    g_autoptr (GArray) after = history_unwanted (t->history, keep, &now);
+  if (backup_keeps_points (&t->meta.header) && is_new) {
+    g_autoptr (GArray) before = unwanted_after_update (t, stored);
+    g_autoptr (GArray) after = unwanted_after_update (t, keep);
 
     if (after->len > before->len)
       t->o.narrowing (t->o.context, after->len);
@@ -295,87 +173,34 @@ prune_ahead (struct target *t)
   g_autofree char *failure = g_steal_pointer (&t->task->error);
   if (failure != NULL)
     t->task->report ("%s", failure);
-  return task_may_continue (t->task);
+  return task_may_continue (t->task) &&
+         (!is_new || target_store_rule (t->location, t->path, &t->meta, t->history, keep));
 }
 
-/* The target holds the last backup of this volume, which may have grown since. */
+static bool
+mend_label (struct target *t)
+{
+  if (t->plan == PLAN_RECOVER_LABEL)
+    return take_metadata (t, t->path) && backup_rewrite (&t->meta, BACKUP_NEW);
+  return t->plan != PLAN_MOVE_LABEL ||
+         (location_claim (t->location) && backup_move_to_end (&t->meta, t->image));
+}
+
+/* The image is judged only when nothing else can write to it. */
 static bool
 resume (struct target *t)
 {
-  const struct extents old = t->meta.header.extents, extents = { t->o.extents.volume, old.each };
+  const struct extents old = t->meta.header.extents, extents = target_planned_extents (t);
 
-  if (!t->meta.is_sidecar)
-    g_clear_pointer (&t->path, g_free);
-  if (!target_check_mounted (t->location, t->path, &t->o, &t->meta.header) ||
-      !make_room (t, extents, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
-      !check_room (t, extents) || !location_claim (t->location) ||
-      (t->path != NULL && !clone_tidy (t->task, t->path)))
+  if (!mend_label (t) || !make_room (t, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
+      !location_claim (t->location) || (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
   await_late_writes (t);
   watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   t->is_resized = extents.volume != old.volume;
-  if (!backup_load_table (&t->meta))
-    return false;
-  t->last.header = t->meta.header;
-  t->last.header.state = BACKUP_CONSISTENT;
-  if (t->meta.has_point)
-    t->last.digests = g_memdup2 (t->meta.digests, extents_count (old) * sizeof *t->meta.digests);
-  return check_unchanged (t) && prune_ahead (t) &&
+  inherit_rule (t);
+  return target_judge (t) && record_change (t) && apply_rule (t) &&
          (!t->is_resized || backup_resize_table (&t->meta, extents));
-}
-
-static bool
-open_history (struct target *t)
-{
-  t->history = target_open_history (t->location, &t->meta, t->o.keep, t->o.timeout);
-  return task_is_ok (t->task);
-}
-
-/* The image has lost its label, but older points need it.  It gets one without digests. */
-static bool
-recover_label (struct target *t)
-{
-  struct backup_header *h = &t->meta.header;
-
-  if (!t->o.overwrite)
-    return location_fail (t->location, "its label is damaged or missing; say --overwrite to go on "
-                                       "without the newest point, and with the older ones");
-  if (!history_guess_header (t->history, h))
-    return false;
-  if (h->extents.volume > t->o.extents.volume)
-    return spare_history (t, NULL);
-  if (t->o.keep == NULL)
-    t->task->report (
-      "the rule was lost with the label, so all points are kept until you give --keep");
-  return backup_resize_table (&t->meta, h->extents) && take_metadata (t, t->path) &&
-         backup_rewrite (&t->meta, BACKUP_NEW) && resume (t);
-}
-
-static bool
-take (struct target *t)
-{
-  g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
-  g_autofree char *holds = NULL;
-
-  if (!location_lock (t->location, t->devices) ||
-      (sidecar != NULL && !target_check_names (t->location, t->path, sidecar)))
-    return false;
-
-  const bool has_header = backup_find (&t->meta, t->task, t->location->dev.spec, t->image);
-  const bool is_ours = has_header && t->location->size > 0 &&
-                       ((holds = why_foreign (t)) == NULL || (t->o.overwrite && !is_larger (t)));
-
-  if (!has_header)
-    t->meta.header = (struct backup_header){ .state = BACKUP_NEW };
-  if (!task_is_ok (t->task) || !open_history (t) ||
-      ((!is_ours || t->o.overwrite) && !t->o.may_take (t->o.context, &t->task->error)))
-    return false;
-  if (!has_header && t->location->size > 0 && history_entries (t->history)->len > 0 &&
-      !target_is_leg (t->location))
-    return recover_label (t);
-  if (!has_header && sidecar != NULL && backup_sidecar_at (sidecar) == SIDECAR_IS_OTHER)
-    holds = g_strdup_printf ("%s is no valid label", sidecar);
-  return is_ours ? resume (t) : start_afresh (t, holds);
 }
 
 static struct target *
@@ -399,29 +224,38 @@ target_new (struct task *task, const char *text, const struct target_options *op
   return t;
 }
 
-/* The first image on the next disk in turn continues the rule of the last. */
-static void
-inherit_rule (struct target *t)
-{
-  g_autofree char *rule = retention_describe (&t->o.hints.keep);
-
-  if (t->o.keep != NULL || t->o.recorded == 0 || t->meta.header.instant != 0 ||
-      backup_keeps_points (&t->meta.header) || !history_has_folder (t->history))
-    return;
-  if (retention_total (&t->o.hints.keep) > 0)
-    t->o.keep = &t->o.hints.keep;
-  t->task->report ("%s: the new backup gets the rule --keep %s", t->location->dev.spec->text, rule);
-}
-
 bool
 target_open (struct target **t, struct task *task, const char *text,
              const struct target_options *options)
 {
   *t = target_new (task, text, options);
-  if (*t == NULL || !take (*t))
-    return false;
-  inherit_rule (*t);
-  return true;
+  return *t != NULL && target_plan (*t) &&
+         ((*t)->plan == PLAN_START_AFRESH ? start_afresh : resume) (*t);
+}
+
+static GArray *
+preview (struct target *t)
+{
+  const struct location *l = t->location;
+
+  if (t->plan == PLAN_START_AFRESH) {
+    if (l->holds != NULL)
+      t->task->report ("would overwrite backup '%s': %s", l->dev.spec->text, l->holds);
+    return g_array_new (FALSE, FALSE, sizeof (struct history_entry));
+  }
+  if (!target_judge (t) || !target_check_unchanged (t))
+    return NULL;
+
+  g_autoptr (GArray) unwanted = unwanted_after_update (t, t->o.keep ?: &t->meta.header.keep);
+  return task_is_ok (t->task) ? g_steal_pointer (&unwanted) : NULL;
+}
+
+GArray *
+target_preview (struct target **t, struct task *task, const char *text,
+                const struct target_options *options)
+{
+  *t = target_new (task, text, options);
+  return *t != NULL && target_plan (*t) ? preview (*t) : NULL;
 }
 
 void
@@ -458,9 +292,14 @@ target_sent (const struct target *t)
 struct backup_hints
 target_hints (const struct target *t)
 {
-  return (struct backup_hints){ t->meta.header.instant, t->o.hints.damage_reports,
-                                t->path != NULL ? target_measure_depth (t->path) : 0,
-                                t->meta.header.keep };
+  struct backup_hints hints = { t->meta.header.instant, t->o.hints.damage_reports,
+                                .keep = t->meta.header.keep };
+
+  if (t->path != NULL)
+    hints.mount_depth = target_measure_depth (t->path);
+  else if (t->location->type != WHOLE_FILE && !machine_is_backup (t->location->dev.spec))
+    hints.blocks = (uint32_t)(t->location->size / BACKUP_BLOCK);
+  return hints;
 }
 
 char *
@@ -521,7 +360,7 @@ note_loss (const struct target *t, bool had_one)
     t->task->report ("%s: has no room for what is overwritten, so it is updated "
                      "in place, and is not whole until that has ended",
                      t->location->dev.spec->text);
-  t->o.broken (t->o.context);
+  tell_broken (t);
 }
 
 static bool
@@ -548,6 +387,17 @@ void
 target_expect_growth (struct target *t, uint64_t bytes)
 {
   history_expect_growth (t->history, bytes, t->o.keeps_reserve);
+}
+
+/* What a failed update has written may not be durable yet.  A leg server locks its files. */
+static bool
+note_signatures (struct target *t)
+{
+  if (machine_is_backup (t->location->dev.spec))
+    return true;
+  signatures_read (&t->meta.header, t->image);
+  return t->meta.header.state == BACKUP_CONSISTENT ||
+         backup_io (t->task, t->image, DM_IO_FLUSH, 0, 0, NULL);
 }
 
 bool
@@ -577,7 +427,8 @@ target_begin (struct target *t)
     return false;
   if (clone == NULL)
     note_loss (t, had_one);
-  if (!(has_table ? backup_write_header : backup_rewrite) (&t->meta, BACKUP_WRITING))
+  if (!note_signatures (t) ||
+      !(has_table ? backup_write_header : backup_rewrite) (&t->meta, BACKUP_WRITING))
     return false;
   watch_poll (&t->watch);
   if (t->path != NULL && !backup_io_resize (t->task, t->image, t->meta.header.extents.volume))
@@ -604,10 +455,13 @@ save_batch (struct target *t)
 
   if (!history_save (t->history, t->batch, t->o.keeps_reserve))
     return false;
-  if (t->meta.header.flags == flags)
-    return true;
-  note_loss (t, true);
-  return backup_write_header (&t->meta, BACKUP_WRITING);
+
+  bool is_changed = t->meta.header.flags != flags;
+  if (is_changed)
+    note_loss (t, true);
+  for (guint i = 0; i < t->batch->len; i++)
+    is_changed |= signatures_expect (&t->meta.header, t->batch->pdata[i]);
+  return !is_changed || backup_write_header (&t->meta, BACKUP_WRITING);
 }
 
 static bool
@@ -702,7 +556,7 @@ check_no_outside_write (struct target *t)
   if (!backup_write_header (&t->meta, BACKUP_CHANGED))
     return false;
   if (t->clone == NULL || t->is_cloned_suspect)
-    t->o.broken (t->o.context);
+    tell_broken (t);
   return location_fail (
     t->location,
     "was changed by somebody else during the backup; end that program, and then " OR_OVERWRITE);
@@ -737,8 +591,7 @@ target_seal (struct target *t, uint64_t time)
                          (history_has_reader (t->history) ? BACKUP_HAS_POINTS : 0);
   t->meta.header.undo_at = 0;
   t->meta.header.damage = t->damage;
-  if (t->o.keep != NULL)
-    t->meta.header.keep = *t->o.keep;
+  memset (t->meta.header.signatures, 0, sizeof t->meta.header.signatures);
   return backup_write_header (&t->meta, BACKUP_CONSISTENT) &&
          (t->clone == NULL ||
           clone_promote (t->task, t->path, &t->location->dev.region.bdev->file->st));
@@ -762,6 +615,7 @@ target_finish (struct target *t)
   const struct backup_header *h = &t->meta.header;
 
   history_prune (t->history, &h->keep, (struct history_listener){ announce_removal, t });
+  history_note_damage (t->history);
   if (!task_is_ok (t->task))
     return g_steal_pointer (&t->task->error);
   if (h->damage.n > 0)

@@ -20,6 +20,9 @@ extern bool clone_tidy (struct task *task, const char *path);
  * target.c: making a backup
  */
 
+#define TARGET_VANISHED                                                                            \
+  "the backup that was there has vanished; mount its disk, or say --overwrite to make a new one"
+
 struct target;
 
 struct target_options {
@@ -36,8 +39,10 @@ struct target_options {
   bool (*has_made) (void *context, uint64_t time);
   /* True if a reader has found damage, so that all of IMAGE is to be verified.  Called once. */
   bool (*is_reported) (void *context, const struct backup_header *image);
-  /* Called before the last consistent image is lost, or when there turns out to be none. */
-  void (*broken) (void *context);
+  /* Called before the last consistent image is lost, or when there turns out to be none.  HINTS are
+   * for the next update, in case this one fails.
+   */
+  void (*broken) (void *context, const struct backup_hints *hints);
   /* Called before anything is taken that may not be the last backup.  False refuses the target. */
   bool (*may_take) (void *context, char **error);
   /* Called before a rule that is new to the target removes so many points. */
@@ -52,6 +57,11 @@ struct target_options {
 extern bool target_open (struct target **t, struct task *task, const char *text,
                          const struct target_options *options);
 extern void target_close (struct target *t);
+/* As target_open, with the same refusals, but nothing is written, and *T can only be closed.
+ * Returns the struct history_entry that the update would remove; NULL after an error.
+ */
+extern GArray *target_preview (struct target **t, struct task *task, const char *text,
+                               const struct target_options *options);
 /* After a failure: tidy up the clone, if this backup has made one. */
 extern bool target_undo (struct target *t);
 
@@ -85,15 +95,22 @@ extern char *target_finish (struct target *t);
  * target-remove.c.  TEXT is a SPEC.
  */
 
-/* Give the target this KEEP, unless that is NULL, and prune it. */
-extern bool target_prune (struct task *task, const char *text, const struct backup_keep *keep,
-                          struct history_listener listener, unsigned int *removed);
+struct target_pruning {
+  const struct backup_keep *keep;                          /* the new rule, or NULL */
+  bool (*is_reported) (const struct backup_header *image); /* as in struct target_options */
+  struct history_listener listener;
+  GArray *preview; /* if set, nothing is changed, and this gets each struct history_entry to go */
+};
+
+extern bool target_prune (struct task *task, const char *text, const struct target_pruning *p,
+                          unsigned int *removed);
 
 struct target_deletion {
   bool force; /* also if the image is not what its label says */
   /* Called before anything is changed.  IMAGE is all zero if it is damaged. */
   void (*confirm) (void *context, const struct backup_header *image);
   struct history_listener listener; /* has the context of both */
+  GArray *preview;                  /* as above */
 };
 
 extern bool target_delete (struct task *task, const char *text, const struct target_deletion *d);

@@ -26,8 +26,11 @@
 static bool
 differs (const struct backup_metadata *m, const struct io_region *image, uint64_t index)
 {
-  return index < extents_count (m->header.extents) && m->digests[index] != DIGEST_UNKNOWN &&
-         m->digests[index] != backup_io_digest (m->task, image, m->header.extents, index);
+  if (index >= extents_count (m->header.extents))
+    return false;
+  if (m->digests[index] == DIGEST_UNKNOWN)
+    return signatures_differ (&m->header, image, index);
+  return m->digests[index] != backup_io_digest (m->task, image, m->header.extents, index);
 }
 
 /* For one extent after another.  What a machine finds right does not cross the network. */
@@ -98,6 +101,18 @@ backup_share_differs (struct backup_metadata *m, const struct io_region *image)
     if (next_differs (m, image, &w, h->verified++))
       return true;
   }
+  return false;
+}
+
+bool
+backup_chosen_differ (const struct backup_metadata *m, const struct io_region *image,
+                      const bool *is_chosen)
+{
+  struct digest_window w = { .n = 0 };
+
+  for (uint64_t i = 0; i < extents_count (m->header.extents) && task_may_continue (m->task); i++)
+    if (is_chosen[i] && next_differs (m, image, &w, i))
+      return true;
   return false;
 }
 

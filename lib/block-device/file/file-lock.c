@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include <glib.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "block-device/block-device.h"
@@ -143,6 +144,20 @@ file_lock (int fd, const char *path, bool read_only, char **error)
   else
     bdev_open_failed (errno, error, "%s: cannot be locked: %s; use a file "
                       "system with locks", path, strerror (errno));
+  return -1;
+}
+
+int
+file_lock_path (const char *path)
+{
+  const int fd = open (path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+
+  if (fd == -1 || lock_to_read (fd, F_OFD_SETLK) == 0)
+    return fd;
+
+  const int err = errno;
+  close (fd);
+  errno = err;
   return -1;
 }
 

@@ -18,6 +18,11 @@
  */
 extern int file_lock (int fd, const char *path, bool read_only, char **error);
 
+/* Open PATH and lock it against writers, without the exclusive claim of a disk.  Returns the
+ * descriptor, or -1 with errno.
+ */
+extern int file_lock_path (const char *path);
+
 /* A lock for writing that is cut to so many bytes is that of a server which has died, and whose last
  * requests to the file are still under way.  If FD has one, this sets errno and *ERROR, too.
  */

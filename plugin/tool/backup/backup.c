@@ -19,6 +19,7 @@
 #include "control/message.h"
 #include "inspect/mounted.h"
 #include "tool/backup/backup.h"
+#include "tool/backup/resolve.h"
 #include "tool/backup/target-name.h"
 #include "tool/backup/tell.h"
 #include "tool/confirm.h"
@@ -42,6 +43,9 @@ struct run {
   const char *listed; /* its spelling in the status */
   char *mark;         /* see tell_damage_mark */
   GVariant *status;
+  struct backup_hints hints;
+  char *spec;     /* of the target, with the export in the place of a machine */
+  uint32_t token; /* see machine_create; 0 once the target is taken */
   struct source *source;
   struct target *target;
   struct spool *spool;
@@ -149,9 +153,9 @@ check_no_alias (void *run, char **error)
   return true;
 }
 
-/* The address of a machine stands for an export there, which is made if it is missing. */
+/* The address of a machine stands for an export there.  NULL if TEXT is on no machine. */
 static char *
-resolve (const char *text, const struct target_options *o)
+find_export (const char *text, const struct target_options *o)
 {
   AUTO_SPEC *given = spec_parse_region (text, NULL);
   const bool is_named = machine_is_backup (given);
@@ -164,22 +168,42 @@ resolve (const char *text, const struct target_options *o)
   if (why.code == MACHINE_SILENT)
     die ("%s", why.text);
   if (exports == NULL)
-    return g_strdup (text);
+    return NULL;
 
   g_autofree char *name = machine_backup_name (o->name != NULL ? o->name : o->uuid);
-  char *spec = is_named ? g_strdup (text) : machine_spec (&m, name, REPLICA_LEG);
-  uint64_t size = backup_least_bytes (o->extents);
-  uint32_t token;
+  return is_named ? g_strdup (text) : machine_spec (&m, name, REPLICA_LEG);
+}
 
-  if (!machine_create (spec, o->timeout, &size, &token, &why))
+/* An empty export would pass for a backup whose label is damaged. */
+static void
+discard_export (void *run)
+{
+  struct run *r = run;
+  g_autofree char *why = NULL;
+
+  if (r->token == 0)
+    return;
+  g_clear_pointer (&r->target, target_close);
+  if (!machine_discard (r->spec, r->token, r->timeout, &why))
+    note ("an empty export stays until 'dmioctl backup delete': %s", why);
+}
+
+/* Unless it is there. */
+static void
+make_export (struct run *r, struct extents extents)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  uint64_t size = backup_least_bytes (extents);
+
+  if (!machine_create (r->spec, r->timeout, &size, &r->token, &why))
     die ("%s", why.text);
-  return spec;
+  die_add_undo (discard_export, r);
 }
 
 static void
-on_broken (void *run)
+on_broken (void *run, const struct backup_hints *hints)
 {
-  source_report_broken (((const struct run *)run)->source);
+  source_report_broken (((const struct run *)run)->source, hints);
 }
 
 static bool
@@ -201,7 +225,7 @@ is_reported (void *run, const struct backup_header *image)
   struct run *r = run;
 
   r->mark = tell_damage_mark (image);
-  return r->mark != NULL || source_hints (r->source)->damage_reports > 0;
+  return r->mark != NULL || r->hints.damage_reports > 0;
 }
 
 /* BACKUP is an object of the status, or NULL. */
@@ -232,12 +256,13 @@ undo_target (void *target)
   must (target_undo (target));
 }
 
-static void
-open_target (struct run *r, const char *text)
+static struct target_options
+options_of (struct run *r)
 {
   GVariant *const status = r->status;
   g_autoptr (GVariant) recorded = target_name_find (status, r->listed);
-  struct target_options o = {
+
+  return (struct target_options){
     .uuid = value_get_string (status, "uuid"),
     .name = value_get_string (status, "name"),
     .extents = extents_choose (value_get_number (status, "size") / DM_IO_SECTOR_SIZE,
@@ -247,7 +272,7 @@ open_target (struct run *r, const char *text)
     .full = options.full,
     .overwrite = options.overwrite,
     .recorded = instant_of (recorded),
-    .hints = *source_hints (r->source),
+    .hints = r->hints,
     .history = value_get_string (status, "backup_history"),
     .keep = r->keep,
     .has_made = has_made,
@@ -258,13 +283,39 @@ open_target (struct run *r, const char *text)
     .context = r,
     .listener = { tell_removal, (char *)r->name },
   };
-  g_autofree char *spec = resolve (text, &o);
+}
+
+static void
+open_target (struct run *r, const char *text)
+{
+  struct target_options o = options_of (r);
+  g_autofree char *export = find_export (text, &o);
   g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
 
-  add_members (legs, status, "legs", "spec");
-  o.keeps_reserve = file_systems_have_legs_at (spec, legs, r->timeout);
-  must (target_open (&r->target, &tool_task, spec, &o));
+  r->spec = g_strdup (export ?: text);
+  if (export != NULL)
+    make_export (r, o.extents);
+  add_members (legs, r->status, "legs", "spec");
+  o.keeps_reserve = file_systems_have_legs_at (r->spec, legs, r->timeout);
+  must (target_open (&r->target, &tool_task, r->spec, &o));
+  r->token = 0;
   tool_task_add_undo (undo_target, r->target);
+}
+
+static void
+preview (struct run *r, const char *text)
+{
+  const struct target_options o = options_of (r);
+  g_autofree char *export = find_export (text, &o);
+  g_autoptr (GArray) unwanted = NULL;
+
+  if (export == NULL || !resolve_is_absent (export))
+    must ((unwanted = target_preview (&r->target, &tool_task, export ?: text, &o)) != NULL);
+  else if (o.recorded != 0 && !o.overwrite)
+    die ("backup '%s': " TARGET_VANISHED, export);
+  backup_show_preview (unwanted);
+  g_clear_pointer (&r->target, target_close);
+  g_free (r->mark);
 }
 
 struct transfer {
@@ -381,6 +432,25 @@ finish (const struct run *r, bool is_thawed)
   }
 }
 
+static void
+update (struct run *r, const char *text)
+{
+  r->spool = spool_new ();
+  open_target (r, text);
+  hook_write_back (&r->hook); /* so that those writes need no room in the spool */
+  copy_ahead (r);
+
+  const uint64_t instant = spool_snapshot (r);
+  const bool is_thawed = hook_end (&r->hook);
+  send_spool (r);
+  must (target_seal (r->target, instant));
+  tell_remove_mark (r->mark);
+  finish (r, is_thawed);
+  target_close (r->target);
+  spool_free (r->spool);
+  g_free (r->spec);
+}
+
 /* That of the SPEC TEXT goes first. */
 static unsigned int
 choose_timeout (const char *text)
@@ -413,26 +483,31 @@ back_up (const char *text, const struct backup_keep *keep)
 
   if (!g_variant_lookup (status, "backups", "*", NULL))
     die ("the server is of a release without backups; stop it, and start it again");
-  r.source = source_begin (stream, r.listed, r.timeout);
+  r.source = options.dry_run ? NULL : source_begin (stream, r.listed, r.timeout);
+  r.hints =
+    r.source != NULL ? *source_hints (r.source) : source_peek_hints (stream, r.listed, r.timeout);
   hook_timeout ();
   check_not_member (&r);
   probe_or_die (text, r.timeout);
   if (!nbdev_is_uri (name))
     watchdog_start (name, r.timeout);
   check_not_volume (&r);
-  r.spool = spool_new ();
-  open_target (&r, text);
-  hook_write_back (&r.hook); /* so that those writes need no room in the spool */
-  copy_ahead (&r);
+  (options.dry_run ? preview : update) (&r, text);
+}
 
-  const uint64_t instant = spool_snapshot (&r);
-  const bool is_thawed = hook_end (&r.hook);
-  send_spool (&r);
-  must (target_seal (r.target, instant));
-  tell_remove_mark (r.mark);
-  finish (&r, is_thawed);
-  target_close (r.target);
-  spool_free (r.spool);
+/* Other programs have such commands, and nobody means a new file by them. */
+static void
+check_no_verb (const char *text)
+{
+  static const char *const verbs[] = { "check",   "create", "help",    "info", "ls",       "mount",
+                                       "recover", "remove", "restore", "rm",   "rollback", "show",
+                                       "start",   "status", "stop",    NULL };
+  g_autofree char *sidecar = g_strconcat (text, BACKUP_SIDECAR, NULL);
+
+  if (g_strv_contains (verbs, text) && !g_file_test (sidecar, G_FILE_TEST_EXISTS))
+    die ("there is no command 'backup %s'; 'dmioctl create NEW --from TARGET' restores a backup, "
+         "and 'dmioctl help backup' has more; for a file of that name, say ./%s",
+         text, text);
 }
 
 void
@@ -441,8 +516,6 @@ command_backup (char **arguments)
   g_autofree struct backup_keep *keep = backup_parse_keep ();
   g_autofree char *text = target_name_expand (arguments[0], choose_timeout (arguments[0]));
 
-  if (options.dry_run)
-    backup_preview (text);
-  else
-    back_up (text, keep);
+  check_no_verb (text);
+  back_up (text, keep);
 }

@@ -44,8 +44,8 @@ extern void snapshot_print_uri (const char *text);
 extern void stopped_serve (void);
 extern bool stopped_is_served (void);
 
-/* remove.c: 'backup --dry-run' for the target TEXT. */
-extern void backup_preview (const char *text);
+/* remove.c: the result of --dry-run.  ENTRIES has struct history_entry, or is NULL. */
+extern void backup_show_preview (const GArray *entries);
 
 /* watchdog.c: gives up a local target that hangs (P2).  A thread that hangs can keep its process
  * from ending.  So watchdog_start returns in a child process, and the parent dies if the child
@@ -69,8 +69,11 @@ extern struct source *source_begin (GIOStream *stream, const char *target, unsig
 extern void source_end (struct source *s, const char *failure, const struct backup_hints *hints);
 /* Those of the target when the backup began; all zero from an earlier release. */
 extern const struct backup_hints *source_hints (const struct source *s);
+/* The same without a backup.  STREAM is good for nothing else afterwards. */
+extern struct backup_hints source_peek_hints (GIOStream *stream, const char *target,
+                                              unsigned int timeout);
 /* The target is not consistent, or is about to be written. */
-extern void source_report_broken (struct source *s);
+extern void source_report_broken (struct source *s, const struct backup_hints *hints);
 
 /* Send the digests of the target.  Returns how many bytes may differ; with SCAN, no rough guess. */
 extern uint64_t source_compare (struct source *s, struct extents extents, const uint64_t *digests,

@@ -153,7 +153,7 @@ command_backup_verify (char **arguments)
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
   const enum backup_state state = archive_header (a)->state;
 
-  archive_pin_all (a);
+  must (archive_pin_all (a));
   if (state == BACKUP_CHANGED)
     note ("the last update has found the image changed or damaged");
   if (archive_entries (a)->len == 0 || (state != BACKUP_CONSISTENT && !archive_is_interrupted (a)))

@@ -10,7 +10,6 @@
 #include <inttypes.h>
 
 #include "backup/target/archive.h"
-#include "base/clock.h"
 #include "base/escape.h"
 #include "control/message.h"
 #include "tool/backup/backup.h"
@@ -26,14 +25,14 @@
 
 struct deletion {
   char *spec;
-  char *uuid; /* of the volume, if that runs here and lists the target */
-  char *mark; /* see tell_damage_mark */
+  char *uuid;       /* of the volume, if that runs here and lists the target */
+  char *mark;       /* see tell_damage_mark */
+  uint64_t instant; /* of the image */
   unsigned int removed;
 };
 
-/* ENTRIES has struct history_entry, or is NULL. */
-static void
-show_preview (const GArray *entries)
+void
+backup_show_preview (const GArray *entries)
 {
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
   const guint n = entries != NULL ? entries->len : 0;
@@ -53,29 +52,19 @@ show_preview (const GArray *entries)
     printf ("no point would be removed\n");
 }
 
-static void
-preview_rule (const char *spec, const struct retention_point *next)
+/* NULL without --dry-run. */
+static GArray *
+new_preview (void)
 {
-  g_autofree struct backup_keep *keep = backup_parse_keep ();
-  g_autoptr (Archive) a = archive_open (&tool_task, spec);
-
-  must (a != NULL);
-
-  g_autoptr (GArray) unwanted = archive_unwanted (a, keep ?: &archive_header (a)->keep, next);
-  must (task_is_ok (&tool_task));
-  show_preview (unwanted);
+  return options.dry_run ? g_array_new (FALSE, FALSE, sizeof (struct history_entry)) : NULL;
 }
 
-void
-backup_preview (const char *text)
+static bool
+is_reported (const struct backup_header *image)
 {
-  const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
-  g_autofree char *resolved = resolve_for_update (text);
+  g_autofree char *mark = tell_damage_mark (image);
 
-  if (resolved == NULL)
-    show_preview (NULL);
-  else
-    preview_rule (resolved, &now);
+  return mark != NULL;
 }
 
 void
@@ -83,15 +72,14 @@ command_backup_prune (char **arguments)
 {
   g_autofree struct backup_keep *keep = backup_parse_keep ();
   g_autofree char *spec = resolve_for_removal (arguments[0]);
+  g_autoptr (GArray) preview = new_preview ();
+  const struct target_pruning pruning = { keep, is_reported, { tell_removal, spec }, preview };
   unsigned int removed;
 
-  if (options.dry_run) {
-    preview_rule (spec, NULL);
-    return;
-  }
-  must (target_prune (&tool_task, spec, keep, (struct history_listener){ tell_removal, spec },
-                      &removed));
-  if (options.as_json)
+  must (target_prune (&tool_task, spec, &pruning, &removed));
+  if (preview != NULL)
+    backup_show_preview (preview);
+  else if (options.as_json)
     value_print (g_variant_new_parsed ("{'removed': <%u>}", removed));
   else
     printf ("%u %s removed\n", removed, removed == 1 ? "point is" : "points are");
@@ -113,6 +101,7 @@ confirm_target (void *deletion, const struct backup_header *image)
   if (listed != NULL && g_variant_lookup (listed, "running", "b", &is_running) && is_running)
     die ("a backup to '%s' is running; wait for it, or end its dmioctl", name);
   confirm_deletion (warning);
+  d->instant = image->instant;
   d->mark = tell_damage_mark (image);
   d->uuid = listed != NULL ? g_strdup (image->uuid) : NULL;
 }
@@ -130,23 +119,21 @@ void
 command_backup_delete (char **arguments)
 {
   g_autofree char *spec = resolve_for_removal (arguments[0]), *line = escape_line (spec);
+  g_autoptr (GArray) preview = new_preview ();
   struct deletion d = { .spec = spec };
 
   if (archive_find_at (spec) != NULL)
     die ("%s: this command deletes all points; 'dmioctl backup prune --keep' removes some",
          arguments[0]);
-  if (options.dry_run) {
-    g_autoptr (Archive) a = archive_open (&tool_task, spec);
-
-    must (a != NULL);
-    show_preview (archive_entries (a));
-    return;
-  }
   must (target_delete (
     &tool_task, spec,
-    &(struct target_deletion){ options.force, confirm_target, { count_removal, &d } }));
+    &(struct target_deletion){ options.force, confirm_target, { count_removal, &d }, preview }));
+  if (preview != NULL) {
+    backup_show_preview (preview);
+    return;
+  }
   if (d.uuid != NULL)
-    tell_deletion (spec, d.uuid);
+    tell_deletion (spec, d.uuid, d.instant);
   else
     note ("if its mirror still lists it, use 'dmioctl backup forget' there");
   tell_remove_mark (d.mark);

@@ -10,13 +10,10 @@
 #include "backup/target/archive.h"
 #include "cluster/machine.h"
 #include "config/config-file.h"
-#include "inspect/contents.h"
 #include "tool/backup/resolve.h"
 #include "tool/backup/target-name.h"
 #include "tool/backup/tell.h"
-#include "tool/disks/member.h"
 #include "tool/dmioctl-server.h"
-#include "tool/dmioctl-value.h"
 #include "tool/names.h"
 #include "tool/options.h"
 #include "tool/probe.h"
@@ -173,48 +170,22 @@ resolve_for_removal (const char *text)
 }
 
 static char *
-choose_for_update (const char *address, const GPtrArray *unused)
+choose_for_restore (const char *address, const GPtrArray *specs)
 {
-  if (socket_path == NULL)
-    return export_at (address, mirror_option);
-
-  g_autoptr (GIOStream) stream = connect_to_server (0);
-  g_autoptr (GVariant) status = call (stream, "status", no_params ());
-  return export_at (address, target_name_of_volume (status) ?: "");
-}
-
-static bool
-is_unused (const struct spec *spec)
-{
-  g_autoptr (GPtrArray) specs = machine_is_backup (spec) ? list_backups (spec->machine) : NULL;
-
-  if (specs != NULL ? !is_listed (specs, spec->text) :
-                      !spec->is_uri && !g_file_test (spec->absolute, G_FILE_TEST_EXISTS))
-    return true;
-
-  const struct io_region region = member_open_region (spec);
-  g_autofree char *folder = g_strconcat (spec->absolute, POINTS_FOLDER, NULL);
-  const bool may_have_points = specs != NULL || g_file_test (folder, G_FILE_TEST_EXISTS),
-             is_free = (options.overwrite && !may_have_points) || contents_are_blank (&region);
-  dm_bdev_close (region.bdev);
-  return is_free;
+  return specs->len > 0 ? choose_for_reading (address, specs) : g_strdup (address);
 }
 
 char *
-resolve_for_update (const char *text)
+resolve_for_restore (const char *text)
 {
-  if (socket_path == NULL && mirror_option == NULL) {
-    g_autoptr (Mirror) mirror = mirror_choose (NULL);
+  return resolve (text, archive_find_at (text) != NULL ? choose_for_reading : choose_for_restore);
+}
 
-    mirror_option = g_strdup (mirror->name);
-  }
+bool
+resolve_is_absent (const char *text)
+{
+  AUTO_SPEC *spec = spec_parse_region (text, NULL);
+  g_autoptr (GPtrArray) specs = machine_is_backup (spec) ? list_backups (spec->machine) : NULL;
 
-  g_autofree char *resolved = resolve (text, choose_for_update);
-  AUTO_SPEC *spec = spec_parse_region (resolved, NULL);
-  struct backup_header h;
-  if (spec != NULL && !archive_peek (&tool_task, resolved, &h) && is_unused (spec))
-    return NULL;
-  if (!options.overwrite && owner_of (resolved) == OWNER_OTHER)
-    die ("%s: holds a backup of another mirror; name another place", resolved);
-  return g_steal_pointer (&resolved);
+  return specs != NULL && !is_listed (specs, text);
 }

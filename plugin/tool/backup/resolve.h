@@ -11,6 +11,8 @@
 #ifndef DMIO_TOOL_BACKUP_RESOLVE_H
 #define DMIO_TOOL_BACKUP_RESOLVE_H
 
+#include <stdbool.h>
+
 /* TEXT is a target, perhaps with @POINT.  Returns it, with the export of the backup in the place of
  * a machine.  The backup of another mirror than the user may mean gets a warning from the first,
  * and is refused by the second.
@@ -18,7 +20,10 @@
 extern char *resolve_for_reading (const char *text);
 extern char *resolve_for_removal (const char *text);
 
-/* The backup that 'dmioctl backup TEXT' would update; NULL if that would make a new one. */
-extern char *resolve_for_update (const char *text);
+/* As for reading, but TEXT may be any image, so a machine without backups stays as it is. */
+extern char *resolve_for_restore (const char *text);
+
+/* True if the machine of the backup with the SPEC TEXT answers, and has no such export. */
+extern bool resolve_is_absent (const char *text);
 
 #endif /* DMIO_TOOL_BACKUP_RESOLVE_H */

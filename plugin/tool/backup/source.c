@@ -27,7 +27,7 @@ struct source {
   int timeout; /* msec */
   struct extents extents;
   struct backup_hints hints;
-  bool has_hints, is_copying;
+  bool has_hints, takes_early_hints, is_copying;
 };
 
 static void __attribute__ ((__noreturn__))
@@ -128,8 +128,8 @@ ask (const struct source *s, struct wire_message request, const void *data)
   return receive_answer (s, NULL, NULL);
 }
 
-struct source *
-source_begin (GIOStream *stream, const char *target, unsigned int timeout)
+static struct source *
+source_new (GIOStream *stream, unsigned int timeout)
 {
   struct source *s = g_new0 (struct source, 1);
 
@@ -141,8 +141,31 @@ source_begin (GIOStream *stream, const char *target, unsigned int timeout)
   s->fd = g_socket_get_fd (g_socket_connection_get_socket (G_SOCKET_CONNECTION (stream)));
   if (!g_unix_set_fd_nonblocking (s->fd, FALSE, NULL))
     die_of_server ();
-  s->has_hints =
-    ask (s, (struct wire_message){ WIRE_BEGIN, true, .bytes = strlen (target) }, target).bytes != 0;
+  return s;
+}
+
+struct backup_hints
+source_peek_hints (GIOStream *stream, const char *target, unsigned int timeout)
+{
+  g_autofree struct source *s = source_new (stream, timeout);
+  struct wire_message m;
+
+  send_request (s, (struct wire_message){ WIRE_PEEK, true, .bytes = strlen (target) }, target);
+  if (!await_message (s, &m) ||
+      (m.kind == WIRE_OK && !wire_receive (s->fd, &s->hints, sizeof s->hints)))
+    die_of_server ();
+  return s->hints;
+}
+
+struct source *
+source_begin (GIOStream *stream, const char *target, unsigned int timeout)
+{
+  struct source *s = source_new (stream, timeout);
+  const struct wire_message answer =
+    ask (s, (struct wire_message){ WIRE_BEGIN, true, .bytes = strlen (target) }, target);
+
+  s->has_hints = answer.bytes != 0;
+  s->takes_early_hints = answer.a != 0;
   if (s->has_hints && !wire_receive (s->fd, &s->hints, sizeof s->hints))
     die_of_server ();
   die_add_undo (report_failure, s);
@@ -174,8 +197,13 @@ source_end (struct source *s, const char *failure, const struct backup_hints *hi
 }
 
 void
-source_report_broken (struct source *s)
+source_report_broken (struct source *s, const struct backup_hints *hints)
 {
+  struct backup_hints early = *hints;
+
+  early.damage_reports = 0; /* none is heeded yet */
+  if (s->takes_early_hints && !s->is_copying)
+    send_request (s, (struct wire_message){ WIRE_HINTS, .bytes = sizeof early }, &early);
   if (s->is_copying)
     send_request (s, (struct wire_message){ .kind = WIRE_BREAKING }, NULL);
   else

@@ -82,14 +82,24 @@ tell_removal (void *target, const struct backup_header *image, const struct hist
   tell_volume (image->uuid, "backup_pruned", target, point);
 }
 
+/* Disks may take turns under one name. */
 void
-tell_deletion (const char *target, const char *uuid)
+tell_deletion (const char *target, const char *uuid, uint64_t instant)
 {
   g_autoptr (GVariant) status = tell_status (uuid);
+  g_autoptr (GVariant) deleted = g_variant_ref_sink (message_time (instant));
   g_auto (GStrv) names = status != NULL ? target_names_in (status, target) : NULL;
 
-  for (char **name = names; name != NULL && *name != NULL; name++)
-    tell_volume (uuid, "backup_forget", *name, NULL);
+  for (char **name = names; name != NULL && *name != NULL; name++) {
+    g_autoptr (GVariant) listed = target_name_find (status, *name);
+
+    if (g_strcmp0 (value_get_string (listed, "instant"), g_variant_get_string (deleted, NULL)) > 0)
+      note ("the mirror still lists %s, for a later backup than this; if that is gone, too, use "
+            "'dmioctl backup forget'",
+            *name);
+    else
+      tell_volume (uuid, "backup_forget", *name, NULL);
+  }
 }
 
 /* NULL if the volume is not known here. */

@@ -14,8 +14,8 @@
 
 /* The status of the volume UUID; NULL if it does not run here. */
 extern GVariant *tell_status (const char *uuid);
-/* That volume forgets the TARGET. */
-extern void tell_deletion (const char *target, const char *uuid);
+/* That volume forgets the TARGET, unless it knows of a later image there than that of INSTANT. */
+extern void tell_deletion (const char *target, const char *uuid, uint64_t instant);
 
 /* For struct history_listener, and for struct task. */
 extern void tell_removal (void *target, const struct backup_header *image,

@@ -22,7 +22,6 @@
 #include "devices/write-gate.h"
 #include "tool/backup/backup.h"
 #include "tool/backup/resolve.h"
-#include "tool/backup/target-name.h"
 #include "tool/confirm.h"
 #include "tool/create/choose.h"
 #include "tool/create/create.h"
@@ -270,11 +269,8 @@ open_image (struct source_image *image, char **targets)
     must (source_image_of_point (image, options.from, snapshot_open (options.from)));
     return;
   }
-  probe_or_die (options.from, 0);
 
-  g_autofree char *text = archive_find_at (options.from) != NULL ?
-                            resolve_for_reading (options.from) :
-                            target_name_expand (options.from, 0);
+  g_autofree char *text = resolve_for_restore (options.from);
   must (source_image_open (image, text, targets));
   die_add_undo (end_lease, (char *)g_intern_string (text));
 }
