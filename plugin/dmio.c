@@ -208,6 +208,8 @@ dmio_load (void)
 static void
 end_volume (void)
 {
+  if (dmio.volume != NULL)
+    snapshots_interrupt (volume_snapshots (dmio.volume));
   control_stop (dmio.control);
   if (dmio.volume != NULL)
     device_note_stop (dmio.volume);

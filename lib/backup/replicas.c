@@ -102,7 +102,18 @@ replicas_have_lost_snapshot (const struct inventory_volume *v)
   g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (catalog_is_readable (e) && count_copies (lists, e) == 0)
+    if (e->state == CATALOG_DAMAGED || (catalog_is_readable (e) && count_copies (lists, e) == 0))
+      return true;
+  return false;
+}
+
+bool
+replicas_may_mend_snapshot (const struct inventory_volume *v)
+{
+  g_autoptr (GArray) catalog = catalog_read (v->log->record);
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DAMAGED && is_on_former_leg (v, e))
       return true;
   return false;
 }
@@ -216,12 +227,13 @@ is_redundant (const struct inventory_volume *v, struct inventory_place at,
 }
 
 char *
-replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at)
+replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at, bool trusts_log)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (catalog_is_readable (e) && may_have (at, e) && !is_redundant (v, at, e))
+    if ((trusts_log ? e->state == CATALOG_DAMAGED : catalog_is_readable (e)) && may_have (at, e) &&
+        !is_redundant (v, at, e))
       return g_strdup (e->name);
   return NULL;
 }

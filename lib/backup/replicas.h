@@ -20,8 +20,10 @@ extern bool replicas_is_former_leg (const struct inventory_volume *v, struct inv
 
 /* True if a leg that was found lacks a snapshot that another has, or a former one. */
 extern bool replicas_lack_snapshot (const struct inventory_volume *v);
-/* True if a snapshot is on no leg that was found. */
+/* True if a snapshot is damaged, or on no leg that was found. */
 extern bool replicas_have_lost_snapshot (const struct inventory_volume *v);
+/* True if a former leg has a copy of a damaged snapshot. */
+extern bool replicas_may_mend_snapshot (const struct inventory_volume *v);
 
 /* The name of a snapshot that may be AT, and is on no other leg of V; or NULL. */
 extern char *replicas_find_only_copy (const struct inventory_volume *v, struct inventory_place at);
@@ -30,8 +32,10 @@ extern char *replicas_find_last_copy (const struct inventory_volume *v, struct i
                                       const GPtrArray *without);
 
 /* The name of a snapshot with blocks that are right on no leg of V, and may be so AT; or NULL.
- * The machines read a whole copy of each for this.
+ * The machines read a whole copy of each for this; with TRUSTS_LOG, only of those that are recorded
+ * as damaged.
  */
-extern char *replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at);
+extern char *replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at,
+                                    bool trusts_log);
 
 #endif /* DMIO_BACKUP_REPLICAS_H */

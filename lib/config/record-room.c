@@ -21,12 +21,13 @@
 /* The configuration that 'dmioctl create' has written names the first locations. */
 #define KEPT_LOCATIONS 16
 
+/* A rollback may need the new path of a directory. */
 static size_t
 reserve_of (enum record_key key)
 {
-  if (key == RECORD_SNAPSHOT || key == RECORD_SNAPSHOT_DIR)
+  if (key == RECORD_SNAPSHOT)
     return LARGE_RESERVE;
-  return key == RECORD_SPARE ? SMALL_RESERVE : 0;
+  return key == RECORD_SPARE || key == RECORD_SNAPSHOT_DIR ? SMALL_RESERVE : 0;
 }
 
 static guint
@@ -66,12 +67,13 @@ copy_lasting (const struct record *record)
   return rest;
 }
 
-/* Backups give way to members, but not to snapshots. */
+/* Backups give way to members and directories, but not to snapshots. */
 bool
 record_room_admits (const struct record *record, enum record_key key)
 {
   g_autoptr (Record) rest = copy_lasting (record);
-  const size_t yielding = key == RECORD_SPARE ? record_length_of (rest, RECORD_BACKUP) : 0;
+  const size_t yielding =
+    reserve_of (key) == SMALL_RESERVE ? record_length_of (rest, RECORD_BACKUP) : 0;
 
   return record_length (rest) - yielding + reserve_of (key) <= DM_LOG_MAX_ID;
 }

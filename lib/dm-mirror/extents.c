@@ -10,7 +10,9 @@
 
 #include "base/memory.h"
 #include "dm-mirror/extents.h"
+#include "dm-mirror/jobs.h"
 #include "dm-mirror/members/members.h"
+#include "dm-mirror/repair/compare.h"
 #include "dm-mirror/repair/mirror-damage.h"
 
 /* Each backup reads all digests from its target.  This many take 2 MiB. */
@@ -74,7 +76,39 @@ extents_have_damage (struct dm_mirror *m, sector_t sector, sector_t count)
 bool
 extents_can_give_up (struct dm_mirror *m, uint64_t ranges)
 {
-  return ranges == 0 || mirror_damage_can_skip (m, ranges);
+  return mirror_damage_can_skip (m, ranges);
+}
+
+/* Without a checksum, a leg that is away may be the one that differs. */
+static bool
+confirms (const struct comparison *s, const struct finding *f, const unsigned char *data)
+{
+  const bool is_agreed =
+    f->verdict == VERDICT_AGREED && !f->unverified && f->right == members_all (s->mirror);
+
+  return (f->verdict == VERDICT_PROVED || is_agreed) &&
+         (f->data != NULL ? memcmp (data, f->data, BYTES (f->count)) == 0 :
+                            memory_is_zero (data, BYTES (f->count)));
+}
+
+/* True if DATA, which a read has returned, is right although it lies in a listed range.  An inexact
+ * range has sound blocks, too.
+ */
+static bool
+is_sound (struct dm_mirror *m, const unsigned char *data, sector_t sector, sector_t count)
+{
+  JOBS_VISIT (m);
+  struct comparison s = { .mirror = m };
+  struct range_lock range;
+
+  range_lock (m->ranges, &range, sector, count);
+  bool is = mirror_damage_at (m, sector, count) < DAMAGE_UNDECIDED &&
+            compare_run (&s, sector, count) == 0 && s.n > 0;
+  range_unlock (m->ranges, &range);
+  for (unsigned int i = 0; is && i < s.n; i++)
+    is = confirms (&s, &s.findings[i], data + BYTES (s.findings[i].sector - sector));
+  compare_clear (&s);
+  return is;
 }
 
 /* False if a block cannot be read for another reason than damage. */
@@ -88,7 +122,7 @@ read_blocks (struct dm_mirror *m, struct extent *extent, sector_t sector, sector
     unsigned char *data = extent->data + at * DM_IO_SECTOR_SIZE;
     const bool ok = dm_mirror_read (m, data, sector + at, n, results);
 
-    if (extents_have_damage (m, sector + at, n))
+    if (extents_have_damage (m, sector + at, n) && !(ok && is_sound (m, data, sector + at, n)))
       extent->damaged[block / 8] |= 1U << (block % 8);
     else if (!ok)
       return false;
@@ -105,8 +139,10 @@ extent_read (struct dm_mirror *m, struct extents p, uint64_t index, char **error
   g_autofree struct extent *extent = extent_new (index, DIGEST_UNKNOWN, count * DM_IO_SECTOR_SIZE);
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   const bool ok = dm_mirror_read (m, extent->data, sector, count, results);
+  const bool has_damage =
+    extents_have_damage (m, sector, count) && !(ok && is_sound (m, extent->data, sector, count));
 
-  if (!(extents_have_damage (m, sector, count) ? read_blocks (m, extent, sector, count) : ok)) {
+  if (!(has_damage ? read_blocks (m, extent, sector, count) : ok)) {
     *error = g_strdup_printf ("the volume cannot be read in the %zu bytes from offset %" PRIu64
                               "; 'dmioctl status' shows why",
                               extent->bytes, sector * DM_IO_SECTOR_SIZE);

@@ -513,9 +513,9 @@ remove_locked (struct volume *v, const struct removal *r, char **error)
 
 /* Snapshots can take hours to verify.  That holds no lock, so all checks are repeated after it. */
 static bool
-remove_leg (struct volume *v, struct removal r, char **error)
+remove_leg (struct volume *v, struct removal r, const struct volume_change *c, char **error)
 {
-  struct spare_check check = { .is_repeated = false };
+  struct spare_check check = { .change = c };
 
   r.number = dm_mirror_leg_number (v->mirror, r.slot);
 
@@ -536,7 +536,7 @@ bool
 volume_remove_replaced (struct volume *v, unsigned int slot, char **error)
 {
   return volume_end_change (
-    v, remove_leg (v, (struct removal){ REMOVAL_REPLACED, .slot = slot }, error));
+    v, remove_leg (v, (struct removal){ REMOVAL_REPLACED, .slot = slot }, NULL, error));
 }
 
 /* Begin a command that takes the vote of the witness at LOCATION. */
@@ -560,7 +560,8 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
   const int slot = begin (v, c, error);
   const unsigned int quorum = slot >= 0 ? dm_log_quorum (v->log) : 0;
-  if (slot < 0 || !remove_leg (v, (struct removal){ REMOVAL_NAMED, slot, .cmd = &c->cmd }, error))
+  if (slot < 0 ||
+      !remove_leg (v, (struct removal){ REMOVAL_NAMED, slot, .cmd = &c->cmd }, c, error))
     return volume_end_change (v, false);
   remark_on_quorum (v, quorum, &c->cmd);
   return volume_end_change (v, true);
@@ -568,14 +569,14 @@ volume_leg_remove (struct volume *v, struct volume_change *c, char **error)
 
 /* Keep the leg, and remove its successor. */
 static bool
-cancel_replace (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)
+cancel_replace (struct volume *v, unsigned int slot, struct volume_change *c, char **error)
 {
   const int other = dm_mirror_find_replacement (v->mirror, slot);
 
   if (other < 0)
     return refuse (error, "region '%s' is not being replaced", dm_mirror_leg_id (v->mirror, slot));
-  return remove_leg (v, (struct removal){ REMOVAL_SUCCESSOR, other, .replaced = slot, .cmd = cmd },
-                     error);
+  return remove_leg (
+    v, (struct removal){ REMOVAL_SUCCESSOR, other, .replaced = slot, .cmd = &c->cmd }, c, error);
 }
 
 /* The leg that is replaced is removed later, when no command can tell of this (Q13). */
@@ -614,7 +615,7 @@ volume_leg_replace (struct volume *v, struct volume_change *c, char **error)
     remark_on_split_brain (v, slot, &c->cmd);
   if (c->to != NULL)
     return volume_end_change (v, add_member (v, c->to, number, vote, c, error));
-  return volume_end_change (v, cancel_replace (v, slot, &c->cmd, error));
+  return volume_end_change (v, cancel_replace (v, slot, c, error));
 }
 
 /* For commands that would move a machine's leg without its vote. */

@@ -319,6 +319,7 @@ snapshots_as_variant (struct volume *volume)
     message_put (&object, "instant", message_time (s->entry.id * (NSEC_PER_SEC / 1000)));
     message_put (&object, "state", message_string (s->state));
     message_put (&object, "size", g_variant_new_uint64 (s->entry.sectors * DM_IO_SECTOR_SIZE));
+    message_put (&object, "damaged", g_variant_new_boolean (s->entry.state == CATALOG_DAMAGED));
     message_put (&object, "copies", g_variant_new_uint64 (s->copies));
     message_put (&object, "room", s->room >= 0 ? g_variant_new_uint64 (s->room) : message_null ());
     message_put (&object, "export", message_string (export));
@@ -332,6 +333,8 @@ snapshots_as_variant (struct volume *volume)
   message_put (&all, "left", g_variant_new_uint64 (status.left));
   message_put (&all, "failure", message_string (status.failure));
   message_put (&all, "to_copy", g_variant_new_uint64 (status.to_copy));
+  message_put (&all, "to_verify", g_variant_new_uint64 (status.to_verify));
+  message_put (&all, "verified", g_variant_new_uint64 (status.verified));
   message_put (&all, "revision", g_variant_new_uint64 (1));
   return g_variant_builder_end (&all);
 }

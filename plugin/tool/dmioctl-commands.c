@@ -67,6 +67,8 @@ change (GIOStream *stream, const char *key, const char *value, const char *to, c
     message_put (&params, "full", g_variant_new_boolean (TRUE));
   if (options.overwrite)
     message_put (&params, "overwrite", g_variant_new_boolean (TRUE));
+  if (options.cancel || strcmp (options.method, "remove") == 0)
+    message_put (&params, "attended", g_variant_new_boolean (TRUE));
   return call_confirmed (stream, options.method, g_variant_builder_end (&params), yes_means);
 }
 

@@ -23,6 +23,8 @@ for n in {1..20}; do
 done
 grep 'no room' said
 
+mkdir moved
+dmioctl snapshot use moved
 change 'write -P 1 0 4k'
 dmioctl snapshot rollback --yes "m@${long}1"
 is_current first

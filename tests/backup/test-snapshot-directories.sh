@@ -13,6 +13,7 @@
 . "$srcdir/backup/backup.sh"
 is_root || skip "loop devices need root"
 requires mkfs.ext4 e2fsprogs
+requires mkfs.xfs xfsprogs
 set -x
 
 random_file instant 1048576
@@ -191,3 +192,27 @@ mv elsewhere/old.dmpoints empty
 dmioctl start m
 snapshot_is one instant
 dmioctl stop m
+dmioctl destroy --yes m
+dmioctl destroy --yes test
+
+# A label that cannot be rebuilt on a full disk is rebuilt later.
+mount_new clones 300M xfs
+dmioctl create m --from instant clones/a
+dmioctl snapshot create s
+scribble clones/a.dmpoints/s.*.dmbackup 100
+fallocate -l "$(($(df -B1 --output=avail clones | tail -1) - 500000))" clones/filler
+! snapshot_is s instant || die "the disk is not full"
+truncate -s 0 clones/filler
+snapshot_is s instant
+dmioctl snapshot delete s
+
+# A clone is read back where the leg was written, even with the same data.
+change 'write -P 1 0 1M'
+dmioctl snapshot create --keep 1
+change 'write -P 1 0 1M'
+dmioctl stop
+decay clones/a 8192
+dmioctl start
+exits 2 damaged snapshot create --keep 1
+[ "$(status m '.snapshots.list[].state' | xargs)" = 'whole damaged' ]
+dmioctl stop

@@ -64,14 +64,18 @@ for machine in x z spare; do
   scribble $machine/m/leg.img.dmpoints/one.*.img 1048576
 done
 exits 0 "damaged snapshot 'one'" machine prune --yes
+
+# A retired replica that returns mends it.
+stop_named y
 on here
 dmioctl start m
 dmioctl scrub start --wait || snapshots_are 'one damaged 3'
-exits 0 "damaged snapshot 'one'" machine prune --yes
-cp y/m/leg.img.dmpoints/one.*.img x/m/leg.img.dmpoints
-dmioctl scrub start --wait
-snapshots_are 'one whole 3'
 dmioctl stop m
+boot y
+exits 0 "damaged snapshot 'one'" machine prune --yes
+exits 1 "damaged snapshot 'one'" machine drain "$(at y)"
+dmioctl heal
+same first {x,z,spare}/m/leg.img.dmpoints/one.*.img
 on there
 dmioctl machine prune --yes
 [ ! -e y/m ]
@@ -93,6 +97,23 @@ dmioctl machine prune --yes
 snapshot_is one first
 dmioctl destroy --data --yes m
 [ -z "$(find x z spare -name '*.img*')" ]
+
+# After a restart the damage is listed only roughly.  That costs no block on which the legs agree.
+dmioctl create m --no-integrity --from first "$(at x)" "$(at y)" "$(at z),witness"
+for n in {0..19}; do
+  scribble x/m/leg.img $((n * 8192))
+done
+exits 2 . scrub start --wait
+dmioctl restart m
+exits 2 damaged snapshot create rough
+for n in {0..19}; do
+  bounded qemu-io -r -f raw -c "read $((n * 8 + 4))k 4k" "$(dmioctl uri m@rough)"
+done
+exits 2 'still damaged' snapshot rollback --yes rough
+dmioctl snapshot delete rough
+dmioctl scrub start --repair-from 1 --wait
+serves m first
+dmioctl destroy --data --yes m
 
 # S8: only a machine that is away may have the record.
 dmioctl create m --size 4M "$(at x)" "$(at y)" "$(at z)"

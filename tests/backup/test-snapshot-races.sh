@@ -43,6 +43,22 @@ change 'write -P 1 0 64k'
 dmioctl wait
 dmioctl snapshot create --dir kept s
 
+is_verifying ()
+{
+  [ "$(status m .snapshots.to_verify)" -gt 0 ]
+}
+
+# The status shows a verification, which ends with its command.
+hold_verification "${no_aslr[@]}" "$DMIOCTL" remove 1
+is_verifying
+kill "$held"
+! wait "$held" || die "the removal has not waited"
+rm read.gate
+wait_for eval '! is_verifying'
+[ "$(status m .snapshots.verified)" -gt 0 ]
+dmioctl restart
+[ "$(status m '.legs | length')" -eq 3 ]
+
 hold_verification exits 1 'needed for quorum' remove 1
 dmioctl remove 2
 end_verification

@@ -69,27 +69,90 @@ done
 dmioctl stop
 decay legs/a 8192
 dmioctl start
-if cp --reflink=always instant clone; then # a clone is not read back
-  ! change 'read 8k 4k' || die "rot is served"
-fi
 for _ in 1 2; do
   exits 2 damaged snapshot create --keep 1
   states_are 'whole damaged'
 done
 
-# A rollback to the damaged one loses only that block, whatever it holds now.
-for written in '12k 500k' '0 1M'; do
-  change "write -P 2 $written"
-  exits 2 'cannot be read until' snapshot rollback --yes "$(status m '.snapshots.list[-1].name')"
-  cmp -i 12288 instant legs/a
-  ! change 'read 8k 4k' || die "the lost block is served"
-  crash_server
-  dmioctl start
-  change 'read 0 8k' 'read 12k 1012k'
-  exits 2 . scrub start --repair --wait
-  ! change 'read 8k 4k' || die "the lost block is served after a crash"
+# A rollback to the damaged one leaves that block alone, and is refused once it is written.
+damaged=$(status m '.snapshots.list[-1].name')
+cp legs/a rotten
+change 'write -P 2 12k 500k'
+exits 2 'still damaged' snapshot rollback --yes "$damaged"
+same rotten legs/a
+! change 'read 8k 4k' || die "the lost block is served"
+for byte in 0 3; do
+  change "write -P $byte 0 1M"
+  exits 1 'lacks the block at offset 8192.*--salvage' snapshot rollback --yes "$damaged"
+  change "read -P $byte 0 1M"
 done
-change 'write -P 3 8k 4k' 'read -P 3 8k 4k'
 dmioctl snapshot create --keep 1
 states_are whole
+dmioctl destroy --data --yes m
+
+# So the leg that has it can still cure it.
+dmioctl create m --from instant legs/c legs/d
+dmioctl fail 1
+decay legs/c 8192
+! change 'read 8k 4k' || die "rot is served"
+exits 2 damaged snapshot create s
+change 'write -P 2 12k 500k'
+exits 2 'still damaged' snapshot rollback --yes s
+dmioctl add 1
+wait_for is_current instant
+dmioctl destroy --data --yes m
+
+# Folders that have moved make up for each other, even without a right label.
+dmioctl create m --from instant legs/c legs/d
+dmioctl snapshot create s
+change 'write -P 2 0 1M'
+dmioctl stop
+mkdir moved
+mv legs/[cd].dmpoints moved
+scribble moved/c.dmpoints/s.*.img 8192
+scribble moved/c.dmpoints/s.*.dmbackup 100
+scribble moved/d.dmpoints/s.*.dmbackup 100
+dmioctl start
+dmioctl snapshot use moved
+wait_for snapshots_are 's whole 3'
+snapshot_is s instant
+dmioctl destroy --data --yes m
+
+# A replace is stuck at the older snapshot.  Its cancellation mends the newer from the new leg.
+dmioctl create m --from instant legs/e
+dmioctl snapshot create older
+dmioctl snapshot create newer
+change 'write -P 2 0 1M'
+mkdir -p "legs/f.dmpoints/$(basename legs/e.dmpoints/older.*.img)"
+dmioctl replace --create 0 legs/f
+wait_for snapshots_are 'older whole 1 newer whole 2'
+scribble legs/e.dmpoints/newer.*.img 8192
+dmioctl replace --cancel 0
+same instant legs/e.dmpoints/newer.*.img
+dmioctl destroy --data --yes m
+
+# Beyond 224 ranges the list of a snapshot has sound blocks, too.  They can be salvaged.
+random_file larger 2097152
+dmioctl create m --from larger legs/e
+dmioctl stop
+touch -r legs/e stamp
+for n in {0..229}; do
+  echo "write -P 0 $((n * 8 + 4))k 4k"
+done | bounded qemu-io -f raw -t unsafe legs/e > /dev/null
+touch -r stamp legs/e
+dmioctl start
+! change 'read 0 2M' || die "rot is served"
+exits 2 damaged snapshot create s
+restores m@s legs/e --salvage
+dmioctl destroy --data --yes m
+
+# A whole snapshot on an absent disk does not give way to a damaged one.
+dmioctl create m --from instant legs/c
+dmioctl snapshot create --keep 1
+dmioctl stop
+mv legs/c.dmpoints absent
+decay legs/c 8192
+dmioctl start
+exits 2 damaged snapshot create --keep 1
+states_are 'missing damaged'
 dmioctl stop

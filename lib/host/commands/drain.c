@@ -447,9 +447,16 @@ check_snapshots (const struct drain *d)
   for (unsigned int i = 0; s != NULL && i < d->all->volumes->len; i++) {
     const struct inventory_volume *v = d->all->volumes->pdata[i];
     const struct inventory_place at = { d->machine, survey_find (s, v->name) };
-    g_autofree char *name =
-      at.replica != NULL && replicas_is_former_leg (v, at) ? replicas_find_only_copy (v, at) : NULL;
+    const bool is_former = at.replica != NULL && replicas_is_former_leg (v, at);
+    g_autofree char *name = is_former ? replicas_find_only_copy (v, at) : NULL;
+    g_autofree char *damaged =
+      is_former && name == NULL ? replicas_find_damaged (v, at, true) : NULL;
 
+    if (damaged != NULL)
+      host_fail (d->host,
+                 "%s may have blocks that the damaged snapshot '%s' of volume '%s' lacks; use "
+                 "'dmioctl heal' or delete that snapshot, and run this command again",
+                 d->address, damaged, v->name);
     if (name != NULL)
       host_fail (d->host,
                  "%s has the only copy of snapshot '%s' of volume '%s'; use 'dmioctl heal', and "

@@ -138,9 +138,15 @@ refuse_full (const struct lack *lack, char **error)
 }
 
 static bool
+snapshots_need_server (const struct inventory_volume *v)
+{
+  return replicas_lack_snapshot (v) || replicas_may_mend_snapshot (v);
+}
+
+static bool
 is_whole (const struct inventory_volume *v)
 {
-  return inventory_is_whole (v) && !replicas_lack_snapshot (v);
+  return inventory_is_whole (v) && !snapshots_need_server (v);
 }
 
 /* A server that runs may not have noticed what its snapshots lack. */
@@ -149,7 +155,7 @@ open_server (const struct host *host, const struct inventory_volume *v, char **e
 {
   g_autoptr (Callee) c = callee_open (host, v, error);
   g_autoptr (GVariant) status =
-    c != NULL && replicas_lack_snapshot (v) ? callee_call (c, "snapshot_list", NULL, error) : NULL;
+    c != NULL && snapshots_need_server (v) ? callee_call (c, "snapshot_list", NULL, error) : NULL;
 
   return *error == NULL ? g_steal_pointer (&c) : NULL;
 }

@@ -79,7 +79,8 @@ has_only_snapshot (const struct host *host, const struct inventory *all, struct 
                                        inventory_volume (all, survey_uuid (at.replica)) :
                                        NULL;
   g_autofree char *name = v != NULL ? replicas_find_only_copy (v, at) : NULL;
-  g_autofree char *damaged = v != NULL && name == NULL ? replicas_find_damaged (v, at) : NULL;
+  g_autofree char *damaged =
+    v != NULL && name == NULL ? replicas_find_damaged (v, at, false) : NULL;
 
   if (name != NULL)
     host_note (host,
@@ -87,11 +88,11 @@ has_only_snapshot (const struct host *host, const struct inventory *all, struct 
                "or delete it",
                at.replica->name, at.machine->address, name);
   if (damaged != NULL)
-    host_note (
-      host,
-      "%s on %s stays, as it may have blocks that the damaged snapshot '%s' lacks; save the "
-      "image in its directory leg.img" POINTS_FOLDER ", and then delete that snapshot",
-      at.replica->name, at.machine->address, damaged);
+    host_note (host,
+               "%s on %s stays, as it may have blocks that the damaged snapshot '%s' lacks; if a "
+               "scrub does not mend that, save the image in its directory leg.img" POINTS_FOLDER
+               ", and then delete that snapshot",
+               at.replica->name, at.machine->address, damaged);
   return name != NULL || damaged != NULL;
 }
 

@@ -25,11 +25,11 @@ resync_lacks_sums (GVariant *status)
 }
 
 static uint64_t
-snapshots_to_copy (GVariant *status)
+snapshot_bytes (GVariant *status, const char *key)
 {
   g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
 
-  return value_get_number (snapshots, "to_copy");
+  return value_get_number (snapshots, key);
 }
 
 static bool
@@ -52,7 +52,7 @@ is_copying_snapshots (GVariant *status, const GPtrArray *legs)
     if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "in sync") != 0 ||
         !value_get_bool (legs->pdata[i], "reachable"))
       return false;
-  return snapshots_to_copy (status) > 0 &&
+  return snapshot_bytes (status, "to_copy") > 0 &&
          (has_problem (status, "snapshot-copying") || !has_problem (status, "snapshot-degraded"));
 }
 
@@ -85,7 +85,7 @@ count_left (GVariant *status, bool *is_copying)
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
   g_autoptr (GVariant) integrity = value_get_object (status, "integrity");
   g_autoptr (GVariant) health = value_get_object (status, "health");
-  uint64_t left = value_get_number (integrity, "to_fill") + snapshots_to_copy (status);
+  uint64_t left = value_get_number (integrity, "to_fill") + snapshot_bytes (status, "to_copy");
 
   *is_copying = false;
   for (unsigned int i = 0; i < legs->len; i++)
@@ -121,14 +121,15 @@ resync_await (struct callee *c, resync_test *is_done, const void *context, char 
 {
   const struct host *host = callee_host (c);
   int64_t moved_at = g_get_monotonic_time ();
-  uint64_t before = 0, most = 0;
+  uint64_t before = 0, verified = 0, most = 0;
 
   for (;;) {
     g_autoptr (GVariant) status = callee_call (c, "status", NULL, error);
     bool is_copying;
     const uint64_t left = count_left (status, &is_copying);
+    const uint64_t shown = left + snapshot_bytes (status, "to_verify");
 
-    if (is_copying || left < before)
+    if (is_copying || left < before || snapshot_bytes (status, "verified") > verified)
       moved_at = g_get_monotonic_time ();
     if (status == NULL || is_done (status, context) ||
         g_get_monotonic_time () - moved_at > patience (status)) {
@@ -136,9 +137,10 @@ resync_await (struct callee *c, resync_test *is_done, const void *context, char 
       return status != NULL && (is_done (status, context) || refuse_stall (status, error));
     }
     before = left;
-    most = MAX (most, left);
+    verified = snapshot_bytes (status, "verified");
+    most = MAX (most, shown);
     if (most > 0)
-      host->ops->progress (host->context, most - left, most);
+      host->ops->progress (host->context, most - shown, most);
     g_usleep (POLL_USEC);
   }
 }

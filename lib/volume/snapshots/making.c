@@ -206,22 +206,44 @@ write_saved (const struct transfer *t, unsigned int pieces)
   return folder_scatter (t->image->folder, m->files.image, (const char *)data->data, ranges);
 }
 
-/* Rot in a leg is copied, too, so a full copy is read back.  A clone shares such a block with the
- * older snapshots, and is read back only if another leg, but no other image, can make up for it.
+/* False if the leg shares the piece with an older snapshot.  A write of the same data ends that. */
+static bool
+is_changed (const struct making *m, const struct new_image *image, const struct piece *p)
+{
+  const struct extents before = m->previous.header.extents;
+  uint64_t own;
+
+  return m->previous.digests == NULL || before.each != m->label.header.extents.each ||
+         p->first + p->n > extents_count (before) ||
+         memcmp (m->previous.digests + p->first, m->label.digests + p->first,
+                 p->n * sizeof *m->label.digests) != 0 ||
+         folder_room (image->folder, FOLDER_BASE, p->count * DM_IO_SECTOR_SIZE,
+                      p->sector * DM_IO_SECTOR_SIZE, &own) != 0 ||
+         own > 0;
+}
+
+/* Rot in a leg is copied, too, so a full copy is read back.  A clone is read back if it is the only
+ * image, and another leg or an older snapshot may be better.  This is asked before it is made.
  */
 static bool
 is_trusted (const struct making *m, const struct new_image *image, const struct piece *p)
 {
+  if (!image->space.can_clone)
+    return false;
+  for (const struct new_image *other = m->images; other < m->images + m->n; other++)
+    if (other != image && other->error == 0)
+      return true;
+  return dm_mirror_count_legs (m->mirror) == 1 && !(m->has_previous && is_changed (m, image, p));
+}
+
+static bool
+reads_back (const struct making *m, const struct new_image *image, const struct piece *p)
+{
   uint64_t digests[PIECE_EXTENTS];
 
-  for (const struct new_image *other = m->images; other < m->images + m->n; other++)
-    if (image->space.can_clone && other != image && other->error == 0)
-      return true;
-  return (image->space.can_clone && dm_mirror_count_legs (m->mirror) == 1) ||
-         (folder_digests (image->folder, m->files.image,
-                          extents_offset (m->label.header.extents, 1), p->first, p->n,
-                          digests) == 0 &&
-          memcmp (digests, m->label.digests + p->first, p->n * sizeof *digests) == 0);
+  return folder_digests (image->folder, m->files.image, extents_offset (m->label.header.extents, 1),
+                         p->first, p->n, digests) == 0 &&
+         memcmp (digests, m->label.digests + p->first, p->n * sizeof *digests) == 0;
 }
 
 /* The pieces that the leg has right all the time, if it can be read. */
@@ -230,17 +252,19 @@ copy_from_leg (struct transfer *t)
 {
   const struct making *m = t->batch->making;
   g_autoptr (GArray) ranges = folder_ranges_new ();
-  unsigned int found = t->lacking & find_on_leg (t);
+  unsigned int found = t->lacking & find_on_leg (t), trusted = 0;
 
   for (unsigned int i = 0; i < t->batch->n; i++)
-    if (found >> i & 1)
+    if (found >> i & 1) {
+      trusted |= is_trusted (m, t->image, &t->batch->pieces[i]) ? 1U << i : 0;
       add_ranges (ranges, m, &t->batch->pieces[i]);
+    }
 
   int err = folder_copy (t->image->folder, m->files.image, FOLDER_BASE, ranges);
   found &= find_on_leg (t);
   err = err ?: write_saved (t, found);
   for (unsigned int i = 0; i < t->batch->n && err == 0; i++)
-    if (found >> i & 1 && is_trusted (m, t->image, &t->batch->pieces[i]))
+    if (found >> i & 1 && (trusted >> i & 1 || reads_back (m, t->image, &t->batch->pieces[i])))
       t->lacking &= ~(1U << i);
   return err != EIO ? err : 0;
 }

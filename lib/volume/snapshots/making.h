@@ -22,7 +22,9 @@ struct making {
   struct dm_mirror *mirror;
   struct catalog_entry entry;
   struct catalog_files files;
-  struct label label; /* see old_blocks_set_digest */
+  struct label label;    /* see old_blocks_set_digest */
+  bool has_previous;     /* an older snapshot is whole */
+  struct label previous; /* of the last such; it may have no digests */
   struct old_blocks *old_blocks;
   uint64_t hole; /* one more than the number of a range of HOLE_SECTORS that is one; or 0 */
   unsigned int losses, needed, n;

@@ -129,29 +129,49 @@ has_label (const struct snapshots *s, const GArray *places, const struct catalog
   return false;
 }
 
+/* A folder that has moved is still this mirror's, unlike that of its original (B12). */
+static bool
+store_label (struct snapshots *s, const struct place *p, struct folder *f,
+             const struct catalog_entry *e, const struct label *label)
+{
+  g_autoptr (Record) record = dm_log_record (s->v->log);
+  const bool is_foreign =
+    p->is_former && catalog_may_share_folder (record, dm_log_uuid (s->v->log), p->location);
+  const int err = is_foreign ? EPERM : copies_seal (f, e, label);
+
+  if (err == 0)
+    notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
+            "the label of snapshot '%s' at %s was damaged, and is rebuilt from its image", e->name,
+            p->location);
+  else
+    notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DEGRADED, -1, e->name,
+            "the label of snapshot '%s' at %s is damaged, and a new one cannot be stored: %s; mend "
+            "that, and run a scrub",
+            e->name, p->location, folder_strerror (err));
+  return err == 0;
+}
+
 /* Whoever then opens the snapshot reports a failure. */
-void
+bool
 copies_rebuild_label (struct snapshots *s, const struct catalog_entry *e)
 {
   g_autoptr (GArray) places = places_get (s);
+  bool is_possible = false;
 
   if (!catalog_is_readable (e) || s->v->params.readonly || has_label (s, places, e))
-    return;
+    return true;
   FOR_EACH_PLACE (p, places) {
     g_autoptr (Folder) f = place_open (s, p, false);
     struct label label = { snapshots_header (s, e), NULL };
-    const bool ok = p->is_listed && place_has (p, e) &&
-                    catalog_rebuild_label (&label, f, e, &s->is_stopping) &&
-                    copies_seal (f, e, &label) == 0;
+    const bool is_right = place_has (p, e) && catalog_rebuild_label (&label, f, e, &s->is_stopping);
+    const bool is_stored = is_right && store_label (s, p, f, e, &label);
 
     g_free (label.digests);
-    if (ok) {
-      notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
-              "the label of snapshot '%s' at %s was damaged, and is rebuilt from its image",
-              e->name, p->location);
-      return;
-    }
+    if (is_stored)
+      return true;
+    is_possible |= is_right;
   }
+  return !is_possible && snapshots_may_go_on (s, NULL);
 }
 
 /*----------------------------------------------------------------------
@@ -301,27 +321,57 @@ is_source (const struct snapshots *s, const struct place *place, const struct ca
   g_autoptr (Folder) f = place_open (s, place, true);
   uint64_t digest = DIGEST_UNKNOWN;
 
-  return (place->is_ready || !nbdev_is_uri (place->location)) &&
+  return (place->is_ready || (place->is_former && place_has (place, e)) ||
+          !nbdev_is_uri (place->location)) &&
          folder_digests (f, files.image, BACKUP_BLOCK, 0, 1, &digest) == 0 &&
          folder_digests (f, files.label, BACKUP_BLOCK, 0, 1, &digest) == 0 &&
          digest != DIGEST_UNKNOWN;
 }
 
+/* Returns whether the copy was noted so before. */
+static bool
+note_unverifiable (struct snapshots *s, const struct place *place, const struct catalog_entry *e,
+                   bool is)
+{
+  g_autofree char *key = place_key (place, e);
+
+  pthread_mutex_lock (&s->lock);
+  const bool was = g_hash_table_remove (s->unverifiable, key);
+  if (is)
+    g_hash_table_add (s->unverifiable, g_steal_pointer (&key));
+  pthread_mutex_unlock (&s->lock);
+  return was;
+}
+
+/* Attempts that fail again and again must not look like progress to those who wait. */
 static int
 repair_copy (struct snapshots *s, const struct place *place, const struct catalog_entry *e,
-             struct scrub_step *found)
+             const struct volume_change *change, struct scrub_step *found)
 {
+  const bool is_retry = note_unverifiable (s, place, e, false);
+  uint64_t left = e->sectors * DM_IO_SECTOR_SIZE;
+
+  __atomic_add_fetch (&s->to_verify, left, __ATOMIC_RELAXED);
+
   g_autoptr (Point) p = snapshots_open_entry (s, e, NULL);
   g_autoptr (Folder) f = place_open (s, place, false);
   int err = p != NULL ? repair_label (p, e, f, found) : EBADMSG;
-
   for (uint64_t i = 0; err == 0 && i < extents_count (p->label.header.extents);
-       i += batch_at (p, i))
+       i += batch_at (p, i)) {
+    const uint64_t bytes = MIN (left, FOLDER_MAX_WORK);
+
     if (has_data (p, i))
-      err = is_wanted (s, e, place) ?
+      err = is_wanted (s, e, place) && !snapshots_is_abandoned (change) ?
               repair_batch (s, p, f, catalog_files (e).image, i, false, found) :
               ECANCELED;
-  return err ?: folder_sync (f, catalog_files (e).image);
+    left -= bytes;
+    __atomic_sub_fetch (&s->to_verify, bytes, __ATOMIC_RELAXED);
+    __atomic_add_fetch (&s->verified_bytes, is_retry || err != 0 ? 0 : bytes, __ATOMIC_RELAXED);
+  }
+  __atomic_sub_fetch (&s->to_verify, left, __ATOMIC_RELAXED);
+  err = err ?: folder_sync (f, catalog_files (e).image);
+  note_unverifiable (s, place, e, err != 0 && err != ECANCELED);
+  return err;
 }
 
 /* A source may have been away during a part of the repair.  So it counts as merged only if it still
@@ -340,7 +390,7 @@ merge_into (struct snapshots *s, const GArray *places, const struct place *targe
   if (sources->len == 0)
     return;
 
-  const int err = repair_copy (s, target, e, &found);
+  const int err = repair_copy (s, target, e, NULL, &found);
   if (err != 0 && is_wanted (s, e, target))
     owner_message (&s->v->owner, "the copy of snapshot '%s' at %s cannot be repaired now: %s",
                    e->name, target->location, folder_strerror (err));
@@ -359,7 +409,7 @@ static bool
 merge_copies (struct snapshots *s, const struct catalog_entry *e)
 {
   g_autoptr (GArray) places = places_get (s);
-  bool are_right = true;
+  bool are_right = true, is_any = false;
 
   FOR_EACH_PLACE (p, places)
     if (p->is_ready && place_has (p, e) && is_wanted (s, e, p)) {
@@ -367,9 +417,12 @@ merge_copies (struct snapshots *s, const struct catalog_entry *e)
       places_note_merged (s, e, p->location, NO_SOURCE);
     }
   FOR_EACH_PLACE (p, places)
-    are_right &= places_are_merged (s, e, p->location, EVERY_SOURCE);
+    if (!p->is_former) {
+      are_right &= places_are_merged (s, e, p->location, EVERY_SOURCE);
+      is_any = true;
+    }
 
-  g_autoptr (Point) point = are_right ? snapshots_open_entry (s, e, NULL) : NULL;
+  g_autoptr (Point) point = is_any && are_right ? snapshots_open_entry (s, e, NULL) : NULL;
   const bool is_whole = point != NULL && point->label.header.damage.n == 0 &&
                         snapshots_set_state (s, e->id, CATALOG_WHOLE, NULL);
 
@@ -462,13 +515,13 @@ scrubbing_new (struct snapshots *s, const struct catalog_entry *e)
 {
   g_autoptr (GArray) places = places_survey (s);
   struct scrubbing *b = g_new (struct scrubbing, 1);
+  const bool awaits_label = !copies_rebuild_label (s, e);
 
-  copies_rebuild_label (s, e);
   *b =
     (struct scrubbing){ *e, snapshots_open_entry (s, e, NULL),
                         .folders = g_ptr_array_new_with_free_func ((GDestroyNotify)folder_free) };
   FOR_EACH_PLACE (p, places)
-    if (p->is_ready && place_has (p, e))
+    if (p->is_ready && place_has (p, e) && !awaits_label)
       g_ptr_array_add (b->folders, place_open (s, p, false));
   return b;
 }
@@ -526,9 +579,11 @@ covers_all_places (struct snapshots *s, const struct scrubbing *b)
   g_autoptr (GArray) places = places_survey (s);
   guint n = 0;
 
-  FOR_EACH_PLACE (p, places)
-    for (guint i = 0; i < b->folders->len; i++)
+  FOR_EACH_PLACE (p, places) {
+    n += p->is_former;
+    for (guint i = 0; i < b->folders->len && !p->is_former; i++)
       n += strcmp (folder_location (b->folders->pdata[i]), p->location) == 0;
+  }
   return n == places->len;
 }
 
@@ -578,7 +633,8 @@ repair_everywhere (struct snapshots *s, const struct catalog_entry *e, uint64_t 
 {
   g_autoptr (GArray) places = places_survey (s);
 
-  copies_rebuild_label (s, e);
+  if (!copies_rebuild_label (s, e))
+    return true;
 
   g_autoptr (Point) point = snapshots_open_entry (s, e, NULL);
   bool is_lost = false, is_repaired = false, are_all_seen = true;
@@ -641,13 +697,14 @@ copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
  */
 
 int
-copies_verify (struct snapshots *s, const struct place *place, const struct catalog_entry *e)
+copies_verify (struct snapshots *s, const struct place *place, const struct catalog_entry *e,
+               const struct volume_change *change)
 {
   struct scrub_step found = { .lost = 0 };
 
   copies_rebuild_label (s, e);
 
-  const int err = repair_copy (s, place, e, &found);
+  const int err = repair_copy (s, place, e, change, &found);
   if (err == 0 && found.repaired > 0)
     notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
             "the copy of snapshot '%s' at %s was damaged; %" PRIu64 " bytes are repaired", e->name,

@@ -171,7 +171,7 @@ bool
 snapshots_forget (struct snapshots *s, struct volume_change *change, char **error)
 {
   g_autofree char *location = find_recorded (s, change->what) ?: find_recorded (s, change->to);
-  struct spare_check check = { .since = clock_now () };
+  struct spare_check check = { change, .since = clock_now () };
 
   if (location == NULL)
     return refuse (error,

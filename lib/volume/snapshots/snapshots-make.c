@@ -31,6 +31,7 @@ making_free (struct making *m)
   for (unsigned int i = 0; i < m->n; i++)
     folder_free (m->images[i].folder);
   g_free (m->label.digests);
+  g_free (m->previous.digests);
   g_free (m);
 }
 
@@ -259,11 +260,19 @@ exclude_early_releases (struct snapshots *s, struct command_context *cmd, char *
          refuse (error, "the log cannot be written; 'dmioctl status' shows why");
 }
 
-/* The client may have thawed what it had frozen. */
-static bool
-is_abandoned (const struct volume_change *change)
+/* Only the clone of a single leg needs it.  If it cannot be read, all counts as changed. */
+static void
+read_previous (const struct snapshots *s, struct making *m)
 {
-  return change->is_abandoned != NULL && change->is_abandoned (change);
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+  const struct catalog_entry *last = NULL;
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    last = e->state == CATALOG_WHOLE ? e : last;
+  m->has_previous = last != NULL;
+  if (last != NULL && dm_mirror_count_legs (m->mirror) == 1 && m->images->error == 0 &&
+      m->images->space.can_clone)
+    catalog_read_label (&m->previous, m->images->folder, last);
 }
 
 /* Whatever fails after the entry is recorded, the job tells of it. */
@@ -276,7 +285,7 @@ begin (struct snapshots *s, struct volume_change *change, GPtrArray *obsolete, c
 
   set_making_id (s, m->entry.id);
   if (!check_room (s, m, cmd, error) || !exclude_early_releases (s, cmd, error) ||
-      (is_abandoned (change) && !refuse (error, ABANDONED)) ||
+      (snapshots_is_abandoned (change) && !refuse (error, ABANDONED)) ||
       !record_begin (s, &m->entry, obsolete, change, error)) {
     set_making_id (s, 0);
     making_free (m);
@@ -286,6 +295,7 @@ begin (struct snapshots *s, struct volume_change *change, GPtrArray *obsolete, c
     image->error =
       image->error ?:
         folder_create (image->folder, m->files.image, m->entry.sectors * DM_IO_SECTOR_SIZE);
+  read_previous (s, m);
   m->losses = digest_losses (m->mirror);
   m->label.header.instant = clock_date ();
   m->old_blocks = old_blocks_new (m->mirror, m->label.header.extents, m->label.digests,
@@ -293,7 +303,7 @@ begin (struct snapshots *s, struct volume_change *change, GPtrArray *obsolete, c
   trackers_set_old_blocks (s->v->trackers, m->old_blocks);
   if (dm_mirror_sectors (m->mirror) != m->entry.sectors)
     old_blocks_abandon (m->old_blocks, "the volume has grown meanwhile");
-  if (is_abandoned (change))
+  if (snapshots_is_abandoned (change)) /* the client may have thawed what it had frozen */
     old_blocks_abandon (m->old_blocks, ABANDONED);
   __atomic_store_n (&s->making, m, __ATOMIC_RELEASE);
   job_schedule (s->maker, JOB_NOW);

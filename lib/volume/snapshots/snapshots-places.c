@@ -136,6 +136,20 @@ place_lacks (const struct place *p, const struct catalog_entry *e)
   return catalog_is_readable (e) && !p->is_former && !place_has (p, e);
 }
 
+bool
+place_covers (struct snapshots *s, const struct place *p, const char *source,
+              const struct catalog_entry *e)
+{
+  return place_has (p, e) &&
+         (e->state != CATALOG_DAMAGED || places_are_merged (s, e, p->location, source));
+}
+
+char *
+place_key (const struct place *p, const struct catalog_entry *e)
+{
+  return g_strdup_printf ("%" PRIu64 " %s", e->id, p->location);
+}
+
 unsigned int
 places_count (const GArray *places, const struct catalog_entry *e)
 {
@@ -274,19 +288,29 @@ places_remove (struct snapshots *s, const struct catalog_entry *e)
   return any;
 }
 
-/* A former place that could not be listed may have any snapshot. */
+/* True if no copy that stays is known to have all that SOURCE has; with NULL, if none stays. */
 static bool
-is_needed (const struct place *former, const GArray *places, const GArray *catalog)
+needs_source (struct snapshots *s, const GArray *places, const char *source,
+              const struct catalog_entry *e)
 {
-  FOR_EACH_SNAPSHOT (e, catalog) {
-    bool is_elsewhere = false;
+  FOR_EACH_PLACE (p, places)
+    if (!p->is_former && (source != NULL ? place_covers (s, p, source, e) : place_has (p, e)))
+      return false;
+  return true;
+}
 
-    FOR_EACH_PLACE (p, places)
-      is_elsewhere |= !p->is_former && place_has (p, e);
-    if (!is_elsewhere && (former->is_former && former->files == NULL ? catalog_is_readable (e) :
-                                                                       place_has (former, e)))
+/* A former place that could not be listed may have any snapshot.  It may also hang, so damage is no
+ * reason to keep it.
+ */
+static bool
+is_needed (struct snapshots *s, const struct place *former, const GArray *places,
+           const GArray *catalog)
+{
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (former->is_former && former->files == NULL ?
+          catalog_is_readable (e) && needs_source (s, places, NULL, e) :
+          place_has (former, e) && needs_source (s, places, former->location, e))
       return true;
-  }
   return false;
 }
 
@@ -329,40 +353,60 @@ read_own_header (const struct snapshots *s, const struct place *p, const char *l
 }
 
 static bool
-is_missing (const GArray *places, const struct catalog_entry *e)
-{
-  return catalog_is_readable (e) && places_count (places, e) == 0;
-}
-
-static bool
-is_any_missing (const GArray *places, const GArray *catalog)
+needs_search (struct snapshots *s, const GArray *places, const GArray *catalog)
 {
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (is_missing (places, e))
+    if (catalog_is_readable (e) && needs_source (s, places, EVERY_SOURCE, e))
       return true;
   return false;
 }
 
+/* True if the name of the folder, or any label in it, is that of another volume. */
+static bool
+shows_other_volume (const struct snapshots *s, const struct place *p, struct folder *f)
+{
+  const char *uuid = dm_log_uuid (s->v->log);
+  g_autofree char *name = g_path_get_basename (p->location),
+                  *start = g_strndup (name, strlen (uuid));
+  struct backup_header h;
+
+  for (char **file = p->files; *file != NULL; file++)
+    if (g_str_has_suffix (*file, BACKUP_SIDECAR) && label_read_header (&h, f, *file, 0) == 0 &&
+        strcmp (h.uuid, uuid) != 0)
+      return true;
+  return g_uuid_string_is_valid (start) && strcmp (start, uuid) != 0;
+}
+
 /* Timers can give the snapshots of two volumes the same name and id. */
+static bool
+is_own_copy (const struct snapshots *s, const struct place *p, const struct catalog_entry *e)
+{
+  g_autoptr (Folder) f = place_open (s, p, true);
+  struct backup_header h;
+  const int err = label_read_header (&h, f, catalog_files (e).label, 0);
+
+  return err == 0 ? strcmp (h.uuid, dm_log_uuid (s->v->log)) == 0 :
+                    (err == EBADMSG || err == EIO) && !shows_other_volume (s, p, f);
+}
+
 static void
-search_folder (const struct snapshots *s, GArray *places, const GArray *catalog, char *location)
+search_folder (struct snapshots *s, GArray *places, const GArray *catalog, char *location)
 {
   if (!g_str_has_suffix (location, POINTS_FOLDER) || has_place (places, location))
     return;
 
   g_auto (GStrv) files = places_list (location, s->timeout);
   const struct place found = { location, -1, .is_former = true, .files = files };
-  struct backup_header h;
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (is_missing (places, e) && place_has (&found, e) &&
-        read_own_header (s, &found, catalog_files (e).label, &h))
+    if (catalog_is_readable (e) && place_has (&found, e) && needs_source (s, places, location, e) &&
+        is_own_copy (s, &found, e))
       add_place (places, found);
 }
 
 /* The directory of the folder OWN may have one that was moved, or that of this mirror's original.
  */
 static void
-search_directory (const struct snapshots *s, GArray *places, const GArray *catalog, const char *own)
+search_directory (struct snapshots *s, GArray *places, const GArray *catalog, const char *own)
 {
   g_autofree char *directory = g_path_get_dirname (own);
   g_autoptr (GDir) dir = g_dir_open (directory, 0, NULL);
@@ -526,10 +570,10 @@ places_survey (struct snapshots *s)
     add_place (places, *p);
   }
   FOR_EACH_PLACE (p, before)
-    if (!has_place (places, p->location) && is_needed (p, places, catalog))
+    if (!has_place (places, p->location) && is_needed (s, p, places, catalog))
       keep_former (s, places, p->location);
   FOR_EACH_PLACE (p, found)
-    if (p->slot < 0 && p->is_listed && is_any_missing (places, catalog))
+    if (p->slot < 0 && p->is_listed && needs_search (s, places, catalog))
       search_directory (s, places, catalog, p->location);
   FOR_EACH_SNAPSHOT (e, catalog)
     if (e->state == CATALOG_DELETED && is_tidy && e->id != making_id &&
@@ -559,7 +603,7 @@ take_inventory (const struct volume *v)
   return inventory_take ((const char *const *)addresses, SEARCH_TIMEOUT);
 }
 
-/* It is read while it has a snapshot that all places lack.  False if it cannot be listed. */
+/* It is read while it may have what all places lack.  False if it cannot be listed. */
 static bool
 add_former (struct snapshots *s, const char *location)
 {
@@ -598,7 +642,7 @@ places_survey_with_retired (struct snapshots *s, bool *is_awaited)
 {
   g_autoptr (GArray) places = places_survey (s), catalog = snapshots_catalog (s);
   const bool searches =
-    is_any_missing (places, catalog) && can_search (s) && snapshots_may_go_on (s, NULL);
+    needs_search (s, places, catalog) && can_search (s) && snapshots_may_go_on (s, NULL);
   if (searches)
     *is_awaited = !add_former_legs (s);
   __atomic_store_n (&s->is_search_due, false, __ATOMIC_RELAXED);

@@ -49,9 +49,10 @@ struct snapshots {
   struct snapshot_readers *readers;
   struct snapshot_leases *leases;
 
-  bool is_stopping;   /* atomic, as are the next four */
+  bool is_stopping;   /* atomic, as are the next five */
   bool is_search_due; /* a command waits for the copier to look on former legs */
-  uint64_t left, copied;
+  uint64_t left, copied, to_verify, verified_bytes;
+  unsigned int cancels;            /* of replaces, which are verifying */
   struct making *making;           /* handed to the maker */
   struct scrubbing *scrubbing;     /* the scrub's */
   uint64_t retry_nsec, measure_at; /* the copier's */
@@ -59,14 +60,15 @@ struct snapshots {
   /* In this order, and before the lock of the record.  They are held over I/O. */
   pthread_mutex_t command_lock, repair_lock, survey_lock;
 
-  pthread_mutex_t lock; /* owns the rest; only that of the log is taken under it */
-  GArray *places;       /* as they were seen last */
-  GHashTable *rooms;    /* bytes by id */
-  GHashTable *merged;   /* a set: see places_note_merged */
-  GHashTable *verified; /* clock_now by copy: see snapshots-spare.c */
-  uint64_t followed_at; /* clock_now of the last snapshots_follow_legs */
-  uint64_t making_id;   /* or 0 */
-  uint64_t failed_id;   /* the last that this server has left incomplete; or 0 */
+  pthread_mutex_t lock;     /* owns the rest; only that of the log is taken under it */
+  GArray *places;           /* as they were seen last */
+  GHashTable *rooms;        /* bytes by id */
+  GHashTable *merged;       /* a set: see places_note_merged */
+  GHashTable *verified;     /* clock_now by copy: see snapshots-spare.c */
+  GHashTable *unverifiable; /* the set of copies whose last verification has failed */
+  uint64_t followed_at;     /* clock_now of the last snapshots_follow_legs */
+  uint64_t making_id;       /* or 0 */
+  uint64_t failed_id;       /* the last that this server has left incomplete; or 0 */
   char *failure, *copy_failure;
   char *ending;     /* the snapshot of the rollback whose end is being recorded, or NULL */
   GSList *requests; /* the rollbacks that can still be cancelled */
@@ -94,6 +96,8 @@ extern struct backup_header snapshots_header (const struct snapshots *s,
                                               const struct catalog_entry *e);
 extern void snapshots_measure (struct snapshots *s);
 extern bool snapshots_may_go_on (const struct snapshots *s, char **error);
+/* True if the client of CHANGE, which may be NULL, has hung up. */
+extern bool snapshots_is_abandoned (const struct volume_change *change);
 /* For repairs, which need no report of rot. */
 extern struct point *snapshots_open_entry (struct snapshots *s, const struct catalog_entry *e,
                                            char **error);
@@ -150,7 +154,7 @@ extern void directories_undo (struct snapshots *s, const struct directory_change
 
 /* List the places, remove the files of deleted snapshots, and set the health. */
 extern GArray *places_survey (struct snapshots *s);
-/* The same, with the retired replicas that have a snapshot which all other places lack.  This may
+/* The same, with the retired replicas that may have what all other places lack.  This may
  * wait for dead machines.  Sets *IS_AWAITED if any that was asked is away.
  */
 extern GArray *places_survey_with_retired (struct snapshots *s, bool *is_awaited);
@@ -178,6 +182,11 @@ extern void places_forget_merged (struct snapshots *s, const struct catalog_entr
 
 extern bool place_has (const struct place *p, const struct catalog_entry *e);
 extern bool place_lacks (const struct place *p, const struct catalog_entry *e);
+/* True if P has a copy to which that at the location SOURCE can add nothing. */
+extern bool place_covers (struct snapshots *s, const struct place *p, const char *source,
+                          const struct catalog_entry *e);
+/* Of a copy in a hash table, to be freed with g_free. */
+extern char *place_key (const struct place *p, const struct catalog_entry *e);
 extern unsigned int places_count (const GArray *places, const struct catalog_entry *e);
 /* IS_URGENT: clients wait for it. */
 extern struct folder *place_open (const struct snapshots *s, const struct place *p, bool is_urgent);
@@ -191,11 +200,13 @@ extern void copies_repair_at (struct snapshots *s, uint64_t id, uint64_t offset)
 /* DATA is what the copies have of an extent.  True if the volume has supplied what was wrong. */
 extern bool copies_complete_from_volume (struct dm_mirror *m, const struct point *p, uint64_t index,
                                          void *data);
-/* Read and repair the whole copy at PLACE.  Returns 0 or an errno. */
+/* Read and repair the whole copy at PLACE, until CHANGE is abandoned.  Returns 0 or an errno. */
 extern int copies_verify (struct snapshots *s, const struct place *place,
-                          const struct catalog_entry *e);
-/* If all labels are damaged, make one again from its image. */
-extern void copies_rebuild_label (struct snapshots *s, const struct catalog_entry *e);
+                          const struct catalog_entry *e, const struct volume_change *change);
+/* If all labels are damaged, make one again from its image.  False if that has to be tried again.
+ * The snapshot must not be recorded as damaged then, which would forbid it.
+ */
+extern bool copies_rebuild_label (struct snapshots *s, const struct catalog_entry *e);
 extern void copies_end_scrub (struct snapshots *s);
 extern job_fn copies_job;
 

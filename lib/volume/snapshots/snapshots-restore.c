@@ -6,6 +6,9 @@
 /* Makes the volume like a snapshot.  The checksums show which extents may differ; only those are
  * read, and only the blocks that differ are written (B13).  A rollback that cannot end leaves
  * nothing to serve, so a first pass only verifies, and counts the room.
+ *
+ * A block that the snapshot lacks is never written.  Only the first pass asks whether it may stay,
+ * since a leg that returns can cure it at any time, and a recorded rollback has to end.
  */
 
 #include <config.h>
@@ -26,6 +29,7 @@ struct budget {
   int64_t needed;
 };
 
+#define UNCHANGED "; nothing was changed, and 'dmioctl create --salvage --from' copies the rest"
 #define UNWRITABLE "the volume cannot be written; see whether its legs answer, and have room"
 
 struct restoring {
@@ -58,6 +62,12 @@ is_zero (const struct restoring *r, uint64_t index)
   const uint64_t bytes = extents_bytes (r->extents, index);
 
   return r->source.hole (&r->source, bytes, extents_offset (r->extents, index)) == bytes;
+}
+
+static bool
+lacks_block (const struct restoring *r, sector_t sector)
+{
+  return r->source.has_damage (&r->source, DM_SUM_BYTES, sector * DM_IO_SECTOR_SIZE);
 }
 
 /* The digest that the extent is to get; DIGEST_UNKNOWN if the snapshot lists damage there. */
@@ -123,6 +133,12 @@ digest_blocks_by_sums (const struct restoring *r, uint64_t index, uint64_t *dige
   return !extents_have_damage (r->s->v->mirror, sector, count);
 }
 
+static uint64_t
+digest_in (const struct extent *extent, sector_t at, sector_t count)
+{
+  return digest_of (extent->bytes > 0 ? extent->data + at * DM_IO_SECTOR_SIZE : NULL, count);
+}
+
 /* The same from the data, with DIGEST_UNKNOWN for damage, so that a rollback cures it.  Returns the
  * digest of the whole extent.
  */
@@ -130,31 +146,37 @@ static uint64_t
 digest_blocks_by_reading (const struct restoring *r, uint64_t index, uint64_t *digests)
 {
   struct dm_mirror *m = r->s->v->mirror;
-  const sector_t count = extents_sectors (r->extents, index);
+  const sector_t sector = index * r->extents.each, count = extents_sectors (r->extents, index);
   g_autofree char *why = NULL;
-  g_autofree struct extent *now = extents_are_hole (m, index * r->extents.each, count) ?
+  g_autofree struct extent *now = extents_are_hole (m, sector, count) ?
                                     extent_of_zeroes (r->extents, index) :
                                     extent_read (m, r->extents, index, &why);
+  bool are_known = now != NULL;
 
-  for (sector_t at = 0; at < count; at += DM_SUM_SECTORS)
-    *digests++ = now == NULL || extent_is_damaged_at (now, at) ?
-                   DIGEST_UNKNOWN :
-                   digest_of (now->bytes > 0 ? now->data + at * DM_IO_SECTOR_SIZE : NULL,
-                              MIN (DM_SUM_SECTORS, count - at));
-  return now != NULL && !extent_is_damaged (now) ? now->digest : DIGEST_UNKNOWN;
+  for (sector_t at = 0; at < count; at += DM_SUM_SECTORS) {
+    const sector_t n = MIN (DM_SUM_SECTORS, count - at);
+    const bool is_known =
+      now != NULL && !extent_is_damaged_at (now, at) && !extents_have_damage (m, sector + at, n);
+
+    *digests++ = is_known ? digest_in (now, at, n) : DIGEST_UNKNOWN;
+    are_known &= is_known;
+  }
+  return are_known ? now->digest : DIGEST_UNKNOWN;
 }
 
 static enum change
-change_at (const uint64_t *present, const char *data, uint64_t bytes, uint64_t at)
+change_at (const struct restoring *r, uint64_t index, const uint64_t *present, const char *data,
+           uint64_t at)
 {
-  const size_t n = MIN (DM_SUM_BYTES, bytes - at);
+  const size_t n = MIN (DM_SUM_BYTES, extents_bytes (r->extents, index) - at);
 
-  if (present[at / DM_SUM_BYTES] == digest_of (data + at, n / DM_IO_SECTOR_SIZE))
+  if (lacks_block (r, index * r->extents.each + at / DM_IO_SECTOR_SIZE) ||
+      present[at / DM_SUM_BYTES] == digest_of (data + at, n / DM_IO_SECTOR_SIZE))
     return SAME;
   return memory_is_zero (data + at, n) ? TO_ZERO : TO_DATA;
 }
 
-/* Rot does not matter in a block that the volume still has.  For ENODATA see list_lost. */
+/* Rot does not matter in a block that the volume still has. */
 static bool
 read_snapshot (const struct restoring *r, uint64_t index, char *data, char **error)
 {
@@ -165,10 +187,30 @@ read_snapshot (const struct restoring *r, uint64_t index, char *data, char **err
       copies_complete_from_volume (r->s->v->mirror, r->point, index, data))
     return true;
   return refuse (error, "the snapshot cannot be read near offset %" PRIu64 ": %s%s", offset,
-                 folder_strerror (err),
-                 r->budgets != NULL ?
-                   "; nothing was changed, and 'dmioctl create --salvage --from' copies the rest" :
-                   "");
+                 folder_strerror (err), r->budgets != NULL ? UNCHANGED : "");
+}
+
+/* Each block that the snapshot lacks has to be still damaged, or unchanged.  There DATA has what a
+ * read gave at the instant, or zeroes if that failed; so zeroes prove nothing.
+ */
+static bool
+check_lacking (const struct restoring *r, uint64_t index, const char *data, char **error)
+{
+  const sector_t sector = index * r->extents.each, count = extents_sectors (r->extents, index);
+  g_autofree struct extent *now = extent_read (r->s->v->mirror, r->extents, index, error);
+
+  for (sector_t at = 0; now != NULL && at < count; at += DM_SUM_SECTORS) {
+    const sector_t n = MIN (DM_SUM_SECTORS, count - at);
+    const uint64_t then = digest_of (data + at * DM_IO_SECTOR_SIZE, n);
+
+    if (lacks_block (r, sector + at) && !extent_is_damaged_at (now, at) &&
+        (then == digest_of (NULL, n) || then != digest_in (now, at, n)))
+      return refuse (error,
+                     "the snapshot is damaged: it lacks the block at offset %" PRIu64
+                     ", which may have been written since" UNCHANGED,
+                     (sector + at) * DM_IO_SECTOR_SIZE);
+  }
+  return now != NULL;
 }
 
 static bool
@@ -184,10 +226,13 @@ restore_extent (const struct restoring *r, uint64_t index, char **error)
   g_autofree char *data = memory_new (bytes);
   if (!read_snapshot (r, index, data, error))
     return false;
+  if (r->budgets != NULL && wanted_digest (r, index) == DIGEST_UNKNOWN &&
+      !check_lacking (r, index, data, error))
+    return false;
   for (uint64_t begin = 0, end = 0; begin < bytes; begin = end) {
-    const enum change change = change_at (present, data, bytes, begin);
+    const enum change change = change_at (r, index, present, data, begin);
 
-    while (end < bytes && change_at (present, data, bytes, end) == change)
+    while (end < bytes && change_at (r, index, present, data, end) == change)
       end = MIN (end + DM_SUM_BYTES, bytes);
     if (change != SAME && !apply (r, change == TO_DATA ? data + begin : NULL, end - begin,
                                   extents_offset (r->extents, index) + begin))
@@ -287,37 +332,26 @@ zero_skipped (const struct restoring *r, char **error)
       const sector_t sector = d->sector + at;
       const sector_t count = MIN (DAMAGE_BLOCK_SECTORS, r->extents.volume - sector);
 
-      if (!apply (r, NULL, count * DM_IO_SECTOR_SIZE, sector * DM_IO_SECTOR_SIZE))
+      if (!lacks_block (r, sector) &&
+          !apply (r, NULL, count * DM_IO_SECTOR_SIZE, sector * DM_IO_SECTOR_SIZE))
         return refuse (error, UNWRITABLE);
     }
   return true;
 }
 
-/* A listed block is served again once it matches its checksum (S7), so that is made wrong. */
+/* False if that list may be too full to split a range behind the blocks that stay in it. */
 static bool
-give_up_block (const struct volume *v, sector_t sector)
-{
-  const sector_t count = MIN (DM_SUM_SECTORS, dm_mirror_sectors (v->mirror) - sector);
-  const uint64_t wrong = ~dm_sum_of (NULL, count) | 1;
-  const struct dm_sum_run run = { sector / DM_SUM_SECTORS, 1, &wrong, DM_SUM_SURE };
-
-  return (!dm_sum_is_on (v->sums) || dm_sum_learn (v->sums, dm_sum_ticket (v->sums), &run, true)) &&
-         dm_mirror_give_up (v->mirror, sector, count);
-}
-
-/* What the volume had lost at the snapshot is lost after the rollback. */
-static bool
-list_lost (const struct restoring *r, char **error)
+can_zero_skipped (const struct restoring *r)
 {
   const struct backup_damage *d = &r->point->label.header.damage;
+  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
+  struct damage_range found;
+  unsigned int splits = 0;
 
+  dm_mirror_get_damage (r->s->v->mirror, list);
   for (const struct backup_range *range = d->ranges; range < d->ranges + d->n; range++)
-    for (sector_t at = 0; at < range->count; at += DM_SUM_SECTORS)
-      if (!give_up_block (r->s->v, range->sector + at))
-        return refuse (
-          error,
-          "the log cannot list the blocks that the snapshot lacks; see whether its copies answer");
-  return true;
+    splits += damage_find (list, range->sector + range->count, 1, 1U << DAMAGE_SKIPPED, &found);
+  return splits == 0 || extents_can_give_up (r->s->v->mirror, damage_count_skipped (list) + splits);
 }
 
 bool
@@ -329,7 +363,7 @@ restore_volume (struct snapshots *s, struct point *p, char **error)
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   struct dm_mirror_client client;
 
-  if (!zero_skipped (&r, error) || !restore_all (&r, error) || !list_lost (&r, error))
+  if (!zero_skipped (&r, error) || !restore_all (&r, error))
     return false;
 
   /* The first flush may tell of a loss from before the rollback. */
@@ -384,11 +418,8 @@ restore_check (struct snapshots *s, struct point *p, const bool *is_cancelled, c
     return refuse (error, "the volume cannot be written now, so nothing was changed; 'dmioctl "
                           "status' shows what to mend");
 
-  if (!extents_can_give_up (s->v->mirror, p->label.header.damage.n))
-    return refuse (
-      error, "the log cannot list the blocks that the snapshot lacks, so nothing was changed; %s",
-      dm_log_features (s->v->log) & DM_LOG_LOST_BLOCKS ? "'dmioctl create --from' copies the rest" :
-                                                         "use 'dmioctl upgrade' first");
+  if (!can_zero_skipped (&r))
+    return refuse (error, "the snapshot is damaged, and the list of lost blocks is full" UNCHANGED);
 
   bool ok = restore_all (&r, error);
   for (guint i = 0; i < budgets->len && ok; i++)

@@ -10,7 +10,6 @@
 #include <config.h>
 
 #include <errno.h>
-#include <inttypes.h>
 #include <string.h>
 
 #include "block-device/nbd/nbd-uri.h"
@@ -33,8 +32,7 @@ places_can_spare (struct snapshots *s, const GArray *places, const struct place 
   if (!may_take_copy (old, e))
     return true;
   FOR_EACH_PLACE (p, places)
-    if (p != old && place_has (p, e) &&
-        (e->state == CATALOG_WHOLE || places_are_merged (s, e, p->location, old->location)))
+    if (p != old && place_covers (s, p, old->location, e))
       return true;
   return false;
 }
@@ -42,12 +40,6 @@ places_can_spare (struct snapshots *s, const GArray *places, const struct place 
 /*----------------------------------------------------------------------
  * Verified copies
  */
-
-static char *
-key_of (const struct place *p, const struct catalog_entry *e)
-{
-  return g_strdup_printf ("%" PRIu64 " %s", e->id, p->location);
-}
 
 static bool
 keeps_copy (const struct place *p, const struct place *old, const struct catalog_entry *e)
@@ -63,7 +55,7 @@ is_verified (struct snapshots *s, const GArray *places, const struct place *old,
 
   pthread_mutex_lock (&s->lock);
   FOR_EACH_PLACE (p, places) {
-    g_autofree char *key = key_of (p, e);
+    g_autofree char *key = place_key (p, e);
     const uint64_t *when = g_hash_table_lookup (s->verified, key);
 
     is |= keeps_copy (p, old, e) && when != NULL && *when >= since;
@@ -75,16 +67,16 @@ is_verified (struct snapshots *s, const GArray *places, const struct place *old,
 /* Returns 0 or an errno. */
 static int
 verify_another (struct snapshots *s, const GArray *places, const struct place *old,
-                const struct catalog_entry *e)
+                const struct catalog_entry *e, const struct volume_change *change)
 {
   int err = ENOENT;
 
   FOR_EACH_PLACE (p, places)
-    if (keeps_copy (p, old, e) && (err = copies_verify (s, p, e)) == 0) {
+    if (keeps_copy (p, old, e) && (err = copies_verify (s, p, e, change)) == 0) {
       const uint64_t now = clock_now ();
 
       pthread_mutex_lock (&s->lock);
-      g_hash_table_insert (s->verified, key_of (p, e), g_memdup2 (&now, sizeof now));
+      g_hash_table_insert (s->verified, place_key (p, e), g_memdup2 (&now, sizeof now));
       pthread_mutex_unlock (&s->lock);
       return 0;
     }
@@ -103,27 +95,47 @@ find_place (const GArray *places, const char *location)
 }
 
 static bool
+verify_snapshot (struct snapshots *s, const GArray *places, const struct place *old,
+                 const struct catalog_entry *e, const struct spare_check *check, char **error)
+{
+  if (check->is_repeated)
+    return refuse (error, "the other copies of snapshot '%s' have changed meanwhile; try again",
+                   e->name);
+
+  const int err = verify_another (s, places, old, e, check->change);
+  if (!snapshots_may_go_on (s, error))
+    return false;
+  if (snapshots_is_abandoned (check->change))
+    return refuse (error, "the command has ended, so %s stays", old->location);
+  return err == 0 ||
+         refuse (error,
+                 "the other copies of snapshot '%s' may lack blocks that %s has (%s); mend "
+                 "that and try again, or delete that snapshot",
+                 e->name, old->location, folder_strerror (err));
+}
+
+/* A snapshot is counted here until its turn, and then by copies_verify. */
+static bool
 verify_listed (struct snapshots *s, const char *location, const struct spare_check *check,
                char **error)
 {
   g_autoptr (GArray) catalog = snapshots_catalog (s), places = places_get (s);
+  g_autoptr (GArray) due = g_array_new (TRUE, TRUE, sizeof (struct catalog_entry));
   const struct place *old = find_place (places, location);
+  bool ok = true;
 
-  FOR_EACH_SNAPSHOT (e, catalog) {
-    if (old == NULL || !may_take_copy (old, e) || is_verified (s, places, old, e, check->since))
-      continue;
-    if (check->is_repeated)
-      return refuse (error, "the other copies of snapshot '%s' have changed meanwhile; try again",
-                     e->name);
-
-    const int err = verify_another (s, places, old, e);
-    if (err != 0)
-      return refuse (error,
-                     "the other copies of snapshot '%s' may lack blocks that %s has (%s); mend "
-                     "that and try again, or delete that snapshot",
-                     e->name, location, folder_strerror (err));
+  if (old == NULL)
+    return true;
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (may_take_copy (old, e) && !is_verified (s, places, old, e, check->since)) {
+      g_array_append_vals (due, e, 1);
+      __atomic_add_fetch (&s->to_verify, e->sectors * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+    }
+  FOR_EACH_SNAPSHOT (e, due) {
+    __atomic_sub_fetch (&s->to_verify, e->sectors * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
+    ok = ok && verify_snapshot (s, places, old, e, check, error);
   }
-  return true;
+  return ok;
 }
 
 /* A schedule may have taken more snapshots during the first pass. */
@@ -214,6 +226,25 @@ earliest_for_replace (struct snapshots *s)
   return since;
 }
 
+/* One pass is enough, since later copies come from the places that stay.  A drain or rebuild waits
+ * only briefly for the answer; it leaves a retired replica, which is still searched and spared.
+ */
+static bool
+verify_for_cancel (struct snapshots *s, const struct place *successor, struct spare_check *check,
+                   char **error)
+{
+  const bool is_attended = check->change != NULL && check->change->is_abandoned != NULL;
+
+  if (check->is_repeated || !successor->is_listed ||
+      (!is_attended && nbdev_is_uri (successor->location)))
+    return true;
+  check->since = clock_now ();
+  __atomic_add_fetch (&s->cancels, 1, __ATOMIC_RELAXED);
+  const bool ok = verify_listed (s, successor->location, check, error);
+  __atomic_sub_fetch (&s->cancels, 1, __ATOMIC_RELAXED);
+  return ok;
+}
+
 static bool
 can_spare_leg (struct snapshots *s, unsigned int slot, struct spare_check *check, char **error)
 {
@@ -225,6 +256,8 @@ can_spare_leg (struct snapshots *s, unsigned int slot, struct spare_check *check
     old = p->slot == (int)slot ? p : old;
     successor = next >= 0 && p->slot == next ? p : successor;
   }
+  if (next >= 0 && __atomic_load_n (&s->cancels, __ATOMIC_RELAXED) > 0)
+    return false;
   /* A dead machine must not hold up a replace.  'machine prune' spares what only it has. */
   if (old == NULL ||
       (!old->is_listed && nbdev_is_uri (old->location) && (next >= 0 || old->is_successor)))
@@ -234,9 +267,11 @@ can_spare_leg (struct snapshots *s, unsigned int slot, struct spare_check *check
   if ((waits && successor != NULL && !have_followed (s, places, successor, error)) ||
       !are_elsewhere (s, places, old, waits, check, error) || (waits && snapshots_is_making (s)))
     return false;
+  if (old->is_successor)
+    return verify_for_cancel (s, old, check, error);
   if (!check->is_repeated) {
     check->since = next >= 0 ? earliest_for_replace (s) : clock_now ();
-    check->needs_copies = !old->is_successor && can_supply (s, old);
+    check->needs_copies = can_supply (s, old);
   }
   return !check->needs_copies || places_verify_others (s, old->location, check, error);
 }

@@ -88,6 +88,12 @@ snapshots_may_go_on (const struct snapshots *s, char **error)
          refuse (error, "the server is ending");
 }
 
+bool
+snapshots_is_abandoned (const struct volume_change *change)
+{
+  return change != NULL && change->is_abandoned != NULL && change->is_abandoned (change);
+}
+
 struct snapshots *
 snapshots_new (struct volume *v)
 {
@@ -102,6 +108,7 @@ snapshots_new (struct volume *v)
     .rooms = g_hash_table_new (NULL, NULL),
     .merged = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
     .verified = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free),
+    .unverifiable = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL),
   };
   pthread_mutex_init (&s->command_lock, NULL);
   pthread_mutex_init (&s->repair_lock, NULL);
@@ -113,11 +120,18 @@ snapshots_new (struct volume *v)
 }
 
 void
+snapshots_interrupt (struct snapshots *s)
+{
+  if (s != NULL)
+    __atomic_store_n (&s->is_stopping, true, __ATOMIC_RELAXED);
+}
+
+void
 snapshots_stop (struct snapshots *s)
 {
   if (s == NULL)
     return;
-  __atomic_store_n (&s->is_stopping, true, __ATOMIC_RELAXED);
+  snapshots_interrupt (s);
   job_stop (s->maker);
   make_job (s); /* gives up one that the job has not begun */
   job_stop (s->copier);
@@ -144,6 +158,7 @@ snapshots_free (struct snapshots *s)
   g_hash_table_destroy (s->rooms);
   g_hash_table_destroy (s->merged);
   g_hash_table_destroy (s->verified);
+  g_hash_table_destroy (s->unverifiable);
   g_free (s->failure);
   g_free (s->copy_failure);
   g_free (s);
@@ -338,6 +353,8 @@ snapshots_get_status (struct snapshots *s)
 
   const uint64_t copied = __atomic_load_n (&s->copied, __ATOMIC_RELAXED);
   status.to_copy -= copied < status.to_copy ? copied : 0;
+  status.to_verify = __atomic_load_n (&s->to_verify, __ATOMIC_RELAXED);
+  status.verified = __atomic_load_n (&s->verified_bytes, __ATOMIC_RELAXED);
   status.left = __atomic_load_n (&s->left, __ATOMIC_RELAXED);
   return status;
 }

@@ -23,6 +23,9 @@ extern struct snapshots *snapshots_new (struct volume *v);
 extern void snapshots_stop (struct snapshots *s);
 extern void snapshots_free (struct snapshots *s);
 
+/* The server is about to end: make the commands and jobs fail that take long.  S may be NULL. */
+extern void snapshots_interrupt (struct snapshots *s);
+
 /* These two return when they are recorded; a job does the rest.  With by_rule, an older
  * snapshot will be pruned, so the new one may borrow room in the log.
  */
@@ -67,10 +70,12 @@ struct snapshot_status {
 struct snapshots_status {
   GArray *list; /* struct snapshot_status */
   char **locations;
-  char *rollback;   /* the name of the snapshot, or NULL */
-  char *failure;    /* why the last snapshot or rollback has not ended, or NULL */
-  uint64_t left;    /* bytes that either has to go through */
-  uint64_t to_copy; /* bytes, for places that lack a copy */
+  char *rollback;     /* the name of the snapshot, or NULL */
+  char *failure;      /* why the last snapshot or rollback has not ended, or NULL */
+  uint64_t left;      /* bytes that either has to go through */
+  uint64_t to_copy;   /* bytes, for places that lack a copy */
+  uint64_t to_verify; /* bytes, in copies that are being verified or repaired */
+  uint64_t verified;  /* such bytes since the start, without attempts that follow a failure */
 };
 
 /* Waits for no I/O.  S may be NULL. */
@@ -90,8 +95,9 @@ extern void snapshots_leave_client (struct snapshots *s, bool is_local);
 extern void snapshots_review (struct snapshots *s, const struct dm_mirror_status *status);
 extern void snapshots_follow_legs (struct snapshots *s);
 
-/* What snapshots_can_spare remembers between its two calls.  All zero at first. */
+/* What snapshots_can_spare remembers between its two calls.  The caller sets the first field. */
 struct spare_check {
+  const struct volume_change *change; /* whose client may hang up; or NULL */
   bool is_repeated;
   bool needs_copies; /* the place answers, so others have to be verified */
   uint64_t since;    /* clock_now from which a verification counts */

@@ -38,11 +38,14 @@
 /* The clocks of two hosts may differ by so many seconds. */
 #define TOLERANCE 300
 
+/* One that is ABSENT was whole, but its disk may never return. */
+enum rank { INCOMPLETE, DAMAGED, ABSENT, WHOLE };
+
 struct timed {
   char name[NAME_LENGTH + 1];
   struct retention_point point;
   unsigned int setbacks; /* of the clock, before it was taken */
-  enum { INCOMPLETE, DAMAGED, WHOLE } state;
+  enum rank state;
   bool is_kept;
 };
 
@@ -129,6 +132,16 @@ get_snapshots (snapshot_ask *ask, const struct server *s)
   return value_get_object (status, "snapshots");
 }
 
+static enum rank
+rank_of (const char *state, bool is_damaged)
+{
+  if (strcmp (state, "whole") == 0)
+    return WHOLE;
+  if (strcmp (state, "incomplete") == 0)
+    return INCOMPLETE;
+  return strcmp (state, "missing") == 0 && !is_damaged ? ABSENT : DAMAGED;
+}
+
 /* Those up to LAST, unless that is NULL. */
 static GArray *
 list_timed (snapshot_ask *ask, const struct server *s, const struct timed *last)
@@ -140,9 +153,7 @@ list_timed (snapshot_ask *ask, const struct server *s, const struct timed *last)
   for (guint i = 0; i < all->len; i++) {
     const char *name = value_get_string (all->pdata[i], "name") ?: "",
                *state = value_get_string (all->pdata[i], "state") ?: "";
-    struct timed t = { .state = strcmp (state, "whole") == 0      ? WHOLE :
-                                strcmp (state, "incomplete") == 0 ? INCOMPLETE :
-                                                                    DAMAGED };
+    struct timed t = { .state = rank_of (state, value_get_bool (all->pdata[i], "damaged")) };
 
     g_strlcpy (t.name, name, sizeof t.name);
     if (parse_name (name, &t) && strcmp (state, "making") != 0 &&

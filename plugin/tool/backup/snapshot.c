@@ -373,8 +373,8 @@ command_snapshot_forget (char **arguments)
   g_autofree char *path = g_canonicalize_filename (given, NULL), *line = escape_line (path);
   AUTO_SERVER s = { .stream = connect_to_server (0) };
   GVariant *params = snapshot_server_is_revised (try_to_ask, &s) ?
-                       g_variant_new_parsed ("{'directory': %v, 'to': %v}", message_name (path),
-                                             message_name (real ?: path)) :
+                       g_variant_new_parsed ("{'directory': %v, 'to': %v, 'attended': <true>}",
+                                             message_name (path), message_name (real ?: path)) :
                        g_variant_new_parsed ("{'directory': %v}", message_name (real ?: path));
   g_autoptr (GVariant) all =
     ask (&s, "snapshot_forget",
@@ -414,9 +414,9 @@ note_lost_blocks (const struct server *s)
 
   g_autoptr (GPtrArray) damage = value_get_list (status, "damage");
   for (guint i = 0; i < damage->len; i++)
-    if (g_strcmp0 (value_get_string (damage->pdata[i], "kind"), "lost") == 0) {
-      note ("the blocks that the snapshot lacks cannot be read until they are written; 'dmioctl "
-            "scrub status' lists them");
+    if (g_strcmp0 (value_get_string (damage->pdata[i], "kind"), "repairable") != 0) {
+      note (
+        "the blocks that the snapshot lacks are still damaged; 'dmioctl scrub status' lists them");
       options.exit_status = BACKUP_EXIT_DAMAGE;
       return;
     }
@@ -431,10 +431,8 @@ command_snapshot_rollback (char **arguments)
   g_autoptr (GVariant) before = ask (&s, "status", no_params ()),
                        snapshot = find_complete (before, name);
   g_autofree char *time = text_time (snapshot, "instant");
-  g_autofree char *warning = g_strdup_printf (
-    "a rollback discards all that was written since %s%s", time,
-    is_in_state (snapshot, "damaged") ? ", and the blocks that were lost then will be lost again" :
-                                        "");
+  g_autofree char *warning =
+    g_strdup_printf ("a rollback discards all that was written since %s", time);
 
   if (!options.yes && !confirm (warning, "Roll it back?"))
     die ("%s; say --yes, and to keep that, take a snapshot first", warning);

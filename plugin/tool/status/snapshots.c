@@ -43,5 +43,9 @@ status_describe_snapshots (GVariant *status)
 
   g_autofree char *size = text_size (room);
   g_string_append_printf (line, "%s, in at least %s per copy", whole->len > 0 ? " old" : "", size);
+
+  g_autofree char *left = text_size (value_get_number (all, "to_verify"));
+  if (value_get_number (all, "to_verify") > 0)
+    g_string_append_printf (line, "; %s left to verify", left);
   return g_string_free (line, list->len == 0);
 }
