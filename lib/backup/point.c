@@ -18,7 +18,7 @@ digest_window_get (struct digest_window *w, struct folder *f, const char *name,
 
   if (index - w->first >= w->n) {
     w->first = index;
-    w->n = MIN (FOLDER_MAX_WORK / unit, extents_count (extents) - index);
+    w->n = MIN (FOLDER_MAX_WORK / unit, (w->end ?: extents_count (extents)) - index);
     if (folder_digests (f, name, unit, index, w->n, w->digests) != 0)
       memset (w->digests, 0, sizeof w->digests);
   }

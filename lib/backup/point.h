@@ -15,6 +15,7 @@
 /* Some digests of a file, which its own machine has taken.  All zero at first. */
 struct digest_window {
   uint64_t first, n, digests[FOLDER_MAX_WORK / DM_IO_SECTOR_SIZE / EXTENT_MIN_SECTORS];
+  uint64_t end; /* no extent from here on is read ahead; 0: no limit */
 };
 
 /* The digest of an extent of the file NAME, or DIGEST_UNKNOWN.  W then has the next ones, too. */

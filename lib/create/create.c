@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/target/target.h"
 #include "config/params.h"
 #include "create/create-private.h"
 #include "dm-io/samples.h"
@@ -374,7 +375,8 @@ creation_prepare (struct creation *c)
     if (!location_lock (LOCATION (c, i), c->devices))
       return false;
   for (unsigned int i = 0; i < n; i++)
-    if (!location_inspect (LOCATION (c, i)))
+    if (!location_inspect (LOCATION (c, i)) ||
+        (c->overwrite && !target_check_unread (LOCATION (c, i))))
       return false;
   unfinished_reclaim (c);
   for (unsigned int i = 0; i < n && !c->overwrite; i++)

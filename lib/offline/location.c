@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "block-device/file/open-file.h"
+#include "cluster/machine.h"
 #include "devices/overwrite.h"
 #include "inspect/contents.h"
 #include "inspect/foreign.h"
@@ -236,6 +237,18 @@ check_not_attached (const struct location *l)
            device);
 }
 
+/* A backup that was imported keeps its name, but is a replica. */
+static bool
+refuse_used_export (const struct location *l, const struct term_report *server)
+{
+  const char *host = term_host (&server->term);
+
+  if (machine_is_backup (l->dev.spec) && server->replica.id == 0)
+    return location_fail (
+      l, "a backup or prune on host %s is using it; try again when that has ended", host);
+  return location_fail (l, "a server on host %s is using it; stop that, or name another", host);
+}
+
 bool
 location_lock (struct location *l, struct devices *all)
 {
@@ -251,8 +264,7 @@ location_lock (struct location *l, struct devices *all)
   if (!bdev_can_be_written (bdev))
     return location_fail (l, "cannot be written; make it writable for this user");
   if (bdev->leg_server != NULL && bdev->leg_server->in_use)
-    return location_fail (l, "a server on host %s is using it; stop that, or name another",
-                          term_host (&bdev->leg_server->term));
+    return refuse_used_export (l, bdev->leg_server);
   if (!overwrite_is_unused (&l->dev, NULL, &l->task->error) || !check_not_attached (l))
     return false;
   l->size = l->type == WHOLE_FILE ? bdev_size (bdev) : l->dev.region.count * DM_IO_SECTOR_SIZE;

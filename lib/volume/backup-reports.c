@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include "backup/retention.h"
 #include "volume/backup-reports.h"
 #include "volume/backup-targets.h"
 #include "volume/volume-private.h"
@@ -24,6 +25,25 @@ volume_backup_damaged (struct volume *v, struct volume_change *change, char **er
 {
   return volume_may_change (v, false, error) &&
          backups_report_damage (v->backups, change->what, error);
+}
+
+bool
+volume_backup_deleted (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, true, error) &&
+         backups_report_deletion (v->backups, change->what, error);
+}
+
+bool
+volume_backup_rule (struct volume *v, struct volume_change *change, char **error)
+{
+  struct backup_keep keep;
+  const char *why = retention_parse (change->to, &keep);
+
+  if (why != NULL)
+    return refuse (error, "rule '%s': %s; say such as 24h,7d,4w", change->to, why);
+  return volume_may_change (v, true, error) &&
+         backups_report_rule (v->backups, change->what, &keep, error);
 }
 
 bool

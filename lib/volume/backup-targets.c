@@ -28,6 +28,12 @@
 #define DAMAGE_FOUND                                                                               \
   "a reader has found it damaged or changed; make a backup, and then run 'dmioctl backup verify'"
 
+/* The name and the hints of the file that was deleted last, for record_identity.  Only one is kept,
+ * so that targets with a date in their names do not fill the log.
+ */
+#define DELETED_TARGET "deleted target"
+#define DELETED_HINTS "deleted hints"
+
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
 
 /* In milliseconds since 1970; the newest period comes first. */
@@ -42,7 +48,8 @@ struct backup {
   struct backups *all;
   struct backup_status status; /* only the thread that has set is_running changes it */
   bool is_recorded;
-  bool has_hints; /* for the next record */
+  bool is_deleted; /* so its hints outlast its line */
+  bool has_hints;  /* for the next record */
   struct backup_hints hints;
   struct delta *delta;
 };
@@ -125,6 +132,28 @@ write_hints (struct record *record, const char *target, const struct backup_hint
     record_set_identity (record, RECORD_BACKUP, target, NULL);
 }
 
+static bool
+is_last_deleted (const struct record *record, const char *target)
+{
+  return g_strcmp0 (record_identity (record, RECORD_BACKUP, DELETED_TARGET), target) == 0;
+}
+
+static void
+clear_last_deleted (struct record *record)
+{
+  record_set_identity (record, RECORD_BACKUP, DELETED_TARGET, NULL);
+  record_set_identity (record, RECORD_BACKUP, DELETED_HINTS, NULL);
+}
+
+/* This takes less room than the target has just freed. */
+static void
+set_last_deleted (struct record *record, const char *target, struct backup_hints hints)
+{
+  hints.damage_reports = 0;
+  record_set_identity (record, RECORD_BACKUP, DELETED_TARGET, target);
+  write_hints (record, DELETED_HINTS, &hints);
+}
+
 static void
 load_line (struct backups *all, const struct record *record, const char *line)
 {
@@ -153,11 +182,15 @@ store (const struct backup *b, const struct backup_status *new, char **error)
   if (b->has_hints)
     hints.damage_reports =
       stored.damage_reports - MIN (hints.damage_reports, stored.damage_reports);
+  if (is_last_deleted (record, b->status.target))
+    clear_last_deleted (record);
   record_remove (record, RECORD_BACKUP, old);
   if (line != NULL)
     record_add (record, RECORD_BACKUP, line);
   write_hints (record, b->status.target,
                line != NULL ? &hints : &(struct backup_hints){ .instant = 0 });
+  if (line == NULL && b->is_deleted)
+    set_last_deleted (record, b->status.target, stored);
   return registry_end (b->all->v->registry, record, error);
 }
 
@@ -267,6 +300,8 @@ backup_hints (const struct volume *v, const char *target)
   g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
   struct backup_hints hints = { .instant = 0 };
 
+  if (is_last_deleted (record, target))
+    hints = read_hints (record, DELETED_HINTS);
   for (char **line = lines; *line != NULL; line++) {
     g_auto (GStrv) words = g_strsplit (*line, " ", 3);
 
@@ -416,20 +451,66 @@ backups_report_failure (struct backups *all, const char *why)
             "the scheduled backup has failed: %s", failure);
 }
 
+static bool
+check_recorded (const struct backup *b, char **error)
+{
+  return b->is_recorded ||
+         refuse (error, "'%s' is no backup of this mirror; 'dmioctl status' lists them",
+                 b->status.target);
+}
+
+static bool
+forget (struct backups *all, const char *target, bool is_deleted, char **error)
+{
+  struct backup *b = take (all, target, error);
+
+  if (b == NULL)
+    return false;
+  b->is_deleted = is_deleted;
+
+  g_autoptr (Record) record = dm_log_record (all->v->log);
+  const bool ok =
+    ((!is_deleted && is_last_deleted (record, target)) || check_recorded (b, error)) &&
+    store (b, NULL, error);
+  if (ok)
+    b->is_recorded = false;
+  release (b, b->status.failure);
+  return ok;
+}
+
 bool
 backups_forget (struct backups *all, const char *target, char **error)
+{
+  return forget (all, target, false, error);
+}
+
+bool
+backups_report_deletion (struct backups *all, const char *target, char **error)
+{
+  return forget (all, target, true, error);
+}
+
+static bool
+store_rule (const struct backup *b, const struct backup_keep *keep, char **error)
+{
+  struct record *record = registry_begin (b->all->v->registry);
+  struct backup_hints hints = read_hints (record, b->status.target);
+
+  hints.keep = *keep;
+  write_hints (record, b->status.target, &hints);
+  return registry_end (b->all->v->registry, record, error);
+}
+
+bool
+backups_report_rule (struct backups *all, const char *target, const struct backup_keep *keep,
+                     char **error)
 {
   struct backup *b = take (all, target, error);
 
   if (b == NULL)
     return false;
 
-  const bool ok =
-    b->is_recorded ?
-      store (b, NULL, error) :
-      refuse (error, "'%s' is no backup of this mirror; 'dmioctl status' lists them", target);
-  if (ok)
-    b->is_recorded = false;
+  const bool ok = check_recorded (b, error) && store_rule (b, keep, error);
   release (b, b->status.failure);
   return ok;
 }

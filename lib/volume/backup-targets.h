@@ -69,6 +69,13 @@ struct backup_status {
 extern GArray *backups_list (struct backups *all);
 
 extern bool backups_forget (struct backups *all, const char *target, char **error);
+/* The same for a file that was deleted.  Another disk may take its turn, so its hints stay until it
+ * is forgotten, or another file is deleted.
+ */
+extern bool backups_report_deletion (struct backups *all, const char *target, char **error);
+/* TARGET has got the rule KEEP without an update. */
+extern bool backups_report_rule (struct backups *all, const char *target,
+                                 const struct backup_keep *keep, char **error);
 
 /* The caller owns the delta until backup_end.  FAILURE is NULL if the backup has succeeded. */
 extern struct backup *backup_begin (struct backups *all, const char *target, char **error);

@@ -143,6 +143,8 @@ static const struct change_method {
   { "scrub_stop", NULL, CHANGE_NO_TO, volume_scrub_stop },
   { "backup_pruned", "target", CHANGE_NEEDS_TO, volume_backup_pruned },
   { "backup_damaged", "target", CHANGE_NO_TO, volume_backup_damaged },
+  { "backup_deleted", "target", CHANGE_NO_TO, volume_backup_deleted },
+  { "backup_rule", "target", CHANGE_NEEDS_TO, volume_backup_rule },
   { "schedule_warning", "reason", CHANGE_NO_TO, volume_schedule_warning },
   { "snapshot_failed", "reason", CHANGE_NO_TO, volume_snapshot_failed },
   { "backup_forget", "target", CHANGE_NO_TO, volume_backup_forget },

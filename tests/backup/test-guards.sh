@@ -39,10 +39,14 @@ removes ()
   [ "$(awk '/: removing/ { print $4 }' said | xargs)" = "$1" ]
 }
 
+# both_refuse PATTERN ARGUMENT... TARGET: and a file or region keeps its bytes, or stays absent.
 both_refuse ()
 {
+  local target=${*: -1} before
+  before=$(cksum "${target%%,*}" 2>&1 || :)
   exits 1 "$@" --dry-run
   exits 1 "$@"
+  [ "$(cksum "${target%%,*}" 2>&1 || :)" = "$before" ]
 }
 
 rotten_image ()
@@ -81,6 +85,73 @@ rotten_overlays ()
 {
   rotten_overlay overlaid overlaid
   rotten_overlay "$(at vault)" vault/m.dmbackup/leg.img
+}
+
+# The image has again what the overlay should have.
+hidden_rot ()
+{
+  local i file
+  for i in 1 2 1; do
+    change "write -P $i 0 1M"
+    dmioctl backup --keep 9 returned
+  done
+  file=$(echo returned.dmpoints/00000001-*)
+  scribble "$file" $(($(stat -c %s "$file") - 500000))
+  exits 2 ' 1 .* damaged' backup verify returned
+}
+
+# unsampled_rot_in TARGET IMAGE: samples would hardly find it.
+unsampled_rot_in ()
+{
+  local i
+  for i in 1 2; do
+    change "write -P $i 6M 64k" "write -P $i 40M 64k"
+    dmioctl backup --keep 2 "$1"
+  done
+  decay "$2" $((40 * 1048576))
+  exits 2 'had rotted' backup "$1"
+  dmioctl backup verify "$1"
+  decay "$2" 50000000
+  exits 1 'has rotted' backup --full --exec false "$1"
+  exits 2 'had rotted' backup "$1"
+  cmp -n 64M large "$2"
+}
+
+unsampled_rot ()
+{
+  on there
+  dmioctl create m --size 64M large
+  unsampled_rot_in sparse sparse
+  unsampled_rot_in "$(at vault | sed 's/?/sparse?/')" vault/sparse.dmbackup/leg.img
+  [ "$(count_events backup-damaged)" -eq 4 ]
+  [ -z "$(find "$DMIO_ROOT" -name '*.damaged')" ]
+  dmioctl restart m
+  [ "$(status m '.backups[].failure' | xargs)" = 'null null' ]
+  dmioctl destroy m
+  dmioctl backup delete --yes "$(at vault | sed 's/?/sparse?/')"
+  on here
+}
+
+damaged_volume ()
+{
+  local i
+  on there
+  dmioctl create m --size 2M sick
+  three_points ruled
+  dmioctl backup single
+  change 'write -P 4 0 1M'
+  dmioctl stop m
+  decay sick 5000
+  dmioctl start m
+  for i in 4 5 6 7; do
+    exits 2 'damaged in the volume' backup ruled
+  done
+  [ "$(points_of ruled)" = '1 2 3 5 6 7' ]
+  exits 2 ' 3 .* whole' backup verify ruled
+  exits 2 'damaged in the volume' backup single
+  [ "$(points_of single)" = 2 ]
+  dmioctl destroy m
+  on here
 }
 
 lost_labels ()
@@ -132,8 +203,13 @@ enlarged ()
   make_regions 9220K grown
   dmioctl backup grown,sector=0
   truncate -s 12M grown
+  exits 1 'enlarged.*count=' backup verify grown,sector=0
+  dmioctl backup verify grown,sector=0,count=18440
   sends 0 grown,sector=0
   truncate -s 14M grown
+  dmioctl backup verify grown,sector=0
+  restores grown,sector=0@latest legs/a
+  both_refuse enlarged backup delete --yes grown,sector=0
   scribble grown 13000000
   both_refuse 'new part is not empty' backup grown,sector=0
   exits 1 'failed to freeze' backup --overwrite --exec false grown,sector=0
@@ -142,6 +218,25 @@ enlarged ()
   # The mirror has not recorded this size.
   truncate -s 20M grown
   sends 0 grown,sector=0
+  truncate -s 24M grown
+  scribble grown 3000000
+  both_refuse 'changed by somebody else' backup grown,sector=0
+}
+
+# Another disk gets the name, and has a backup in a partition, which may end where the disk does.
+partitioned ()
+{
+  local count
+  change 'write -P 9 0 2M'
+  make_regions 16M swapped
+  dmioctl backup swapped,sector=0
+  for count in 30720 20480; do
+    rm swapped
+    make_regions 16M swapped
+    dmioctl backup swapped,sector=2048,count=$count
+    both_refuse 'changed by somebody else' backup swapped,sector=0
+  done
+  exits 1 'is no backup' backup verify swapped,sector=0
 }
 
 rotation ()
@@ -164,7 +259,51 @@ rotation ()
   umount usb
   both_refuse 'has vanished' backup usb/image
   both_refuse 'cannot be made' backup nowhere/image
-  exits 1 'no command.*--from' backup restore
+
+  # The disk that was used last gets another rule, and is retired.
+  mount --bind two usb
+  dmioctl backup prune --keep 30 usb/image
+  dmioctl backup delete --yes usb/image
+  umount usb
+  dmioctl restart m
+  both_refuse 'has vanished' backup usb/image
+  mount --bind one usb
+  exits 0 'gets the rule --keep 30' backup usb/image
+  dmioctl backup delete --yes usb/image
+  umount usb
+  dmioctl backup forget usb/image
+  dmioctl backup usb/image
+  exits 0 'keep: none' backup list usb/image
+}
+
+verbs ()
+{
+  ! echo n | bounded script -qec "${no_aslr[*]} $DMIOCTL backup restore" asked || die "it has gone on"
+  grep 'no command.*--from' asked
+  [ ! -e restore ]
+  exits 0 'no command.*--from' backup restore
+  is_current restore
+}
+
+taken_from_reader ()
+{
+  local target named
+  named=$(at vault | sed 's/?/read?/')
+  dmioctl create small --size 1M small
+  for target in wanted "$named"; do
+    dmioctl -m m backup "$target"
+    serve_point "$target"
+    exits 1 'being read' import --dry-run "$target" new
+    exits 1 'being read' import "$target" new
+    both_refuse 'being read' -m small backup --overwrite "$target"
+    [ "$target" = "$named" ] || exits 1 'being read' create new --overwrite "$target"
+    bounded qemu-img compare -f raw -F raw "$(< served)" "$(dmioctl uri m)"
+    end_serving
+    dmioctl -m small backup --overwrite "$target"
+  done
+  dmioctl -m small backup --exec "! ${no_aslr[*]} ${DMIOCTL@Q} backup prune ${named@Q} 2> busy" "$named"
+  grep 'try again when that has ended' busy
+  dmioctl destroy small
 }
 
 vanished_export ()
@@ -236,7 +375,8 @@ on here
 boot vault
 dmioctl create m --size 8M legs/a legs/b
 for case in ${DMIO_CASES:-rotten_image rotten_overlays lost_labels reused_export enlarged rotation \
-                          vanished_export readers}; do
+                          vanished_export readers hidden_rot unsampled_rot damaged_volume partitioned \
+                          verbs taken_from_reader}; do
   $case
 done
 dmioctl stop m

@@ -115,7 +115,7 @@ exits 1 bad.messages import "$export" bad
 sends 0 "$(at vault)"
 dmioctl import "$export" new
 serves new legs/c
-exits 1 'is using it' -m m backup --overwrite "$(at vault)"
+exits 1 'a server .* is using it' -m m backup --overwrite "$(at vault)"
 dmioctl stop new
 exits 1 'member of a mirror' -m m backup "$(at vault)"
 sends 4096 --overwrite "$(at vault)"

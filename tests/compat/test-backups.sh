@@ -85,5 +85,19 @@ touch usb/NOT_MOUNTED
 use_release today
 exits 1 'has vanished; mount' backup usb/image
 exits 0 'not there any more' backup rotated
+
+# Its server takes no rule, and only forgets a deleted file.  It keeps what this one stores of that.
+exits 0 'has not heard of the rule' backup prune --keep 5 rotated
+dmioctl backup delete --yes rotated
+dmioctl restart m
+dmioctl backup --keep 7 rotated
+dmioctl backup delete --yes rotated
+use_release $earlier
+dmioctl restart m
+dmioctl backup another
+[[ $(status m '.backups[].target') != *rotated* ]]
+use_release today
+dmioctl restart m
+exits 0 'gets the rule --keep 7' backup rotated
 dmioctl stop
 stop_named vault

@@ -66,6 +66,31 @@ open_image (struct archive *a)
          spec_resolve (a->spec, a->image.bdev, &a->image, &a->task->error);
 }
 
+/* The image then has its former size.  A backup in a partition does not begin where the disk does.
+ */
+static bool
+find_in_enlarged (struct archive *a)
+{
+  struct backup_metadata m = a->meta;
+
+  if (!history_may_be_enlarged (&m) || !backup_find_in_enlarged (&m, NULL, 0))
+    return false;
+
+  const bool is_found = backup_load_table (&m) && !backup_start_differs (&m, &m.region);
+  if (is_found) {
+    a->image = a->meta.region = m.region;
+    a->meta.header = m.header;
+  }
+  backup_close (&m);
+  return is_found;
+}
+
+static bool
+find_header (struct archive *a)
+{
+  return backup_find (&a->meta, a->task, a->spec, &a->image) || find_in_enlarged (a);
+}
+
 bool
 archive_peek (const struct task *task, const char *text, struct backup_header *h)
 {
@@ -74,8 +99,7 @@ archive_peek (const struct task *task, const char *text, struct backup_header *h
 
   a->spec = spec_parse_region (text, NULL);
 
-  const bool is_found =
-    a->spec != NULL && open_image (a) && backup_find (&a->meta, &own, a->spec, &a->image);
+  const bool is_found = a->spec != NULL && open_image (a) && find_header (a);
   *h = a->meta.header;
   g_free (own.error);
   return is_found;
@@ -90,8 +114,7 @@ archive_open (struct task *task, const char *text)
   if (a->spec == NULL || !open_image (a))
     return NULL;
 
-  const bool has_header =
-    backup_find (&a->meta, task, a->spec, &a->image) && backup_load_table (&a->meta);
+  const bool has_header = find_header (a) && backup_load_table (&a->meta);
   if (!has_header)
     a->meta.header = (struct backup_header){ .number = 0 };
   a->history = history_open (&a->meta, a->spec, &a->image, NULL, a->spec->timeout);
@@ -115,7 +138,7 @@ archive_open (struct task *task, const char *text)
       task, "%s: %s", text,
       history_has_lost_label (&a->meta) ?
         "its label is damaged or missing; 'dmioctl create --salvage --from' copies it as it is" :
-        "is no backup; 'dmioctl status' lists the backups of a mirror");
+        history_why_no_backup (&a->meta));
   return task_is_ok (task) ? g_steal_pointer (&a) : NULL;
 }
 
@@ -205,6 +228,12 @@ archive_pin_all (struct archive *a)
   for (guint i = 0; i < a->entries->len; i++)
     reader_lease_add (a->lease, ENTRY (a->entries, i)->number);
   return lock_disk (a);
+}
+
+bool
+archive_is_being_read (const struct archive *a)
+{
+  return history_is_being_read (a->history);
 }
 
 bool
@@ -356,12 +385,15 @@ fetch (struct point *point, uint64_t index, void *data)
                                  folder_read (history_folder (p->archive->history),
                                               file_of (p, index), data, bytes, offset);
     if ((err == 0 && label_matches (&point->label, index, data)) ||
-        read_opened_image (p, index, data))
+        (p->origins[index].entry == IN_IMAGE && read_opened_image (p, index, data)))
       return 0;
     err = find_origins (p) ?: err;
     if (origin == archive_origin (point, index) && (i > 0 || err != ENOTCONN))
       break;
   }
+  /* The image must not hide rot in an overlay, since its next update would lose the point. */
+  if (p->archive->meta.is_sidecar && !is_still_there (p) && read_opened_image (p, index, data))
+    return 0;
   return err != 0 && err != EIO ? err : explain_mismatch (p);
 }
 

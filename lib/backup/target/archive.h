@@ -33,6 +33,8 @@ extern bool archive_is_image (const struct archive *a, const struct history_entr
 extern bool archive_is_interrupted (const struct archive *a);
 /* No point is pruned or overwritten until archive_close. */
 extern bool archive_pin_all (struct archive *a);
+/* See history_is_being_read. */
+extern bool archive_is_being_read (const struct archive *a);
 
 /* See history_is_linked. */
 extern bool archive_is_linked (const struct archive *a, const struct history_entry *entry);

@@ -24,6 +24,7 @@ struct history {
   char *image; /* as a backing file */
   GArray *entries;
   GHashTable *damaged; /* the files of the points that history_judge has found so */
+  bool has_damage; /* some of those have wrong data or bad sectors, and are not just out of reach */
 
   /* During an update: the point that gets what is overwritten, or NULL; and its label, whose
    * digests are NULL if it is damaged.

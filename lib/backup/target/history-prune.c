@@ -31,6 +31,7 @@ struct choice {
   const struct history *h;
   GArray *candidates; /* those that stay so far */
   GArray *unwanted;
+  bool has_rule;
 };
 
 struct pruning {
@@ -42,6 +43,16 @@ struct pruning {
 /*----------------------------------------------------------------------
  * Which points go
  */
+
+/* As far as its label shows.  Without a rule there is only the image, which keeps the last good
+ * data of the blocks that are damaged in the volume (B9).
+ */
+static bool
+is_whole (const struct choice *c, const struct backup_header *header)
+{
+  return header != NULL && !(header->flags & BACKUP_HAS_ROTTED) &&
+         (header->damage.n == 0 || !c->has_rule);
+}
 
 /* HEADER is NULL if it is damaged. */
 static void
@@ -55,9 +66,9 @@ add_candidate (const struct choice *c, struct history_entry entry,
   else
     point.is_guessed = true;
 
-  const struct candidate candidate = { entry, point,
-                                       header == NULL || header->flags & BACKUP_HAS_ROTTED ||
-                                         g_hash_table_contains (c->h->damaged, entry.file) };
+  const struct candidate candidate = {
+    entry, point, !is_whole (c, header) || g_hash_table_contains (c->h->damaged, entry.file)
+  };
   g_array_append_val (c->candidates, candidate);
 }
 
@@ -124,7 +135,8 @@ history_unwanted (const struct history *h, const struct backup_keep *keep,
   const struct backup_header *image = &h->area.meta->header;
   g_autoptr (GArray) candidates = g_array_new (FALSE, FALSE, sizeof (struct candidate));
   const struct choice c = { h, candidates,
-                            g_array_new (FALSE, FALSE, sizeof (struct history_entry)) };
+                            g_array_new (FALSE, FALSE, sizeof (struct history_entry)),
+                            retention_total (keep) > 0 };
 
   if (!h->has_folder)
     return c.unwanted;

@@ -78,8 +78,9 @@ verify_points (struct history *h, void (*found) (struct history *h, const char *
 }
 
 static void
-distrust (struct history *h, const char *file, int unused)
+distrust (struct history *h, const char *file, int why)
 {
+  h->has_damage |= is_damage (why);
   g_hash_table_add (h->damaged, g_strdup (file));
 }
 
@@ -103,17 +104,17 @@ flag_as_rotted (struct history *h, const char *file, int why)
                      folder_strerror (err));
 }
 
-/* Only in an extent that some overlay has can an older point be better than the image. */
+/* Only in the extents of its overlay can one of the ENTRIES be better than the point after it. */
 static bool
-image_may_be_worse (const struct history *h)
+image_may_be_worse (const struct history *h, const GArray *entries)
 {
   const uint64_t n = extents_count (h->area.meta->header.extents);
   bool *is_in_overlay = g_new0 (bool, n);
 
-  for (guint k = 0; k < h->entries->len && task_may_continue (h->task); k++) {
+  for (guint k = 0; k < entries->len && task_may_continue (h->task); k++) {
     g_autoptr (Qcow2) q = NULL;
 
-    if (qcow2_open (&q, h->folder, ENTRY (h, k)->file) == 0)
+    if (qcow2_open (&q, h->folder, g_array_index (entries, struct history_entry, k).file) == 0)
       for (uint64_t i = 0; i < n; i++)
         is_in_overlay[i] |= qcow2_find (q, i) != QCOW2_IN_BACKING;
   }
@@ -123,37 +124,63 @@ image_may_be_worse (const struct history *h)
   return differs;
 }
 
-/* The prune meets any error again, and tells of it. */
-static bool
-would_remove (const struct history *h, const struct backup_keep *keep)
+/* After an error that may be any point.  The prune meets the error again, and tells of it. */
+static GArray *
+list_unwanted (const struct history *h, const struct backup_keep *keep,
+               const struct retention_point *next)
 {
-  g_autoptr (GArray) unwanted = history_unwanted (h, keep, NULL);
+  g_autoptr (GArray) unwanted = history_unwanted (h, keep, next);
   g_autofree char *failure = g_steal_pointer (&h->task->error);
 
-  return unwanted->len > 0 || failure != NULL;
+  return g_array_ref (failure == NULL ? unwanted : h->entries);
+}
+
+static bool
+would_remove_now (const struct history *h, const struct backup_keep *keep)
+{
+  g_autoptr (GArray) unwanted = list_unwanted (h, keep, NULL);
+
+  return unwanted->len > 0;
+}
+
+static bool
+would_remove_better (const struct history *h, const struct backup_keep *keep,
+                     const struct retention_point *next)
+{
+  if (!task_is_ok (h->task) || h->entries->len == 0)
+    return false;
+
+  g_autoptr (GArray) unwanted = list_unwanted (h, keep, next);
+  return unwanted->len > 0 && image_may_be_worse (h, unwanted);
 }
 
 bool
-history_judge (struct history *h, const struct backup_keep *keep, enum history_doubt doubt,
-               uint64_t *changed)
+history_judge (struct history *h, const struct backup_keep *keep,
+               const struct retention_point *next, enum history_doubt doubt, uint64_t *changed)
 {
   struct backup_metadata *m = h->area.meta;
-  const bool removes = task_is_ok (h->task) && would_remove (h, keep);
 
   *changed = 0;
-  if (doubt != DOUBT_NONE || (removes && image_may_be_worse (h)))
+  if (doubt != DOUBT_NONE || would_remove_better (h, keep, next))
     backup_verify (m, h->area.image, changed);
   if (!task_is_ok (h->task) || !h->has_folder)
     return task_is_ok (h->task);
   if (*changed > 0 && m->has_point && !image_has_overlay (h))
     distrust (h, history_entry_of (&m->header).file, EBADMSG);
-  if (doubt == DOUBT_ALL || *changed > 0 || (removes && m->header.state != BACKUP_CONSISTENT))
+  if (doubt == DOUBT_ALL || *changed > 0 ||
+      (m->header.state != BACKUP_CONSISTENT && would_remove_now (h, keep)))
     verify_points (h, distrust);
   if (g_hash_table_size (h->damaged) > 0 && h->entries->len > 0 && task_is_ok (h->task))
     h->task->report (
       "%s: has damaged points, which the rule does not count; 'dmioctl backup verify' shows them",
       folder_location (h->folder));
   return task_is_ok (h->task);
+}
+
+bool
+history_has_found_damage (const struct history *h)
+{
+  return h->has_damage || h->area.meta->has_differed;
 }
 
 void

@@ -93,6 +93,26 @@ history_has_lost_label (const struct backup_metadata *m)
 }
 
 bool
+history_may_be_enlarged (const struct backup_metadata *m)
+{
+  const struct spec *spec = m->spec;
+
+  return task_is_ok (m->task) && m->region.bdev != NULL && !m->is_leg &&
+         (spec->is_uri || spec->has_sector || spec->has_count ||
+          !g_file_test (spec->absolute, G_FILE_TEST_IS_REGULAR)) &&
+         !history_has_lost_label (m);
+}
+
+const char *
+history_why_no_backup (const struct backup_metadata *m)
+{
+  return history_may_be_enlarged (m) ?
+           "is no backup, unless it has been enlarged; in that case make a backup to it, or add "
+           "its former size as ,count=SECTORS" :
+           "is no backup; 'dmioctl status' lists the backups of a mirror";
+}
+
+bool
 history_check (const struct history *h, const char *what, int err)
 {
   return err == 0 || task_fail (h->task, "%s: %s: %s; %s, and try again",
@@ -383,4 +403,10 @@ history_has_reader (const struct history *h)
     if (folder_is_pinned (h->folder, ENTRY (h, i)->number))
       return true;
   return false;
+}
+
+bool
+history_is_being_read (const struct history *h)
+{
+  return history_has_reader (h) || folder_is_pinned (h->folder, h->area.meta->header.number);
 }

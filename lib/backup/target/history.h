@@ -37,6 +37,10 @@ extern void history_free (struct history *h);
 
 /* backup_find has found no header for M.  True if other traces show that it is a backup. */
 extern bool history_has_lost_label (const struct backup_metadata *m);
+/* Likewise: true if it is a disk or export, whose header may be at a former end. */
+extern bool history_may_be_enlarged (const struct backup_metadata *m);
+/* The message for such an M without those traces. */
+extern const char *history_why_no_backup (const struct backup_metadata *m);
 
 /* False for a disk or export, which has at most one older point, during an update. */
 extern bool history_has_folder (const struct history *h);
@@ -67,7 +71,11 @@ extern bool history_is_linked (const struct history *h, guint index);
 /* Clear the entries of the L2 tables that have rotted. */
 extern void history_mend_tables (const struct history *h);
 
+/* True if an older point has a reader.  The second also counts those of the image. */
 extern bool history_has_reader (const struct history *h);
+extern bool history_is_being_read (const struct history *h);
+#define HISTORY_BEING_READ                                                                         \
+  "a point of it is being read; end that, or wait five minutes if its reader was cut off"
 
 /* history-verify.c: what speaks against a backup, before any of it is verified. */
 enum history_doubt {
@@ -77,10 +85,14 @@ enum history_doubt {
 };
 
 /* Before KEEP is applied: find the damaged points, which then take none of its places.  The table
- * has to be loaded.  Nothing is written.  *CHANGED is as for backup_verify.
+ * has to be loaded.  Nothing is written.  NEXT is as for history_unwanted, and *CHANGED as for
+ * backup_verify.
  */
 extern bool history_judge (struct history *h, const struct backup_keep *keep,
-                           enum history_doubt doubt, uint64_t *changed);
+                           const struct retention_point *next, enum history_doubt doubt,
+                           uint64_t *changed);
+/* True if that has found damage in the image or in a point, even if it has failed afterwards. */
+extern bool history_has_found_damage (const struct history *h);
 /* After an update, which may have mended some of those: the others get BACKUP_HAS_ROTTED. */
 extern void history_note_damage (struct history *h);
 

@@ -154,7 +154,7 @@ find_at_size (struct backup_metadata *m, const char *uuid, uint64_t blocks)
 
   smaller.region.count = blocks * BACKUP_SECTORS;
   if (!task_may_continue (m->task) || !read_header (&smaller, &smaller.header) ||
-      strcmp (smaller.header.uuid, uuid) != 0)
+      (uuid != NULL && strcmp (smaller.header.uuid, uuid) != 0))
     return false;
   *m = smaller;
   return true;

@@ -41,7 +41,8 @@ extern const char *backup_flaw (const struct backup_header *h);
 extern bool backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
                          const struct io_region *image);
 /* After it has failed: the same for a disk or export that was smaller when it got a backup of the
- * volume UUID.  BLOCKS is from struct backup_hints.  The region of M then has the former size.
+ * volume UUID, or with NULL of any.  BLOCKS is from struct backup_hints.  The region of M then has
+ * the former size.
  */
 extern bool backup_find_in_enlarged (struct backup_metadata *m, const char *uuid, uint32_t blocks);
 /* Move such metadata to the end of IMAGE. */

@@ -142,6 +142,27 @@ target_open_history (const struct location *l, struct backup_metadata *m,
   return h;
 }
 
+/* The reader of a disk has locked it.  A folder that cannot be listed is no reason to refuse. */
+bool
+target_check_unread (const struct location *l)
+{
+  const struct spec *spec = l->dev.spec;
+  g_autofree char *path = l->type == WHOLE_FILE ? spec_canonical_path (spec) : NULL;
+  struct task own = { l->task->report, .is_interrupted = l->task->is_interrupted };
+  struct backup_metadata m = { .task = &own };
+
+  if (l->size == 0 || !(path != NULL ? backup_header_in_sidecar (path, &m.header) :
+                                       machine_is_backup (spec) &&
+                                         backup_header_behind (&l->dev.region, &m.header)))
+    return true;
+
+  struct history *h = history_open (&m, spec, &l->dev.region, NULL, spec->timeout);
+  const bool is_read = history_is_being_read (h);
+  history_free (h);
+  g_free (own.error);
+  return !is_read || location_fail (l, HISTORY_BEING_READ);
+}
+
 bool
 target_store_rule (const struct location *l, const char *path, struct backup_metadata *m,
                    const struct history *h, const struct backup_keep *keep)

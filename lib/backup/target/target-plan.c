@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "backup/target/target-private.h"
+#include "base/clock.h"
 #include "cluster/machine.h"
 #include "inspect/contents.h"
 #include "volume/backup-targets.h"
@@ -148,7 +149,8 @@ plan_afresh (struct target *t, const char *holds)
   }
   if (l->holds != NULL && !t->o.overwrite)
     return location_fail (l, "%s; " OR_OVERWRITE, l->holds);
-  return target_check_vanished (l, t->path, &t->o) && (!l->is_missing || check_directory (t));
+  return target_check_unread (l) && target_check_vanished (l, t->path, &t->o) &&
+         (!l->is_missing || check_directory (t));
 }
 
 static bool
@@ -206,8 +208,8 @@ static bool
 find_header (struct target *t)
 {
   return backup_find (&t->meta, t->task, t->location->dev.spec, t->image) ||
-         (t->path == NULL && t->o.recorded != 0 && !history_has_lost_label (&t->meta) &&
-          !t->meta.is_leg && backup_find_in_enlarged (&t->meta, t->o.uuid, t->o.hints.blocks));
+         (t->o.recorded != 0 && history_may_be_enlarged (&t->meta) &&
+          backup_find_in_enlarged (&t->meta, t->o.uuid, t->o.hints.blocks));
 }
 
 bool
@@ -273,9 +275,16 @@ find_doubt (struct target *t)
   return DOUBT_NONE;
 }
 
+struct retention_point
+target_next_point (void)
+{
+  return retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+}
+
 bool
 target_judge (struct target *t)
 {
+  const struct retention_point next = target_next_point ();
   const struct backup_header *h = &t->meta.header;
   uint64_t differing;
 
@@ -286,15 +295,20 @@ target_judge (struct target *t)
   if (t->meta.has_point)
     t->last.digests =
       g_memdup2 (t->meta.digests, extents_count (h->extents) * sizeof *t->meta.digests);
-  if (!history_judge (t->history, t->o.keep ?: &h->keep, find_doubt (t), &differing))
-    return false;
-  if (h->state == BACKUP_NEW && !(h->flags & BACKUP_HAS_UNDO) && !t->o.overwrite && !is_blank (t))
-    return location_fail (
-      t->location, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
+
+  const bool ok =
+    history_judge (t->history, t->o.keep ?: &h->keep, &next, find_doubt (t), &differing);
   if (is_untouched (t) && !t->o.overwrite)
     t->rotten = differing;
   else
     t->changed = differing;
+  if (t->changed == 0 && history_has_found_damage (t->history) && strcmp (h->uuid, t->o.uuid) == 0)
+    t->o.rotted (t->o.context, h);
+  if (!ok)
+    return false;
+  if (h->state == BACKUP_NEW && !(h->flags & BACKUP_HAS_UNDO) && !t->o.overwrite && !is_blank (t))
+    return location_fail (
+      t->location, "what it holds cannot be checked, as its label has no digests; " OR_OVERWRITE);
   return true;
 }
 

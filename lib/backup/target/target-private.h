@@ -205,6 +205,9 @@ extern bool target_check_room (const struct target *t);
 /* True if its machine has to enlarge the export first. */
 extern bool target_must_grow (const struct target *t);
 
+/* The point that the update will make, as far as that is known before. */
+extern struct retention_point target_next_point (void);
+
 /* Unless it starts afresh: load the table, verify what is due, and set "last", "changed" and
  * "rotten". */
 extern bool target_judge (struct target *t);

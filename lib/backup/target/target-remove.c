@@ -15,8 +15,6 @@
 #include "block-device/file/open-file.h"
 #include "cluster/machine.h"
 
-#define NO_BACKUP "is no backup; 'dmioctl status' lists those of a mirror"
-
 struct removal {
   struct task *task;
   struct devices *devices;
@@ -60,7 +58,7 @@ removal_open (struct removal *r, struct task *task, const char *text)
     return false;
   if (r->meta.header.flags & BACKUP_IS_SNAPSHOT ||
       !(r->has_header || history_has_lost_label (&r->meta)))
-    return location_fail (l, NO_BACKUP);
+    return location_fail (l, "%s", history_why_no_backup (&r->meta));
   return true;
 }
 
@@ -84,8 +82,8 @@ judge (struct removal *r, const struct target_pruning *p)
     doubt = DOUBT_ALL;
   else if (m->has_point && backup_is_suspect (m, &r->location->dev.region))
     doubt = DOUBT_IMAGE;
-  if (history_judge (r->history, &m->header.keep, doubt, &changed) && changed > 0 &&
-      doubt != DOUBT_ALL && p->preview == NULL)
+  history_judge (r->history, &m->header.keep, NULL, doubt, &changed);
+  if (history_has_found_damage (r->history) && doubt != DOUBT_ALL)
     backup_tell_damage (m);
   return task_is_ok (r->task);
 }
@@ -102,7 +100,7 @@ preview_prune (const struct removal *r, GArray *preview)
 /* The header comes last, since it may need room. */
 bool
 target_prune (struct task *task, const char *text, const struct target_pruning *p,
-              unsigned int *removed)
+              unsigned int *removed, struct backup_header *image)
 {
   AUTO_REMOVAL r;
   struct backup_metadata *m = &r.meta;
@@ -127,7 +125,7 @@ target_prune (struct task *task, const char *text, const struct target_pruning *
     return false;
   *removed = history_prune (r.history, &header.keep, p->listener);
   history_mend_tables (r.history);
-  m->header = header;
+  *image = m->header = header;
   return task_is_ok (task) &&
          (p->keep == NULL || target_store_rule (r.location, r.path, m, r.history, p->keep));
 }
@@ -150,12 +148,7 @@ may_hold_other_data (struct removal *r)
 static bool
 check_unread (const struct removal *r)
 {
-  if (history_has_reader (r->history) ||
-      folder_is_pinned (history_folder (r->history), r->meta.header.number))
-    return location_fail (
-      r->location,
-      "a point of it is being read; end that, or wait five minutes if its reader was cut off");
-  return true;
+  return !history_is_being_read (r->history) || location_fail (r->location, HISTORY_BEING_READ);
 }
 
 static bool
@@ -165,7 +158,7 @@ check_deletion (struct removal *r, bool force)
   const bool is_on_machine = machine_is_backup (l->dev.spec);
 
   if (is_on_machine && (l->dev.spec->has_sector || l->dev.spec->has_count))
-    return location_fail (l, NO_BACKUP);
+    return location_fail (l, "is no backup; 'dmioctl status' lists those of a mirror");
   r->history = target_open_history (l, &r->meta, NULL, 0);
   if (!check_unread (r))
     return false;

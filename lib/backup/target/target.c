@@ -131,6 +131,17 @@ await_late_writes (const struct target *t)
   g_usleep (late / 1000);
 }
 
+/* Every quick check reads the first extent.  If that has changed on a disk, the header may lie in
+ * other data, or be that of a partition.
+ */
+static bool
+may_have_other_use (const struct target *t)
+{
+  return !t->meta.is_sidecar &&
+         (t->meta.has_point ? t->meta.digests[0] != t->last.digests[0] :
+                              signatures_differ (&t->meta.header, t->image, 0));
+}
+
 /* The header records an outside write, since the samples of the next backup may miss it. */
 static bool
 record_change (struct target *t)
@@ -139,6 +150,8 @@ record_change (struct target *t)
     tell_broken (t);
   if (t->changed == 0)
     return true;
+  if (may_have_other_use (t) && !target_check_unchanged (t))
+    return false;
   t->meta.header.state = BACKUP_CHANGED;
   if (!take_metadata (t, t->path) || !backup_store_header (&t->meta) || !target_check_unchanged (t))
     return false;
@@ -149,7 +162,7 @@ record_change (struct target *t)
 static GArray *
 unwanted_after_update (const struct target *t, const struct backup_keep *keep)
 {
-  const struct retention_point now = retention_local ((int64_t)(clock_date () / NSEC_PER_SEC));
+  const struct retention_point now = target_next_point ();
 
   return history_unwanted (t->history, keep, &now);
 }
@@ -178,12 +191,18 @@ apply_rule (struct target *t)
 }
 
 static bool
-mend_label (struct target *t)
+recover_label (struct target *t)
 {
-  if (t->plan == PLAN_RECOVER_LABEL)
-    return take_metadata (t, t->path) && backup_rewrite (&t->meta, BACKUP_NEW);
+  return t->plan != PLAN_RECOVER_LABEL ||
+         (take_metadata (t, t->path) && backup_rewrite (&t->meta, BACKUP_NEW));
+}
+
+/* A header that was found by a search may be that of a partition, or be left from a former use. */
+static bool
+move_label (struct target *t)
+{
   return t->plan != PLAN_MOVE_LABEL ||
-         (location_claim (t->location) && backup_move_to_end (&t->meta, t->image));
+         (target_check_unchanged (t) && backup_move_to_end (&t->meta, t->image));
 }
 
 /* The image is judged only when nothing else can write to it. */
@@ -192,14 +211,14 @@ resume (struct target *t)
 {
   const struct extents old = t->meta.header.extents, extents = target_planned_extents (t);
 
-  if (!mend_label (t) || !make_room (t, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
+  if (!recover_label (t) || !make_room (t, backup_metadata_sectors (old) * DM_IO_SECTOR_SIZE) ||
       !location_claim (t->location) || (t->path != NULL && !clone_tidy (t->task, t->path)))
     return false;
   await_late_writes (t);
   watch_image (&t->watch, t->task, t->image->bdev, t->path != NULL);
   t->is_resized = extents.volume != old.volume;
   inherit_rule (t);
-  return target_judge (t) && record_change (t) && apply_rule (t) &&
+  return target_judge (t) && move_label (t) && record_change (t) && apply_rule (t) &&
          (!t->is_resized || backup_resize_table (&t->meta, extents));
 }
 
@@ -292,8 +311,7 @@ target_sent (const struct target *t)
 struct backup_hints
 target_hints (const struct target *t)
 {
-  struct backup_hints hints = { t->meta.header.instant, t->o.hints.damage_reports,
-                                .keep = t->meta.header.keep };
+  struct backup_hints hints = { t->meta.header.instant, .keep = t->meta.header.keep };
 
   if (t->path != NULL)
     hints.mount_depth = target_measure_depth (t->path);

@@ -16,6 +16,9 @@
 /* clone.c: Complete or remove the clone that an earlier backup to the file at PATH has left. */
 extern bool clone_tidy (struct task *task, const char *path);
 
+/* target-location.c: L is locked, and gets another use.  Fails if it has a backup with a reader. */
+extern bool target_check_unread (const struct location *l);
+
 /*----------------------------------------------------------------------
  * target.c: making a backup
  */
@@ -39,6 +42,8 @@ struct target_options {
   bool (*has_made) (void *context, uint64_t time);
   /* True if a reader has found damage, so that all of IMAGE is to be verified.  Called once. */
   bool (*is_reported) (void *context, const struct backup_header *image);
+  /* Called at once when rot is found, since the update may fail before it has mended that. */
+  void (*rotted) (void *context, const struct backup_header *image);
   /* Called before the last consistent image is lost, or when there turns out to be none.  HINTS are
    * for the next update, in case this one fails.
    */
@@ -68,7 +73,7 @@ extern bool target_undo (struct target *t);
 extern const struct backup_metadata *target_metadata (const struct target *t);
 /* The bytes of data that the target has got. */
 extern uint64_t target_sent (const struct target *t);
-/* For the next update. */
+/* For the next update.  Their damage_reports are 0. */
 extern struct backup_hints target_hints (const struct target *t);
 /* What this host would find on a target that is a disk, to be freed with g_free; or NULL. */
 extern char *target_visible_contents (const struct target *t);
@@ -102,8 +107,9 @@ struct target_pruning {
   GArray *preview; /* if set, nothing is changed, and this gets each struct history_entry to go */
 };
 
+/* Unless it is a preview, *IMAGE gets the header. */
 extern bool target_prune (struct task *task, const char *text, const struct target_pruning *p,
-                          unsigned int *removed);
+                          unsigned int *removed, struct backup_header *image);
 
 struct target_deletion {
   bool force; /* also if the image is not what its label says */

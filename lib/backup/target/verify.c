@@ -18,6 +18,8 @@
 #include "block-device/file/open-file.h"
 
 #define RANDOM_SAMPLES 16
+/* A machine reads so many extents in vain rather than get one more request. */
+#define MAX_GAP 8
 
 #define SHARES 20
 #define MAX_SHARE (UINT64_C (256) << 20)
@@ -104,15 +106,33 @@ backup_share_differs (struct backup_metadata *m, const struct io_region *image)
   return false;
 }
 
+/* The end of the chosen extents that follow FIRST closely. */
+static uint64_t
+end_of_run (const bool *is_chosen, uint64_t first, uint64_t n)
+{
+  uint64_t end = first + 1;
+
+  for (uint64_t i = end; i < n && i <= end + MAX_GAP; i++)
+    if (is_chosen[i])
+      end = i + 1;
+  return end;
+}
+
 bool
 backup_chosen_differ (const struct backup_metadata *m, const struct io_region *image,
                       const bool *is_chosen)
 {
+  const uint64_t n = extents_count (m->header.extents);
   struct digest_window w = { .n = 0 };
 
-  for (uint64_t i = 0; i < extents_count (m->header.extents) && task_may_continue (m->task); i++)
-    if (is_chosen[i] && next_differs (m, image, &w, i))
+  for (uint64_t i = 0; i < n && task_may_continue (m->task); i++) {
+    if (!is_chosen[i])
+      continue;
+    if (i >= w.end)
+      w.end = end_of_run (is_chosen, i, n);
+    if (next_differs (m, image, &w, i))
       return true;
+  }
   return false;
 }
 

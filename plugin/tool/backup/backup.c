@@ -228,6 +228,21 @@ is_reported (void *run, const struct backup_header *image)
   return r->mark != NULL || r->hints.damage_reports > 0;
 }
 
+/* The report counts as heeded only when this update has sealed its image. */
+static void
+on_rotted (void *run, const struct backup_header *image)
+{
+  struct run *r = run;
+
+  note ("backup '%s': has rotted; check its disk", r->name);
+  if (r->mark != NULL)
+    return;
+  watchdog_excuse (true);
+  r->hints.damage_reports += tell_damage_of (r->listed, image);
+  watchdog_excuse (false);
+  r->mark = tell_damage_mark (image);
+}
+
 /* BACKUP is an object of the status, or NULL. */
 static uint64_t
 instant_of (GVariant *backup)
@@ -277,6 +292,7 @@ options_of (struct run *r)
     .keep = r->keep,
     .has_made = has_made,
     .is_reported = is_reported,
+    .rotted = on_rotted,
     .broken = on_broken,
     .may_take = check_no_alias,
     .narrowing = on_narrowing,
@@ -419,8 +435,9 @@ finish (const struct run *r, bool is_thawed)
                                g_strconcat (fault != NULL && is_thawed ? "the image is made, but " :
                                                                          "the image is whole, but ",
                                             fault ?: flaw, NULL);
-  const struct backup_hints hints = target_hints (r->target);
+  struct backup_hints hints = target_hints (r->target);
 
+  hints.damage_reports = r->hints.damage_reports;
   warn_of_same_uuid (r);
   source_end (r->source, failure, &hints);
   if (fault != NULL)
@@ -495,7 +512,7 @@ back_up (const char *text, const struct backup_keep *keep)
   (options.dry_run ? preview : update) (&r, text);
 }
 
-/* Other programs have such commands, and nobody means a new file by them. */
+/* Other programs have such commands, and a person hardly means a new file by them (U2). */
 static void
 check_no_verb (const char *text)
 {
@@ -504,10 +521,15 @@ check_no_verb (const char *text)
                                        "start",   "status", "stop",    NULL };
   g_autofree char *sidecar = g_strconcat (text, BACKUP_SIDECAR, NULL);
 
-  if (g_strv_contains (verbs, text) && !g_file_test (sidecar, G_FILE_TEST_EXISTS))
-    die ("there is no command 'backup %s'; 'dmioctl create NEW --from TARGET' restores a backup, "
-         "and 'dmioctl help backup' has more; for a file of that name, say ./%s",
-         text, text);
+  if (!g_strv_contains (verbs, text) || g_file_test (sidecar, G_FILE_TEST_EXISTS))
+    return;
+
+  g_autofree char *warning = g_strdup_printf (
+    "there is no command 'backup %s', so that names the file ./%s; 'dmioctl create NEW --from "
+    "TARGET' restores a backup, and 'dmioctl help backup' has more",
+    text, text);
+  if (options.yes || !confirm (warning, "Back up to that file?"))
+    note ("%s", warning);
 }
 
 void

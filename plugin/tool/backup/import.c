@@ -73,6 +73,7 @@ open_image (struct adoption *a, const char *text)
         task_fail (&tool_task, "%s: is no backup any more", dev->spec->text));
   must (backup_is_consistent (&a->meta, &dev->region, true) ||
         task_fail (&tool_task, NOT_CONSISTENT, dev->spec->text, backup_flaw (&a->meta.header)));
+  must (target_check_unread (a->image));
 }
 
 static void
@@ -153,6 +154,8 @@ check_stands_alone (const char *text)
                                     NULL;
   if (why != NULL)
     die ("%s: %s; copy it with 'dmioctl create NEW --from' instead", text, why);
+  if (archive_is_being_read (a))
+    die ("%s: " HISTORY_BEING_READ, text);
 }
 
 bool

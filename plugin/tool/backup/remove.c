@@ -74,9 +74,12 @@ command_backup_prune (char **arguments)
   g_autofree char *spec = resolve_for_removal (arguments[0]);
   g_autoptr (GArray) preview = new_preview ();
   const struct target_pruning pruning = { keep, is_reported, { tell_removal, spec }, preview };
+  struct backup_header image;
   unsigned int removed;
 
-  must (target_prune (&tool_task, spec, &pruning, &removed));
+  must (target_prune (&tool_task, spec, &pruning, &removed, &image));
+  if (keep != NULL && preview == NULL)
+    tell_rule (spec, &image);
   if (preview != NULL)
     backup_show_preview (preview);
   else if (options.as_json)

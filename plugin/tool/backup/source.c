@@ -199,11 +199,8 @@ source_end (struct source *s, const char *failure, const struct backup_hints *hi
 void
 source_report_broken (struct source *s, const struct backup_hints *hints)
 {
-  struct backup_hints early = *hints;
-
-  early.damage_reports = 0; /* none is heeded yet */
   if (s->takes_early_hints && !s->is_copying)
-    send_request (s, (struct wire_message){ WIRE_HINTS, .bytes = sizeof early }, &early);
+    send_request (s, (struct wire_message){ WIRE_HINTS, .bytes = sizeof *hints }, hints);
   if (s->is_copying)
     send_request (s, (struct wire_message){ .kind = WIRE_BREAKING }, NULL);
   else

@@ -58,18 +58,19 @@ send_to (const char *control, const char *method, GVariant *params)
 }
 
 /* Call METHOD with the name that the volume has for TARGET, and with TO unless that is NULL. */
-static void
+static bool
 tell_volume (const char *uuid, const char *method, const char *target, const char *to)
 {
   g_autoptr (GVariant) status = tell_status (uuid);
   g_autofree char *control = control_of (uuid);
 
   if (status == NULL || control == NULL)
-    return;
+    return false;
 
   g_autofree char *name = target_name_in (status, target) ?: target_name (target);
   GVariant *params = g_variant_new_parsed ("{'target': %v}", message_name (name));
-  send_to (control, method, to != NULL ? message_with (params, "to", message_name (to)) : params);
+  return send_to (control, method,
+                  to != NULL ? message_with (params, "to", message_name (to)) : params);
 }
 
 void
@@ -82,24 +83,65 @@ tell_removal (void *target, const struct backup_header *image, const struct hist
   tell_volume (image->uuid, "backup_pruned", target, point);
 }
 
-/* Disks may take turns under one name. */
+/* Disks may take turns under one NAME. */
+static bool
+lists_later (GVariant *status, const char *name, uint64_t instant)
+{
+  g_autoptr (GVariant) time = g_variant_ref_sink (message_time (instant));
+  g_autoptr (GVariant) listed = target_name_find (status, name);
+
+  return g_strcmp0 (value_get_string (listed, "instant"), g_variant_get_string (time, NULL)) > 0;
+}
+
+/* False if NAME was no file, or the server is of a release that can only forget it. */
+static bool
+tell_deleted_file (const char *uuid, const char *name)
+{
+  AUTO_SPEC *spec = spec_parse_at_start (name, false, NULL);
+  g_autofree char *control = control_of (uuid), *why = NULL;
+
+  if (control == NULL || spec == NULL || spec->is_uri || access (spec->absolute, F_OK) == 0)
+    return false;
+
+  g_autoptr (GVariant) result = call_at (
+    control, "backup_deleted", g_variant_new_parsed ("{'target': %v}", message_name (name)), &why);
+  return result != NULL;
+}
+
 void
 tell_deletion (const char *target, const char *uuid, uint64_t instant)
 {
   g_autoptr (GVariant) status = tell_status (uuid);
-  g_autoptr (GVariant) deleted = g_variant_ref_sink (message_time (instant));
   g_auto (GStrv) names = status != NULL ? target_names_in (status, target) : NULL;
 
-  for (char **name = names; name != NULL && *name != NULL; name++) {
-    g_autoptr (GVariant) listed = target_name_find (status, *name);
-
-    if (g_strcmp0 (value_get_string (listed, "instant"), g_variant_get_string (deleted, NULL)) > 0)
+  for (char **name = names; name != NULL && *name != NULL; name++)
+    if (lists_later (status, *name, instant))
       note ("the mirror still lists %s, for a later backup than this; if that is gone, too, use "
             "'dmioctl backup forget'",
             *name);
-    else
+    else if (!tell_deleted_file (uuid, *name))
       tell_volume (uuid, "backup_forget", *name, NULL);
-  }
+}
+
+void
+tell_rule (const char *target, const struct backup_header *image)
+{
+  g_autoptr (GVariant) status = tell_status (image->uuid);
+  g_autofree char *name = status != NULL ? target_name_in (status, target) : NULL;
+  g_autofree char *control = control_of (image->uuid), *rule = retention_describe (&image->keep);
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) result = NULL;
+
+  if (status != NULL && (name == NULL || lists_later (status, name, image->instant)))
+    return;
+  if (status != NULL && control != NULL)
+    result = call_at (
+      control, "backup_rule",
+      g_variant_new_parsed ("{'target': %v, 'to': <%s>}", message_name (name), rule), &why);
+  if (result == NULL)
+    note ("its mirror has not heard of the rule (%s); if the next backup makes a new image, give "
+          "it --keep, too",
+          why ?: "it does not run here");
 }
 
 /* NULL if the volume is not known here. */
@@ -133,19 +175,33 @@ tell_remove_mark (char *mark)
   g_free (mark);
 }
 
+/* IMAGE is NULL if it cannot be read. */
+static void
+leave_mark (const char *target, const struct backup_header *image)
+{
+  g_autofree char *mark = image != NULL ? path_of_mark (image) : NULL, *why = NULL;
+
+  if (mark == NULL || !host_make_directory_of (mark, &why) || !host_write_file (mark, "", &why))
+    note ("%s: its mirror may not hear of the damage; make its next backup with --full", target);
+  if (why != NULL)
+    note ("%s", why);
+}
+
+bool
+tell_damage_of (const char *target, const struct backup_header *image)
+{
+  leave_mark (target, image);
+  return tell_volume (image->uuid, "backup_damaged", target, NULL);
+}
+
 /* The header is read again, since updates go on beside a reader. */
 void
 tell_damage (const char *target, const char *uuid)
 {
   const struct task task = { note, .is_interrupted = die_is_interrupted };
   struct backup_header image;
-  g_autofree char *why = NULL;
-  g_autofree char *mark = archive_peek (&task, target, &image) ? path_of_mark (&image) : NULL;
 
-  if (mark == NULL || !host_make_directory_of (mark, &why) || !host_write_file (mark, "", &why))
-    note ("%s: its mirror may not hear of the damage; make its next backup with --full", target);
-  if (why != NULL)
-    note ("%s", why);
+  leave_mark (target, archive_peek (&task, target, &image) ? &image : NULL);
   tell_volume (uuid, "backup_damaged", target, NULL);
 }
 

@@ -14,13 +14,19 @@
 
 /* The status of the volume UUID; NULL if it does not run here. */
 extern GVariant *tell_status (const char *uuid);
-/* That volume forgets the TARGET, unless it knows of a later image there than that of INSTANT. */
+/* That volume forgets the TARGET, unless it knows of a later image there than that of INSTANT.  Of
+ * a file it keeps the rule and the mount point.
+ */
 extern void tell_deletion (const char *target, const char *uuid, uint64_t instant);
+/* With the same exception, a new image at TARGET will get the rule of IMAGE. */
+extern void tell_rule (const char *target, const struct backup_header *image);
 
 /* For struct history_listener, and for struct task. */
 extern void tell_removal (void *target, const struct backup_header *image,
                           const struct history_entry *entry);
 extern void tell_damage (const char *target, const char *uuid);
+/* The same, for one who has locked the target.  True if the volume has counted the report. */
+extern bool tell_damage_of (const char *target, const struct backup_header *image);
 
 /* The volume may be stopped, or know the target by another path.  So tell_damage also leaves an
  * empty file on this host, which is named after the IMAGE.  Returns its path, or NULL if there is
