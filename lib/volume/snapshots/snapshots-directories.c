@@ -186,7 +186,8 @@ snapshots_forget (struct snapshots *s, struct volume_change *change, char **erro
       !may_forget (s, places, p, &check, &change->cmd, error))
     return false;
   check.is_repeated = true;
-  pthread_mutex_lock (&s->command_lock);
+  if (!snapshots_lock_commands (s, error))
+    return false;
   pthread_mutex_lock (&s->v->removal_lock);
   const bool ok = forget_locked (s, location, &check, &change->cmd, error);
   pthread_mutex_unlock (&s->v->removal_lock);
@@ -276,7 +277,9 @@ snapshots_use (struct snapshots *s, const char *directory, char **error)
 {
   struct directory_change c = { .named = NULL };
 
-  pthread_mutex_lock (&s->command_lock);
+  if (!snapshots_lock_commands (s, error))
+    return false;
+
   const bool ok = directories_add (s, directory, &c, error);
   wake_jobs (s);
   pthread_mutex_unlock (&s->command_lock);

@@ -344,7 +344,12 @@ snapshots_create (struct snapshots *s, struct volume_change *change, char **erro
 
   if (!has_entered && (directory == NULL || !has_failure (s)))
     return refuse (error, "%s", why);
-  pthread_mutex_lock (&s->command_lock);
+  if (!snapshots_lock_commands (s, error)) {
+    if (has_entered)
+      snapshots_leave (s);
+    return false;
+  }
+
   const bool ok = (directory == NULL || directories_add (s, directory, &c, error)) &&
                   (has_entered || refuse (error, "%s", why)) && may_create (s, name, error) &&
                   directories_review (s, &c, error) && begin (s, change, obsolete, error);

@@ -243,4 +243,7 @@ extern void rollback_stop (struct snapshots *s);
 extern bool rollback_end (struct snapshots *s, char **error);
 extern job_fn rollback_job;
 
+/* Take command_lock.  False if a rollback holds it and stalls, as when writes wait for a quorum. */
+extern bool snapshots_lock_commands (struct snapshots *s, char **error);
+
 #endif /* DMIO_VOLUME_SNAPSHOTS_SNAPSHOTS_PRIVATE_H */

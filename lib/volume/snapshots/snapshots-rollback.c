@@ -16,6 +16,8 @@
 #include "volume/snapshots/snapshots-private.h"
 
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
+/* So long a command waits for a rollback that makes no progress. */
+#define STALL_NSEC (60 * NSEC_PER_SEC)
 
 /* VALUE NULL removes KEY. */
 static bool
@@ -171,6 +173,27 @@ rollback_end (struct snapshots *s, char **error)
                        refuse (error, "the log cannot be written"));
 }
 
+bool
+snapshots_lock_commands (struct snapshots *s, char **error)
+{
+  uint64_t left = 0, moved_at = clock_now ();
+
+  for (; pthread_mutex_trylock (&s->command_lock) != 0; g_usleep (G_USEC_PER_SEC / 100)) {
+    g_autofree char *name = recorded_name (s);
+    const uint64_t before = left;
+
+    left = __atomic_load_n (&s->left, __ATOMIC_RELAXED);
+    if (name == NULL || left != before)
+      moved_at = clock_now ();
+    else if (clock_now () > moved_at + STALL_NSEC)
+      return refuse (error,
+                     "the rollback to snapshot '%s' has to end first, but makes no progress; "
+                     "'dmioctl status' shows what to mend",
+                     name);
+  }
+  return true;
+}
+
 /* Commands wait for one attempt. */
 uint64_t
 rollback_job (void *context)
@@ -279,7 +302,11 @@ snapshots_roll_back (struct snapshots *s, const char *name, char **error)
   struct rollback_request r = { name, false };
 
   set_cancellable (s, &r, true);
-  pthread_mutex_lock (&s->command_lock);
+  if (!snapshots_lock_commands (s, error)) {
+    set_cancellable (s, &r, false);
+    return false;
+  }
+
   const bool is_verified = close_to_users (s, error) && verify (s, &r, error);
   set_cancellable (s, &r, false);
 

@@ -252,7 +252,9 @@ delete_locked (struct snapshots *s, struct volume_change *change, char **error)
 bool
 snapshots_delete (struct snapshots *s, struct volume_change *change, char **error)
 {
-  pthread_mutex_lock (&s->command_lock);
+  if (!snapshots_lock_commands (s, error))
+    return false;
+
   const bool ok = delete_locked (s, change, error);
   readers_admit (s);
   pthread_mutex_unlock (&s->command_lock);
