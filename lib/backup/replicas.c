@@ -197,7 +197,7 @@ is_extent_elsewhere (GArray *copies, const char *image, const struct label *l, u
  */
 static bool
 is_redundant (const struct inventory_volume *v, struct inventory_place at,
-              const struct catalog_entry *e)
+              const struct catalog_entry *e, bool only_mendable)
 {
   g_autoptr (GArray) copies = g_array_new (FALSE, FALSE, sizeof (struct compared_image));
   const struct catalog_files files = catalog_files (e);
@@ -221,19 +221,21 @@ is_redundant (const struct inventory_volume *v, struct inventory_place at,
 
   bool is = label.digests != NULL;
   for (uint64_t i = 0; is && i < extents_count (label.header.extents); i++)
-    is = label_is_zero (&label, i) || is_extent_elsewhere (copies, files.image, &label, i);
+    is = label_is_zero (&label, i) || is_extent_elsewhere (copies, files.image, &label, i) ||
+         (only_mendable && digest_in (copies, 0, files.image, &label, i) != label.digests[i]);
   g_free (label.digests);
   return is;
 }
 
 char *
-replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at, bool trusts_log)
+replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at,
+                       bool only_mendable)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if ((trusts_log ? e->state == CATALOG_DAMAGED : catalog_is_readable (e)) && may_have (at, e) &&
-        !is_redundant (v, at, e))
+    if ((only_mendable ? e->state == CATALOG_DAMAGED : catalog_is_readable (e)) &&
+        may_have (at, e) && !is_redundant (v, at, e, only_mendable))
       return g_strdup (e->name);
   return NULL;
 }

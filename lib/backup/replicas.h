@@ -32,10 +32,10 @@ extern char *replicas_find_last_copy (const struct inventory_volume *v, struct i
                                       const GPtrArray *without);
 
 /* The name of a snapshot with blocks that are right on no leg of V, and may be so AT; or NULL.
- * The machines read a whole copy of each for this; with TRUSTS_LOG, only of those that are recorded
- * as damaged.
+ * The machines read a whole copy of each for this.  ONLY_MENDABLE asks for what 'dmioctl heal'
+ * would fetch: a right extent of a snapshot that is recorded as damaged.
  */
 extern char *replicas_find_damaged (const struct inventory_volume *v, struct inventory_place at,
-                                    bool trusts_log);
+                                    bool only_mendable);
 
 #endif /* DMIO_BACKUP_REPLICAS_H */
