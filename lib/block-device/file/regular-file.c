@@ -290,26 +290,41 @@ file_extent (struct file_bdev *f, uint64_t offset, uint64_t length,
   return 0;
 }
 
-/* SEEK_DATA takes allocated zeroes for a hole.  Cut such an EXTENT at OFFSET down to a part that is all allocated, or
- * not at all.  Without FIEMAP it stays a hole.
- */
-static void
-find_allocated (int fd, uint64_t offset, struct bdev_extent *extent)
+/* Find the first extent of the file system between OFFSET and END.  False if there is none, or no FIEMAP. */
+static bool
+map_first (int fd, uint64_t offset, uint64_t end, struct fiemap_extent *first)
 {
   union {
     char room[sizeof (struct fiemap) + sizeof (struct fiemap_extent)];
     struct fiemap map;
   } u = { { 0 } };
-  const struct fiemap_extent *first = u.map.fm_extents;
 
-  u.map = (struct fiemap) { .fm_start = offset, .fm_length = extent->length, .fm_extent_count = 1 };
+  u.map = (struct fiemap) { .fm_start = offset, .fm_length = end - offset, .fm_extent_count = 1 };
   if (ioctl (fd, FS_IOC_FIEMAP, &u.map) == -1 || u.map.fm_mapped_extents == 0)
+    return false;
+  memcpy (first, u.room + sizeof u.map, sizeof *first);
+  return first->fe_logical + first->fe_length > offset;
+}
+
+/* SEEK_DATA takes allocated zeroes for a hole.  Cut such an EXTENT at OFFSET down to a part that is all allocated, or
+ * not at all.  Without FIEMAP it stays a hole.  Adjacent fragments are joined, since each further call walks all that
+ * are left.
+ */
+static void
+find_allocated (int fd, uint64_t offset, struct bdev_extent *extent)
+{
+  const uint64_t limit = offset + extent->length;
+  struct fiemap_extent found;
+
+  if (!map_first (fd, offset, limit, &found))
     return;
 
-  const bool is_hole = first->fe_logical > offset;
-  const uint64_t end = first->fe_logical + (is_hole ? 0 : first->fe_length);
+  const bool is_hole = found.fe_logical > offset;
+  uint64_t end = found.fe_logical + (is_hole ? 0 : found.fe_length);
 
-  if (end > offset && end % DM_IO_SECTOR_SIZE == 0) {
+  while (!is_hole && end < limit && map_first (fd, end, limit, &found) && found.fe_logical <= end)
+    end = found.fe_logical + found.fe_length;
+  if (end % DM_IO_SECTOR_SIZE == 0) {
     extent->hole = is_hole;
     extent->length = MIN (extent->length, end - offset);
   }
