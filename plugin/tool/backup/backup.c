@@ -512,7 +512,7 @@ back_up (const char *text, const struct backup_keep *keep)
   (options.dry_run ? preview : update) (&r, text);
 }
 
-/* Other programs have such commands, and a person hardly means a new file by them (U2). */
+/* Other programs have such commands, and a person hardly means a new file by them. */
 static void
 check_no_verb (const char *text)
 {
