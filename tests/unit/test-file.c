@@ -795,6 +795,35 @@ walk_extents (struct block_device *bdev, uint64_t size, uint64_t data_begin,
   return holes;
 }
 
+/* Adjacent fragments of allocated zeroes are one extent, up to a hole. */
+static void
+test_fragments (struct files *f, gconstpointer unused)
+{
+  const off_t piece = 64 << 10;
+  const int fd = open (f->path[0], O_RDWR | O_TRUNC);
+  bool is_made = fallocate (fd, 0, 0, 9 * piece) == 0;
+  struct bdev_extent extents[8];
+  struct block_device *bdev;
+
+  for (int i = 1; i <= 4 && is_made; i++)
+    is_made = fallocate (fd, FALLOC_FL_COLLAPSE_RANGE, i * piece, piece) == 0;
+  is_made = is_made && fallocate (fd, 0, 6 * piece, piece) == 0;
+  close (fd);
+  if (!is_made) {
+    g_test_skip ("TMPDIR cannot collapse a range of a file");
+    return;
+  }
+
+  bdev = open_ok (f->path[0], 0);
+  g_assert_cmpint (bdev_extents (bdev, 0, 7 * piece, extents, 8), ==, 3);
+  for (int i = 0; i < 3; i++) {
+    g_assert_cmpuint (extents[i].length, ==, i == 0 ? 5 * piece : piece);
+    g_assert_cmpint (extents[i].hole, ==, i == 1);
+    g_assert_true (extents[i].zero);
+  }
+  dm_bdev_close (bdev);
+}
+
 static void
 test_extents (struct files *f, gconstpointer unused)
 {
@@ -854,5 +883,6 @@ main (int argc, char *argv[])
   add_files_test ("/file/o3-zeroes-no-unmap", test_o3_zeroes_no_unmap);
   add_files_test ("/file/o3-discard-unsupported", test_o3_discard_unsupported);
   add_files_test ("/file/extents", test_extents);
+  add_files_test ("/file/fragments", test_fragments);
   return g_test_run ();
 }
