@@ -139,6 +139,27 @@ has_file_in_snapshot ()
   cmp "/data/$step" "/mnt/$step"
 }
 
+# The rule leaves the snapshot with a name alone.
+takes_scheduled_snapshots ()
+{
+  echo keep=1 > /etc/dmio/tank.snapshot
+  systemctl start dmio-snapshot@tank.service
+  systemctl start dmio-snapshot@tank.service
+  [ "$(ctl --json snapshot list tank | grep -c '"name"')" -eq 2 ]
+  rm /etc/dmio/tank.snapshot
+}
+
+# The backup disk does not pass for the file system of the volume.
+makes_scheduled_backup ()
+{
+  echo "target=$(disk backup)" > /etc/dmio/tank.backup
+  systemctl start dmio-backup@tank.service
+  ctl backup verify "$(disk backup)"
+  wait_for sh -c "udevadm info $(disk backup) | grep ID_FS_TYPE=dmio_backup"
+  ! udevadm info "$(disk backup)" | grep by-uuid || return 1
+  rm /etc/dmio/tank.backup
+}
+
 #-----------------------------------------------------------------------
 # The steps
 
@@ -166,6 +187,8 @@ step_use ()
   suspend_under_load /data
   outlives_its_server
   has_file_in_snapshot
+  takes_scheduled_snapshots
+  makes_scheduled_backup
 }
 
 # The kernel has no NBD this time.

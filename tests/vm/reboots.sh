@@ -62,8 +62,9 @@ run_two_reboots ()
 
   cp --sparse=always fresh.img disk.img
   make_regions 256M one.disk two.disk three.disk
+  make_regions 320M backup.disk
   boot create one two
-  boot use one two
+  boot use one two backup
   more_parameters=modprobe.blacklist=nbd boot swapped two one
 }
 
