@@ -154,9 +154,9 @@ makes_scheduled_backup ()
 {
   echo "target=$(disk backup)" > /etc/dmio/tank.backup
   systemctl start dmio-backup@tank.service
-  ctl backup verify "$(disk backup)"
   wait_for sh -c "udevadm info $(disk backup) | grep ID_FS_TYPE=dmio_backup"
   ! udevadm info "$(disk backup)" | grep by-uuid || return 1
+  ctl backup verify "$(disk backup)"
   rm /etc/dmio/tank.backup
 }
 
