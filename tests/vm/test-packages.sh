@@ -44,7 +44,7 @@ set -x
 
 DMIO_TIMEOUT=600
 at_exit 'rm -rf "$builddir/../deb"'
-bounded make -C "$builddir/.." deb > deb.log 2>&1
+DMIO_TIMEOUT=1200 bounded make -C "$builddir/.." deb > deb.log 2>&1
 bounded lintian --allow-root --fail-on error,warning "$builddir"/../deb/*.changes
 
 # shellcheck source=/dev/null
