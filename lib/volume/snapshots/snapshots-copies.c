@@ -100,15 +100,24 @@ repair_batch (const struct snapshots *s, struct point *p, struct folder *f, cons
   return err == 0 && is_written ? folder_sync (f, image) : err;
 }
 
+/* Returns 0 or an errno.  Only EBADMSG means damage, which includes a bad sector. */
 static int
-repair_label (const struct point *p, const struct catalog_entry *e, struct folder *f,
-              struct scrub_step *step)
+check_label (struct folder *f, const struct catalog_entry *e)
 {
   struct label label;
   const int err = catalog_read_label (&label, f, e);
 
   g_free (label.digests);
-  if (err != EBADMSG && err != EIO)
+  return err == EIO ? EBADMSG : err;
+}
+
+static int
+repair_label (const struct point *p, const struct catalog_entry *e, struct folder *f,
+              struct scrub_step *step)
+{
+  const int err = check_label (f, e);
+
+  if (err != EBADMSG)
     return err;
   step->repaired += BACKUP_BLOCK;
   return copies_seal (f, e, &p->label);
@@ -119,12 +128,9 @@ has_label (const struct snapshots *s, const GArray *places, const struct catalog
 {
   FOR_EACH_PLACE (p, places) {
     g_autoptr (Folder) f = place_open (s, p, true);
-    struct label label;
 
-    if (place_has (p, e) && catalog_read_label (&label, f, e) == 0) {
-      g_free (label.digests);
+    if (place_has (p, e) && check_label (f, e) == 0)
       return true;
-    }
   }
   return false;
 }
@@ -163,7 +169,8 @@ copies_rebuild_label (struct snapshots *s, const struct catalog_entry *e)
   FOR_EACH_PLACE (p, places) {
     g_autoptr (Folder) f = place_open (s, p, false);
     struct label label = { snapshots_header (s, e), NULL };
-    const bool is_right = place_has (p, e) && catalog_rebuild_label (&label, f, e, &s->is_stopping);
+    const bool is_right = place_has (p, e) && check_label (f, e) == EBADMSG &&
+                          catalog_rebuild_label (&label, f, e, &s->is_stopping);
     const bool is_stored = is_right && store_label (s, p, f, e, &label);
 
     g_free (label.digests);
