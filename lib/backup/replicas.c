@@ -82,6 +82,23 @@ is_on_former_leg (const struct inventory_volume *v, const struct catalog_entry *
   return false;
 }
 
+static bool
+lacks_copy (const struct inventory_volume *v, const GPtrArray *lists, const struct catalog_entry *e)
+{
+  return catalog_is_readable (e) && count_copies (lists, e) < lists->len &&
+         (count_copies (lists, e) > 0 || is_on_former_leg (v, e));
+}
+
+static bool
+has_files (const GPtrArray *lists, const struct catalog_entry *e)
+{
+  for (guint i = 0; i < lists->len; i++)
+    for (char *const *file = lists->pdata[i]; file != NULL && *file != NULL; file++)
+      if (catalog_owns_file (e, *file))
+        return true;
+  return false;
+}
+
 bool
 replicas_lack_snapshot (const struct inventory_volume *v)
 {
@@ -89,8 +106,19 @@ replicas_lack_snapshot (const struct inventory_volume *v)
   g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (catalog_is_readable (e) && count_copies (lists, e) < lists->len &&
-        (count_copies (lists, e) > 0 || is_on_former_leg (v, e)))
+    if (lacks_copy (v, lists, e))
+      return true;
+  return false;
+}
+
+bool
+replicas_differ_from_catalog (const struct inventory_volume *v)
+{
+  g_autoptr (GArray) catalog = catalog_read (v->log->record);
+  g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
+
+  FOR_EACH_SNAPSHOT (e, catalog)
+    if (e->state == CATALOG_DELETED ? has_files (lists, e) : lacks_copy (v, lists, e))
       return true;
   return false;
 }

@@ -20,6 +20,8 @@ extern bool replicas_is_former_leg (const struct inventory_volume *v, struct inv
 
 /* True if a leg that was found lacks a snapshot that another has, or a former one. */
 extern bool replicas_lack_snapshot (const struct inventory_volume *v);
+/* Also true if one still has files of a deleted snapshot.  Any server mends both. */
+extern bool replicas_differ_from_catalog (const struct inventory_volume *v);
 /* True if a snapshot is damaged, or on no leg that was found. */
 extern bool replicas_have_lost_snapshot (const struct inventory_volume *v);
 /* True if a former leg has a copy of a damaged snapshot. */

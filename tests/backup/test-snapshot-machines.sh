@@ -60,6 +60,9 @@ same first spare/m/leg.img.dmpoints/one.*.img
 rm {x,z,spare}/m/leg.img.dmpoints/two.*
 exits 0 "no leg has its snapshot 'two'" machine prune --yes
 dmioctl snapshot delete m@two
+cp y/m/leg.img.dmpoints/two.* x/m/leg.img.dmpoints      # as if that was killed after its commit
+dmioctl heal
+[ -z "$(find x -name 'two.*')" ]
 for machine in x z spare; do
   scribble $machine/m/leg.img.dmpoints/one.*.img 1048576
 done

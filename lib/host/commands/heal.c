@@ -140,7 +140,7 @@ refuse_full (const struct lack *lack, char **error)
 static bool
 snapshots_need_server (const struct inventory_volume *v)
 {
-  return replicas_lack_snapshot (v) || replicas_may_mend_snapshot (v);
+  return replicas_differ_from_catalog (v) || replicas_may_mend_snapshot (v);
 }
 
 static bool
@@ -279,7 +279,7 @@ is_resync_due (const struct inventory_volume *v)
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
   return lack.can_resync || rebuild_is_running (v) ||
-         (inventory_is_whole (v) && replicas_lack_snapshot (v));
+         (inventory_is_whole (v) && replicas_differ_from_catalog (v));
 }
 
 static bool

@@ -77,7 +77,7 @@ tend_volume (struct call *c, const struct volumes *seen, const struct inventory_
     call_release (c);
   }
   if (v->server == NULL && controller_may_use (c, v) && volumes_is_finished (v) && has_room (v) &&
-      (can_resync (v->legs) || can_resync (v->voters) || replicas_lack_snapshot (v)) &&
+      (can_resync (v->legs) || can_resync (v->voters) || replicas_differ_from_catalog (v)) &&
       call_claim (c, v->name))
     process_run_while (ARGV ("dmioctl", "heal", v->name), may_heal,
                        &(struct healing){ c, v->uuid, 0 });
