@@ -58,6 +58,7 @@ struct closing {
   bool is_suspended;
   unsigned int closings[DM_IO_MAX_REGIONS]; /* how often close_leg was done */
   enum holdup holdup[DM_IO_MAX_REGIONS];
+  uint64_t since[DM_IO_MAX_REGIONS]; /* clock_now when that began */
 };
 
 struct closing *
@@ -134,6 +135,21 @@ close_device (const struct closing *c, unsigned int slot, struct block_device *b
   return r == 0 ? NONE : r > 0 ? DEVICE_SHARED : r == -ETIMEDOUT ? BUSY : NAME_UNSTABLE;
 }
 
+/* Closing a connection ends the requests to a server that hangs.  Closing a removed file or disk
+ * keeps those away that still wait for another leg.
+ */
+static bool
+is_closed_while_busy (const struct closing *c, unsigned int slot, const struct dm_mirror_use *leg)
+{
+  const uint64_t now = clock_now (), age = request_age_sample (&leg->bdev->age, now);
+
+  if (age == 0)
+    return leg->is_removed && !leg->hangs && c->holdup[slot] == BUSY &&
+           now - c->since[slot] >= SOON_NSEC / 4;
+  return bdev_is_on_server (leg->bdev) && age >= SOON_NSEC / 4 &&
+         (leg->is_removed || !bdev_is_locked_out (leg->bdev));
+}
+
 /* The copies of a removed leg are not closed here: the command removes them, too. */
 static enum holdup
 try_to_close (const struct closing *c, unsigned int slot, const struct dm_mirror_use *leg)
@@ -145,10 +161,7 @@ try_to_close (const struct closing *c, unsigned int slot, const struct dm_mirror
 
   if (may_return && !hand_over_sums (c, slot))
     return ONLY_SUMS;
-  /* Closing the connection ends the requests to a server that hangs. */
-  if (bdev_is_on_server (leg->bdev) &&
-      request_age_sample (&leg->bdev->age, clock_now ()) >= SOON_NSEC / 4 &&
-      !(may_return && bdev_is_locked_out (leg->bdev)))
+  if (is_closed_while_busy (c, slot, leg))
     bdev_release (leg->bdev);
 
   const bool released = !may_return || dm_log_release (c->log, slot, &kept);
@@ -168,6 +181,8 @@ try_to_close (const struct closing *c, unsigned int slot, const struct dm_mirror
 static void
 set_holdup (struct closing *c, unsigned int slot, enum holdup why)
 {
+  if (why != c->holdup[slot])
+    c->since[slot] = clock_now ();
   __atomic_store_n (&c->holdup[slot], why, __ATOMIC_RELEASE);
   dm_mirror_note_open (c->mirror, slot, why != NONE ? holdups[why] : NULL);
 }
