@@ -699,6 +699,8 @@ machines_finish (struct server *s)
     expect_success ("grow --size");
     return false;
   }
+  if (jobs.drained != NULL && world.away_until > sim_now)
+    sim_sleep (world.away_until - sim_now);
   if (jobs.drained == NULL || !machines_begin_drain (pick_host (NULL), NULL))
     return true;
   expect_success ("machine drain");

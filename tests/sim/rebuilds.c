@@ -185,6 +185,7 @@ announce (void)
   dmioctl_start (host, run_away, &a);
   if (dmioctl_await (host, &said) == 0)
     act_strikes ("a machine is announced as away");
+  world.away_until = MAX (world.away_until, sim_now + (a.seconds + 1) * SECOND);
 }
 
 /*----------------------------------------------------------------------

@@ -196,6 +196,7 @@ struct world {
   bool has_dead_claimant; /* a server has ended during its start on machines */
   bool omits_takeover;    /* as a refusal has said */
   bool has_wrong_clock;   /* somebody has set that of the host */
+  uint64_t away_until;    /* no machine is announced as away after it */
   bool keeps_damage;      /* the last scrub has listed blocks that it cannot repair */
   bool is_ending;         /* nothing goes wrong any more */
   bool is_over;           /* nothing more is promised */
