@@ -85,4 +85,23 @@ for day in 10 11 05 12 04; do
   TZ=UTC0 is_told snapshot snapshot create --keep 3
 done
 [ "$(list_snapshots | grep -o '^2032....' | xargs)" = '20320104 20320105 20320112' ]
+
+has_client ()
+{
+  [ "$(status m '.clients | length')" -eq 1 ]
+}
+
+# The lease of a reader that was cut off ends after five minutes, and a restart does not renew it.
+dmioctl snapshot create leased
+qemu-io -r -f raw -c 'sleep 900000' "$(dmioctl uri m@leased)" &
+reader=$!
+wait_for has_client
+set_clock '2032-02-01 12:00'
+dmioctl restart
+kill "$reader"
+exits 1 'earlier server' snapshot delete leased
+dmioctl stop
+set_clock '2032-02-01 12:04:55'
+dmioctl start
+wait_for dmioctl snapshot delete leased
 dmioctl stop

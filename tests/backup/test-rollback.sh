@@ -141,5 +141,18 @@ for command in use 'create new --dir'; do
   dmioctl snapshot $command kept || [ "$command" != use ]
   wait_for change 'read -P 1 0 256k'
 done
+
+# A block that the snapshot lacks is not served after a crash in the rollback, and costs no other.
+dmioctl restart
+scribble failing.img 8192
+exits 2 damaged snapshot create lacking
+change 'write -P 5 0 8k' 'write -P 5 12k 4k'
+touch failing
+exits 1 'rollback has not ended' snapshot rollback --yes lacking
+crash_server
+rm failing
+dmioctl start
+wait_for change 'read -P 1 0 8k' 'read -P 1 12k 244k'
+! change 'read 8k 4k' || die "rot is served"
 dmioctl stop
 stop_server
