@@ -97,6 +97,18 @@ log_put_labels (struct dm_log *log, unsigned long copies)
     put_label (log, &log->writer, __builtin_ctzl (copies), LOG_LABEL_USED);
 }
 
+/* A copy can do without the places.  But a write of them that has failed may make its next flush fail, at a time when
+ * the copy is counted on.  Returns those of COPIES where it does.
+ */
+static unsigned long
+flush_unplaced (struct dm_log *log, struct log_writer *writer, unsigned long copies)
+{
+  for (unsigned long left = copies; left != 0; left &= left - 1)
+    if (!log_records_places (&log->copies[__builtin_ctzl (left)]))
+      copies &= ~(left & -left);
+  return copies != 0 ? log_copies_io (log, writer, copies, DM_IO_FLUSH, 0, 0, 0) : 0;
+}
+
 /* Locked, but for the I/O.  Write everything but the superblock.  This thread is not leading, so
  * commits go on; log->missed collects the blocks that they write.  Returns the copies that failed.
  * *PLACED: see log_write_where.
@@ -114,6 +126,7 @@ write_all (struct dm_log *log, struct log_writer *writer,
   pthread_mutex_unlock (&log->lock);
   failed = erase_copies (log, writer, copies, label);
   *placed = log_write_where (log, writer, told | (copies & ~failed));
+  failed |= flush_unplaced (log, writer, copies & ~failed & ~*placed);
   failed |= log_write_blocks (log, writer, copies & ~failed, blocks, LOG_AS_ON_DISK);
   pthread_mutex_lock (&log->lock);
   log_reserve (log, copies & ~failed);

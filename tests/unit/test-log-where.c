@@ -257,6 +257,32 @@ test_cannot_be_written (void)
   logs_close (&f);
 }
 
+/* If the failure of that write also fails the next flush, a copy does not come back yet. */
+static void
+test_fails_flush (void)
+{
+  const struct mock_fault fault = {
+    .ops = MOCK_WRITE, .error = EIO,
+    .offset = WHERE_BLOCK (0) * LOG_BLOCK, .length = LOG_BLOCK,
+  };
+  struct logs f;
+
+  make_placed (&f, 2, 0);
+  copy_miss_write (&f, 1);
+  memset (copy_block (&f, 1, WHERE_BLOCK (0)), 0, LOG_BLOCK);
+  mock_fault (f.where[1].bdev, &fault);
+  copy_fail (&f, 1, MOCK_FLUSH);
+  dm_log_restore (f.log);
+  g_assert_cmpuint (copies_in_use (f.log), ==, 1);
+
+  copy_mend (&f, 1);
+  mock_fault (f.where[1].bdev, &fault);
+  dm_log_restore (f.log);
+  g_assert_cmpuint (copies_in_use (f.log), ==, 2);
+  log_lines_clear ();
+  logs_close (&f);
+}
+
 int
 main (int argc, char *argv[])
 {
@@ -272,5 +298,6 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-where/comes-in", test_comes_in);
   g_test_add_func ("/log-where/number-again", test_number_again);
   g_test_add_func ("/log-where/cannot-be-written", test_cannot_be_written);
+  g_test_add_func ("/log-where/fails-flush", test_fails_flush);
   return g_test_run ();
 }
