@@ -99,40 +99,50 @@ has_files (const GPtrArray *lists, const struct catalog_entry *e)
   return false;
 }
 
-bool
-replicas_lack_snapshot (const struct inventory_volume *v)
+static bool
+differs (const struct inventory_volume *v, const GPtrArray *lists, const struct catalog_entry *e)
+{
+  return e->state == CATALOG_DELETED ? has_files (lists, e) : lacks_copy (v, lists, e);
+}
+
+static bool
+is_lost (const struct inventory_volume *v G_GNUC_UNUSED, const GPtrArray *lists,
+         const struct catalog_entry *e)
+{
+  return e->state == CATALOG_DAMAGED || (catalog_is_readable (e) && count_copies (lists, e) == 0);
+}
+
+typedef bool snapshot_predicate (const struct inventory_volume *v, const GPtrArray *lists,
+                                 const struct catalog_entry *e);
+
+static bool
+any_snapshot (const struct inventory_volume *v, snapshot_predicate *matches)
 {
   g_autoptr (GArray) catalog = catalog_read (v->log->record);
   g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
 
   FOR_EACH_SNAPSHOT (e, catalog)
-    if (lacks_copy (v, lists, e))
+    if (matches (v, lists, e))
       return true;
   return false;
+}
+
+bool
+replicas_lack_snapshot (const struct inventory_volume *v)
+{
+  return any_snapshot (v, lacks_copy);
 }
 
 bool
 replicas_differ_from_catalog (const struct inventory_volume *v)
 {
-  g_autoptr (GArray) catalog = catalog_read (v->log->record);
-  g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
-
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DELETED ? has_files (lists, e) : lacks_copy (v, lists, e))
-      return true;
-  return false;
+  return any_snapshot (v, differs);
 }
 
 bool
 replicas_have_lost_snapshot (const struct inventory_volume *v)
 {
-  g_autoptr (GArray) catalog = catalog_read (v->log->record);
-  g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
-
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->state == CATALOG_DAMAGED || (catalog_is_readable (e) && count_copies (lists, e) == 0))
-      return true;
-  return false;
+  return any_snapshot (v, is_lost);
 }
 
 bool
