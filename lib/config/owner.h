@@ -39,12 +39,13 @@ struct volume_owner {
 
 /* The context of a command that changes a running volume. */
 struct command_context {
-  bool overwrite;     /* --overwrite */
-  bool ask;           /* stop before something known is overwritten */
-  bool asked;         /* set if it has stopped for that: then the error says what is there */
-  GPtrArray *remarks; /* NULL, or gets what the user has to hear: strings that g_free frees */
-  bool needs_empty;   /* --overwrite is no remedy, as for a spare */
-  char label[37];     /* set by labelling_add: the id of the named disk; or empty */
+  bool overwrite;       /* --overwrite */
+  bool ask;             /* stop before something known is overwritten */
+  bool asked;           /* set if it has stopped for that: then the error says what is there */
+  GPtrArray *remarks;   /* NULL, or gets what the user has to hear: strings that g_free frees */
+  bool needs_empty;     /* --overwrite is no remedy, as for a spare */
+  char label[37];       /* set by labelling_add: the id of the named disk; or empty */
+  enum refusal refusal; /* set with an error that is final */
 };
 
 /* Log a line, and append it to the remarks of CMD, which may be NULL. */

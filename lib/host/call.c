@@ -220,8 +220,16 @@ callee_refusal (GVariant *error)
   return g_strdup (value_get_string (error, "message"));
 }
 
+enum refusal
+callee_refusal_kind (GVariant *error)
+{
+  g_autoptr (GVariant) data = value_get_object (error, "data");
+
+  return refusal_called (value_get_string (data, "reason"));
+}
+
 static GVariant *
-parse_reply (const char *text, char **error)
+parse_reply (const struct host *host, const char *text, char **error)
 {
   GVariant *parsed = json_gvariant_deserialize_data (text, -1, NULL, NULL);
   g_autoptr (GVariant) reply = parsed != NULL ? g_variant_take_ref (parsed) : NULL;
@@ -231,6 +239,8 @@ parse_reply (const char *text, char **error)
   g_autofree char *message = escape_line (said ?: "its server has given a wrong answer");
   GVariant *result = is_object ? value_get_object (reply, "result") : NULL;
 
+  if (host != NULL && host->ops->answered != NULL)
+    host->ops->answered (callee_refusal_kind (refusal));
   if (result == NULL)
     refuse (error, "%s", message);
   return result;
@@ -303,7 +313,7 @@ call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is
   const enum call_outcome outcome = send_through_voters (c, request, &text);
 
   if (outcome == CALL_OK)
-    return parse_reply (text, error);
+    return parse_reply (c->host, text, error);
   *is_gone = outcome == CALL_NO_SERVER || (outcome == CALL_FAILED && changes_nothing (method));
   refuse (error, "%s", outcome == CALL_NO_SERVER ? "its server keeps ending; try again" : text);
   return NULL;

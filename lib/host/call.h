@@ -52,5 +52,6 @@ extern bool callee_change (struct callee *c, const char *method, const char *key
  * is NULL, or has no message.
  */
 extern char *callee_refusal (GVariant *error);
+extern enum refusal callee_refusal_kind (GVariant *error);
 
 #endif /* DMIO_HOST_CALL_H */

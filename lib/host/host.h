@@ -18,6 +18,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "config/refuse.h"
+
 struct mirror;
 struct own_server;
 
@@ -45,6 +47,8 @@ struct host_ops {
   /* Returns the result of METHOD at the socket CONTROL.  Unless it *IS_SENT, it has not run. */
   GVariant *(*call) (void *context, const char *control, const char *method, GVariant *params,
                      bool *is_sent, char **error);
+  /* A server on another host has answered a call, perhaps with a final refusal.  May be NULL. */
+  void (*answered) (enum refusal kind);
 };
 
 struct host {

@@ -693,14 +693,15 @@ volume_enlarge (struct volume *v, struct volume_change *c, char **error)
   const sector_t wanted = (size + unit - 1) / unit * unit / DM_IO_SECTOR_SIZE;
 
   if (wanted < before)
-    return refuse (error, "the volume has %" PRIu64 " bytes, and cannot shrink; name a larger size",
-                   before * DM_IO_SECTOR_SIZE);
+    return refuse_as (&c->cmd.refusal, REFUSAL_OUT_OF_RANGE, error,
+                      "the volume has %" PRIu64 " bytes, and cannot shrink; name a larger size",
+                      before * DM_IO_SECTOR_SIZE);
   if (wanted > dm_log_largest (v->log))
-    return refuse (error,
-                   "the log has room for a volume of %" PRIu64 " bytes; name a smaller size, or "
-                   "copy the volume with 'dmioctl create --from'",
-                   dm_log_largest (v->log) * DM_IO_SECTOR_SIZE);
-  return volume_end_change (v, legs_may_grow (v->legs, wanted, error) &&
+    return refuse_as (&c->cmd.refusal, REFUSAL_OUT_OF_RANGE, error,
+                      "the log has room for a volume of %" PRIu64 " bytes; name a smaller size, or "
+                      "copy the volume with 'dmioctl create --from'",
+                      dm_log_largest (v->log) * DM_IO_SECTOR_SIZE);
+  return volume_end_change (v, legs_may_grow (v->legs, wanted, &c->cmd, error) &&
                                  cluster_prepare_growth (v->cluster, wanted, error) &&
                                  grow (v, wanted, &c->cmd, error));
 }

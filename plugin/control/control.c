@@ -235,7 +235,7 @@ end_job (struct control *control, struct job *job)
   if (job->ok || job->change.cmd.asked)
     rpc_reply (job->call, result_of (job));
   else
-    rpc_error (job->call, RPC_FAILED, "%s", job->error);
+    rpc_decline (job->call, refusal_name (job->change.cmd.refusal), job->error);
   free_job (job);
 }
 

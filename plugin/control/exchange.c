@@ -144,6 +144,16 @@ exchange_fail (struct exchange_request *request, int code, const char *text)
   end_request (request, "error", new_error (code, text));
 }
 
+void
+exchange_decline (struct exchange_request *request, const char *reason, const char *text)
+{
+  GVariant *error = new_error (RPC_FAILED, text);
+
+  if (reason != NULL)
+    error = message_with (error, "data", g_variant_new_parsed ("{'reason': <%s>}", reason));
+  end_request (request, "error", error);
+}
+
 /* NULL if OBJECT has no such string. */
 static char *
 get_string (struct span object, const char *key)

@@ -50,6 +50,9 @@ extern struct exchange_request *exchange_take (struct exchange *exchange);
 /* End and free REQUEST.  RESULT may be floating.  TEXT need not be UTF-8. */
 extern void exchange_reply (struct exchange_request *request, GVariant *result);
 extern void exchange_fail (struct exchange_request *request, int code, const char *text);
+/* The same with RPC_FAILED, and with the REASON of a final refusal unless that is NULL. */
+extern void exchange_decline (struct exchange_request *request, const char *reason,
+                              const char *text);
 
 /* Append a frame with an error that belongs to no request. */
 extern void exchange_refuse (GString *stream, int code, const char *text);

@@ -262,6 +262,13 @@ rpc_error (struct rpc_call *call, int code, const char *fmt, ...)
   end_call (call);
 }
 
+void
+rpc_decline (struct rpc_call *call, const char *reason, const char *text)
+{
+  exchange_decline (call->request, reason, text);
+  end_call (call);
+}
+
 int
 rpc_hand_over (struct rpc_call *call)
 {

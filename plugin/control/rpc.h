@@ -46,6 +46,8 @@ extern void rpc_free (struct rpc *rpc);
 extern void rpc_reply (struct rpc_call *call, GVariant *result);
 extern void rpc_error (struct rpc_call *call, int code, const char *fmt, ...)
   __attribute__ ((__format__ (__printf__, 3, 4)));
+/* See exchange_decline. */
+extern void rpc_decline (struct rpc_call *call, const char *reason, const char *text);
 
 /* Answer with an empty object, and return the socket, which is the caller's from now on.  Or answer with
  * an error, and return -1.

@@ -23,6 +23,7 @@ struct undo {
 static GSList *undos;
 static bool is_dying;
 static char *reason;
+static _Thread_local enum refusal refusal;
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/lsan_interface.h>
@@ -112,8 +113,26 @@ print_check_line (const char *level, const char *message)
 }
 
 void
+die_set_refusal (enum refusal kind)
+{
+  refusal = kind;
+}
+
+/* After an undo has failed, something may be left, so no refusal is final. */
+static int
+choose_exit_status (void)
+{
+  const bool is_detailed = g_strcmp0 (g_getenv ("DMIO_EXIT_CODES"), "detailed") == 0;
+
+  if (is_check)
+    return EXIT_UNKNOWN;
+  return is_detailed && !is_dying && refusal != REFUSAL_NONE ? (int)refusal : EXIT_FAILURE;
+}
+
+void
 die (const char *fmt, ...)
 {
+  const int status = choose_exit_status ();
   va_list args;
 
   va_start (args, fmt);
@@ -124,7 +143,7 @@ die (const char *fmt, ...)
   else
     note ("%s", reason);
   undo_all ();
-  exit (is_check ? EXIT_UNKNOWN : EXIT_FAILURE);
+  exit (status);
 }
 
 void

@@ -12,6 +12,8 @@
 
 #include <glib.h>
 
+#include "config/refuse.h"
+
 /* A monitoring system is asking (--check): to it, a status of 1 would mean a degraded mirror. */
 extern bool is_check;
 /* A progress bar is on the last line of the terminal, and gives way to a message. */
@@ -20,6 +22,12 @@ extern bool has_bar;
 /* Print one line on stderr, and exit with 1; if is_check, one on stdout, and exit with 3 (UNKNOWN).
  */
 extern void die (const char *fmt, ...) G_GNUC_PRINTF (1, 2) __attribute__ ((__noreturn__));
+
+/* If the user has asked for detailed exit codes, die exits with the KIND that this thread has set
+ * last.  Each answer of a server sets it.
+ */
+extern void die_set_refusal (enum refusal kind);
+#define die_as(kind, ...) (die_set_refusal (kind), die (__VA_ARGS__))
 
 /* Print the line for a monitoring system on stdout.  LEVEL is such as "OK". */
 extern void print_check_line (const char *level, const char *message);

@@ -19,6 +19,7 @@
 #include "control/control-socket.h"
 #include "control/frame.h"
 #include "host/call.h"
+#include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
 
@@ -164,6 +165,7 @@ get_result (const struct request *request, char **refusal)
   g_autoptr (GVariant) error = is_object ? value_get_object (message, "error") : NULL;
 
   *refusal = callee_refusal (error);
+  die_set_refusal (callee_refusal_kind (error));
   return is_object ? value_get_object (message, "result") : NULL;
 }
 

@@ -292,7 +292,7 @@ share_file_system (const struct device *a, const struct device *b)
 }
 
 bool
-legs_may_grow (struct legs *legs, sector_t wanted, char **error)
+legs_may_grow (struct legs *legs, sector_t wanted, struct command_context *cmd, char **error)
 {
   if (!legs_are_thick (legs->log))
     return true;
@@ -311,8 +311,10 @@ legs_may_grow (struct legs *legs, sector_t wanted, char **error)
       continue;
     while (!share_file_system (d, g.devices[first]))
       first++;
-    if (!has_room (d, MAX (wanted, d->region.count), &taken[first], error))
+    if (!has_room (d, MAX (wanted, d->region.count), &taken[first], error)) {
+      cmd->refusal = REFUSAL_NO_ROOM;
       return false;
+    }
   }
   return true;
 }
@@ -483,7 +485,7 @@ legs_grow (struct legs *legs, sector_t wanted, legs_make_room *make_room, void *
                                     "its log or checksums cannot be made larger",
                    g_strerror (-r));
   if (volume == before && limit != NULL)
-    return refuse (error, "the volume cannot grow: %s", limit);
+    return refuse_as (&cmd->refusal, REFUSAL_NO_ROOM, error, "the volume cannot grow: %s", limit);
   if (volume < wanted && limit != NULL)
     return refuse (error, "the volume has grown only to %" PRIu64 " bytes: %s",
                    volume * DM_IO_SECTOR_SIZE, limit);

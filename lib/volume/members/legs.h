@@ -206,7 +206,8 @@ extern void legs_report_unallocated (const struct volume_owner *owner, const cha
 
 /* False if the legs are thick, and one lacks the room to grow to WANTED sectors.  Changes nothing.
  */
-extern bool legs_may_grow (struct legs *legs, sector_t wanted, char **error);
+extern bool legs_may_grow (struct legs *legs, sector_t wanted, struct command_context *cmd,
+                           char **error);
 
 /* True if the open leg D is such a leg, going by the RECORD of a log for a VOLUME of that size. */
 extern bool legs_is_short (const struct device *d, const struct record *record, sector_t volume);

@@ -207,12 +207,12 @@ check_room (struct snapshots *s, struct making *m, struct command_context *cmd, 
       size = g_format_size_full (data = estimate_data (m), G_FORMAT_SIZE_IEC_UNITS);
     if (image->space.free < (image->space.can_clone ? 0 : data * count_neighbours (m, image)) +
                               label_bytes (m->label.header.extents))
-      return refuse (error,
-                     "there is no room at %s for %s%s, beyond a reserve for the legs; free some "
-                     "space there, or make a backup",
-                     folder_location (image->folder),
-                     image->space.can_clone ? "a snapshot" : "a full copy of about ",
-                     image->space.can_clone ? "" : size);
+      return refuse_as (&cmd->refusal, REFUSAL_NO_ROOM, error,
+                        "there is no room at %s for %s%s, beyond a reserve for the legs; free some "
+                        "space there, or make a backup",
+                        folder_location (image->folder),
+                        image->space.can_clone ? "a snapshot" : "a full copy of about ",
+                        image->space.can_clone ? "" : size);
   }
   if (size != NULL)
     remark (&s->v->owner, cmd, G_LOG_LEVEL_MESSAGE,
@@ -233,8 +233,9 @@ record_begin (struct snapshots *s, const struct catalog_entry *entry, const GPtr
   catalog_write (record, entry);
   record_room_trim (record);
 
-  const bool fits = change->by_rule || record_room_admits (record, RECORD_SNAPSHOT) ||
-                    refuse (error, RECORD_ROOM_NO_SNAPSHOT);
+  const bool fits =
+    change->by_rule || record_room_admits (record, RECORD_SNAPSHOT) ||
+    refuse_as (&change->cmd.refusal, REFUSAL_OUT_OF_RANGE, error, RECORD_ROOM_NO_SNAPSHOT);
   if (!fits)
     g_clear_pointer (&record, record_free);
   if (!registry_end (s->v->registry, record, error) || !fits)
@@ -311,11 +312,11 @@ begin (struct snapshots *s, struct volume_change *change, GPtrArray *obsolete, c
 }
 
 static bool
-may_create (struct snapshots *s, const char *name, char **error)
+may_create (struct snapshots *s, const char *name, struct command_context *cmd, char **error)
 {
   if (snapshots_find (s, name, 0).state != CATALOG_NONE)
-    return refuse (error, "there is a snapshot '%s' already; delete it, or choose another name",
-                   name);
+    return refuse_as (&cmd->refusal, REFUSAL_EXISTS, error,
+                      "there is a snapshot '%s' already; delete it, or choose another name", name);
   if (snapshots_is_making (s))
     return refuse (
       error,
@@ -351,8 +352,9 @@ snapshots_create (struct snapshots *s, struct volume_change *change, char **erro
   }
 
   const bool ok = (directory == NULL || directories_add (s, directory, &c, error)) &&
-                  (has_entered || refuse (error, "%s", why)) && may_create (s, name, error) &&
-                  directories_review (s, &c, error) && begin (s, change, obsolete, error);
+                  (has_entered || refuse (error, "%s", why)) &&
+                  may_create (s, name, &change->cmd, error) && directories_review (s, &c, error) &&
+                  begin (s, change, obsolete, error);
   if (!ok)
     directories_undo (s, &c, error);
   pthread_mutex_unlock (&s->command_lock);

@@ -229,12 +229,16 @@ delete_locked (struct snapshots *s, struct volume_change *change, char **error)
   const bool is_needed = record_has (record, RECORD_ROLLBACK, name);
 
   if (e.state == CATALOG_NONE)
-    return refuse (error, "there is no snapshot '%s'; see 'dmioctl snapshot list'", name);
+    return refuse_as (&cmd->refusal, REFUSAL_NOT_FOUND, error,
+                      "there is no snapshot '%s'; see 'dmioctl snapshot list'", name);
   if (is_needed && !cmd->overwrite)
-    return refuse (error, "the volume is being rolled back to it; mend what keeps that from "
-                          "ending, or say --force to serve the volume half rolled back");
-  if (!cmd->overwrite && !exclude_readers (s, &e, change->by_rule ? NULL : error))
+    return refuse_as (&cmd->refusal, REFUSAL_IN_USE, error,
+                      "the volume is being rolled back to it; mend what keeps that from "
+                      "ending, or say --force to serve the volume half rolled back");
+  if (!cmd->overwrite && !exclude_readers (s, &e, change->by_rule ? NULL : error)) {
+    cmd->refusal = REFUSAL_IN_USE;
     return change->by_rule;
+  }
   if ((is_needed && !rollback_end (s, error)) || !record_deletion (s, &e, error))
     return false;
   notice (&s->v->owner.notices, NOTICE_SNAPSHOT_DELETED, -1, name, "snapshot '%s' is deleted",

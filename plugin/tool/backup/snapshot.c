@@ -132,7 +132,7 @@ find (GVariant *snapshots, const char *name)
   for (guint i = 0; i < list->len; i++)
     if (g_strcmp0 (value_get_string (list->pdata[i], "name"), name) == 0)
       return g_variant_ref (list->pdata[i]);
-  die ("there is no snapshot '%s'; see 'dmioctl snapshot list'", name);
+  die_as (REFUSAL_NOT_FOUND, "there is no snapshot '%s'; see 'dmioctl snapshot list'", name);
 }
 
 static bool
@@ -315,8 +315,9 @@ command_snapshot_delete (char **arguments)
   AUTO_SERVER s = find_server ();
 
   if (!options.force && snapshot_has_device (name) && !snapshot_server_is_revised (try_to_ask, &s))
-    die ("snapshot '%s' is being read as a device; use 'dmioctl detach' on it first, or --force",
-         name);
+    die_as (REFUSAL_IN_USE,
+            "snapshot '%s' is being read as a device; use 'dmioctl detach' on it first, or --force",
+            name);
 
   g_autoptr (GVariant) all =
     ask (&s, "snapshot_delete",

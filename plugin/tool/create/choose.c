@@ -34,9 +34,11 @@ check_name_is_free (const struct inventory *all, const char *name)
     const struct inventory_volume *v = all->volumes->pdata[i];
 
     if (strcmp (v->name, name) == 0 && !record_has (v->log->record, RECORD_CREATE, NULL))
-      die ("the machines have a volume '%s' already; choose another name, or take it with 'dmioctl "
-           "import ADDRESS %s'",
-           name, name);
+      die_as (
+        REFUSAL_EXISTS,
+        "the machines have a volume '%s' already; choose another name, or take it with 'dmioctl "
+        "import ADDRESS %s'",
+        name, name);
   }
 }
 
@@ -69,7 +71,8 @@ choose (const struct inventory *all, struct placement_wish wish, unsigned int n,
   wish.without = wish.legs = wish.voters = taken;
   g_ptr_array_extend_and_steal (taken, placement_choose (all, &wish, first + n - taken->len));
   if (taken->len < first + n)
-    die (
+    die_as (
+      all->surveys->len == all->machines->len ? REFUSAL_NO_ROOM : REFUSAL_NONE,
       "too few machines can take %s: %u more %s needed; 'dmioctl machine add ADDRESS' adds one%s",
       wish.size != 0 ? "a leg" : "a witness", first + n - taken->len,
       first + n - taken->len == 1 ? "is" : "are", placement_explain (all, &wish));

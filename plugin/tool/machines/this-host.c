@@ -72,6 +72,7 @@ static const struct host_ops ops = {
   .server_failure = own_server_failure,
   .is_stopped = rpc_client_is_stopped,
   .call = call_socket,
+  .answered = die_set_refusal,
 };
 
 const struct host *
