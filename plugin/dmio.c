@@ -351,6 +351,8 @@ dmio_after_fork (void)
   if (dmio.control != NULL)
     control_answer_other_hosts (dmio.volume);
   start_rebuilder (log);
+  if (dmio.socket != NULL && volume_name (dmio.volume) != NULL)
+    request_check_writeback ();
   if (r == 0 && log != NULL && dm_log_voters (log) != 0)
     r = -shutdown_prepare (end_volume);
   if (r < 0)

@@ -134,9 +134,12 @@ is_better (const struct inventory_machine *m, const struct inventory_machine *th
 {
   const struct room_need need = { .leg =
                                     wish->expected + room_for_log (wish->size, wish->expected) };
+  const bool is_large_enough = wish->size <= room_largest_leg (m->survey);
 
   if (wish->expected > 0 && has_room (m->survey, wish, need) != has_room (than->survey, wish, need))
     return has_room (m->survey, wish, need);
+  if (is_large_enough != (wish->size <= room_largest_leg (than->survey)))
+    return is_large_enough;
   return shared_risk (m, wish, chosen) < shared_risk (than, wish, chosen);
 }
 

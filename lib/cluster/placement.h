@@ -29,8 +29,9 @@ extern const char *placement_obstacle (const struct inventory_machine *m,
                                        const struct placement_wish *wish);
 
 /* Up to N of the given machines (struct inventory_machine) that can each take such a replica, and
- * are not announced as away.  They are spread over zones, and then over computers (Q18).  Apart
- * from that, the most free space that is not promised comes first; those that do not tell, last.
+ * are not announced as away.  Those that could never hold the full leg come last.  The others are
+ * spread over zones, and then over computers (Q18).  Apart from that, the most free space that is
+ * not promised comes first; those that do not tell, last.
  */
 extern GPtrArray *placement_choose (const struct inventory *all, const struct placement_wish *wish,
                                     unsigned int n);

@@ -109,6 +109,16 @@ room_for_log (uint64_t size, uint64_t data)
          table * DM_IO_SECTOR_SIZE;
 }
 
+uint64_t
+room_largest_leg (const struct survey *s)
+{
+  const uint64_t allowed = s->max_size ?: INT64_MAX;
+
+  if (s->capacity == 0)
+    return allowed;
+  return MIN (allowed, room_minus (s->capacity, room_for_log (s->capacity, s->capacity)));
+}
+
 /* A leg may have allocated zeroes, and may lack snapshots. */
 static struct room_need
 need_without_log (const struct inventory_volume *v)

@@ -129,6 +129,8 @@ extern uint64_t room_for_log (uint64_t size, uint64_t data);
 extern uint64_t room_for_log_of (const struct inventory_volume *v);
 /* For a new leg of V, as the legs that work show it. */
 extern struct room_need room_need_of (const struct inventory_volume *v);
+/* The largest leg that the machine could hold with its log if it had nothing else. */
+extern uint64_t room_largest_leg (const struct survey *s);
 /* True if the replica NAME, which may exist in part, has room for NEED on that machine. */
 extern bool room_fits (const struct survey *s, const char *name, struct room_need need);
 /* True if NEED also leaves the machine its reserve, and room for the next writes of other legs. */

@@ -251,6 +251,12 @@ accounting_room (struct accounting *a, GKeyFile *keys)
   return room;
 }
 
+static uint64_t
+kept_free (const struct accounting *a, uint64_t size)
+{
+  return size / 100 * a->options->keep_free;
+}
+
 /* What is free is read last, so that a byte which is just being written is not missed. */
 void
 accounting_complete (struct accounting *a, GKeyFile *keys)
@@ -263,9 +269,11 @@ accounting_complete (struct accounting *a, GKeyFile *keys)
   accounting_add_points (a, keys);
   g_key_file_set_boolean (keys, SURVEY_MACHINE, SURVEY_CLONES, usage_can_clone (a->options->path));
   if (statfs (a->options->path, &fs) == 0) {
-    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY,
-                           (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize);
-    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE, fs.f_bavail * fs.f_frsize);
+    const uint64_t size = (fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize;
+
+    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_CAPACITY, size - kept_free (a, size));
+    g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_FREE,
+                           room_minus (fs.f_bavail * fs.f_frsize, kept_free (a, size)));
   }
   g_key_file_set_uint64 (keys, SURVEY_MACHINE, SURVEY_PROMISED, accounting_room (a, keys).promised);
 }
@@ -308,4 +316,43 @@ accounting_reserved_for_legs (struct accounting *a, const char *export)
       bytes += ((const struct reservation *)r)->rest.leg;
   pthread_mutex_unlock (&a->lock);
   return bytes;
+}
+
+uint64_t
+accounting_kept_free (const struct accounting *a, struct block_device *bdev)
+{
+  return a->options->keep_free != 0 ? kept_free (a, bdev_space (bdev).size) : 0;
+}
+
+struct bdev_space
+accounting_space (const struct accounting *a, struct block_device *bdev)
+{
+  struct bdev_space space = bdev_space (bdev);
+  const uint64_t kept = kept_free (a, space.size);
+
+  space.size -= kept;
+  space.free = room_minus (space.free, kept);
+  return space;
+}
+
+/* The unwritten parts of a thick leg look like holes. */
+bool
+accounting_may_write (const struct accounting *a, struct block_device *bdev, uint32_t count,
+                      uint64_t offset)
+{
+  if (a->options->keep_free == 0)
+    return true;
+
+  const struct bdev_space space = accounting_space (a, bdev);
+  if (space.size == 0 || space.free >= count ||
+      room_used_by_file (&space, bdev_size (bdev)) >= bdev_size (bdev))
+    return true;
+
+  struct bdev_extent extent;
+  for (uint64_t done = 0;
+       done < count && bdev_extents (bdev, offset + done, count - done, &extent, 1) == 1;
+       done += extent.length)
+    if (extent.hole)
+      return false;
+  return true;
 }

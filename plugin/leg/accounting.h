@@ -34,4 +34,11 @@ extern bool accounting_reserve (struct accounting *a, GKeyFile *keys, const char
 /* What was last reserved for legs, apart from that of the replica of EXPORT.  Does no I/O. */
 extern uint64_t accounting_reserved_for_legs (struct accounting *a, const char *export);
 
+/* The bytes that keep-free= withholds of the file system of BDEV, and its space without them. */
+extern uint64_t accounting_kept_free (const struct accounting *a, struct block_device *bdev);
+extern struct bdev_space accounting_space (const struct accounting *a, struct block_device *bdev);
+/* False if a write to that range of BDEV would take from those bytes. */
+extern bool accounting_may_write (const struct accounting *a, struct block_device *bdev,
+                                  uint32_t count, uint64_t offset);
+
 #endif /* DMIO_LEG_ACCOUNTING_H */

@@ -116,7 +116,8 @@ struct directory_options {
   char *path; /* absolute */
   char *zone; /* or NULL */
   unsigned int direct, max_replicas;
-  uint64_t max_size; /* of a leg, in bytes */
+  uint64_t max_size;      /* of a leg, in bytes */
+  unsigned int keep_free; /* percent of the file system */
 };
 
 /* options.c: The parameters of a leg server: see nbdkit-dmio-leg-plugin(1). */
@@ -133,6 +134,7 @@ struct directory_options {
   "metrics=[IP:]PORT\n"                                                                            \
   "               With dir=: serve metrics for Prometheus over HTTP.\n"                            \
   "zone=NAME      With dir=: what fails with it, such as a rack.\n"                                \
+  "keep-free=N%   With dir=: leave that part of the file system free.\n"                           \
   "max-replicas=N With dir=: make no more replicas (default 1000),\n"                              \
   "max-size=SIZE  and no larger ones (default 64T)."
 

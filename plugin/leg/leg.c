@@ -175,6 +175,8 @@ static int
 leg_after_fork (void)
 {
   listener_keep_alive ();
+  if (leg.directory != NULL)
+    request_check_writeback ();
   return leg.exporter == NULL || metrics_serve (leg.exporter, leg.surveyor) ? 0 : -1;
 }
 
@@ -364,7 +366,8 @@ leg_export_description (void *handle)
   if (!client->knows_labels)
     report.replica.id = report.mark = 0;
   else if (!client->has_term)
-    report.space = bdev_space (client->bdev);
+    report.space = leg.surveyor != NULL ? accounting_space (surveyor_accounting (leg.surveyor), client->bdev) :
+      bdev_space (client->bdev);
   text = term_describe (&report);
   return nbdkit_strdup_intern (text);
 }
@@ -494,6 +497,24 @@ is_gone (const struct client *client)
   return true;
 }
 
+/* To a leg, the file system is full when only keep-free= is left.  Logs are small, and votes must go on. */
+static bool
+lacks_room (const struct client *client, enum dm_io_op op, uint32_t count, uint64_t offset)
+{
+  if (leg.surveyor == NULL || client->is_log || !is_plain (client) ||
+      accounting_may_write (surveyor_accounting (leg.surveyor), client->bdev, count, offset))
+    return false;
+  if (!begin (client, failure_log_op_name (op), count, offset))
+    return true;
+  end (client);
+  failure_log_add (leg.failures, &(struct failure) {
+    .name = client->bdev->name, .op = op, .offset = offset, .length = count, .error = ENOSPC,
+    .consequence = "the rest of the file system stays free (keep-free=)",
+  });
+  nbdkit_set_error (ENOSPC);
+  return true;
+}
+
 /* Like other NBD servers this one reports a loss once, with EIO; the mirror then writes again what may be lost. */
 static int
 run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint32_t count, uint64_t offset)
@@ -592,6 +613,8 @@ leg_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset, uint
     return take_order (handle, buf, count);
   if (client->points != NULL)
     return points_write (client->points, client->export, buf, count, offset) ? 0 : -1;
+  if (lacks_room (client, DM_IO_WRITE, count, offset))
+    return -1;
   return run (handle, DM_IO_WRITE, 0, buf, count, offset);
 }
 
@@ -615,6 +638,8 @@ leg_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
   unsigned int io_flags;
 
   if (!request_zero_flags (flags, leg_can_punch (handle), &io_flags))
+    return -1;
+  if (!(flags & NBDKIT_FLAG_MAY_TRIM) && lacks_room (handle, DM_IO_WRITE_ZEROES, count, offset))
     return -1;
   return run (handle, DM_IO_WRITE_ZEROES, io_flags, NULL, count, offset);
 }

@@ -77,6 +77,15 @@ set_max_size (struct options *o, const char *value)
 }
 
 static const char *
+set_keep_free (struct options *o, const char *value)
+{
+  if (!g_regex_match_simple ("^[0-9]{1,2}%\\z", value, G_REGEX_RAW, 0))
+    return "give a part of the file system from 0% to 99%";
+  o->dir.keep_free = g_ascii_strtoull (value, NULL, 10);
+  return NULL;
+}
+
+static const char *
 set_key_file (struct options *o, const char *value)
 {
   g_autofree char *used = listener_key_file ();
@@ -136,12 +145,14 @@ options_set (struct options *o, const char *key, const char *value)
     why = set_zone (o, value);
   else if (value_is (key, "max-replicas"))
     why = set_max_replicas (o, value);
+  else if (value_is (key, "keep-free"))
+    why = set_keep_free (o, value);
   else if (value_is (key, "max-size"))
     why = set_max_size (o, value);
   else {
     report_error ("unknown parameter '%s'; known are file=PATH, direct=on|off and terms=FILE; and "
                   "dir=DIRECTORY, key-file=FILE, trusted-network=yes, metrics=[IP:]PORT, "
-                  "zone=NAME, max-replicas=N and max-size=SIZE",
+                  "zone=NAME, keep-free=N%%, max-replicas=N and max-size=SIZE",
                   key);
     return false;
   }

@@ -160,9 +160,10 @@ obeys (struct export *e, const struct folder_message *m)
 
 /* Legs that are being filled come first (Q17). */
 static void
-withhold_reserved (struct points *p)
+withhold_reserved (struct points *p, const struct export *e)
 {
-  const uint64_t reserved = accounting_reserved_for_legs (p->accounting, p->export);
+  const uint64_t reserved = accounting_reserved_for_legs (p->accounting, p->export) +
+                            accounting_kept_free (p->accounting, export_bdev (e));
   struct folder_space *space = (void *)p->data;
 
   space->free = GUINT64_TO_LE (room_minus (GUINT64_FROM_LE (space->free), reserved));
@@ -195,7 +196,7 @@ points_write (struct points *p, struct export *e, const void *data, uint32_t cou
                 ESHUTDOWN :
                 folder_files_run (export_bdev (e)->name, &p->mount, &m.request, p->data);
   if (m.request.op == FOLDER_SPACE && m.error == 0)
-    withhold_reserved (p);
+    withhold_reserved (p, e);
   folder_message_swap (&m);
   p->reply = m;
   return true;

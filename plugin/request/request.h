@@ -12,6 +12,7 @@
 #include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 #define NBDKIT_API_VERSION 2
 #include <nbdkit-plugin.h>
@@ -81,6 +82,15 @@ static inline void
 request_serve_writeback (void)
 {
   prctl (PR_SET_IO_FLUSHER, 1, 0, 0, 0);
+}
+
+/* For the start of a service of root: say so if that has failed. */
+static inline void
+request_check_writeback (void)
+{
+  if (geteuid () == 0 && prctl (PR_GET_IO_FLUSHER, 0, 0, 0, 0) != 1)
+    g_message ("this server cannot become an I/O flusher, so a device that is attached on this host may hang when "
+               "memory is short; give it CAP_SYS_RESOURCE");
 }
 
 /* For .load: let nbdkit's buffers for the usual requests, of up to 2 MiB, come from the heap.  One that glibc maps

@@ -371,6 +371,10 @@ supervisor_run (const struct mirror *mirror)
   publish_device (&s);
   notify_systemd ("READY=1");
   supervisor_notify_server (mirror);
+  if (geteuid () == 0 && prctl (PR_GET_IO_FLUSHER, 0, 0, 0, 0) != 1)
+    note ("the relay of %s cannot become an I/O flusher, so the device may hang when memory is "
+          "short; give it CAP_SYS_RESOURCE",
+          mirror->name);
 
   const bool is_asked = await_signal (&s);
 
