@@ -64,6 +64,7 @@ copy_lasting (const struct record *record)
   drop_deleted (rest, 0);
   record_forget_identities (rest, RECORD_SNAPSHOT);
   record_remove (rest, RECORD_RETIRED, NULL);
+  record_remove (rest, RECORD_SCRUB, NULL);
   return rest;
 }
 
@@ -133,6 +134,17 @@ drop_retired (struct record *record, GPtrArray *messages)
 }
 
 static void
+drop_scrub (struct record *record, GPtrArray *messages)
+{
+  if (fits (record) || !record_has (record, RECORD_SCRUB, NULL))
+    return;
+  record_remove (record, RECORD_SCRUB, NULL);
+  g_ptr_array_add (
+    messages,
+    g_strdup ("the log has no room to tell the next server of the scrub; delete a snapshot"));
+}
+
+static void
 drop_locations (struct record *record, const struct record *old, const struct record *present,
                 GPtrArray *messages)
 {
@@ -173,6 +185,7 @@ record_room_make (struct record *record, const struct record *old, const struct 
   drop_deleted (record, DM_LOG_MAX_ID);
   drop_leases (record, messages);
   drop_retired (record, messages);
+  drop_scrub (record, messages);
   drop_locations (record, old, present, messages);
   if (!fits (record))
     record_forget_identities (record, RECORD_BACKUP);

@@ -296,8 +296,8 @@ creation_make (const struct creation *c)
   if (!own_volume_open (&own, parameters))
     task_fail (c->task, "%s", own.error);
   else if (!own.fills ||
-           (fill (c, own.volume) &&
-            volume_filled (own.volume, c->is_thick, c->image.has_4k_sectors, &c->task->error)))
+           (fill (c, own.volume) && volume_filled (own.volume, c->is_thick, c->image.has_4k_sectors,
+                                                   c->snapshot, &c->task->error)))
     uuid = g_strdup (dm_log_uuid (volume_log (own.volume)));
   g_clear_pointer (&own.volume, volume_free);
   for (unsigned int i = 0; i < own.messages->len && uuid == NULL; i++)

@@ -51,6 +51,7 @@ struct creation {
   bool has_named_logs; /* --log */
   bool is_shared;      /* the locations are on machines */
   struct source_image image;
+  const char *snapshot;   /* the MIRROR@NAME of the image, if that is one; else NULL */
   GPtrArray *legs, *logs; /* the SPECs of the members; creation_prepare adds them */
   GPtrArray *locations;   /* empty; creation_add puts the legs there, then the copies of the log */
 

@@ -45,6 +45,8 @@ static const char *const names[RECORD_KEYS] = {
   [RECORD_THICK] = "thick",
   [RECORD_SHORT] = "short",
   [RECORD_CREATE] = "create",
+  [RECORD_SOURCE] = "source",
+  [RECORD_SCRUB] = "scrub",
   [RECORD_RUN] = "run",
   [RECORD_RUN_QUORUM] = "run-quorum",
   [RECORD_STOPPED] = "stopped",
@@ -376,6 +378,32 @@ record_remove_location (struct record *record, const char *id)
   g_autofree char *digest = digest_of (id);
 
   record_remove (record, RECORD_LOCATION, digest);
+}
+
+/* The names would take the room of two snapshots. */
+static char *
+digest_source (const char *snapshot)
+{
+  g_autofree char *digest =
+    snapshot != NULL ? g_compute_checksum_for_string (G_CHECKSUM_MD5, snapshot, -1) : NULL;
+
+  return g_strndup (digest, SUBJECT_DIGITS);
+}
+
+void
+record_set_source (struct record *record, const char *snapshot)
+{
+  g_autofree char *digest = digest_source (snapshot);
+
+  record_set (record, RECORD_SOURCE, digest);
+}
+
+bool
+record_has_source (const struct record *record, const char *snapshot)
+{
+  g_autofree char *digest = digest_source (snapshot);
+
+  return g_strcmp0 (record_get (record, RECORD_SOURCE), digest) == 0;
 }
 
 void

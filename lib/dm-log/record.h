@@ -52,6 +52,8 @@ enum record_key {
   RECORD_THICK,       /* legs are allocated when they are added or grow */
   RECORD_SHORT,       /* while legs may have missed a growth: "LEAST WANTED", in bytes */
   RECORD_CREATE,      /* from 'dmioctl create' until the first start */
+  RECORD_SOURCE,      /* see record_has_source */
+  RECORD_SCRUB,       /* on machines: see scrub-record.h */
 
   RECORD_RUN,        /* see run.h */
   RECORD_RUN_QUORUM, /* the quorum= of the last server of a majority log, from whatever source */
@@ -140,6 +142,10 @@ extern bool record_hardware_differs (const struct record *a, const struct record
 
 /* The text of only the lines about hardware. */
 extern char *record_all_hardware (const struct record *record);
+
+/* SNAPSHOT is the MIRROR@NAME from which the volume was made; NULL if it was made from none. */
+extern void record_set_source (struct record *record, const char *snapshot);
+extern bool record_has_source (const struct record *record, const char *snapshot);
 
 /* This is a copy of a mirror: forget the locations, spares and backups of the original, and mark it
  * as a copy called NAME, which may be NULL.

@@ -93,7 +93,7 @@ volume_start_jobs (struct volume *v, char **error)
   const unsigned int timeout = v->params.timeout != 0 ? v->params.timeout : DM_BDEV_TIMEOUT;
   int r;
 
-  v->scrub = scrub_new (v->mirror, v->log, v->labels, v->scheduler, &v->owner);
+  v->scrub = scrub_new (v->mirror, v->log, v->labels, v->registry, v->scheduler, &v->owner);
   v->reach = reach_new (v);
   if (v->log != NULL) {
     v->snapshots = snapshots_new (v);
@@ -119,7 +119,8 @@ volume_start_jobs (struct volume *v, char **error)
 
 /* The disks come first: 'dmioctl create' may reuse a disk that is marked as unfinished. */
 bool
-volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **error)
+volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, const char *snapshot,
+               char **error)
 {
   if (!labels_write_scrub (v->labels, ""))
     return refuse (error, "the label of a disk cannot be written; name another disk");
@@ -132,6 +133,7 @@ volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **erro
     record_add (record, RECORD_THICK, "yes");
   if (has_4k_sectors)
     record_set (record, RECORD_SECTOR_SIZE, "4096");
+  record_set_source (record, snapshot);
   return registry_end (v->registry, record, error);
 }
 

@@ -55,10 +55,11 @@ extern void volume_quiesce (struct volume *v);
 extern bool volume_start_jobs (struct volume *v, char **error);
 
 /* For an owner that fills a new volume. volume_filled: all data is written and flushed, and
- * IS_THICK is recorded.  Before that, volume_spoil makes reads of the checksum block at SECTOR fail
- * until it is written again; it needs checksums.
+ * its properties are recorded; see record_set_source for SNAPSHOT.  Before that, volume_spoil makes
+ * reads of the checksum block at SECTOR fail until it is written again; it needs checksums.
  */
-extern bool volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, char **error);
+extern bool volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors,
+                           const char *snapshot, char **error);
 extern bool volume_spoil (struct volume *v, sector_t sector);
 
 /* Stop in order, and close everything.  No request or command may be under way.  V may be NULL. */

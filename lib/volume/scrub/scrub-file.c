@@ -11,12 +11,15 @@
 
 #include "base/small-file.h"
 #include "block-device/file/timeout/timeout.h"
+#include "dm-log/record.h"
 #include "inspect/sidecar.h"
+#include "volume/registry.h"
 #include "volume/scrub/scrub-record.h"
 
 struct scrub_files {
   struct dm_log *log;
   struct labels *labels;
+  struct registry *registry;
   const struct volume_owner *owner;
   GPtrArray *paths; /* where the record was read from, or written to last */
   bool warned;      /* that one could not be written */
@@ -67,13 +70,22 @@ load (const struct scrub_files *files, const char *path, struct scrub_record *re
                            g_strerror (-r));
 }
 
+static bool
+is_kept_in_log (const struct scrub_files *files)
+{
+  return files->log != NULL && files->paths->len == 0 && dm_log_voters (files->log) != 0;
+}
+
 struct scrub_files *
-scrub_files_open (struct dm_log *log, struct labels *labels, const struct volume_owner *owner,
-                  struct scrub_record *record)
+scrub_files_open (struct dm_log *log, struct labels *labels, struct registry *registry,
+                  const struct volume_owner *owner, struct scrub_record *record)
 {
   struct scrub_files *files = g_new (struct scrub_files, 1);
 
-  *files = (struct scrub_files){ log, labels, owner, .paths = find_paths (log) };
+  *files = (struct scrub_files){ log, labels, registry, owner, .paths = find_paths (log) };
+
+  g_autoptr (Record) of_log = is_kept_in_log (files) ? dm_log_record (log) : NULL;
+  scrub_record_parse_summary (record_get (of_log, RECORD_SCRUB), record);
   for (guint i = 0; i < files->paths->len; i++)
     load (files, files->paths->pdata[i], record);
 
@@ -154,6 +166,19 @@ write_one (struct scrub_files *files, const char *path, const char *text)
   g_free (w);
 }
 
+static void
+write_summary (struct scrub_files *files, const struct scrub_record *record)
+{
+  g_autofree char *summary = scrub_record_summarize (record), *why = NULL;
+  struct record *of_log = registry_begin (files->registry);
+
+  record_set (of_log, RECORD_SCRUB, summary);
+  if (!registry_end (files->registry, of_log, &why) && !files->warned) {
+    remark (files->owner, NULL, G_LOG_LEVEL_WARNING, "the progress of the scrub: %s", why);
+    files->warned = true;
+  }
+}
+
 void
 scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
 {
@@ -171,6 +196,8 @@ scrub_files_write (struct scrub_files *files, const struct scrub_record *record)
     if (!g_ptr_array_find_with_equal_func (files->paths, old->pdata[i], g_str_equal, NULL) &&
         !timeout_path_hangs (old->pdata[i], NULL) && !is_foreign (old->pdata[i], &st))
       write_gate_remove (old->pdata[i], &st);
+  if (is_kept_in_log (files) && scrub_record_has_scrub (record))
+    write_summary (files, record);
   if (!labels_write_scrub (files->labels, text) && !files->warned) {
     remark (files->owner, NULL, G_LOG_LEVEL_WARNING,
             "what scrub finds cannot be written to all disks");

@@ -233,3 +233,56 @@ scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t 
   make_consistent (record);
   return true;
 }
+
+/*----------------------------------------------------------------------
+ * The summary
+ */
+
+enum { SUMMARY_STATE, SUMMARY_RATE, SUMMARY_REPAIR, SUMMARY_FROM, SUMMARY_RESULTS };
+
+static void
+summarize_result (GString *text, const struct scrub_result *result)
+{
+  for (size_t i = 0; i < G_N_ELEMENTS (result_members); i++)
+    g_string_append_printf (text, " %" PRIu64,
+                            G_STRUCT_MEMBER (const uint64_t, result, result_members[i].offset));
+}
+
+char *
+scrub_record_summarize (const struct scrub_record *record)
+{
+  GString *text = g_string_new (NULL);
+
+  g_string_printf (text, "%u %" PRIu64 " %d %d", record->state, record->rate, record->repair,
+                   record->from + 1);
+  summarize_result (text, &record->now);
+  summarize_result (text, &record->last);
+  return g_string_free (text, FALSE);
+}
+
+static void
+fill_result (struct scrub_result *result, const uint64_t *numbers)
+{
+  for (size_t i = 0; i < G_N_ELEMENTS (result_members); i++)
+    G_STRUCT_MEMBER (uint64_t, result, result_members[i].offset) = numbers[i];
+}
+
+void
+scrub_record_parse_summary (const char *summary, struct scrub_record *record)
+{
+  g_auto (GStrv) words = g_strsplit (summary ?: "", " ", -1);
+  uint64_t numbers[SUMMARY_RESULTS + 2 * G_N_ELEMENTS (result_members)];
+
+  for (size_t i = 0; i < G_N_ELEMENTS (numbers); i++)
+    if (!parse_number (words[i], 10, &numbers[i]) || numbers[i] > INT64_MAX)
+      return;
+  if (numbers[SUMMARY_STATE] > SCRUB_PAUSED || numbers[SUMMARY_FROM] > DM_IO_MAX_REGIONS)
+    return;
+  record->state = numbers[SUMMARY_STATE];
+  record->rate = numbers[SUMMARY_RATE];
+  record->repair = numbers[SUMMARY_REPAIR] != 0;
+  record->from = (int)numbers[SUMMARY_FROM] - 1;
+  fill_result (&record->now, numbers + SUMMARY_RESULTS);
+  fill_result (&record->last, numbers + SUMMARY_RESULTS + G_N_ELEMENTS (result_members));
+  make_consistent (record);
+}

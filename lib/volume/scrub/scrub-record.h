@@ -73,15 +73,24 @@ extern char *scrub_record_compose (const struct scrub_record *record, const char
 extern bool scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t sectors,
                                 struct scrub_record *record);
 
+/* The same without the lists, as the value of RECORD_SCRUB.  A SUMMARY that is NULL or invalid
+ * leaves *RECORD as it is.
+ */
+extern char *scrub_record_summarize (const struct scrub_record *record);
+extern void scrub_record_parse_summary (const char *summary, struct scrub_record *record);
+
 /* scrub-file.c: Saves the record of the scrub in a sidecar file of each copy of the log that is a
  * file: .dmscrub instead of .dmlog.  A file that is lost or damaged costs only the progress, and
- * the detail of a long list of damage.  For one thread at a time.
+ * the detail of a long list of damage.  A volume on machines has no such file, so its log keeps the
+ * summary.  For one thread at a time.
  */
+struct registry;
 struct scrub_files;
 
 /* Set *RECORD to the newest that was saved for LOG, if there is any.  LOG NULL: there are no files.
  */
 extern struct scrub_files *scrub_files_open (struct dm_log *log, struct labels *labels,
+                                             struct registry *registry,
                                              const struct volume_owner *owner,
                                              struct scrub_record *record);
 extern void scrub_files_free (struct scrub_files *files);

@@ -425,7 +425,7 @@ scrub_damage_changed (struct scrub *s)
 
 struct scrub *
 scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct labels *labels,
-           struct scheduler *scheduler, const struct volume_owner *owner)
+           struct registry *registry, struct scheduler *scheduler, const struct volume_owner *owner)
 {
   struct scrub *s = g_new0 (struct scrub, 1);
 
@@ -436,7 +436,7 @@ scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct labels *labels,
   s->job = job_new (scheduler, scrub_job, s);
   s->save_at = JOB_NEVER;
   s->record.from = -1;
-  s->files = scrub_files_open (log, labels, owner, &s->record);
+  s->files = scrub_files_open (log, labels, registry, owner, &s->record);
   pthread_mutex_init (&s->lock, NULL);
   pthread_cond_init (&s->was_saved, NULL);
   dm_mirror_restore_damage (mirror, &s->record.damage);

@@ -22,7 +22,8 @@ struct scrub;
  * with log=none.  The arguments must live until scrub_close.
  */
 extern struct scrub *scrub_new (struct dm_mirror *mirror, struct dm_log *log, struct labels *labels,
-                                struct scheduler *scheduler, const struct volume_owner *owner);
+                                struct registry *registry, struct scheduler *scheduler,
+                                const struct volume_owner *owner);
 /* After dm_mirror_start: continue a scrub that was running. */
 extern void scrub_continue (struct scrub *s);
 /* Make its files now, while there is room (E10). */

@@ -201,7 +201,9 @@ allocate_files (const struct creation *c)
 
     const int err = stat (path, &st) == 0 ? write_gate_enlarge (path, &st, c->size, true) : errno;
     if (err != 0)
-      die ("%s: cannot be allocated: %s; make room, or leave out --thick", path, g_strerror (err));
+      die_as (bdev_lacks_room (err) ? REFUSAL_NO_ROOM : REFUSAL_NONE,
+              "%s: cannot be allocated: %s; make room, or leave out --thick", path,
+              g_strerror (err));
   }
 }
 
@@ -212,7 +214,8 @@ allocate_replicas (const struct registration *r)
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
     if (!machine_allocate (r->legs->pdata[i], r->uuid, MACHINE_ALLOCATE_SECONDS, &why))
-      die ("%s; make room, or leave out --thick", why.text);
+      die_as (why.code == MACHINE_REFUSES ? REFUSAL_NO_ROOM : REFUSAL_NONE,
+              "%s; make room, or leave out --thick", why.text);
     die_if_interrupted ();
   }
 }
@@ -263,9 +266,12 @@ end_lease (void *text)
 }
 
 static void
-open_image (struct source_image *image, char **targets)
+open_image (struct creation *c, char **targets)
 {
+  struct source_image *image = &c->image;
+
   if (snapshot_is_meant (options.from)) {
+    c->snapshot = options.from;
     must (source_image_of_point (image, options.from, snapshot_open (options.from)));
     return;
   }
@@ -293,7 +299,7 @@ command_create (char **arguments)
   if (options.salvage && options.from == NULL)
     die ("--salvage needs --from BACKUP");
   if (options.from != NULL)
-    open_image (&c.image, arguments + 1);
+    open_image (&c, arguments + 1);
   if (!add_machines (&c, arguments + 1))
     add_locations (&c, mirror, arguments + 1);
   check_size (&c);
