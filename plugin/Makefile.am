@@ -308,11 +308,23 @@ dmio_csi_SOURCES = \
 	csi/host.h \
 	csi/identity.c \
 	csi/identity.h \
+	csi/inputs.c \
+	csi/inputs.h \
 	csi/main.c \
 	csi/mounts.c \
 	csi/mounts.h \
 	csi/node.c \
 	csi/node.h \
+	csi/pods/api.c \
+	csi/pods/api.h \
+	csi/pods/guard-scale.c \
+	csi/pods/guard-verdict.c \
+	csi/pods/guard.c \
+	csi/pods/guard.h \
+	csi/pods/leg-pod.c \
+	csi/pods/leg-pod.h \
+	csi/pods/scrubs.c \
+	csi/pods/scrubs.h \
 	csi/process.c \
 	csi/process.h \
 	csi/protobuf.c \

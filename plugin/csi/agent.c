@@ -6,8 +6,6 @@
 #include <config.h>
 
 #include <string.h>
-#include <sys/stat.h>
-#include <utime.h>
 
 #include "csi/agent.h"
 #include "csi/host.h"
@@ -17,7 +15,6 @@
 #include "dm-log/record.h"
 
 #define MAX_THREADS 128
-#define SCRUB_SECONDS (30 * 86400)
 /* After a chore has failed, the driver has so long to get at the volume. */
 #define PAUSE_USEC (3 * G_USEC_PER_SEC)
 #define EXIT_NOT_DEAD 2
@@ -92,12 +89,12 @@ release (struct call *c, const char *name)
     return true;
   if (a.failure != NULL || !is_served (name)) {
     g_printerr ("dmio-csi: volume '%s' is released: %s\n", name, a.failure ?: "it has no server");
-    if (!process_must (c, CALL_INTERNAL, ARGV ("dmioctl", "detach", "--force", "--yes", name)))
+    if (!DMIOCTL (c, "detach", "--force", "--yes", name))
       return false;
     if (a.device != NULL)
       mounts_drop_cache (&cache, a.device);
   }
-  return process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "destroy", "--yes", name));
+  return DMIOCTL (c, "destroy", "--yes", name);
 }
 
 /* The driver has flushed or unmounted the device, but a file system may still have data for it. */
@@ -109,8 +106,8 @@ detach (struct call *c, const char *name)
   host_read_attachment (name, &a);
   if (a.device != NULL && a.failure == NULL && mounts_have_device (a.device))
     return call_fail (c, CALL_UNAVAILABLE,
-                      "the file system of volume '%s' is still being written, or mounted in a pod "
-                      "with a hostPath; wait, or end that pod",
+                      "the file system of volume '%s' is still being written, or a pod with a "
+                      "hostPath uses it; wait, or end that pod",
                       name);
   return release (c, name);
 }
@@ -131,7 +128,7 @@ start_server (struct call *c, const char *name)
                       "volume '%s' may still be in use on %s; end its pod there, or wait until "
                       "that node counts as dead",
                       name, term_host (&v->log->term));
-  return process_check (c, CALL_UNAVAILABLE, &r);
+  return process_check_dmioctl (c, &r);
 }
 
 static bool
@@ -146,8 +143,7 @@ attach (struct call *c, const char *name)
     return call_fail (c, CALL_UNAVAILABLE,
                       "the server of volume '%s' is being started again; see the agent's log",
                       name);
-  if ((has_device || (detach (c, name) && start_server (c, name))) &&
-      process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "attach", name)))
+  if ((has_device || (detach (c, name) && start_server (c, name))) && DMIOCTL (c, "attach", name))
     return true;
   if (!has_device)
     detach (c, name);
@@ -179,24 +175,19 @@ on_request (GThreadedSocketService *service, GSocketConnection *connection, GObj
  * Reviews
  */
 
-enum chore { CHORE_NONE, CHORE_RESTART, CHORE_RELEASE, CHORE_SCRUB };
+enum chore { CHORE_NONE, CHORE_RESTART, CHORE_RELEASE };
 
-/* The time of the configuration is that of the stage, or of the last scrub. */
 static enum chore
 find_chore (const char *name)
 {
-  g_autofree char *config = host_config (name);
-  struct stat st;
   AUTO_ATTACHMENT a;
 
   host_read_attachment (name, &a);
-  if (stat (config, &st) == -1)
+  if (!host_has_volume (name))
     return CHORE_NONE;
   if (a.device == NULL || a.failure != NULL)
     return CHORE_RELEASE;
-  if (!is_served (name))
-    return CHORE_RESTART;
-  return time (NULL) - st.st_mtime > SCRUB_SECONDS ? CHORE_SCRUB : CHORE_NONE;
+  return is_served (name) ? CHORE_NONE : CHORE_RESTART;
 }
 
 /* Requests wait for the new server.  But if another node has had the volume, they are to fail (D1).
@@ -215,9 +206,7 @@ restart (struct call *c, const char *name)
   const char *run = v != NULL ? record_get (v->log->record, RECORD_RUN) : NULL;
   if (run != NULL && g_str_has_prefix (run, a.run_id ?: ""))
     return volumes_configure (c, seen, v) &&
-           process_must (
-             c, CALL_UNAVAILABLE,
-             ARGV ("dmioctl", "start", v->server != NULL ? "--takeover-if-dead" : "--", name));
+           DMIOCTL (c, "start", v->server != NULL ? "--takeover-if-dead" : "--", name);
   g_printerr ("dmio-csi: volume '%s' has been taken or deleted, so its device here only fails\n",
               name);
   return release (c, name);
@@ -226,8 +215,7 @@ restart (struct call *c, const char *name)
 static void *
 do_chore (void *volume)
 {
-  g_autofree char *name = volume, *config = host_config (name),
-                  *turn = g_strconcat ("@", name, NULL);
+  g_autofree char *name = volume, *turn = g_strconcat ("@", name, NULL);
   AUTO_CALL pause = { .code = CALL_OK }, c = { .code = CALL_OK };
 
   if (!call_claim (&pause, turn) || !call_claim (&c, name))
@@ -238,8 +226,6 @@ do_chore (void *volume)
     restart (&c, name);
   else if (chore == CHORE_RELEASE)
     detach (&c, name);
-  else if (chore == CHORE_SCRUB && utime (config, NULL) == 0)
-    process_must (&c, CALL_UNAVAILABLE, ARGV ("dmioctl", "scrub", name));
   call_release (&c);
   if (c.code != CALL_OK) {
     g_printerr ("dmio-csi: volume '%s': %s\n", name, c.message);

@@ -27,6 +27,11 @@
 #define CHUNK (1 << 20)
 #define MAX_STATUS (UINT64_C (1) << 30)
 
+/* In the superblock of XFS; and the bits there that Linux 5.12 knows. */
+#define XFS_FEATURES_AT 212
+#define XFS_KNOWN_TO_WRITE UINT32_C (0x0f)
+#define XFS_KNOWN_TO_READ UINT32_C (0x0f)
+
 static const char mark[BLOCK] = "dmio-csi is making a file system on this volume\n";
 
 struct disk {
@@ -112,7 +117,57 @@ copy_image (const struct disk *d, int image)
          flush (d) && put (d, d->buffer, BLOCK, 0) && flush (d);
 }
 
-/* The usage type keeps a small ext4 fit to grow. */
+/* Linux 5.12 has to mount both kinds, whatever the defaults of mkfs have become.  The usage type
+ * keeps a small ext4 fit to grow. */
+static bool
+make_ext4 (struct call *c, const char *path)
+{
+  const char *features =
+    "none,64bit,dir_index,dir_nlink,ext_attr,extent,extra_isize,filetype,flex_bg,has_journal,"
+    "huge_file,large_file,metadata_csum,resize_inode,sparse_super";
+
+  return process_must (
+    c, CALL_INTERNAL,
+    ARGV ("mkfs.ext4", "-q", "-F", "-b", "4096", "-T", "default", "-m", "0", "-O", features, path));
+}
+
+static bool
+check_xfs_features (struct call *c, int image)
+{
+  uint32_t features[2]; /* those that a kernel needs to write, and to read */
+
+  return (pread (image, features, sizeof features, XFS_FEATURES_AT) == sizeof features &&
+          (GUINT32_FROM_BE (features[0]) & ~XFS_KNOWN_TO_WRITE) == 0 &&
+          (GUINT32_FROM_BE (features[1]) & ~XFS_KNOWN_TO_READ) == 0) ||
+         call_fail (c, CALL_INTERNAL,
+                    "this mkfs.xfs turns on a feature that Linux 5.12 lacks; build the image from "
+                    "the Containerfile, or use ext4");
+}
+
+/* mkfs.xfs has no option for "nothing else", and refuses those that are newer than itself. */
+static bool
+make_xfs (struct call *c, const char *path, int image)
+{
+  static const char *const newer[][2] = {
+    { "-m", "rmapbt=0" }, { "-i", "nrext64=0" }, { "-i", "exchange=0" },
+    { "-n", "parent=0" }, { "-m", "metadir=0" },
+  };
+  g_autoptr (GStrvBuilder) words = g_strv_builder_new ();
+
+  g_strv_builder_add_many (words, "mkfs.xfs", "-q", "-s", "size=4096", NULL);
+  for (size_t i = 0; i < G_N_ELEMENTS (newer); i++) {
+    AUTO_RESULT trial = process_run (ARGV ("mkfs.xfs", newer[i][0], newer[i][1], "-V"));
+
+    if (trial.status == 0)
+      g_strv_builder_add_many (words, newer[i][0], newer[i][1], NULL);
+  }
+  g_strv_builder_add (words, path);
+
+  g_auto (GStrv) argv = g_strv_builder_end (words);
+  return process_must (c, CALL_INTERNAL, (const char *const *)argv) &&
+         check_xfs_features (c, image);
+}
+
 static bool
 format (const struct disk *d, const char *type)
 {
@@ -124,11 +179,8 @@ format (const struct disk *d, const char *type)
     call_fail (d->call, CALL_INTERNAL, "%s cannot hold a sparse file as large as the volume: %s",
                g_get_tmp_dir (), g_strerror (errno));
 
-  ok = ok &&
-       process_must (d->call, CALL_INTERNAL,
-                     strcmp (type, "xfs") == 0 ? ARGV ("mkfs.xfs", "-q", "-s", "size=4096", path) :
-                                                 ARGV ("mkfs.ext4", "-q", "-F", "-b", "4096", "-T",
-                                                       "default", "-m", "0", path));
+  ok =
+    ok && (strcmp (type, "xfs") == 0 ? make_xfs (d->call, path, image) : make_ext4 (d->call, path));
   ok = ok && put (d, mark, BLOCK, 0) && flush (d) && copy_image (d, image);
   if (image != -1)
     close (image);
@@ -222,6 +274,7 @@ filesystem_mount (struct call *c, const char *name, const char *device, const ch
 
   g_autofree char *options = g_strconcat (strcmp (type, "xfs") == 0 ? "nouuid" : "defaults",
                                           a->options, a->is_read_only ? ",ro" : "", NULL);
-  return process_must (c, CALL_INTERNAL,
-                       ARGV ("mount", "-n", "-t", type, "-o", options, device, path));
+  return process_must (
+    c, CALL_INTERNAL,
+    ARGV ("mount", "-n", "--mkdir=0750", "-t", type, "-o", options, device, path));
 }

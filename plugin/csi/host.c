@@ -16,6 +16,15 @@
 
 struct host_settings host;
 
+void
+host_report (char **last, const char *text)
+{
+  if (text != NULL && g_strcmp0 (*last, text) != 0)
+    g_printerr ("dmio-csi: %s\n", text);
+  g_free (*last);
+  *last = g_strdup (text);
+}
+
 char *
 host_path (const char *prefix, const char *name, const char *suffix)
 {

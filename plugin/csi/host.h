@@ -20,10 +20,19 @@ struct host_settings {
   char *endpoint, *registration;
   char *node_id;
   char *key;
-  char *legs;      /* HOST[:PORT], which has the addresses of all leg servers */
-  char **machines; /* more of them */
+  char *legs;          /* HOST[:PORT], which has the addresses of all leg servers */
+  char **machines;     /* more of them */
+  char *rebuild_after; /* for all volumes; NULL: each keeps its own */
+  char *zone_label;
+  int guard_port; /* 0: there are no guards */
+  char **ignored; /* the volumes that guards do not protect; or NULL */
+  gboolean ignores_single_copies;
 };
 extern struct host_settings host;
+
+/* For a check that is repeated: log TEXT unless it is *LAST, which it then replaces.  NULL means
+ * that all is well. */
+extern void host_report (char **last, const char *text);
 
 /* Paths, to be freed with g_free.  The first is that of PREFIX, NAME and SUFFIX below the root. */
 extern char *host_path (const char *prefix, const char *name, const char *suffix);

@@ -17,16 +17,24 @@
 #include <sys/stat.h>
 
 #include "block-device/nbd/nbd-uri.h"
+#include "config/rebuild-after.h"
 #include "csi/agent.h"
 #include "csi/controller/controller.h"
 #include "csi/host.h"
 #include "csi/identity.h"
+#include "csi/inputs.h"
 #include "csi/node.h"
+#include "csi/pods/guard.h"
+#include "csi/pods/leg-pod.h"
+#include "csi/pods/scrubs.h"
 #include "csi/volumes.h"
 
-#define ROLES "controller, node, agent, probe, leg-ready or leg-stop"
+#define ROLES                                                                                      \
+  "controller, node, agent, probe, guard, guard-ready, zone, leg, leg-alive, leg-ready or "        \
+  "leg-stop"
 
 static gboolean shows_version;
+static char **command; /* of the role leg */
 
 static const GOptionEntry entries[] = {
   { "endpoint", 0, 0, G_OPTION_ARG_FILENAME, &host.endpoint, "The socket of the service", "PATH" },
@@ -38,6 +46,15 @@ static const GOptionEntry entries[] = {
   { "machine", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &host.machines, "A leg server; can be repeated",
     "ADDRESS" },
   { "key", 0, 0, G_OPTION_ARG_FILENAME, &host.key, "The key of the leg servers", "FILE" },
+  { "rebuild-after", 0, 0, G_OPTION_ARG_STRING, &host.rebuild_after,
+    "Give all volumes this setting", "TIME|off" },
+  { "guard-port", 0, 0, G_OPTION_ARG_INT, &host.guard_port, "Where the guards listen", "PORT" },
+  { "ignore", 0, 0, G_OPTION_ARG_STRING_ARRAY, &host.ignored, "Do not wait for it; can be repeated",
+    "VOLUME" },
+  { "ignore-single-copies", 0, 0, G_OPTION_ARG_NONE, &host.ignores_single_copies,
+    "Nor for volumes of one copy", NULL },
+  { "zone-label", 0, 0, G_OPTION_ARG_STRING, &host.zone_label, "The label with the zone of a node",
+    "LABEL" },
   { "version", 'V', 0, G_OPTION_ARG_NONE, &shows_version, "Print the version", NULL },
   G_OPTION_ENTRY_NULL,
 };
@@ -69,15 +86,10 @@ prepare_root (void)
     errx (EXIT_FAILURE, "DMIO_ROOT is no absolute path");
 
   g_autofree char *key = nbdev_default_key (), *directory = g_path_get_dirname (key);
-  g_autofree char *wanted = host.key != NULL ? g_canonicalize_filename (host.key, NULL) : NULL,
-                  *linked = g_file_read_link (key, NULL);
   if (g_mkdir_with_parents (directory, S_IRWXU) == -1)
     err (EXIT_FAILURE, "%s", directory);
-  if (wanted != NULL && access (wanted, R_OK) == -1)
-    err (EXIT_FAILURE, "--key %s", wanted);
-  if (wanted != NULL && g_strcmp0 (wanted, linked) != 0 &&
-      ((linked != NULL && unlink (key) == -1) || symlink (wanted, key) == -1))
-    err (EXIT_FAILURE, "%s", key);
+  if (host.key != NULL && !inputs_update_key ())
+    exit (EXIT_FAILURE);
 }
 
 static void
@@ -92,6 +104,13 @@ prepare_machines (void)
       errx (EXIT_FAILURE, "--machine %s: is no address of a leg server, such as nbds://HOST",
             *text);
   }
+}
+
+static void
+prepare_own_machine (void)
+{
+  need (host.machines != NULL ? *host.machines : NULL, "--machine");
+  prepare_machines ();
 }
 
 /* Calls that are under way are repeated. */
@@ -125,7 +144,9 @@ end_agent (void *unused)
 static void
 serve_until (GSourceFunc on_signal)
 {
-  g_unix_signal_add (SIGTERM, on_signal, NULL);
+  inputs_follow ();
+  if (on_signal != NULL)
+    g_unix_signal_add (SIGTERM, on_signal, NULL);
   for (;;)
     g_main_context_iteration (NULL, TRUE);
 }
@@ -136,9 +157,10 @@ run_controller (void)
   static const struct grpc_service *const services[] = { &identity_service, &controller_service,
                                                          NULL };
 
-  prepare_machines ();
   grpc_serve (listen_at (need (host.endpoint, "--endpoint")), services);
   g_thread_unref (g_thread_new ("tend", controller_tend, NULL));
+  if (host.guard_port != 0)
+    g_thread_unref (g_thread_new ("scale", guard_scale, NULL));
   serve_until (end_now);
 }
 
@@ -148,7 +170,6 @@ run_node (void)
   static const struct grpc_service *const services[] = { &identity_service, &node_service, NULL };
   static const struct grpc_service *const for_kubelet[] = { &registration_service, NULL };
 
-  prepare_root ();
   need (host.node_id, "--node-id");
   grpc_serve (listen_at (need (host.endpoint, "--endpoint")), services);
   if (host.registration != NULL)
@@ -159,10 +180,10 @@ run_node (void)
 static void
 run_agent (void)
 {
-  prepare_machines ();
-
   g_autofree char *path = agent_socket ();
+
   agent_start (listen_at (path));
+  g_thread_unref (g_thread_new ("scrubs", scrubs_run, NULL));
   serve_until (end_agent);
 }
 
@@ -182,74 +203,78 @@ run_probe (void)
           error != NULL ? error->message : "does not answer");
 }
 
-/* The first --machine is the leg server of this pod. */
-static const struct inventory_machine *
-own_machine (const struct volumes *seen)
+static void
+run_guard (void)
 {
-  need (host.machines != NULL ? *host.machines : NULL, "--machine");
-  return seen->all->machines->pdata[0];
+  if (host.guard_port == 0)
+    errx (EXIT_FAILURE, "give --guard-port; see --help");
+  guard_start ();
+  serve_until (end_now);
 }
 
-/* Once ready, the pod stays so while it answers: a rolling update would at once delete all pods
- * that are not ready because another is down.
- */
 static void
-run_leg_ready (void)
+run_zone (void)
 {
-  prepare_machines ();
-
-  g_autofree char *latch = host_path ("ready", "", "");
-  if (g_file_test (latch, G_FILE_TEST_EXISTS) && host.machines != NULL) {
-    AUTO_MACHINE_ERROR why = { MACHINE_OK };
-    g_autofree char *answer = machine_ask_uri (*host.machines, REPLICA_LIST, 0, &why);
-
-    if (answer == NULL)
-      errx (EXIT_FAILURE, "%s", why.text);
-    return;
-  }
-
-  g_autoptr (Volumes) seen = volumes_take ();
-  if (own_machine (seen)->survey == NULL)
-    errx (EXIT_FAILURE, "%s", own_machine (seen)->error.text);
-  for (guint i = 1; i < seen->all->machines->len; i++) {
-    const struct inventory_machine *m = seen->all->machines->pdata[i];
-    g_autofree char *objection = m->same == NULL ? volumes_objection (seen, m) : NULL;
-
-    if (objection != NULL)
-      errx (EXIT_FAILURE, "%s cannot be restarted yet: %s", m->address, objection);
-  }
-  if (!g_file_set_contents (latch, "", 0, NULL))
-    errx (EXIT_FAILURE, "%s cannot be made", latch);
+  need (host.node_id, "--node-id");
+  need (host.zone_label, "--zone-label");
+  leg_pod_print_zone ();
 }
 
-/* The pod's grace period bounds this. */
 static void
-run_leg_stop (void)
+run_leg (void)
 {
-  for (prepare_machines ();; g_usleep (2 * G_USEC_PER_SEC)) {
-    g_autoptr (Volumes) seen = volumes_take ();
-    g_autofree char *objection = volumes_objection (seen, own_machine (seen));
+  need (*command, "the command of the leg server after --");
+  leg_pod_start (command);
+  serve_until (NULL);
+}
 
-    if (objection == NULL)
-      return;
-    warnx ("waiting: %s", objection);
-  }
+static const struct role {
+  const char *name;
+  void (*prepare) (void); /* or NULL */
+  void (*run) (void);
+} roles[] = {
+  { "controller", prepare_machines, run_controller },
+  { "node", prepare_root, run_node },
+  { "agent", prepare_machines, run_agent },
+  { "probe", NULL, run_probe },
+  { "guard", prepare_own_machine, run_guard },
+  { "guard-ready", prepare_root, guard_probe },
+  { "zone", prepare_root, run_zone },
+  { "leg", prepare_root, run_leg },
+  { "leg-alive", prepare_own_machine, leg_pod_check_alive },
+  { "leg-ready", prepare_own_machine, leg_pod_check_ready },
+  { "leg-stop", prepare_own_machine, leg_pod_await_stop },
+};
+
+static const struct role *
+find_role (int argc, char *const *argv)
+{
+  for (const struct role *r = roles; argc >= 2 && r < roles + G_N_ELEMENTS (roles); r++)
+    if (strcmp (argv[1], r->name) == 0 && (argc == 2 || r->run == run_leg))
+      return r;
+  errx (EXIT_FAILURE, "name one role: " ROLES);
+}
+
+static void
+check_options (void)
+{
+  g_autofree char *why = NULL;
+  uint64_t nsec;
+
+  if (host.rebuild_after != NULL && !rebuild_after_parse (host.rebuild_after, &nsec, &why))
+    errx (EXIT_FAILURE, "--rebuild-after %s: %s", host.rebuild_after, why);
+  if (host.guard_port < 0 || host.guard_port > UINT16_MAX)
+    errx (EXIT_FAILURE, "--guard-port: give a number from 1 to %d", UINT16_MAX);
 }
 
 int
 main (int argc, char **argv)
 {
-  static const struct {
-    const char *name;
-    void (*run) (void);
-  } roles[] = {
-    { "controller", run_controller }, { "node", run_node },           { "agent", run_agent },
-    { "probe", run_probe },           { "leg-ready", run_leg_ready }, { "leg-stop", run_leg_stop },
-  };
-  g_autoptr (GOptionContext) context = g_option_context_new ("ROLE");
+  g_autoptr (GOptionContext) context = g_option_context_new ("ROLE [-- COMMAND]");
   g_autoptr (GError) error = NULL;
 
   mallopt (M_ARENA_MAX, 1);
+  g_setenv ("DMIO_EXIT_CODES", "detailed", TRUE);
   g_option_context_set_summary (context,
                                 "The storage driver of dmio for Kubernetes.\nROLE is " ROLES ".");
   g_option_context_add_main_entries (context, entries, NULL);
@@ -259,10 +284,12 @@ main (int argc, char **argv)
     return puts ("dmio-csi " PACKAGE_VERSION) == EOF;
   if (host.endpoint != NULL && g_str_has_prefix (host.endpoint, "unix://"))
     host.endpoint += strlen ("unix://");
-  for (size_t i = 0; argc == 2 && i < G_N_ELEMENTS (roles); i++)
-    if (strcmp (argv[1], roles[i].name) == 0) {
-      roles[i].run ();
-      return EXIT_SUCCESS;
-    }
-  errx (EXIT_FAILURE, "name one role: " ROLES);
+  check_options ();
+
+  const struct role *role = find_role (argc, argv);
+  command = argv + 2 + (g_strcmp0 (argv[2], "--") == 0);
+  if (role->prepare != NULL)
+    role->prepare ();
+  role->run ();
+  return EXIT_SUCCESS;
 }

@@ -156,6 +156,17 @@ mounts_unmount (struct call *c, const char *path)
          process_must (c, CALL_INTERNAL, ARGV ("umount", "-n", "--no-canonicalize", real));
 }
 
+/* Linux unmounts a removed directory in all namespaces.  That may wait for the volume, too. */
+bool
+mounts_drop_copies (struct call *c, const char *path)
+{
+  struct stat st;
+
+  return mounts_at (path).exists || lstat (path, &st) == -1 || !S_ISDIR (st.st_mode) ||
+         (process_must (c, CALL_INTERNAL, ARGV ("rmdir", "--ignore-fail-on-non-empty", path)) &&
+          check (c, mkdir (path, st.st_mode & ACCESSPERMS) == 0 || errno == EEXIST, path, "made"));
+}
+
 /*----------------------------------------------------------------------
  * Devices
  */

@@ -33,6 +33,9 @@ extern bool mounts_bind (struct call *c, const char *source, const char *path, b
 /* A frozen file system would outlive its mounts.  Any other is left as it is. */
 extern void mounts_thaw (const char *path);
 extern bool mounts_unmount (struct call *c, const char *path);
+/* A pod with a hostPath has private copies of the mounts that it found at its start.  End those at
+ * the directory PATH, where nothing is mounted here. */
+extern bool mounts_drop_copies (struct call *c, const char *path);
 
 /* True if a file system has DEVICE, even in another namespace, or while it is being unmounted. */
 extern bool mounts_have_device (const char *device);

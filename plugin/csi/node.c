@@ -157,7 +157,11 @@ unstage (struct call *c, const struct local *l, const char *path)
                       *l->device == '\0' ? ", and " FAILED : "");
   if (is_mounted)
     mounts_thaw (path);
-  return (!is_mounted || mounts_unmount (c, path)) && flush_device (c, l) &&
+  if (is_mounted && !mounts_unmount (c, path))
+    return false;
+
+  const bool may_be_held = *l->device != '\0' ? mounts_have_device (l->device) : is_mounted;
+  return (!may_be_held || mounts_drop_copies (c, path)) && flush_device (c, l) &&
          mounts_release_device (c, l->name) && agent_ask (c, AGENT_DETACH, l->name);
 }
 

@@ -5,12 +5,14 @@
 
 #include <config.h>
 
+#include <json-glib/json-glib.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "config/refuse.h"
 #include "csi/process.h"
 
 void
@@ -60,8 +62,8 @@ process_run (const char *const *argv)
   return r;
 }
 
-void
-process_run_while (const char *const *argv, bool (*is_wanted) (void *context), void *context)
+GPid
+process_start (const char *const *argv)
 {
   g_auto (GStrv) words = g_strdupv ((char **)argv);
   g_autoptr (GError) error = NULL;
@@ -72,9 +74,18 @@ process_run_while (const char *const *argv, bool (*is_wanted) (void *context), v
   if (!g_spawn_async ("/", words, NULL, G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD, die_with,
                       &parent, &pid, &error)) {
     g_printerr ("dmio-csi: %s\n", error->message);
-    return;
+    return 0;
   }
-  for (bool is_ending = false; waitpid (pid, NULL, WNOHANG) == 0; g_usleep (G_USEC_PER_SEC))
+  return pid;
+}
+
+void
+process_run_while (const char *const *argv, bool (*is_wanted) (void *context), void *context)
+{
+  const GPid pid = process_start (argv);
+
+  for (bool is_ending = false; pid != 0 && waitpid (pid, NULL, WNOHANG) == 0;
+       g_usleep (G_USEC_PER_SEC))
     is_ending = is_ending || (!is_wanted (context) && kill (pid, SIGTERM) == 0);
 }
 
@@ -90,4 +101,37 @@ process_must (struct call *c, enum call_code code, const char *const *argv)
   AUTO_RESULT r = process_run (argv);
 
   return process_check (c, code, &r);
+}
+
+GVariant *
+process_parse_object (struct call *c, const struct process_result *r)
+{
+  GVariant *parsed =
+    *r->out == '{' ? json_gvariant_deserialize_data (r->out, -1, NULL, NULL) : NULL;
+
+  if (parsed != NULL)
+    return g_variant_take_ref (parsed);
+  call_fail (c, CALL_INTERNAL, "the answer is no JSON object: %.200s", r->out);
+  return NULL;
+}
+
+bool
+process_check_dmioctl (struct call *c, const struct process_result *r)
+{
+  static const enum call_code codes[REFUSAL_END] = {
+    [REFUSAL_OUT_OF_RANGE] = CALL_OUT_OF_RANGE,  [REFUSAL_NO_ROOM] = CALL_RESOURCE_EXHAUSTED,
+    [REFUSAL_EXISTS] = CALL_ALREADY_EXISTS,      [REFUSAL_NOT_FOUND] = CALL_NOT_FOUND,
+    [REFUSAL_IN_USE] = CALL_FAILED_PRECONDITION,
+  };
+  const bool is_final = r->status >= REFUSAL_OUT_OF_RANGE && r->status < REFUSAL_END;
+
+  return process_check (c, is_final ? codes[r->status] : CALL_UNAVAILABLE, r);
+}
+
+bool
+process_must_dmioctl (struct call *c, const char *const *argv)
+{
+  AUTO_RESULT r = process_run (argv);
+
+  return process_check_dmioctl (c, &r);
 }

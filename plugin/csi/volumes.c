@@ -9,15 +9,14 @@
 
 #include "backup/replicas.h"
 #include "cluster/machines/switch-off.h"
-#include "config/config-file.h"
 #include "csi/host.h"
+#include "csi/inputs.h"
 #include "csi/volumes.h"
 #include "dm-log/record.h"
 #include "host/parameters.h"
 #include "offline/offline.h"
 #include "volume/run.h"
 
-#define NBD_PORT 10809
 #define DIGEST_PREFIX "h-"
 
 /* The lock owns the rest.  It is held while an inventory is taken, since a process can open each
@@ -26,58 +25,6 @@
 static GMutex lock;
 static struct volumes *latest;
 static int64_t latest_at;
-
-/* False if the name has no address now. */
-static bool
-resolve_legs (GString *lines)
-{
-  g_autoptr (GResolver) resolver = g_resolver_get_default ();
-  g_autoptr (GError) error = NULL;
-  g_autoptr (GNetworkAddress) name =
-    G_NETWORK_ADDRESS (g_network_address_parse (host.legs, NBD_PORT, &error));
-  g_autolist (GInetAddress) found =
-    name != NULL ?
-      g_resolver_lookup_by_name (resolver, g_network_address_get_hostname (name), NULL, &error) :
-      NULL;
-
-  for (const GList *each = found; each != NULL; each = each->next) {
-    const int port = g_network_address_get_port (name);
-    g_autofree char *ip = g_inet_address_to_string (each->data);
-    g_autofree char *uri =
-      g_uri_join (G_URI_FLAGS_NONE, "nbds", NULL, ip, port != NBD_PORT ? port : -1, "", NULL, NULL);
-
-    g_string_append_printf (lines, "%s\n", uri);
-  }
-  if (error != NULL)
-    g_printerr ("dmio-csi: %s; the leg servers that were seen last are used\n", error->message);
-  return error == NULL;
-}
-
-static char **
-find_machines (void)
-{
-  g_autofree char *path = host_path ("etc/dmio/", CONFIG_MACHINES, ""), *old = NULL;
-  g_autoptr (GString) lines = g_string_new (NULL);
-  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
-  g_autoptr (GError) error = NULL;
-
-  for (char **machine = host.machines; machine != NULL && *machine != NULL; machine++)
-    g_string_append_printf (lines, "%s\n", *machine);
-  g_file_get_contents (path, &old, NULL, NULL);
-  if (host.legs != NULL && !resolve_legs (lines) && old != NULL)
-    g_string_assign (lines, old);
-  if (g_strcmp0 (old, lines->str) != 0 && !g_file_set_contents (path, lines->str, -1, &error))
-    g_printerr ("dmio-csi: %s\n", error->message);
-
-  g_auto (GStrv) words = g_strsplit_set (lines->str, " \n", -1);
-  for (char **word = words; *word != NULL; word++) {
-    AUTO_MACHINE m;
-
-    if (machine_parse (&m, *word))
-      g_strv_builder_add (addresses, m.address);
-  }
-  return g_strv_builder_end (addresses);
-}
 
 static void
 clear_volumes (void *seen)
@@ -98,7 +45,7 @@ volumes_take (void)
   g_autoptr (GMutexLocker) locker = g_mutex_locker_new (&lock);
 
   if (latest == NULL || latest_at <= asked_at) {
-    g_auto (GStrv) addresses = find_machines ();
+    g_auto (GStrv) addresses = inputs_update_machines ();
 
     g_clear_pointer (&latest, volumes_unref);
     latest_at = g_get_monotonic_time ();
@@ -221,6 +168,12 @@ volumes_configure (struct call *c, const struct volumes *seen, const struct inve
          call_fail (c, CALL_INTERNAL, "%s", error->message);
 }
 
+bool
+volumes_is_ignored (const char *name)
+{
+  return host.ignored != NULL && g_strv_contains ((const char *const *)host.ignored, name);
+}
+
 static unsigned int
 no_quorum (const struct inventory_volume *v)
 {
@@ -238,7 +191,7 @@ volumes_objection (const struct volumes *seen, const struct inventory_machine *m
     const struct inventory_volume *v = NULL;
     AUTO_CALL c = { .code = CALL_OK };
 
-    if (o->volume == NULL || strcmp (o->cause, "served") == 0)
+    if (o->volume == NULL || strcmp (o->cause, "served") == 0 || volumes_is_ignored (o->volume))
       continue;
     if (!volumes_look_up (&c, seen, o->volume, &v) ||
         (v != NULL && !(v->legs->len == 1 &&
@@ -252,7 +205,7 @@ volumes_objection (const struct volumes *seen, const struct inventory_machine *m
                               replicas_find_only_copy (v, at) :
                               NULL;
 
-    if (name != NULL)
+    if (name != NULL && !volumes_is_ignored (v->name))
       return g_strdup_printf ("it has the only copy of snapshot '%s@%s'", v->name, name);
   }
   return NULL;

@@ -48,6 +48,16 @@ extern const struct inventory_volume *volumes_need (struct call *c, const struct
 extern bool volumes_configure (struct call *c, const struct volumes *seen,
                                const struct inventory_volume *v);
 
+/* The leg server of this pod, which is the first --machine. */
+static inline const struct inventory_machine *
+volumes_own_machine (const struct volumes *seen)
+{
+  return seen->all->machines->pdata[0];
+}
+
+/* True if the user does not want anything to wait for the volume NAME. */
+extern bool volumes_is_ignored (const char *name);
+
 /* What speaks against ending the leg server M, apart from what no waiting can change; or NULL. */
 extern char *volumes_objection (const struct volumes *seen, const struct inventory_machine *m);
 

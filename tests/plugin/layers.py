@@ -38,7 +38,7 @@ LAYERS = [
     "plugin/leg", "plugin",
 ]
 FOLDERS = {
-    "plugin/csi": "controller",
+    "plugin/csi": "controller pods",
     "lib/block-device/file": "timeout",
     "lib/cluster": "machines rebuild",
     "lib/dm-mirror": "members io repair monitor",
@@ -93,9 +93,13 @@ MAY_CALL = {
     "plugin/control/control-socket.c": "unlink",
     "plugin/csi/filesystem.c": "open",
     "plugin/csi/host.c": "unlink",
-    "plugin/csi/main.c": "g_file_set_contents symlink unlink",
+    "plugin/csi/inputs.c": "g_file_set_contents",
+    "plugin/csi/main.c": "unlink",
     "plugin/csi/mounts.c": "open unlink",
     "plugin/csi/node.c": "g_file_set_contents unlink",
+    "plugin/csi/pods/api.c": "g_file_set_contents",
+    "plugin/csi/pods/guard.c": "g_file_set_contents",
+    "plugin/csi/pods/leg-pod.c": "g_file_set_contents",
     "plugin/csi/volumes.c": "g_file_set_contents",
     "plugin/request/listener.c": "unlink",
     "plugin/tool/attach/attach.c": "open",

@@ -15,6 +15,7 @@
 #include "cluster/room.h"
 #include "csi/access.h"
 #include "csi/controller/controller-private.h"
+#include "csi/host.h"
 #include "dm-log/record.h"
 
 #define DEFAULT_SIZE (INT64_C (1) << 30)
@@ -66,6 +67,33 @@ parse_class (struct call *c, struct settings *wanted)
                     "fewer than three copies need a witness; leave that parameter out");
 }
 
+/* The largest volume that so many of MACHINES could each hold in full; a thick one, now. */
+static uint64_t
+largest_volume (const GPtrArray *machines, uint64_t copies, bool is_thick)
+{
+  g_autofree uint64_t *sizes = g_new0 (uint64_t, machines->len + 1);
+  uint64_t largest = 0;
+
+  for (guint i = 0; i < machines->len; i++) {
+    const struct survey *s = ((const struct inventory_machine *)machines->pdata[i])->survey;
+    const struct room room = room_of_survey (s);
+    const uint64_t free = room_available (&room);
+
+    sizes[i] = room_largest_leg (s);
+    if (is_thick)
+      sizes[i] = MIN (sizes[i], room_minus (free, room_for_log (free, free)));
+  }
+  for (guint i = 0; i < machines->len; i++) {
+    uint64_t as_large = 0;
+
+    for (guint other = 0; other < machines->len; other++)
+      as_large += sizes[other] >= sizes[i];
+    if (as_large >= copies)
+      largest = MAX (largest, sizes[i]);
+  }
+  return largest - largest % SIZE_UNIT;
+}
+
 bool
 controller_get_capacity (struct call *c)
 {
@@ -81,9 +109,11 @@ controller_get_capacity (struct call *c)
     seen->all, &(struct placement_wish){ "", .size = 1 }, seen->all->machines->len);
   const bool is_possible =
     access_check_all (&trial, &least) && machines->len >= count_voters (&wanted);
-  return call_reply (
-    c, g_variant_new_parsed ("{'available_bytes': <%x>}",
-                             is_possible ? room_for_copies (machines, wanted.copies) : 0));
+  return call_reply (c,
+                     g_variant_new_parsed (
+                       "{'available_bytes': <%x>, 'largest_bytes': <{'value': <%x>}>}",
+                       is_possible ? room_for_copies (machines, wanted.copies) : 0,
+                       is_possible ? largest_volume (machines, wanted.copies, wanted.thick) : 0));
 }
 
 /*----------------------------------------------------------------------
@@ -98,9 +128,8 @@ struct creation {
   const char *from;   /* the id of a snapshot, or NULL */
 };
 
-/* The source of a clone gets its snapshot here. */
 static bool
-prepare_source (struct call *c, const struct volumes *seen, struct creation *n)
+check_source (struct call *c, const struct volumes *seen, struct creation *n)
 {
   const struct inventory_volume *origin =
     n->origin != NULL ? volumes_need (c, seen, n->origin) : NULL;
@@ -114,11 +143,40 @@ prepare_source (struct call *c, const struct volumes *seen, struct creation *n)
   if (origin == NULL && n->from != NULL &&
       !(controller_find_snapshot (c, seen, n->from, &e) && catalog_is_readable (&e)))
     return call_fail (c, CALL_NOT_FOUND, "there is no snapshot '%s'", n->from);
+  if (e.state == CATALOG_DAMAGED ||
+      (origin != NULL && inventory_damage (origin) & DAMAGE_FAILS_READS))
+    return call_fail (c, CALL_FAILED_PRECONDITION,
+                      "'%s' has blocks that no copy has right; use another source, or 'dmioctl "
+                      "create --salvage --from' on a snapshot",
+                      n->origin ?: n->from);
 
   const int64_t size =
     origin != NULL ? volumes_size (origin) : (int64_t)e.sectors * DM_IO_SECTOR_SIZE;
-  return controller_choose_size (c, MAX (n->least, size), size ?: DEFAULT_SIZE, &n->size) &&
-         (origin == NULL || controller_take_snapshot (c, origin, strchr (n->from, '@') + 1));
+  return controller_choose_size (c, MAX (n->least, size), size ?: DEFAULT_SIZE, &n->size);
+}
+
+static bool
+snapshot_origin (struct call *c, const struct volumes *seen, const struct creation *n)
+{
+  return n->origin == NULL ||
+         controller_take_snapshot (c, volumes_need (c, seen, n->origin), strchr (n->from, '@') + 1);
+}
+
+/* A machine that does not answer may be large enough. */
+static bool
+check_size (struct call *c, const struct volumes *seen, const struct creation *n)
+{
+  uint64_t largest = 0;
+
+  for (guint i = 0; i < seen->all->machines->len; i++) {
+    const struct inventory_machine *m = seen->all->machines->pdata[i];
+
+    largest = MAX (largest, m->survey != NULL ? room_largest_leg (m->survey) : UINT64_MAX);
+  }
+  return (uint64_t)n->size <= largest ||
+         call_fail (c, CALL_OUT_OF_RANGE,
+                    "no node can hold a volume of more than %" PRIu64 "Mi; ask for less",
+                    largest / SIZE_UNIT);
 }
 
 /* The provisioner takes RESOURCE_EXHAUSTED as the end, so that needs proof that nothing is left. */
@@ -135,10 +193,17 @@ check_room (struct call *c, const struct volumes *seen, const struct creation *n
   for (guint i = 0; i < seen->all->surveys->len; i++)
     if (survey_find (seen->all->surveys->pdata[i], n->name) != NULL)
       return true;
-  return (legs->len == n->wanted.copies && voters->len == count_voters (&n->wanted)) ||
-         call_fail (c, CALL_RESOURCE_EXHAUSTED,
-                    "the volume needs %u leg servers, %" PRIu64 " of them with room for it%s",
-                    count_voters (&n->wanted), n->wanted.copies, why);
+  if (!check_size (c, seen, n))
+    return false;
+  if (legs->len < n->wanted.copies || voters->len < count_voters (&n->wanted))
+    return call_fail (c, CALL_RESOURCE_EXHAUSTED,
+                      "the volume needs %u leg servers, %" PRIu64 " of them with room for it%s",
+                      count_voters (&n->wanted), n->wanted.copies, why);
+  return (uint64_t)n->size <= largest_volume (legs, legs->len, false) ||
+         call_fail (
+           c, CALL_RESOURCE_EXHAUSTED,
+           "fewer than %u nodes could ever hold the volume; ask for less, or add larger nodes%s",
+           legs->len, why);
 }
 
 static bool
@@ -149,7 +214,7 @@ run_create (struct call *c, const struct creation *n)
   g_autoptr (GStrvBuilder) words = g_strv_builder_new ();
 
   g_strv_builder_add_many (words, "dmioctl", "create", n->name, "--size", size, "--copies", copies,
-                           "--rebuild-after=off", NULL);
+                           "--rebuild-after", host.rebuild_after ?: "off", NULL);
   if (n->wanted.thick)
     g_strv_builder_add (words, "--thick");
   if (!n->wanted.checksums)
@@ -158,7 +223,7 @@ run_create (struct call *c, const struct creation *n)
     g_strv_builder_add_many (words, "--from", n->from, NULL);
 
   g_auto (GStrv) argv = g_strv_builder_end (words);
-  return process_must (c, CALL_UNAVAILABLE, (const char *const *)argv);
+  return process_must_dmioctl (c, (const char *const *)argv);
 }
 
 /* 'dmioctl create' adds witnesses only up to three voters. */
@@ -182,10 +247,8 @@ add_witness (struct call *c, const struct creation *n)
 
   g_autofree char *witness = g_strconcat (
     ((const struct inventory_machine *)chosen->pdata[0])->address, MACHINE_WITNESS, NULL);
-  return volumes_configure (c, seen, v) &&
-         process_must (c, CALL_UNAVAILABLE,
-                       ARGV ("dmioctl", "start", "--takeover-if-dead", n->name)) &&
-         process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "-m", n->name, "add", witness));
+  return volumes_configure (c, seen, v) && DMIOCTL (c, "start", "--takeover-if-dead", n->name) &&
+         DMIOCTL (c, "-m", n->name, "add", witness);
 }
 
 static bool
@@ -194,9 +257,11 @@ check_same (struct call *c, const struct inventory_volume *v, struct creation *n
   n->size = volumes_size (v);
   return (controller_size_fits (c, n->size) && n->size >= n->least &&
           v->legs->len == n->wanted.copies && (v->log->super.sums != 0) == n->wanted.checksums &&
-          record_has (v->log->record, RECORD_THICK, NULL) == n->wanted.thick) ||
+          record_has (v->log->record, RECORD_THICK, NULL) == n->wanted.thick &&
+          record_has_source (v->log->record, n->from)) ||
          call_fail (c, CALL_ALREADY_EXISTS,
-                    "there is a volume '%s' with another size or other parameters", n->name);
+                    "there is a volume '%s' with another size, another source or other parameters",
+                    n->name);
 }
 
 static bool
@@ -204,10 +269,10 @@ create (struct call *c, struct creation *n)
 {
   g_autoptr (Volumes) seen = volumes_take ();
   const struct inventory_volume *v;
-  bool ok =
-    volumes_look_up (c, seen, n->name, &v) &&
-    (v != NULL ? check_same (c, v, n) :
-                 prepare_source (c, seen, n) && check_room (c, seen, n) && run_create (c, n));
+  bool ok = volumes_look_up (c, seen, n->name, &v) &&
+            (v != NULL ? check_same (c, v, n) :
+                         check_source (c, seen, n) && check_room (c, seen, n) &&
+                           snapshot_origin (c, seen, n) && run_create (c, n));
 
   if (ok && n->wanted.witness && n->wanted.copies >= DM_LOG_LEAST_VOTERS)
     ok = add_witness (c, n);

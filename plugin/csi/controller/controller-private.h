@@ -15,6 +15,8 @@
 #include "csi/volumes.h"
 #include "tool/dmioctl-value.h"
 
+#define SIZE_UNIT (INT64_C (1) << 20)
+
 /* Before the name of a new volume, for the snapshot through which it is cloned. */
 #define CLONE_PREFIX "clone."
 

@@ -38,9 +38,8 @@ controller_drop_snapshot (struct call *c, const char *id)
   struct catalog_entry e;
 
   return controller_find_snapshot (c, seen, id, &e) &&
-         (e.state == CATALOG_NONE ||
-          (controller_may_use (c, volumes_need (c, seen, name)) &&
-           process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "snapshot", "delete", id))));
+         (e.state == CATALOG_NONE || (controller_may_use (c, volumes_need (c, seen, name)) &&
+                                      DMIOCTL (c, "snapshot", "delete", id)));
 }
 
 /* No caller has heard of one that is not complete, so that is taken anew.  Damage in the volume is
@@ -58,7 +57,7 @@ controller_take_snapshot (struct call *c, const struct inventory_volume *v, cons
     return false;
 
   AUTO_RESULT r = process_run (ARGV ("dmioctl", "snapshot", "create", id));
-  return r.status == 2 || process_check (c, CALL_UNAVAILABLE, &r);
+  return r.status == 2 || process_check_dmioctl (c, &r);
 }
 
 static GVariant *
@@ -68,8 +67,9 @@ describe (const char *volume, const struct catalog_entry *e)
 
   return g_variant_new_parsed (
     "{'snapshot': <{'snapshot_id': <%s>, 'volume_id': <%s>, 'size_bytes': <%x>, 'ready_to_use': "
-    "<true>, 'creation_time': <{'seconds': <%x>, 'nanos': <%x>}>}>}",
-    id, volume, e->sectors * DM_IO_SECTOR_SIZE, e->id / 1000, e->id % 1000 * 1000000);
+    "<%b>, 'creation_time': <{'seconds': <%x>, 'nanos': <%x>}>}>}",
+    id, volume, e->sectors * DM_IO_SECTOR_SIZE, e->state == CATALOG_WHOLE, e->id / 1000,
+    e->id % 1000 * 1000000);
 }
 
 bool

@@ -3,14 +3,17 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* In the background: heals unused volumes, and deletes what interrupted calls have left. */
+/* In the background: sets rebuild-after=, heals and rebuilds unused volumes, and deletes what
+ * interrupted calls have left. */
 
 #include <config.h>
 
 #include "backup/replicas.h"
 #include "cluster/leftovers.h"
 #include "cluster/room.h"
+#include "config/rebuild-after.h"
 #include "csi/controller/controller-private.h"
+#include "csi/host.h"
 
 #define TEND_SECONDS 20
 
@@ -57,6 +60,32 @@ may_heal (void *healing)
   return !call_is_in_the_way (h->call) && (v == NULL || has_room (v));
 }
 
+static void
+set_rebuild_after (struct call *c, const struct inventory_volume *v)
+{
+  g_autofree char *setting = g_strconcat (REBUILD_AFTER "=", host.rebuild_after, NULL);
+  uint64_t nsec;
+
+  if (host.rebuild_after != NULL && rebuild_after_parse (host.rebuild_after, &nsec, NULL) &&
+      nsec != rebuild_after_recorded (v->log->record) && inventory_can_serve (v, NULL) &&
+      call_claim (c, v->name))
+    DMIOCTL (c, "-m", v->name, "set", setting);
+  call_release (c);
+}
+
+/* Each run of heal also counts the time for which machines have been away. */
+static void
+heal (struct call *c, const struct inventory_volume *v)
+{
+  const bool resyncs = has_room (v) && (can_resync (v->legs) || can_resync (v->voters) ||
+                                        replicas_differ_from_catalog (v));
+  const bool rebuilds = rebuild_after_recorded (v->log->record) != 0 && !inventory_is_whole (v);
+
+  if ((resyncs || rebuilds) && call_claim (c, v->name))
+    process_run_while (ARGV ("dmioctl", "heal", resyncs ? "--" : "--scheduled", v->name), may_heal,
+                       &(struct healing){ c, v->uuid, 0 });
+}
+
 /* The configuration binds the deletion to the UUID: a repeated call may have made another volume.
  */
 static void
@@ -66,7 +95,7 @@ tend_volume (struct call *c, const struct volumes *seen, const struct inventory_
 
   if (inventory_is_abandoned (v) && call_claim (c, v->name) && controller_forget (c, v->name) &&
       volumes_configure (c, seen, v)) {
-    process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "destroy", "--data", "--yes", v->name));
+    DMIOCTL (c, "destroy", "--data", "--yes", v->name);
     controller_forget (c, v->name);
   }
   FOR_EACH_SNAPSHOT (e, catalog) {
@@ -76,11 +105,11 @@ tend_volume (struct call *c, const struct volumes *seen, const struct inventory_
       controller_drop_snapshot (c, id);
     call_release (c);
   }
-  if (v->server == NULL && controller_may_use (c, v) && volumes_is_finished (v) && has_room (v) &&
-      (can_resync (v->legs) || can_resync (v->voters) || replicas_differ_from_catalog (v)) &&
-      call_claim (c, v->name))
-    process_run_while (ARGV ("dmioctl", "heal", v->name), may_heal,
-                       &(struct healing){ c, v->uuid, 0 });
+  if (!volumes_is_finished (v) || !controller_may_use (c, v))
+    return;
+  set_rebuild_after (c, v);
+  if (v->server == NULL)
+    heal (c, v);
 }
 
 void *
@@ -106,8 +135,7 @@ controller_tend (void *unused)
       if (c.code != CALL_OK && c.code != CALL_ABORTED)
         g_printerr ("dmio-csi: volume '%s': %s\n", v->name, c.message);
     }
-    if (leftovers->len > 0 &&
-        !process_must (&prune, CALL_UNAVAILABLE, ARGV ("dmioctl", "machine", "prune", "--yes")))
+    if (leftovers->len > 0 && !DMIOCTL (&prune, "machine", "prune", "--yes"))
       g_printerr ("dmio-csi: %s\n", prune.message);
   }
   return NULL;

@@ -8,12 +8,12 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cluster/room.h"
 #include "csi/access.h"
 #include "csi/controller/controller-private.h"
 #include "csi/host.h"
 #include "csi/identity.h"
 
-#define SIZE_UNIT (INT64_C (1) << 20)
 #define TOKEN_PREFIX "from:"
 #define DEAD_SECONDS 30
 /* By then, the pods of a silent node are evicted. */
@@ -113,8 +113,7 @@ controller_may_use (struct call *c, const struct inventory_volume *v)
 bool
 controller_forget (struct call *c, const char *name)
 {
-  return !host_has_volume (name) ||
-         process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "destroy", "--yes", name));
+  return !host_has_volume (name) || DMIOCTL (c, "destroy", "--yes", name);
 }
 
 /*----------------------------------------------------------------------
@@ -174,7 +173,7 @@ delete_volume (struct call *c)
   }
   if (!has_replica (seen, id))
     return volumes_look_up (c, seen, id, &v);
-  return process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "destroy", "--data", "--yes", id));
+  return DMIOCTL (c, "destroy", "--data", "--yes", id);
 }
 
 static bool
@@ -214,6 +213,27 @@ list_volumes (struct call *c)
   return volumes_check_complete (c, seen) && controller_reply_page (c, entries);
 }
 
+/* The resizer takes RESOURCE_EXHAUSTED for "still under way", and would then ignore a smaller size.
+ */
+static bool
+grow (struct call *c, const struct inventory_volume *v, int64_t size)
+{
+  g_autofree char *text = g_strdup_printf ("%" PRId64, size);
+
+  for (guint i = 0; i < v->legs->len; i++) {
+    const struct inventory_machine *m =
+      g_array_index (v->legs, struct inventory_member, i).place.machine;
+
+    if (m != NULL && m->survey != NULL && (uint64_t)size > room_largest_leg (m->survey))
+      return call_fail (c, CALL_OUT_OF_RANGE,
+                        "%s cannot hold a volume of more than %" PRIu64 "Mi; ask for less",
+                        m->address, room_largest_leg (m->survey) / SIZE_UNIT);
+  }
+  if (!DMIOCTL (c, "grow", "--size", text, v->name) && c->code == CALL_RESOURCE_EXHAUSTED)
+    c->code = CALL_OUT_OF_RANGE;
+  return c->code == CALL_OK;
+}
+
 static bool
 expand_volume (struct call *c)
 {
@@ -230,10 +250,7 @@ expand_volume (struct call *c)
   if (v == NULL || !controller_may_use (c, v) ||
       !controller_choose_size (c, volumes_size (v), 0, &size))
     return false;
-
-  g_autofree char *text = g_strdup_printf ("%" PRId64, size);
-  return (size == volumes_size (v) ||
-          process_must (c, CALL_UNAVAILABLE, ARGV ("dmioctl", "grow", "--size", text, id))) &&
+  return (size == volumes_size (v) || grow (c, v, size)) &&
          call_reply (c, g_variant_new_parsed (
                           "{'capacity_bytes': <%x>, 'node_expansion_required': <true>}", size));
 }
