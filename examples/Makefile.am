@@ -22,8 +22,10 @@ EXTRA_DIST = \
 	csi/chart/templates/agent.yaml \
 	csi/chart/templates/classes.yaml \
 	csi/chart/templates/controller.yaml \
+	csi/chart/templates/guard.yaml \
 	csi/chart/templates/legs.yaml \
 	csi/chart/templates/node.yaml \
+	csi/chart/values.schema.json \
 	csi/chart/values.yaml \
 	csi/claim.yaml \
 	csi/dmio.yaml \

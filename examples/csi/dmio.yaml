@@ -1,10 +1,23 @@
 # Made from the chart by manifests.sh.
 ---
+# Source: dmio/templates/guard.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: dmio-guard, namespace: kube-system}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: dmio-guard}
+---
 # Source: dmio/templates/controller.yaml
-# Only the sidecars talk to Kubernetes.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: dmio-controller, namespace: kube-system}
+---
+# Source: dmio/templates/legs.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: dmio-zone, namespace: kube-system}
 ---
 # Source: dmio/templates/classes.yaml
 apiVersion: storage.k8s.io/v1
@@ -19,6 +32,7 @@ parameters:
 
 ---
 # Source: dmio/templates/controller.yaml
+# For the sidecars.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: dmio-controller}
@@ -30,11 +44,41 @@ rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses, volumeattributesclasses], verbs: [get, list, watch]}
 ---
+# Source: dmio/templates/legs.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: dmio-zone}
+rules: [{apiGroups: [""], resources: [nodes], verbs: [get]}]
+---
 # Source: dmio/templates/controller.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: dmio-controller}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dmio-controller}
+subjects: [{kind: ServiceAccount, name: dmio-controller, namespace: kube-system}]
+
+---
+# Source: dmio/templates/legs.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: dmio-zone}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dmio-zone}
+subjects: [{kind: ServiceAccount, name: dmio-zone, namespace: kube-system}]
+
+---
+# Source: dmio/templates/guard.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: dmio-controller, namespace: kube-system}
+rules:
+  - {apiGroups: [apps], resources: [daemonsets], resourceNames: [dmio-leg], verbs: [get]}
+  - {apiGroups: [apps], resources: [deployments/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
+---
+# Source: dmio/templates/guard.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: dmio-controller, namespace: kube-system}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: dmio-controller}
 subjects: [{kind: ServiceAccount, name: dmio-controller, namespace: kube-system}]
 
 ---
@@ -66,19 +110,22 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9728"}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: "system-node-critical"
+      imagePullSecrets: []
       hostNetwork: true # the kernel's NBD client is only in the first network namespace
       dnsPolicy: ClusterFirstWithHostNet
       shareProcessNamespace: true # its first process reaps the servers
-      tolerations: [{operator: Exists}]
+      nodeSelector: {}
+      tolerations: [{"operator":"Exists"}]
       terminationGracePeriodSeconds: 86400 # it ends when no volume is staged
       containers:
         - name: agent
           image: dmio:0.6.0
+          imagePullPolicy: IfNotPresent
           command: [dmio-csi, agent, "--legs=dmio-legs.kube-system.svc:10809", --key=/key/key.psk]
           env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
           readinessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/run/dmio-csi/agent.sock"]}, timeoutSeconds: 15}
-          resources: {requests: {cpu: 50m, memory: 256Mi}}
+          resources: {"requests":{"cpu":"50m","memory":"256Mi"}}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: root, mountPath: /run/dmio-csi}
@@ -87,12 +134,13 @@ spec:
             - {name: key, mountPath: /key}
         - name: metrics
           image: dmio:0.6.0
+          imagePullPolicy: IfNotPresent
           command: [dmioctl, metrics, "--listen=0.0.0.0:9728"]
           env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          resources: {"requests":{"cpu":"5m","memory":"16Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: root, mountPath: /run/dmio-csi, readOnly: true}
-            - {name: key, mountPath: /key}
       volumes:
         - {name: root, hostPath: {path: /run/dmio-csi, type: DirectoryOrCreate}}
         - {name: dev, hostPath: {path: /dev}}
@@ -114,29 +162,52 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9729"}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: "system-node-critical"
+      imagePullSecrets: []
       hostNetwork: true # so a leg server keeps its address
       dnsPolicy: ClusterFirstWithHostNet
       nodeSelector: {}
       tolerations: []
       terminationGracePeriodSeconds: 600 # for preStop
+      serviceAccountName: dmio-zone
+      initContainers:
+        - name: zone
+          image: dmio:0.6.0
+          imagePullPolicy: IfNotPresent
+          command: [sh, -c, "dmio-csi zone --node-id=$NODE --zone-label=topology.kubernetes.io/zone > /tmp/zone"]
+          env:
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: DMIO_ROOT, value: /dev/dmio} # no other container sees this
+          resources: {"requests":{"cpu":"50m","memory":"128Mi"}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount}
+            - {name: tmp, mountPath: /tmp}
       containers:
         - name: leg
           image: dmio:0.6.0
-          # nbdkit would wait for its clients to leave, and SIGKILL does no harm.
+          imagePullPolicy: IfNotPresent
           command:
             - sh
             - -c
             - |
               case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
-              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --key=/key/key.psk" > /tmp/options
-              trap 'kill $!; sleep 1; exit' TERM
-              nbdkit -f -i "$IP" -p 10809 --tls=require --tls-psk=/key/key.psk \
-                dmio-leg dir=/data "metrics=$host:9729" &
-              wait $!
+              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809" > /tmp/options
+              [ ! -e /tmp/zone ] || read -r zone < /tmp/zone
+              # kubelet keeps the second file in its own directory.
+              [ "`stat -c %d /data`" = "`stat -c %d /dev/termination-log`" ] && free=12% || free=0%
+              exec dmio-csi leg --key=/key/key.psk -- \
+                nbdkit -f -i "$IP" -p 10809 --tls=require --tls-psk=/tmp/etc/dmio/key.psk \
+                dmio-leg dir=/data "metrics=$host:9729" keep-free=$free ${zone:+zone=$zone}
           env:
             - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: DMIO_ROOT, value: /tmp}
+          livenessProbe:
+            exec: {command: [sh, -fc, "exec dmio-csi leg-alive `cat /tmp/options`"]}
+            periodSeconds: 20
+            timeoutSeconds: 30
+            terminationGracePeriodSeconds: 10
           # A new pod is ready when the volumes could do without any other; an old one ends when
           # they can do without it.
           readinessProbe:
@@ -146,8 +217,12 @@ spec:
           lifecycle:
             preStop:
               exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /tmp/options`"]}
-          resources: {requests: {cpu: 50m, memory: 128Mi}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {"requests":{"cpu":"50m","memory":"128Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            # The writeback of devices on this node waits for it, so it becomes an I/O flusher.
+            capabilities: {drop: [ALL], add: [SYS_RESOURCE]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: key, mountPath: /key}
@@ -156,7 +231,11 @@ spec:
         - {name: data, hostPath: {path: "/var/lib/dmio-leg", type: DirectoryOrCreate}}
         - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
         - {name: tmp, emptyDir: {medium: Memory}}
-
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
 ---
 # Source: dmio/templates/node.yaml
 apiVersion: apps/v1
@@ -170,11 +249,14 @@ spec:
       labels: {app: dmio-node}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
-      tolerations: [{operator: Exists}]
+      priorityClassName: "system-node-critical"
+      imagePullSecrets: []
+      nodeSelector: {}
+      tolerations: [{"operator":"Exists"}]
       containers:
         - name: driver
           image: dmio:0.6.0
+          imagePullPolicy: IfNotPresent
           command:
             - dmio-csi
             - node
@@ -185,7 +267,7 @@ spec:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: DMIO_ROOT, value: /run/dmio-csi}
           livenessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/var/lib/kubelet/plugins/csi.dmio.sock"]}, timeoutSeconds: 15}
-          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: kubelet, mountPath: /var/lib/kubelet, mountPropagation: Bidirectional}
@@ -213,19 +295,29 @@ spec:
       labels: {app: dmio-controller}
     spec:
       serviceAccountName: dmio-controller
-      priorityClassName: system-cluster-critical
+      priorityClassName: "system-cluster-critical"
+      imagePullSecrets: []
       shareProcessNamespace: true # its first process reaps the servers
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      nodeSelector: {}
       tolerations:
         - {key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 10}
         - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
       containers:
         - name: driver
           image: dmio:0.6.0
-          command: [dmio-csi, controller, --endpoint=/csi/csi.sock, "--legs=dmio-legs.kube-system.svc:10809", --key=/key/key.psk]
+          imagePullPolicy: IfNotPresent
+          command:
+            - dmio-csi
+            - controller
+            - --endpoint=/csi/csi.sock
+            - --legs=dmio-legs.kube-system.svc:10809
+            - --key=/key/key.psk
+            - --rebuild-after=5m
+            - --guard-port=9730
           env: [{name: DMIO_ROOT, value: /tmp}]
           livenessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/csi/csi.sock"]}, timeoutSeconds: 15}
-          resources: {requests: {cpu: 10m, memory: 64Mi}}
+          resources: {"requests":{"cpu":"10m","memory":"64Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
@@ -233,25 +325,92 @@ spec:
             - {name: tmp, mountPath: /tmp}
         - name: provisioner
           image: sig-storage/csi-provisioner:v5.3.0
+          imagePullPolicy: IfNotPresent
           args:
             - --csi-address=/csi/csi.sock
             - --timeout=5m
             - --retry-interval-max=30s
             - --worker-threads=4
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: socket, mountPath: /csi}]
         - name: resizer
           image: sig-storage/csi-resizer:v1.14.0
+          imagePullPolicy: IfNotPresent
           args:
             - --csi-address=/csi/csi.sock
             - --timeout=5m
             - --retry-interval-max=30s
             - --handle-volume-inuse-error=false
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: socket, mountPath: /csi}]
       volumes:
         - {name: socket, emptyDir: {medium: Memory}}
         - {name: tmp, emptyDir: {medium: Memory}}
+        - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+---
+# Source: dmio/templates/guard.yaml
+# The controller sets the replicas to the number of storage nodes.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: dmio-guard, namespace: kube-system}
+spec:
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
+  selector:
+    matchLabels: {app: dmio-guard}
+  template:
+    metadata:
+      labels: {app: dmio-guard}
+      # The guard of a drained node stays pending, and is no reason to add a node.
+      annotations: {cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: "system-node-critical"
+      imagePullSecrets: []
+      hostNetwork: true # its port keeps a second guard off the node
+      dnsPolicy: ClusterFirstWithHostNet
+      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      nodeSelector: {}
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: dmio-leg}}}
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, effect: NoExecute}
+        - {key: node.kubernetes.io/not-ready, effect: NoExecute}
+        - {key: node.kubernetes.io/disk-pressure}
+        - {key: node.kubernetes.io/memory-pressure}
+        - {key: node.kubernetes.io/pid-pressure}
+      terminationGracePeriodSeconds: 600 # for preStop
+      containers:
+        - name: guard
+          image: dmio:0.6.0
+          imagePullPolicy: IfNotPresent
+          command:
+            - sh
+            - -fc
+            - |
+              case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
+              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --guard-port=9730" > /dev/shm/options
+              exec dmio-csi guard --key=/key/key.psk `cat /dev/shm/options`
+          env:
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: DMIO_ROOT, value: /dev/shm} # 'kubectl drain' objects to an emptyDir
+          ports: [{containerPort: 9730, hostPort: 9730}]
+          readinessProbe:
+            exec: {command: [dmio-csi, guard-ready]}
+            periodSeconds: 3
+            timeoutSeconds: 10
+            failureThreshold: 1
+          # A drain waits for this too, so it catches a fault that the budget does not show yet.
+          lifecycle:
+            preStop:
+              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /dev/shm/options`"]}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts: [{name: key, mountPath: /key}]
+      volumes:
         - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
 ---
 # Source: dmio/templates/classes.yaml

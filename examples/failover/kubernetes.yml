@@ -4,7 +4,7 @@
 
 # Leg servers on three nodes, and their volume 'vol', served at nbds://mirror:10810 by a pod that can run on any node.
 # When the node of that pod is lost, Kubernetes starts another without knowing whether the old one has ended;
-# takeover=yes makes that safe.  docs/cluster-managers.md has the commands that make the keys and the volume.
+# takeover=yes makes that safe.  docs/kubernetes.md has the commands that make the keys and the volume.
 #
 # Nothing here makes a volume, so an empty disk never passes for an old one: it gets a blank replica, which is resynced
 # before it is read.  For another volume, copy the last Service and the Deployment.

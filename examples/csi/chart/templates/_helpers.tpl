@@ -13,3 +13,22 @@
 {{- define "dmio.probe" -}}
 {exec: {command: [dmio-csi, probe, "--endpoint={{ . }}"]}, timeoutSeconds: 15}
 {{- end }}
+
+{{- /* For sh: the address of the node, as a URI has it. */}}
+{{- define "dmio.host" -}}
+case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
+{{- end }}
+
+{{- /* YAML reads a bare off as false. */}}
+{{- define "dmio.rebuildAfter" -}}
+{{ .Values.rebuildAfter | default "off" }}
+{{- end }}
+
+{{- /* The options of the guards; empty if there are none. */}}
+{{- define "dmio.guards" -}}
+{{- if and .Values.guard.enabled (ne (include "dmio.rebuildAfter" .) "off") -}}
+--guard-port={{ .Values.guard.port }}
+{{- range .Values.guard.ignore }} --ignore={{ . }}{{ end }}
+{{- if .Values.guard.ignoreSingleCopies }} --ignore-single-copies{{ end }}
+{{- end }}
+{{- end }}

@@ -12,19 +12,22 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "{{ .Values.agent.metricsPort }}"}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: {{ quote .Values.agent.priorityClassName }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       hostNetwork: true # the kernel's NBD client is only in the first network namespace
       dnsPolicy: ClusterFirstWithHostNet
       shareProcessNamespace: true # its first process reaps the servers
-      tolerations: [{operator: Exists}]
+      nodeSelector: {{ toJson .Values.node.nodeSelector }}
+      tolerations: {{ toJson .Values.node.tolerations }}
       terminationGracePeriodSeconds: 86400 # it ends when no volume is staged
       containers:
         - name: agent
           image: {{ .Values.image }}
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
           command: [dmio-csi, agent, "{{ include "dmio.legs" . }}", --key=/key/key.psk]
           env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
           readinessProbe: {{ include "dmio.probe" "/run/dmio-csi/agent.sock" }}
-          resources: {requests: {cpu: 50m, memory: 256Mi}}
+          resources: {{ toJson .Values.agent.resources }}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: root, mountPath: /run/dmio-csi}
@@ -33,12 +36,13 @@ spec:
             - {name: key, mountPath: /key}
         - name: metrics
           image: {{ .Values.image }}
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
           command: [dmioctl, metrics, "--listen=0.0.0.0:{{ .Values.agent.metricsPort }}"]
           env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          resources: {{ toJson .Values.agent.metricsResources }}
           securityContext: {{ include "dmio.confined" . }}
           volumeMounts:
             - {name: root, mountPath: /run/dmio-csi, readOnly: true}
-            - {name: key, mountPath: /key}
       volumes:
         - {name: root, hostPath: {path: /run/dmio-csi, type: DirectoryOrCreate}}
         - {name: dev, hostPath: {path: /dev}}

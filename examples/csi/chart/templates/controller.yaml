@@ -11,19 +11,34 @@ spec:
       labels: {app: dmio-controller}
     spec:
       serviceAccountName: dmio-controller
-      priorityClassName: system-cluster-critical
+      priorityClassName: {{ quote .Values.controller.priorityClassName }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       shareProcessNamespace: true # its first process reaps the servers
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      nodeSelector: {{ toJson .Values.controller.nodeSelector }}
       tolerations:
         - {key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 10}
         - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
+        {{- range .Values.controller.tolerations }}
+        - {{ toJson . }}
+        {{- end }}
       containers:
         - name: driver
           image: {{ .Values.image }}
-          command: [dmio-csi, controller, --endpoint=/csi/csi.sock, "{{ include "dmio.legs" . }}", --key=/key/key.psk]
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
+          command:
+            - dmio-csi
+            - controller
+            - --endpoint=/csi/csi.sock
+            - {{ include "dmio.legs" . }}
+            - --key=/key/key.psk
+            - --rebuild-after={{ include "dmio.rebuildAfter" . }}
+            {{- range compact (splitList " " (include "dmio.guards" .)) }}
+            - {{ . }}
+            {{- end }}
           env: [{name: DMIO_ROOT, value: /tmp}]
           livenessProbe: {{ include "dmio.probe" "/csi/csi.sock" }}
-          resources: {requests: {cpu: 10m, memory: 64Mi}}
+          resources: {{ toJson .Values.controller.resources }}
           securityContext: {{ include "dmio.confined" . }}
           volumeMounts:
             - {name: socket, mountPath: /csi}
@@ -32,6 +47,7 @@ spec:
         {{- range compact (list "provisioner" "resizer" (ternary "snapshotter" "" .Values.snapshots)) }}
         - name: {{ . }}
           image: {{ $.Values.sidecars.repository }}/csi-{{ . }}:{{ index $.Values.sidecars . }}
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
           args:
             - --csi-address=/csi/csi.sock
             - --timeout=5m
@@ -41,6 +57,7 @@ spec:
             {{- else if eq . "resizer" }}
             - --handle-volume-inuse-error=false
             {{- end }}
+          resources: {{ toJson $.Values.sidecars.resources }}
           securityContext: {{ include "dmio.confined" $ }}
           volumeMounts: [{name: socket, mountPath: /csi}]
         {{- end }}
@@ -49,11 +66,11 @@ spec:
         - {name: tmp, emptyDir: {medium: Memory}}
         - {{ include "dmio.key" . }}
 ---
-# Only the sidecars talk to Kubernetes.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
 ---
+# For the sidecars.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: dmio-controller}

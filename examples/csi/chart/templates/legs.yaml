@@ -23,29 +23,61 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "{{ .Values.legs.metricsPort }}"}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: {{ quote .Values.legs.priorityClassName }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       hostNetwork: true # so a leg server keeps its address
       dnsPolicy: ClusterFirstWithHostNet
       nodeSelector: {{ toJson .Values.legs.nodeSelector }}
       tolerations: {{ toJson .Values.legs.tolerations }}
       terminationGracePeriodSeconds: 600 # for preStop
+      {{- if .Values.legs.zoneLabel }}
+      serviceAccountName: dmio-zone
+      initContainers:
+        - name: zone
+          image: {{ .Values.image }}
+          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          command: [sh, -c, "dmio-csi zone --node-id=$NODE --zone-label={{ .Values.legs.zoneLabel }} > /tmp/zone"]
+          env:
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: DMIO_ROOT, value: /dev/dmio} # no other container sees this
+          resources: {{ toJson .Values.legs.resources }}
+          securityContext: {{ include "dmio.confined" . }}
+          volumeMounts:
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount}
+            - {name: tmp, mountPath: /tmp}
+      {{- end }}
       containers:
         - name: leg
           image: {{ .Values.image }}
-          # nbdkit would wait for its clients to leave, and SIGKILL does no harm.
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
           command:
             - sh
             - -c
             - |
-              case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
-              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} --key=/key/key.psk" > /tmp/options
-              trap 'kill $!; sleep 1; exit' TERM
-              nbdkit -f -i "$IP" -p {{ .Values.legs.port }} --tls=require --tls-psk=/key/key.psk \
-                dmio-leg dir=/data "metrics=$host:{{ .Values.legs.metricsPort }}" &
-              wait $!
+              {{ include "dmio.host" . }}
+              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }}" > /tmp/options
+              [ ! -e /tmp/zone ] || read -r zone < /tmp/zone
+              {{- range $node, $zone := .Values.legs.zones }}
+              [ "$NODE" != {{ $node }} ] || zone={{ $zone }}
+              {{- end }}
+              {{- if eq .Values.legs.keepFree "auto" }}
+              # kubelet keeps the second file in its own directory.
+              [ "`stat -c %d /data`" = "`stat -c %d /dev/termination-log`" ] && free=12% || free=0%
+              {{- else }}
+              free={{ .Values.legs.keepFree }}
+              {{- end }}
+              exec dmio-csi leg --key=/key/key.psk -- \
+                nbdkit -f -i "$IP" -p {{ .Values.legs.port }} --tls=require --tls-psk=/tmp/etc/dmio/key.psk \
+                dmio-leg dir=/data "metrics=$host:{{ .Values.legs.metricsPort }}" keep-free=$free ${zone:+zone=$zone}
           env:
             - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: DMIO_ROOT, value: /tmp}
+          livenessProbe:
+            exec: {command: [sh, -fc, "exec dmio-csi leg-alive `cat /tmp/options`"]}
+            periodSeconds: 20
+            timeoutSeconds: 30
+            terminationGracePeriodSeconds: 10
           # A new pod is ready when the volumes could do without any other; an old one ends when
           # they can do without it.
           readinessProbe:
@@ -55,8 +87,12 @@ spec:
           lifecycle:
             preStop:
               exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /tmp/options`"]}
-          resources: {requests: {cpu: 50m, memory: 128Mi}}
-          securityContext: {{ include "dmio.confined" . }}
+          resources: {{ toJson .Values.legs.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            # The writeback of devices on this node waits for it, so it becomes an I/O flusher.
+            capabilities: {drop: [ALL], add: [SYS_RESOURCE]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: key, mountPath: /key}
@@ -65,3 +101,25 @@ spec:
         - {name: data, hostPath: {path: {{ quote .Values.legs.directory }}, type: DirectoryOrCreate}}
         - {{ include "dmio.key" . }}
         - {name: tmp, emptyDir: {medium: Memory}}
+{{- if .Values.legs.zoneLabel }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: dmio-zone, namespace: {{ .Release.Namespace }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: dmio-zone}
+rules: [{apiGroups: [""], resources: [nodes], verbs: [get]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: dmio-zone}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: dmio-zone}
+subjects: [{kind: ServiceAccount, name: dmio-zone, namespace: {{ .Release.Namespace }}}]
+{{- end }}

@@ -11,11 +11,14 @@ spec:
       labels: {app: dmio-node}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
-      tolerations: [{operator: Exists}]
+      priorityClassName: {{ quote .Values.node.priorityClassName }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.node.nodeSelector }}
+      tolerations: {{ toJson .Values.node.tolerations }}
       containers:
         - name: driver
           image: {{ .Values.image }}
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
           command:
             - dmio-csi
             - node
@@ -26,7 +29,7 @@ spec:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: DMIO_ROOT, value: /run/dmio-csi}
           livenessProbe: {{ include "dmio.probe" $endpoint }}
-          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          resources: {{ toJson .Values.node.resources }}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: kubelet, mountPath: {{ $kubelet }}, mountPropagation: Bidirectional}

@@ -1,0 +1,90 @@
+{{- if include "dmio.guards" . -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: dmio-guard, namespace: {{ .Release.Namespace }}}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: dmio-guard}
+---
+# The controller sets the replicas to the number of storage nodes.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: dmio-guard, namespace: {{ .Release.Namespace }}}
+spec:
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
+  selector:
+    matchLabels: {app: dmio-guard}
+  template:
+    metadata:
+      labels: {app: dmio-guard}
+      # The guard of a drained node stays pending, and is no reason to add a node.
+      annotations: {cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: {{ quote .Values.guard.priorityClassName }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      hostNetwork: true # its port keeps a second guard off the node
+      dnsPolicy: ClusterFirstWithHostNet
+      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      nodeSelector: {{ toJson .Values.legs.nodeSelector }}
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: dmio-leg}}}
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, effect: NoExecute}
+        - {key: node.kubernetes.io/not-ready, effect: NoExecute}
+        - {key: node.kubernetes.io/disk-pressure}
+        - {key: node.kubernetes.io/memory-pressure}
+        - {key: node.kubernetes.io/pid-pressure}
+        {{- range .Values.legs.tolerations }}
+        {{- if and (has (.key | default "") (list "" "node.kubernetes.io/unschedulable")) (ne (.effect | default "") "NoExecute") }}
+        {{- fail "legs.tolerations would let a guard return to a drained node; name the key of each taint of your storage nodes" }}
+        {{- end }}
+        - {{ toJson . }}
+        {{- end }}
+      terminationGracePeriodSeconds: 600 # for preStop
+      containers:
+        - name: guard
+          image: {{ .Values.image }}
+          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          command:
+            - sh
+            - -fc
+            - |
+              {{ include "dmio.host" . }}
+              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} {{ include "dmio.guards" . }}" > /dev/shm/options
+              exec dmio-csi guard --key=/key/key.psk `cat /dev/shm/options`
+          env:
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: DMIO_ROOT, value: /dev/shm} # 'kubectl drain' objects to an emptyDir
+          ports: [{containerPort: {{ .Values.guard.port }}, hostPort: {{ .Values.guard.port }}}]
+          readinessProbe:
+            exec: {command: [dmio-csi, guard-ready]}
+            periodSeconds: 3
+            timeoutSeconds: 10
+            failureThreshold: 1
+          # A drain waits for this too, so it catches a fault that the budget does not show yet.
+          lifecycle:
+            preStop:
+              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /dev/shm/options`"]}
+          resources: {{ toJson .Values.guard.resources }}
+          securityContext: {{ include "dmio.confined" . }}
+          volumeMounts: [{name: key, mountPath: /key}]
+      volumes:
+        - {{ include "dmio.key" . }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
+rules:
+  - {apiGroups: [apps], resources: [daemonsets], resourceNames: [dmio-leg], verbs: [get]}
+  - {apiGroups: [apps], resources: [deployments/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: dmio-controller}
+subjects: [{kind: ServiceAccount, name: dmio-controller, namespace: {{ .Release.Namespace }}}]
+{{- end }}
