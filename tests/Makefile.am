@@ -408,8 +408,10 @@ plain_tests = \
 	compat/test-snapshots.sh \
 	compat/test-upgrade.sh \
 	csi/test-controller.sh \
+	csi/test-image.sh \
 	csi/test-kubelet.sh \
 	csi/test-node.sh \
+	csi/test-turnover.sh \
 	docs/test-manual.sh \
 	docs/test-rules.sh \
 	$(sim_scripts) \
@@ -741,7 +743,9 @@ EXTRA_DIST = \
 	csi/controller.py \
 	csi/csi.sh \
 	csi/driver.py \
+	csi/image.sh \
 	csi/node.py \
+	csi/turnover.py \
 	docs/check-pages.py \
 	docs/run-page.py \
 	docs/three-hosts.sh \

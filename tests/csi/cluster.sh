@@ -25,15 +25,47 @@ system ()
 
 are_ready ()
 {
-  [ "$(kubectl get nodes | grep -c ' Ready')" -eq 3 ]
+  [ "$(kubectl get nodes | grep -c ' Ready')" -eq ${#init[@]} ]
 }
 
-# start_cluster [NAME...]: more names of the image.
+# manifests [ARGUMENT...]: a container cannot have a capability that this machine lacks.
+manifests ()
+{
+  local filter=
+  setpriv --dump | grep 'bounding set:.*sys_resource' > /dev/null || filter='s/, add: .SYS_RESOURCE.//'
+  "$examples/manifests.sh" "$@" | sed "$filter"
+}
+
+# In place of build_image: the programs of this build and this machine.
+collect_image ()
+{
+  add_programs "${DMIOCTL%/*}"/dmio{ctl,-csi} curl e2fsck losetup mkfs.ext4 mkfs.xfs mount nbdfuse resize2fs \
+    rmdir sync umount xfs_growfs
+}
+
+# add_node NODE NUMBER: also for one that returns with the address of another number.
+add_node ()
+{
+  number[$1]=$2
+  configure_node "$1"
+  boot "$1"
+}
+
+drain ()
+{
+  bounded kubectl drain --ignore-daemonsets --delete-emptydir-data "$@"
+}
+
+# has_guards N: so many are wanted and ready.
+has_guards ()
+{
+  [ "$(system get deployment dmio-guard -o 'jsonpath={.spec.replicas} {.status.readyReplicas}')" = "$1 $1" ]
+}
+
+# start_cluster [NAME...]: more names of the image, whose files are in the directory root.
 start_cluster ()
 {
   local node
-  add_programs "${DMIOCTL%/*}"/dmio{ctl,-csi} e2fsck losetup mkfs.ext4 mkfs.xfs mount nbdfuse resize2fs \
-    sync umount xfs_growfs
   pack_image "$image" busybox:stable "$@"
   start_control_plane
   for node in "${nodes[@]}"; do
@@ -48,6 +80,8 @@ await_rollout ()
 {
   system rollout status daemonset/dmio-leg
   system rollout status daemonset/dmio-node
+  system rollout status deployment/dmio-guard
+  wait_for has_guards ${#init[@]}
 }
 
 # runs APP [NODE]: a pod of it is ready, on another node than that.  Sets pod and node.

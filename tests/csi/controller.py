@@ -7,9 +7,11 @@
 import json
 import os
 import signal
+import subprocess
 from pathlib import Path
 
-from driver import BLOCK, MACHINES, MIB, SHORT, Driver, dmioctl, mount, pairs, run, wait_for
+from driver import (BLOCK, DMIOCTL, HERE, MACHINES, MIB, PATIENCE, SHORT, Driver, dmioctl, mount,
+                    pairs, run, wait_for)
 
 c = Driver("controller", "c")
 
@@ -100,11 +102,50 @@ def snapshots():
     c.survive("CreateVolume", **wish("old", source={"snapshot": {"snapshot_id": made.snapshot_id}}))
     holds("old", 1)
 
+    for name, source in (("a", {"volume": {"volume_id": "old"}}), ("old", None),
+                         ("clone", {"snapshot": {"snapshot_id": made.snapshot_id}})):
+        assert "source" in c.refuses("ALREADY_EXISTS", "CreateVolume", **wish(name, source=source))
+
     assert [each.snapshot for each in c.survive("ListSnapshots").entries] == [made]
     c.refuses("ALREADY_EXISTS", "CreateSnapshot", volume_id="old", name="s")
     assert "snapshot" in c.refuses("FAILED_PRECONDITION", "DeleteVolume", volume_id="a")
     c.survive("DeleteSnapshot", snapshot_id=made.snapshot_id)
     wait_for(lambda: not list(Path().glob("?/*/*.dmpoints")))
+
+
+def exit_codes():
+    """Of a stopped volume, and of one that is served here and on another host."""
+    def check(root):
+        for code, *argv in ((10, "grow", "--size=1M", "a"), (10, "grow", "--size=20T", "a"),
+                            (11, "create", "b", "--size=1M", "--copies=5"),
+                            (12, "create", "old", "--size=1M", "--copies=3"),
+                            (12, "snapshot", "create", "a@taken"),
+                            (13, "snapshot", "delete", "a@none")):
+            for mode, wanted in ("detailed", code), ("", 1):
+                env = os.environ | {"DMIO_ROOT": str(HERE / root), "DMIO_EXIT_CODES": mode}
+                assert subprocess.call([DMIOCTL, *argv], env=env, timeout=PATIENCE) == wanted, argv
+
+    c.call("CreateSnapshot", volume_id="a", name="taken")
+    check("c")
+    serve("a")
+    check("c")
+    check("host")
+    dmioctl("host", "destroy", "a")
+    c.call("DeleteSnapshot", snapshot_id="a@taken")
+
+
+def damaged_snapshot():
+    assert c.call("CreateSnapshot", volume_id="a", name="rots").snapshot.ready_to_use
+    for label in Path().glob("?/a/*/rots.*.dmbackup"):
+        run("fallocate", "--punch-hole", "--length=4096", label.with_suffix(""))
+    run("qemu-io", "-f", "raw", "-c", "write -P 3 0 1M", serve("a"))
+    dmioctl("host", "scrub", "a")
+    wait_for(lambda: not c.call("ListSnapshots").entries[0].snapshot.ready_to_use)
+    dmioctl("host", "destroy", "a")
+    assert not c.call("CreateSnapshot", volume_id="a", name="rots").snapshot.ready_to_use
+    c.refuses("FAILED_PRECONDITION", "CreateVolume",
+              **wish("b", 6, source={"snapshot": {"snapshot_id": "a@rots"}}))
+    c.call("DeleteSnapshot", snapshot_id="a@rots")
 
 
 def tending():
@@ -134,5 +175,5 @@ def silent_machines():
 Path("host/etc/dmio").mkdir(parents=True)
 run("cp", "key.psk", "host/etc/dmio")
 slow = [] if SHORT else [tending, silent_machines]
-for case in [identity, bad_input, volumes, snapshots, *slow]:
+for case in [identity, bad_input, volumes, snapshots, exit_codes, damaged_snapshot, *slow]:
     case()

@@ -51,8 +51,8 @@ def dmioctl(root, *arguments):
 
 
 class Driver:
-    def __init__(self, role, root):
-        self.role, self.root = role, root
+    def __init__(self, role, root, *options):
+        self.role, self.root, self.options = role, root, options
         self.socket = HERE / root / f"{role}.sock"
         self.killed = set()
         self.start()
@@ -60,7 +60,7 @@ class Driver:
     def start(self):
         argv = [DRIVER, self.role, f"--endpoint={self.socket}", f"--node-id={self.root}",
                 f"--registration={HERE}/{self.root}/kubelet.sock", f"--key={HERE}/key.psk",
-                *(f"--machine={machine}" for machine in MACHINES)]
+                *(f"--machine={machine}" for machine in MACHINES), *self.options]
         with open(f"{self.root}-{self.role}.log", "a", encoding="utf-8") as log:
             self.process = subprocess.Popen(argv, stdout=log, stderr=log,
                                             env=os.environ | {"DMIO_ROOT": str(HERE / self.root)})

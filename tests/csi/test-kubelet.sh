@@ -5,6 +5,7 @@
 #
 # The chart and its example under a real Kubernetes, where failover/kubernetes.sh can run and helm is
 # installed.  There are no sidecars, so the volume is made by hand.  The times are printed, not judged.
+# DMIO_IMAGE can name a directory with the files of the image.
 
 # shellcheck source=failover/own-namespaces.sh
 . "$(dirname "$0")/../failover/own-namespaces.sh"
@@ -35,12 +36,20 @@ in_controller ()
 }
 
 diff -B "$examples/dmio.yaml" <("$examples/manifests.sh")
+for value in imagePullSecret=x legs.nodeselector.a=b rebuildAfter=soon 'legs.tolerations[0].operator=Exists'; do
+  ! "$examples/manifests.sh" --set "$value" || die "the chart takes $value"
+done
+[ "$(manifests --set 'imagePullSecrets[0].name=password' | grep -c '"password"')" -eq 5 ]
+[ "$(manifests --set rebuildAfter=off | grep -c guard)" -eq 0 ]
+
+if [ -n "${DMIO_IMAGE-}" ]; then ln -s "$DMIO_IMAGE" root; else collect_image; fi
 start_cluster dmio:next
 follow Install 'kubectl -n kube-system create' bounded
-kubectl apply -f "$examples/dmio.yaml"
+manifests | kubectl apply -f -
 await_rollout
 in_controller dmioctl create vol --size 1G nbds://192.0.2.{1,2,3}
 in_controller dmioctl destroy vol
+[ "$(in_controller dmioctl machine list --json | jq -r 'map(.zone) | sort | join(" ")')" = "zone-0 zone-1 zone-2" ]
 kubectl create -f - <<END
 apiVersion: v1
 kind: PersistentVolume
@@ -49,7 +58,7 @@ spec:
   storageClassName: dmio
   accessModes: [ReadWriteOnce]
   capacity: {storage: 1Gi}
-  csi: {driver: csi.dmio, volumeHandle: vol}
+  csi: {driver: csi.dmio, volumeHandle: vol, fsType: xfs}
 END
 kubectl apply -f "$examples/claim.yaml"
 wait_for runs writer
@@ -58,16 +67,27 @@ keeps_writing
 bounded curl -sf "http://192.0.2.${number[$node]}:9728/metrics" | grep 'mirror="vol"' > /dev/null
 bounded curl -sf http://192.0.2.1:9729/metrics | grep 'dmio_machine_replicas.* 1'
 
-"$examples/manifests.sh" --set image=dmio:next | kubectl apply -f -
+manifests --set image=dmio:next,rebuildAfter=10s | kubectl apply -f -
 await_rollout
 keeps_writing
 [ "$(kubectl get pod "$pod" -o 'jsonpath={.status.containerStatuses[0].restartCount}')" -eq 0 ]
 
 old=$node
-bounded kubectl drain --ignore-daemonsets --delete-emptydir-data "$old"
+drain "$old"
 wait_for runs writer "$old"
 keeps_writing
-kubectl uncordon "$old"
+
+# No second node can go until the first is deleted and its copy rebuilt, even with a new one at hand.
+add_node east 4
+wait_for are_ready
+! drain --timeout 30s --pod-selector app=dmio-guard "$node" || die "two nodes are drained"
+kubectl uncordon "$node"
+system logs -l app=dmio-guard --tail=1 | grep "volume 'vol' has a copy on nbds://192.0.2.${number[$old]}"
+power_off "$old"
+kubectl delete node "$old"
+wait_for has_guards 3
+[ -e "$disks/east/vol/leg.img" ]
+keeps_writing
 
 old=$node died=$SECONDS
 power_off "$old"

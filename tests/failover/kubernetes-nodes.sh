@@ -41,7 +41,7 @@ add_programs ()
   ldd root/bin/* "$plugins"/* | awk '/^\t.*\/.*\(0x/ { print $(NF - 1) }' | sort -u |
     xargs cp --dereference --parents --target-directory root
   cp "$(command -v busybox)" root/bin
-  for program in cat sh sleep; do
+  for program in cat sh sleep stat; do
     ln -s busybox root/bin/$program
   done
 }
@@ -51,7 +51,7 @@ pack_image ()
 {
   tar -C root -cf layer.tar .
   jq -n --arg layer "sha256:$(sha256sum layer.tar | cut -d ' ' -f 1)" --arg arch "$(dpkg --print-architecture)" \
-    '{ architecture: $arch, os: "linux", config: { Env: ["PATH=/bin"], Cmd: ["sleep", "100000"] },
+    '{ architecture: $arch, os: "linux", config: { Env: ["PATH=/sbin:/bin"], Cmd: ["sleep", "100000"] },
        rootfs: { type: "layers", diff_ids: [$layer] } }' > image.json
   jq -n '[{ Config: "image.json", RepoTags: $ARGS.positional, Layers: ["layer.tar"] }]' --args "$@" > manifest.json
   tar -cf image.tar image.json manifest.json layer.tar
@@ -100,7 +100,7 @@ configure_node ()
 {
   local node=$1 n=${number[$1]}
   mkdir -p "$node/cni" "$cgroup/$node"
-  ip route add "10.244.$n.0/24" via "192.0.2.$n"
+  ip route replace "10.244.$n.0/24" via "192.0.2.$n"
   jq -n --arg subnet "10.244.$n.0/24" \
     '{ cniVersion: "0.4.0", name: "pods",
        plugins: [{ type: "ptp", ipam: { type: "host-local", subnet: $subnet, routes: [{ dst: "0.0.0.0/0" }] } }] }' \
@@ -150,12 +150,13 @@ done
 mount --make-rshared /
 echo 1 > /proc/sys/net/ipv4/ip_forward
 ip route add 10.96.0.0/16 dev eth0
-for n in 1 2 3; do
+for n in 1 2 3 4 5 6 7 8 9; do
   [ $n = "$2" ] || ip route add 10.244.$n.0/24 via 192.0.2.$n
 done
 containerd --config "$1/containerd.toml" &
 timeout 120 sh -c 'until ctr --namespace k8s.io image import image.tar; do sleep 1; done'
-kubelet --config kubelet.yml --kubeconfig "$KUBECONFIG" --node-ip "192.0.2.$2" &
+kubelet --config kubelet.yml --kubeconfig "$KUBECONFIG" --node-ip "192.0.2.$2" \
+  --node-labels "topology.kubernetes.io/zone=zone-$(($2 % 3))" &
 kube-proxy --kubeconfig "$KUBECONFIG" --oom-score-adj 0 --conntrack-max-per-core 0 \
   --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0 &
 wait

@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # examples/failover/kubernetes.yml under a real Kubernetes with its default times, by the commands of
-# docs/cluster-managers.md.  A qemu that is connected goes on without an error or a loss, and a node that returns with
+# docs/kubernetes.md.  A qemu that is connected goes on without an error or a loss, and a node that returns with
 # an empty disk is resynced.  The pauses are printed, not judged.
 #
 # It is in no run.  Start it as root in the directory 'tests' of a build; it takes about six minutes.  It needs Debian's
@@ -22,6 +22,8 @@ DMIO_PATIENCE=${DMIO_PATIENCE:-300}
 . "$srcdir/failover/kubernetes-nodes.sh"
 set -x
 
+cat "$manual" "$srcdir/../docs/kubernetes.md" > manual.md
+manual=$tmp/manual.md
 example=$srcdir/../examples/failover/kubernetes.yml
 image=$(sed -n '/^ *image: /{ s///p; q }' "$example")
 number[client]=4                # a node without pods, whose kube-proxy leads qemu to the Service
@@ -90,13 +92,13 @@ for node in "${nodes[@]}"; do
 done
 
 cp "$example" .
-PATH=${DMIOCTL%/*}:$PATH follow Kubernetes 'dmioctl keygen|kubectl (apply|create|exec leg-0|rollout)' bounded
+PATH=${DMIOCTL%/*}:$PATH follow Without 'dmioctl keygen|kubectl (apply|create|exec leg-0|rollout)' bounded
 wait_for is_whole
 
 mkdir keys
 cp volume.psk keys/keys.psk
 client_launcher=(nsenter --net=/run/netns/client)
-start_client "$(kubectl get service mirror -o 'jsonpath={.spec.clusterIP}')" "$tmp/keys" Kubernetes
+start_client "$(kubectl get service mirror -o 'jsonpath={.spec.clusterIP}')" "$tmp/keys" Without
 
 old=$server
 phase "the pod is moved"
