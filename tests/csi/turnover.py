@@ -181,15 +181,12 @@ def new_address():
 
 def broken_disk():
     """Only its own guard objects, so that node can be drained, and no other."""
-    y.power_off()
-    wait_for(lambda: subprocess.call(["mount", "-o", "remount,ro", y.disk]) == 0)
-    y.boot(12)
-    assert "cannot write" in y.probe("leg-ready")
+    run("mount", "--bind", "--read-only", y.disk, y.disk)
+    wait_for(lambda: "cannot write" in y.probe("leg-ready"))
+    assert not y.probe("leg-alive")
     guards_say("is not whole", y)
     guards_are_ready(x, z)
-    y.power_off()
-    run("mount", "-o", "remount,rw", y.disk)
-    y.boot(12)
+    run("umount", "--lazy", y.disk)
     guards_are_ready()
 
 
