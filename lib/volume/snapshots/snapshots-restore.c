@@ -64,6 +64,16 @@ is_zero (const struct restoring *r, uint64_t index)
   return r->source.hole (&r->source, bytes, extents_offset (r->extents, index)) == bytes;
 }
 
+/* Extents of zeroes come first, since they make room.  But damage is overwritten in ascending
+ * order: a write into the middle of a skipped range fails if their list is full (S7).
+ */
+static bool
+comes_first (const struct restoring *r, uint64_t index)
+{
+  return is_zero (r, index) && !extents_have_damage (r->s->v->mirror, index * r->extents.each,
+                                                     extents_sectors (r->extents, index));
+}
+
 static bool
 lacks_block (const struct restoring *r, sector_t sector)
 {
@@ -114,7 +124,7 @@ apply (const struct restoring *r, const void *data, uint64_t length, uint64_t of
       return false;
     if (data != NULL || r->is_thick)
       b->needed += (int64_t)(length - own);
-    else if (is_zero (r, offset / extents_offset (r->extents, 1)))
+    else if (comes_first (r, offset / extents_offset (r->extents, 1)))
       b->needed -= (int64_t)own;
   }
   return true;
@@ -301,7 +311,6 @@ find_changes (const struct restoring *r, bool *may_differ, char **error)
   return true;
 }
 
-/* Extents of zeroes come first, since they make room. */
 static bool
 restore_all (const struct restoring *r, char **error)
 {
@@ -312,7 +321,8 @@ restore_all (const struct restoring *r, char **error)
   if (ok && r->budgets != NULL)
     add_budgets (r, __atomic_load_n (&r->s->left, __ATOMIC_RELAXED));
   for (uint64_t k = 0; k < 2 * n && ok; k++)
-    if (may_differ[k % n] && is_zero (r, k % n) == (k < n)) {
+    if (may_differ[k % n] && (k >= n || comes_first (r, k))) {
+      may_differ[k % n] = false;
       ok = may_go_on (r, error) && (is_verified (r, k % n) || restore_extent (r, k % n, error));
       __atomic_sub_fetch (&r->s->left, extents_bytes (r->extents, k % n), __ATOMIC_RELAXED);
     }
@@ -320,28 +330,9 @@ restore_all (const struct restoring *r, char **error)
   return ok;
 }
 
-/* A write into the middle of a skipped range fails if their list is full (S7). */
+/* False if the list of skipped blocks may be too full to split a range behind those that stay. */
 static bool
-zero_skipped (const struct restoring *r, char **error)
-{
-  g_autofree struct damage_list *list = g_new (struct damage_list, 1);
-
-  dm_mirror_get_damage (r->s->v->mirror, list);
-  for (const struct damage_range *d = list->ranges; d < list->ranges + list->n; d++)
-    for (sector_t at = 0; d->kind == DAMAGE_SKIPPED && at < d->count; at += DAMAGE_BLOCK_SECTORS) {
-      const sector_t sector = d->sector + at;
-      const sector_t count = MIN (DAMAGE_BLOCK_SECTORS, r->extents.volume - sector);
-
-      if (!lacks_block (r, sector) &&
-          !apply (r, NULL, count * DM_IO_SECTOR_SIZE, sector * DM_IO_SECTOR_SIZE))
-        return refuse (error, UNWRITABLE);
-    }
-  return true;
-}
-
-/* False if that list may be too full to split a range behind the blocks that stay in it. */
-static bool
-can_zero_skipped (const struct restoring *r)
+can_write_skipped (const struct restoring *r)
 {
   const struct backup_damage *d = &r->point->label.header.damage;
   g_autofree struct damage_list *list = g_new (struct damage_list, 1);
@@ -363,7 +354,7 @@ restore_volume (struct snapshots *s, struct point *p, char **error)
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   struct dm_mirror_client client;
 
-  if (!zero_skipped (&r, error) || !restore_all (&r, error))
+  if (!restore_all (&r, error))
     return false;
 
   /* The first flush may tell of a loss from before the rollback. */
@@ -418,7 +409,7 @@ restore_check (struct snapshots *s, struct point *p, const bool *is_cancelled, c
     return refuse (error, "the volume cannot be written now, so nothing was changed; 'dmioctl "
                           "status' shows what to mend");
 
-  if (!can_zero_skipped (&r))
+  if (!can_write_skipped (&r))
     return refuse (error, "the snapshot is damaged, and the list of lost blocks is full" UNCHANGED);
 
   bool ok = restore_all (&r, error);
