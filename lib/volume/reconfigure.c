@@ -314,8 +314,21 @@ add (struct volume *v, const char *text, const char *replaces, struct volume_cha
   return ok;
 }
 
+/* The id of the leg that the one at LOCATION is to replace, or NULL.  LOCATION may be NULL. */
+static const char *
+find_replaced (struct volume *v, const char *location)
+{
+  const int slot = location != NULL ? legs_find_slot (v->legs, location) : -1;
+  struct dm_log_leg leg = { .replaces = -1 };
+
+  if (slot >= 0)
+    dm_log_get_leg (v->log, slot, &leg);
+  return leg.replaces >= 0 ? dm_mirror_leg_id (v->mirror, leg.replaces) : NULL;
+}
+
 /* Add what TEXT means, to replace the leg with the number REPLACES or the voter at INSTEAD, if
- * either is given.  A machine that replaces a leg gets its vote when that leg is removed.
+ * either is given.  A machine that replaces a leg gets its vote when that leg is removed, even
+ * if it has failed meanwhile and is added again.
  */
 static bool
 add_member (struct volume *v, const char *text, const char *replaces, const char *instead,
@@ -334,13 +347,20 @@ add_member (struct volume *v, const char *text, const char *replaces, const char
   if (machine.leg == NULL && instead == NULL && cluster_has_vote (v->cluster, machine.log))
     return refuse (error, "%s has a vote already; 'dmioctl log list' shows the voters",
                    machine.log);
+
+  const char *replaced =
+    replaces == NULL && instead == NULL ? find_replaced (v, machine.leg) : NULL;
+  g_autofree char *vote = replaced != NULL ? cluster_vote_of (v->cluster, replaced) : NULL;
+  const bool is_successor = replaces != NULL || replaced != NULL;
+
+  instead = instead ?: vote;
   if (!cluster_prepare (v->cluster, &machine, instead, error))
     return false;
 
   g_autofree char *warning = voters_zone_warning (v, machine.log, instead);
   const bool has_leg = machine.leg != NULL && add (v, machine.leg, replaces, c, error);
   if (*error == NULL &&
-      (replaces != NULL || cluster_pass_vote (v->cluster, instead, machine.log, &c->cmd, error))) {
+      (is_successor || cluster_pass_vote (v->cluster, instead, machine.log, &c->cmd, error))) {
     if (machine.leg == NULL)
       remark (&v->owner, &c->cmd, G_LOG_LEVEL_MESSAGE, "%s is a witness now", machine.log);
     if (warning != NULL)
