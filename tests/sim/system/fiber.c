@@ -302,13 +302,15 @@ sim_date (void)
   return EPOCH + sim_now + (sim_process () != NULL ? sim_process ()->machine->clock_error : 0);
 }
 
+/* Timers stand still, but the end of a pause is no timer of that machine. */
 void
 sim_suspend (struct sim_machine *machine, uint64_t nsec)
 {
   machine->asleep_until = sim_now + nsec;
   machine->slept += nsec;
   for (struct wait *w = waits; w < waits + num_waits; w++)
-    if (w->fiber->process != NULL && w->fiber->process->machine == machine && w->until != SIM_NEVER)
+    if (w->fiber->process != NULL && w->fiber->process->machine == machine &&
+        w->until != SIM_NEVER && !w->is_parked)
       w->until += nsec;
 }
 
