@@ -260,17 +260,24 @@ is_of_clone (struct planner *p, const struct find *f, const struct membership *o
   return holds_in_epoch (p, is_original, own, f->log);
 }
 
-/* If clones of all disks are used together, no member is missing, so the epoch stays.  Only the
- * terms reveal the fork: within one history, a later server has both a higher term and a higher
- * sequence.
+static bool
+seems_to_continue (const struct log_description *d, const struct log_description *own)
+{
+  return d->epoch == own->epoch || (log_description_follows (d, own->generation, own->epoch) &&
+                                    log_description_rules (d, own));
+}
+
+/* The mirror misses no member while clones are used, so its epoch stays, and they have that epoch
+ * or one that follows it.  Only the terms reveal the fork: within one history, a later server has
+ * both a higher term and a higher sequence.
  */
 static bool
 has_forked (struct planner *p, const struct find *f)
 {
   const struct log_description *d = &f->log->log, *own = p->own != NULL ? &p->own->log : NULL;
 
-  if (own == NULL || !p->is_exact || d->epoch != own->epoch || has_same_term (f->log, p->own) ||
-      membership_own_identity (f->log)->kind != IDENTITY_LABEL)
+  if (own == NULL || !p->is_exact || !seems_to_continue (d, own) ||
+      has_same_term (f->log, p->own) || membership_own_identity (f->log)->kind != IDENTITY_LABEL)
     return false;
   if (d->term.number > own->term.number)
     return d->sequence <= own->sequence || is_of_clone (p, f, p->own);
@@ -283,10 +290,11 @@ is_other_side (struct planner *p, const struct find *f)
   const struct membership *log = f->log, *side = p->side;
 
   if ((log != side && is_wrong_disk (p, f->leg)) ||
-      (p->own != NULL && record_is_of_other_copy (log->log.record, p->own->log.record)))
+      (p->own != NULL && record_is_of_other_copy (log->log.record, p->own->log.record)) ||
+      has_forked (p, f))
     return true;
   if (log->log.epoch == side->log.epoch)
-    return has_forked (p, f);
+    return false;
   return log_descriptions_conflict (&log->log, &side->log) ||
          holds_in_epoch (p, is_ahead, side, log) || holds_in_epoch (p, is_ahead, log, side) ||
          (p->own != NULL && log->log.generation > p->own->log.generation &&
