@@ -66,6 +66,7 @@ change_log (struct volume *v, const char *from, const char *to, struct command_c
 
   if (ok) {
     overwrite_report (&v->owner, cmd, given, labels.lost);
+    log_files_unopened (v->files, v->mirror, false);
     registry_retire_copies (v->registry, named);
     retire_voters (v, voters);
     registry_update (v->registry);

@@ -52,6 +52,19 @@ start_mirror a/a.img b/b.img c/c.img
 not_logged 'c\.img\.dmlog'
 stop_server
 
+# A deleted file of 'log add' is made again only on the user's word (L7).
+new
+dmioctl log add "$tmp/c/log"
+stop_server
+rm c/log
+start_mirror a/a.img b/b.img degraded=yes
+[ ! -e c/log ]
+dmioctl log remove "$tmp/c/log"
+dmioctl log add "$tmp/c/log"
+[ "$(copies)" = "3 of 3" ]
+dmioctl wait --timeout "$patience"
+stop_server
+
 # What lies there already: nothing, an old state of this log, part of a file.
 for old in blank older torn; do
   new
