@@ -323,6 +323,8 @@ dmio_csi_SOURCES = \
 	csi/pods/guard.h \
 	csi/pods/leg-pod.c \
 	csi/pods/leg-pod.h \
+	csi/pods/moves.c \
+	csi/pods/moves.h \
 	csi/pods/scrubs.c \
 	csi/pods/scrubs.h \
 	csi/process.c \

@@ -20,6 +20,15 @@ kind: ServiceAccount
 metadata: {name: dmio-zone, namespace: kube-system}
 ---
 # Source: dmio/templates/classes.yaml
+# Guards, leg servers and the controller follow this without a restart.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: dmio-ignore, namespace: kube-system}
+data:
+  volumes: ""
+
+---
+# Source: dmio/templates/classes.yaml
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: dmio}
@@ -29,7 +38,6 @@ reclaimPolicy: Delete
 parameters:
   copies: "3"
   csi.storage.k8s.io/fstype: "ext4"
-
 ---
 # Source: dmio/templates/controller.yaml
 # For the sidecars.
@@ -72,7 +80,7 @@ kind: Role
 metadata: {name: dmio-controller, namespace: kube-system}
 rules:
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [dmio-leg], verbs: [get]}
-  - {apiGroups: [apps], resources: [deployments/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [replicasets/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
 ---
 # Source: dmio/templates/guard.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -192,7 +200,7 @@ spec:
             - -c
             - |
               case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
-              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809" > /tmp/options
+              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --ignore=/ignore/volumes" > /tmp/options
               [ ! -e /tmp/zone ] || read -r zone < /tmp/zone
               # kubelet keeps the second file in its own directory.
               [ "`stat -c %d /data`" = "`stat -c %d /dev/termination-log`" ] && free=12% || free=0%
@@ -226,10 +234,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: key, mountPath: /key}
+            - {name: ignore, mountPath: /ignore}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: data, hostPath: {path: "/var/lib/dmio-leg", type: DirectoryOrCreate}}
         - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+        - {name: ignore, configMap: {name: dmio-ignore}}
         - {name: tmp, emptyDir: {medium: Memory}}
         - name: account
           projected:
@@ -281,82 +291,13 @@ spec:
         - {name: tmp, emptyDir: {}}
 
 ---
-# Source: dmio/templates/controller.yaml
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: dmio-controller, namespace: kube-system}
-spec:
-  replicas: 1
-  strategy: {type: Recreate}
-  selector:
-    matchLabels: {app: dmio-controller}
-  template:
-    metadata:
-      labels: {app: dmio-controller}
-    spec:
-      serviceAccountName: dmio-controller
-      priorityClassName: "system-cluster-critical"
-      imagePullSecrets: []
-      shareProcessNamespace: true # its first process reaps the servers
-      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
-      nodeSelector: {}
-      tolerations:
-        - {key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 10}
-        - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
-      containers:
-        - name: driver
-          image: dmio:0.6.0
-          imagePullPolicy: IfNotPresent
-          command:
-            - dmio-csi
-            - controller
-            - --endpoint=/csi/csi.sock
-            - --legs=dmio-legs.kube-system.svc:10809
-            - --key=/key/key.psk
-            - --rebuild-after=5m
-            - --guard-port=9730
-          env: [{name: DMIO_ROOT, value: /tmp}]
-          livenessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/csi/csi.sock"]}, timeoutSeconds: 15}
-          resources: {"requests":{"cpu":"10m","memory":"64Mi"}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          volumeMounts:
-            - {name: socket, mountPath: /csi}
-            - {name: key, mountPath: /key}
-            - {name: tmp, mountPath: /tmp}
-        - name: provisioner
-          image: sig-storage/csi-provisioner:v5.3.0
-          imagePullPolicy: IfNotPresent
-          args:
-            - --csi-address=/csi/csi.sock
-            - --timeout=5m
-            - --retry-interval-max=30s
-            - --worker-threads=4
-          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          volumeMounts: [{name: socket, mountPath: /csi}]
-        - name: resizer
-          image: sig-storage/csi-resizer:v1.14.0
-          imagePullPolicy: IfNotPresent
-          args:
-            - --csi-address=/csi/csi.sock
-            - --timeout=5m
-            - --retry-interval-max=30s
-            - --handle-volume-inuse-error=false
-          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          volumeMounts: [{name: socket, mountPath: /csi}]
-      volumes:
-        - {name: socket, emptyDir: {medium: Memory}}
-        - {name: tmp, emptyDir: {medium: Memory}}
-        - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
----
 # Source: dmio/templates/guard.yaml
-# The controller sets the replicas to the number of storage nodes.
+# The controller sets the replicas to the number of storage nodes.  At an upgrade, a Deployment would
+# delete the guard of a node whose drain is waiting.
 apiVersion: apps/v1
-kind: Deployment
+kind: ReplicaSet
 metadata: {name: dmio-guard, namespace: kube-system}
 spec:
-  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   selector:
     matchLabels: {app: dmio-guard}
   template:
@@ -392,7 +333,7 @@ spec:
             - -fc
             - |
               case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
-              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --guard-port=9730" > /dev/shm/options
+              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --guard-port=9730 --ignore=/ignore/volumes" > /dev/shm/options
               exec dmio-csi guard --key=/key/key.psk `cat /dev/shm/options`
           env:
             - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
@@ -406,12 +347,85 @@ spec:
           # A drain waits for this too, so it catches a fault that the budget does not show yet.
           lifecycle:
             preStop:
-              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /dev/shm/options`"]}
+              exec: {command: [sh, -fc, "exec dmio-csi guard-stop `cat /dev/shm/options`"]}
           resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-          volumeMounts: [{name: key, mountPath: /key}]
+          volumeMounts: [{name: key, mountPath: /key}, {name: ignore, mountPath: /ignore}]
       volumes:
         - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+        - {name: ignore, configMap: {name: dmio-ignore}}
+---
+# Source: dmio/templates/controller.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: dmio-controller, namespace: kube-system}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {app: dmio-controller}
+  template:
+    metadata:
+      labels: {app: dmio-controller}
+    spec:
+      serviceAccountName: dmio-controller
+      priorityClassName: "system-cluster-critical"
+      imagePullSecrets: []
+      shareProcessNamespace: true # its first process reaps the servers
+      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
+      nodeSelector: {}
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 10}
+        - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
+      containers:
+        - name: driver
+          image: dmio:0.6.0
+          imagePullPolicy: IfNotPresent
+          command:
+            - dmio-csi
+            - controller
+            - --endpoint=/csi/csi.sock
+            - --legs=dmio-legs.kube-system.svc:10809
+            - --key=/key/key.psk
+            - --rebuild-after=5m
+            - --ignore=/ignore/volumes
+            - --guard-port=9730
+          env: [{name: DMIO_ROOT, value: /tmp}]
+          livenessProbe: {exec: {command: [dmio-csi, probe, "--endpoint=/csi/csi.sock"]}, timeoutSeconds: 15}
+          resources: {"requests":{"cpu":"10m","memory":"64Mi"}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: key, mountPath: /key}
+            - {name: ignore, mountPath: /ignore}
+            - {name: tmp, mountPath: /tmp}
+        - name: provisioner
+          image: sig-storage/csi-provisioner:v5.3.0
+          imagePullPolicy: IfNotPresent
+          args:
+            - --csi-address=/csi/csi.sock
+            - --timeout=5m
+            - --retry-interval-max=30s
+            - --worker-threads=4
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts: [{name: socket, mountPath: /csi}]
+        - name: resizer
+          image: sig-storage/csi-resizer:v1.14.0
+          imagePullPolicy: IfNotPresent
+          args:
+            - --csi-address=/csi/csi.sock
+            - --timeout=5m
+            - --retry-interval-max=30s
+            - --handle-volume-inuse-error=false
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts: [{name: socket, mountPath: /csi}]
+      volumes:
+        - {name: socket, emptyDir: {medium: Memory}}
+        - {name: tmp, emptyDir: {medium: Memory}}
+        - {name: key, secret: {secretName: dmio, defaultMode: 0440}}
+        - {name: ignore, configMap: {name: dmio-ignore}}
 ---
 # Source: dmio/templates/classes.yaml
 apiVersion: storage.k8s.io/v1

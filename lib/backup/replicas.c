@@ -145,6 +145,21 @@ replicas_have_lost_snapshot (const struct inventory_volume *v)
   return any_snapshot (v, is_lost);
 }
 
+GArray *
+replicas_read_catalog (const struct inventory_volume *v)
+{
+  GArray *catalog = catalog_read (v->log->record);
+  g_autoptr (GPtrArray) lists = list_legs (v, catalog, NULL);
+
+  for (guint i = 0; i < catalog->len && lists->len == v->legs->len; i++) {
+    struct catalog_entry *e = &g_array_index (catalog, struct catalog_entry, i);
+
+    if (is_lost (v, lists, e))
+      e->state = CATALOG_DAMAGED;
+  }
+  return catalog;
+}
+
 bool
 replicas_may_mend_snapshot (const struct inventory_volume *v)
 {

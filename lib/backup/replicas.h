@@ -24,6 +24,8 @@ extern bool replicas_lack_snapshot (const struct inventory_volume *v);
 extern bool replicas_differ_from_catalog (const struct inventory_volume *v);
 /* True if a snapshot is damaged, or on no leg that was found. */
 extern bool replicas_have_lost_snapshot (const struct inventory_volume *v);
+/* The catalog of V, in which a snapshot is also damaged if all legs answer and none has it. */
+extern GArray *replicas_read_catalog (const struct inventory_volume *v);
 /* True if a former leg has a copy of a damaged snapshot. */
 extern bool replicas_may_mend_snapshot (const struct inventory_volume *v);
 

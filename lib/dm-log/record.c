@@ -387,7 +387,7 @@ digest_source (const char *snapshot)
   g_autofree char *digest =
     snapshot != NULL ? g_compute_checksum_for_string (G_CHECKSUM_MD5, snapshot, -1) : NULL;
 
-  return g_strndup (digest, SUBJECT_DIGITS);
+  return g_strndup (digest ?: "none", SUBJECT_DIGITS);
 }
 
 void
@@ -403,7 +403,7 @@ record_has_source (const struct record *record, const char *snapshot)
 {
   g_autofree char *digest = digest_source (snapshot);
 
-  return g_strcmp0 (record_get (record, RECORD_SOURCE), digest) == 0;
+  return strcmp (record_get (record, RECORD_SOURCE) ?: digest, digest) == 0;
 }
 
 void

@@ -143,7 +143,8 @@ extern bool record_hardware_differs (const struct record *a, const struct record
 /* The text of only the lines about hardware. */
 extern char *record_all_hardware (const struct record *record);
 
-/* SNAPSHOT is the MIRROR@NAME from which the volume was made; NULL if it was made from none. */
+/* SNAPSHOT is the MIRROR@NAME from which the volume was made; NULL if it was made from none.  A
+ * volume of an earlier release passes for any source. */
 extern void record_set_source (struct record *record, const char *snapshot);
 extern bool record_has_source (const struct record *record, const char *snapshot);
 

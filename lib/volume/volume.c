@@ -133,7 +133,8 @@ volume_filled (struct volume *v, bool is_thick, bool has_4k_sectors, const char 
     record_add (record, RECORD_THICK, "yes");
   if (has_4k_sectors)
     record_set (record, RECORD_SECTOR_SIZE, "4096");
-  record_set_source (record, snapshot);
+  if (v->cluster != NULL)
+    record_set_source (record, snapshot);
   return registry_end (v->registry, record, error);
 }
 

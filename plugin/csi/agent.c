@@ -12,7 +12,6 @@
 #include "csi/mounts.h"
 #include "csi/process.h"
 #include "csi/volumes.h"
-#include "dm-log/record.h"
 
 #define MAX_THREADS 128
 /* After a chore has failed, the driver has so long to get at the volume. */
@@ -197,14 +196,10 @@ restart (struct call *c, const char *name)
 {
   g_autoptr (Volumes) seen = volumes_take ();
   const struct inventory_volume *v;
-  AUTO_ATTACHMENT a;
 
-  host_read_attachment (name, &a);
   if (!volumes_look_up (c, seen, name, &v))
     return false;
-
-  const char *run = v != NULL ? record_get (v->log->record, RECORD_RUN) : NULL;
-  if (run != NULL && g_str_has_prefix (run, a.run_id ?: ""))
+  if (v != NULL && volumes_is_ours (v))
     return volumes_configure (c, seen, v) &&
            DMIOCTL (c, "start", v->server != NULL ? "--takeover-if-dead" : "--", name);
   g_printerr ("dmio-csi: volume '%s' has been taken or deleted, so its device here only fails\n",

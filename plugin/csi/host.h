@@ -25,8 +25,7 @@ struct host_settings {
   char *rebuild_after; /* for all volumes; NULL: each keeps its own */
   char *zone_label;
   int guard_port; /* 0: there are no guards */
-  char **ignored; /* the volumes that guards do not protect; or NULL */
-  gboolean ignores_single_copies;
+  char *ignore;   /* a file that lists the volumes for which nothing waits; or NULL */
 };
 extern struct host_settings host;
 

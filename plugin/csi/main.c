@@ -26,11 +26,13 @@
 #include "csi/node.h"
 #include "csi/pods/guard.h"
 #include "csi/pods/leg-pod.h"
+#include "csi/pods/moves.h"
 #include "csi/pods/scrubs.h"
 #include "csi/volumes.h"
 
 #define ROLES                                                                                      \
-  "controller, node, agent, probe, guard, guard-ready, zone, leg, leg-alive, leg-ready or "        \
+  "controller, node, agent, probe, guard, guard-ready, guard-stop, zone, leg, leg-alive, "         \
+  "leg-ready or "                                                                                  \
   "leg-stop"
 
 static gboolean shows_version;
@@ -49,10 +51,8 @@ static const GOptionEntry entries[] = {
   { "rebuild-after", 0, 0, G_OPTION_ARG_STRING, &host.rebuild_after,
     "Give all volumes this setting", "TIME|off" },
   { "guard-port", 0, 0, G_OPTION_ARG_INT, &host.guard_port, "Where the guards listen", "PORT" },
-  { "ignore", 0, 0, G_OPTION_ARG_STRING_ARRAY, &host.ignored, "Do not wait for it; can be repeated",
-    "VOLUME" },
-  { "ignore-single-copies", 0, 0, G_OPTION_ARG_NONE, &host.ignores_single_copies,
-    "Nor for volumes of one copy", NULL },
+  { "ignore", 0, 0, G_OPTION_ARG_FILENAME, &host.ignore,
+    "Wait for no volume that this lists; copies=1 lists all of one copy", "FILE" },
   { "zone-label", 0, 0, G_OPTION_ARG_STRING, &host.zone_label, "The label with the zone of a node",
     "LABEL" },
   { "version", 'V', 0, G_OPTION_ARG_NONE, &shows_version, "Print the version", NULL },
@@ -184,6 +184,7 @@ run_agent (void)
 
   agent_start (listen_at (path));
   g_thread_unref (g_thread_new ("scrubs", scrubs_run, NULL));
+  g_thread_unref (g_thread_new ("moves", moves_run, NULL));
   serve_until (end_agent);
 }
 
@@ -239,6 +240,7 @@ static const struct role {
   { "probe", NULL, run_probe },
   { "guard", prepare_own_machine, run_guard },
   { "guard-ready", prepare_root, guard_probe },
+  { "guard-stop", prepare_own_machine, guard_await_stop },
   { "zone", prepare_root, run_zone },
   { "leg", prepare_root, run_leg },
   { "leg-alive", prepare_own_machine, leg_pod_check_alive },

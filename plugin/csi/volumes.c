@@ -26,10 +26,22 @@ static GMutex lock;
 static struct volumes *latest;
 static int64_t latest_at;
 
+static char **
+read_ignored (void)
+{
+  g_autoptr (GError) error = NULL;
+  g_autofree char *text = NULL;
+
+  if (host.ignore != NULL && !g_file_get_contents (host.ignore, &text, NULL, &error))
+    g_printerr ("dmio-csi: %s; so no volume is ignored\n", error->message);
+  return g_strsplit_set (text ?: "", " \n", -1);
+}
+
 static void
 clear_volumes (void *seen)
 {
   inventory_free (((struct volumes *)seen)->all);
+  g_strfreev (((struct volumes *)seen)->ignored);
 }
 
 void
@@ -50,6 +62,7 @@ volumes_take (void)
     g_clear_pointer (&latest, volumes_unref);
     latest_at = g_get_monotonic_time ();
     latest = g_atomic_rc_box_new (struct volumes);
+    latest->ignored = read_ignored ();
     latest->all = inventory_take ((const char *const *)addresses, SHARED_TIMEOUT);
   }
   return g_atomic_rc_box_acquire (latest);
@@ -91,6 +104,16 @@ volumes_may_return (const struct inventory_volume *v, unsigned int seconds)
   }
   return volumes_is_finished (v) && recent > v->log->voters / 2 &&
          !term_is_maintenance (&v->log->term) && g_strcmp0 (stopped, v->log->term.owner) != 0;
+}
+
+bool
+volumes_is_ours (const struct inventory_volume *v)
+{
+  const char *run = record_get (v->log->record, RECORD_RUN);
+  AUTO_ATTACHMENT a;
+
+  host_read_attachment (v->name, &a);
+  return a.device != NULL && run != NULL && g_str_has_prefix (run, a.run_id ?: "");
 }
 
 int64_t
@@ -169,9 +192,13 @@ volumes_configure (struct call *c, const struct volumes *seen, const struct inve
 }
 
 bool
-volumes_is_ignored (const char *name)
+volumes_is_ignored (const struct volumes *seen, const char *name)
 {
-  return host.ignored != NULL && g_strv_contains ((const char *const *)host.ignored, name);
+  const char *const *words = (const char *const *)seen->ignored;
+  const struct inventory_volume *v = inventory_volume_called (seen->all, name);
+
+  return g_strv_contains (words, name) ||
+         (v != NULL && v->legs->len == 1 && g_strv_contains (words, "copies=1"));
 }
 
 static unsigned int
@@ -191,7 +218,8 @@ volumes_objection (const struct volumes *seen, const struct inventory_machine *m
     const struct inventory_volume *v = NULL;
     AUTO_CALL c = { .code = CALL_OK };
 
-    if (o->volume == NULL || strcmp (o->cause, "served") == 0 || volumes_is_ignored (o->volume))
+    if (o->volume == NULL || strcmp (o->cause, "served") == 0 ||
+        volumes_is_ignored (seen, o->volume))
       continue;
     if (!volumes_look_up (&c, seen, o->volume, &v) ||
         (v != NULL && !(v->legs->len == 1 &&
@@ -205,7 +233,7 @@ volumes_objection (const struct volumes *seen, const struct inventory_machine *m
                               replicas_find_only_copy (v, at) :
                               NULL;
 
-    if (name != NULL && !volumes_is_ignored (v->name))
+    if (name != NULL && !volumes_is_ignored (seen, v->name))
       return g_strdup_printf ("it has the only copy of snapshot '%s@%s'", v->name, name);
   }
   return NULL;

@@ -16,6 +16,7 @@
 /* Calls that come together share one inventory, which they only read. */
 struct volumes {
   struct inventory *all;
+  char **ignored; /* the words of --ignore */
 };
 
 /* It was begun after this call.  dmioctl knows the same machines afterwards. */
@@ -31,6 +32,8 @@ extern bool volumes_is_name (const char *id);
 
 /* True if its last server has not stopped in order, and was heard within so many seconds. */
 extern bool volumes_may_return (const struct inventory_volume *v, unsigned int seconds);
+/* True if it has a device here, and no other node has served it since (D1). */
+extern bool volumes_is_ours (const struct inventory_volume *v);
 /* False if 'dmioctl create' has not finished it. */
 extern bool volumes_is_finished (const struct inventory_volume *v);
 extern int64_t volumes_size (const struct inventory_volume *v);
@@ -56,7 +59,7 @@ volumes_own_machine (const struct volumes *seen)
 }
 
 /* True if the user does not want anything to wait for the volume NAME. */
-extern bool volumes_is_ignored (const char *name);
+extern bool volumes_is_ignored (const struct volumes *seen, const char *name);
 
 /* What speaks against ending the leg server M, apart from what no waiting can change; or NULL. */
 extern char *volumes_objection (const struct volumes *seen, const struct inventory_machine *m);

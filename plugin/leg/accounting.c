@@ -7,9 +7,14 @@
 
 #include <config.h>
 
+#include <fcntl.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include "backup/usage.h"
 #include "base/clock.h"
@@ -27,6 +32,7 @@
 
 struct accounting {
   const struct directory_options *options;
+  uint64_t allocating;  /* atomic: the bytes of accounting_begin_allocation */
   bool is_stopping;     /* atomic */
   pthread_mutex_t lock; /* owns the rest, with what is in the tables; a leaf */
   pthread_cond_t ended;
@@ -335,7 +341,25 @@ accounting_space (const struct accounting *a, struct block_device *bdev)
   return space;
 }
 
-/* The unwritten parts of a thick leg look like holes. */
+/* The unwritten parts of a thick leg look like holes, but FIEMAP lists them. */
+static bool
+is_allocated (const char *path, uint64_t at, uint64_t end)
+{
+  g_autofree struct fiemap *map = g_malloc0 (sizeof *map + sizeof map->fm_extents[0]);
+  const int fd = open (path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+
+  while (fd != -1 && at < end) {
+    *map = (struct fiemap){ at, end - at, .fm_extent_count = 1 };
+    if (ioctl (fd, FS_IOC_FIEMAP, map) == -1 || map->fm_mapped_extents == 0 ||
+        map->fm_extents[0].fe_logical > at)
+      break;
+    at = map->fm_extents[0].fe_logical + map->fm_extents[0].fe_length;
+  }
+  if (fd != -1)
+    close (fd);
+  return at >= end;
+}
+
 bool
 accounting_may_write (const struct accounting *a, struct block_device *bdev, uint32_t count,
                       uint64_t offset)
@@ -353,6 +377,25 @@ accounting_may_write (const struct accounting *a, struct block_device *bdev, uin
        done < count && bdev_extents (bdev, offset + done, count - done, &extent, 1) == 1;
        done += extent.length)
     if (extent.hole)
-      return false;
+      return is_allocated (bdev->name, offset + done, offset + count);
   return true;
+}
+
+bool
+accounting_begin_allocation (struct accounting *a, struct block_device *bdev, uint64_t *bytes)
+{
+  const struct bdev_space space = bdev_space (bdev);
+
+  *bytes = a->options->keep_free != 0 ?
+             room_minus (bdev_size (bdev), room_used_by_file (&space, bdev_size (bdev))) :
+             0;
+
+  const uint64_t all = __atomic_add_fetch (&a->allocating, *bytes, __ATOMIC_SEQ_CST);
+  return *bytes == 0 || all <= accounting_space (a, bdev).free;
+}
+
+void
+accounting_end_allocation (struct accounting *a, uint64_t bytes)
+{
+  __atomic_sub_fetch (&a->allocating, bytes, __ATOMIC_SEQ_CST);
 }

@@ -40,5 +40,10 @@ extern struct bdev_space accounting_space (const struct accounting *a, struct bl
 /* False if a write to that range of BDEV would take from those bytes. */
 extern bool accounting_may_write (const struct accounting *a, struct block_device *bdev,
                                   uint32_t count, uint64_t offset);
+/* The same for allocating all of BDEV, beside other such calls.  The second function has to follow
+ * in any case. */
+extern bool accounting_begin_allocation (struct accounting *a, struct block_device *bdev,
+                                         uint64_t *bytes);
+extern void accounting_end_allocation (struct accounting *a, uint64_t bytes);
 
 #endif /* DMIO_LEG_ACCOUNTING_H */

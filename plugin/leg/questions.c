@@ -393,9 +393,20 @@ enlarge (const struct question *q)
 static char *
 allocate (const struct question *q)
 {
-  if (find_of_volume (q, q->argument) == NULL)
+  struct accounting *accounting = surveyor_accounting (q->surveyor);
+  const struct export *e = find_of_volume (q, q->argument);
+  uint64_t bytes;
+
+  if (e == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such replica of that volume");
-  return change_file (q, open_file_allocate, directory_size (q->directory, q->export), "allocated");
+
+  char *answer =
+    accounting_begin_allocation (accounting, export_bdev (e), &bytes) ?
+      change_file (q, open_file_allocate, directory_size (q->directory, q->export), "allocated") :
+      ANSWER (REPLICA_REFUSED, "%s cannot be allocated within keep-free=: %s\n", q->path,
+              g_strerror (ENOSPC));
+  accounting_end_allocation (accounting, bytes);
+  return answer;
 }
 
 /* Grow a file from OLD to SIZE bytes by copying its last TAIL bytes to the new end.  The write

@@ -113,6 +113,8 @@ static const GOptionEntry create_options[] = {
     "The size of the volume; without it, that of the smallest leg, or of the image", "SIZE" },
   { "copies", 0, 0, G_OPTION_ARG_STRING, &options.copies,
     "Choose so many of the known machines for its legs", "N" },
+  { "not-on", 0, 0, G_OPTION_ARG_STRING_ARRAY, &options.not_on,
+    "But not this one; can be repeated", "ADDRESS" },
   { "rebuild-after", 0, 0, G_OPTION_ARG_STRING, &options.rebuild_after,
     "Replace a machine that is away so long, or off (with --copies: 30m)", "TIME" },
   { "thick", 0, 0, G_OPTION_ARG_NONE, &options.thick,

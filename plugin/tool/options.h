@@ -17,9 +17,9 @@ struct dmioctl_options {
   gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
   gboolean verbose, legs, force, create;
   gboolean takeover_if_dead, start_all, import, if_dead, announce;
-  double timeout; /* seconds */
-  char **to;      /* addresses */
-  gint64 since;   /* number of an event */
+  double timeout;      /* seconds */
+  char **to, **not_on; /* addresses */
+  gint64 since;        /* number of an event */
   char *exec, *listen, *rate, *repair_from;
   char *size, *from, *owner, **logs;
   char *copies, *rebuild_after, *away_for;

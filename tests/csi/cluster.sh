@@ -59,7 +59,7 @@ drain ()
 # has_guards N: so many are wanted and ready.
 has_guards ()
 {
-  [ "$(system get deployment dmio-guard -o 'jsonpath={.spec.replicas} {.status.readyReplicas}')" = "$1 $1" ]
+  [ "$(system get replicaset dmio-guard -o 'jsonpath={.spec.replicas} {.status.readyReplicas}')" = "$1 $1" ]
 }
 
 # start_cluster [NAME...]: more names of the image, whose files are in the directory root.
@@ -80,7 +80,6 @@ await_rollout ()
 {
   system rollout status daemonset/dmio-leg
   system rollout status daemonset/dmio-node
-  system rollout status deployment/dmio-guard
   wait_for has_guards ${#init[@]}
 }
 

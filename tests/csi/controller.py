@@ -147,6 +147,11 @@ def damaged_snapshot():
               **wish("b", 6, source={"snapshot": {"snapshot_id": "a@rots"}}))
     c.call("DeleteSnapshot", snapshot_id="a@rots")
 
+    c.call("CreateSnapshot", volume_id="a", name="gone")
+    run("rm", *Path().glob("?/a/*/gone.*"))
+    assert not c.call("ListSnapshots").entries[0].snapshot.ready_to_use
+    c.call("DeleteSnapshot", snapshot_id="a@gone")
+
 
 def tending():
     """A missing copy of a snapshot is made, and the snapshot of an interrupted clone is deleted."""

@@ -9,6 +9,7 @@ from pathlib import Path
 from driver import DRIVER, HERE, MIB, PATIENCE, Driver, dmioctl, mount, pairs, run, wait_for
 
 LEGS = "--legs=legs.test"
+GUARDS = "--guard-port=9730"
 NEW_KEY = "dmio-2-0123abcd:" + "5a" * 32
 edits = itertools.count()
 nodes = []
@@ -63,9 +64,15 @@ class Node:
             hosts.write("".join(f"{node.ip} legs.test\n" for node in nodes).ljust(200))
         self.start_guard()
 
-    def start_guard(self, *options):
+    def start_guard(self):
         Path(f"{self.name}-guard/verdict").unlink(missing_ok=True)
-        self.guard = self.start("guard", LEGS, "--guard-port=9730", *options)
+        self.guard = self.start("guard", LEGS, GUARDS, "--ignore=ignore")
+
+    def leave(self, mib):
+        """Other programs take all but so much, beyond keep-free=."""
+        free = os.statvfs(self.disk)
+        length = (free.f_bavail - free.f_blocks // 5) * free.f_frsize - mib * MIB
+        run("fallocate", f"--length={length}", self.disk / ".images")
 
     def power_off(self):
         end(self.guard)
@@ -109,15 +116,19 @@ def room():
     assert "nrext64=0" in run("xfs_info", "x/big/leg.img")
 
     for node in nodes:
-        free = os.statvfs(node.disk)
-        length = (free.f_bavail - free.f_blocks // 5) * free.f_frsize - 40 * MIB
-        run("fallocate", f"--length={length}", node.disk / ".images")
+        node.leave(40)
+    for future in [c.begin("CreateVolume", **wish(name, 25, thick="true")) for name in "pqr"]:
+        future.exception()
+    assert len(list(x.disk.glob("[pqr]/leg.img"))) <= 1
+    for name in "pqr":
+        c.insist("DeleteVolume", volume_id=name)
     for name, mib in ("big", largest + 1), ("thick", 100):
         c.refuses("OUT_OF_RANGE", "ControllerExpandVolume", volume_id=name,
                   range={"required_bytes": mib * MIB})
     dmioctl("c", "import", f"nbds://{x.ip}", "big")
     writer = ["qemu-io", "-f", "raw", dmioctl("c", "start", "big"), "-c"]
-    run(*writer, "write 0 1M")
+    run(*writer, "write 0 25M")
+    c.refuses("FAILED_PRECONDITION", "CreateSnapshot", volume_id="big", name="s")
     assert subprocess.call([*writer, "write 0 60M"], timeout=PATIENCE) != 0
     assert 95 * MIB < os.statvfs(x.disk).f_bavail * 4096
     for node in nodes:
@@ -127,12 +138,16 @@ def room():
 
 
 def single_copy():
+    end(z.guard)
     c.call("CreateVolume", **wish("one", copies="1"))
+    assert not (z.disk / "one/leg.img").exists(), "the only copy is on a drained node"
+    z.start_guard()
     guards_say("volume 'one' has only one copy")
-    for node, option in (x, "--ignore=one"), (y, "--ignore-single-copies"):
-        end(node.guard)
-        node.start_guard(option)
-    guards_are_ready(x, y)
+    for word in "one", "copies=1":
+        Path("ignore").write_text(word)
+        guards_are_ready()
+        Path("ignore").write_text("")
+        guards_say("volume 'one'")
     c.insist("DeleteVolume", volume_id="one")
 
 
@@ -177,6 +192,12 @@ def new_address():
     x.boot(21)
     guards_are_ready()
     assert x.ip in dmioctl("b", "status", "--json", "used")
+    for node in y, z:
+        node.power_off()
+    y.boot(22)
+    z.boot(23)
+    run("dd", "if=/dev/zero", "of=b/used/later", "count=1", "conv=fsync")
+    guards_are_ready()
 
 
 def broken_disk():
@@ -201,6 +222,16 @@ def replacement():
         old.power_off()
         guards_are_ready(new)
         assert {log.parent.name for log in new.disk.glob("*/log.img")} == {"used", "unused"}
+
+
+def full_node():
+    nodes[0].leave(0)
+    run("dd", "if=/dev/urandom", "of=b/used/later", "bs=1M", "count=4", "conv=fsync")
+    wait_for((Node("roomy", 41).disk / "used/log.img").exists)
+    guards_are_ready(nodes[-1])
+
+
+def data():
     unstage(b, "used")
     for name in "used", "unused":
         assert (stage(a, name) / "file").read_text() == "data"
@@ -210,8 +241,10 @@ def replacement():
 
 FIRST_KEY = Path("key.psk").read_text().strip()
 edit_secret(FIRST_KEY)
+Path("ignore").touch()
+os.environ.pop("KUBERNETES_SERVICE_HOST", None)
 x, y, z = Node("x", 11), Node("y", 12), Node("z", 13, 1000)
-c, a, b, *agents = (Driver(role, root, LEGS, f"--key={HERE}/secret") for role, root in
+c, a, b, *agents = (Driver(role, root, LEGS, GUARDS, f"--key={HERE}/secret") for role, root in
                     zip(("controller", "node", "node", "agent", "agent"), "cabab"))
 may_flush = "sys_resource" in run("setpriv", "--dump")
 assert ("I/O flusher" in Path("x-leg.log").read_text()) != may_flush
@@ -220,6 +253,6 @@ c.call("CreateVolume", **wish("used"))
 c.call("CreateVolume", **wish("unused", copies="2"))
 (stage(a, "unused") / "file").write_text("data")
 unstage(a, "unused")
-for case in single_copy, move, keys, new_address, broken_disk, replacement:
+for case in single_copy, move, keys, new_address, broken_disk, replacement, full_node, data:
     print(case.__name__, flush=True)
     case()

@@ -154,7 +154,7 @@ for n in 1 2 3 4 5 6 7 8 9; do
   [ $n = "$2" ] || ip route add 10.244.$n.0/24 via 192.0.2.$n
 done
 containerd --config "$1/containerd.toml" &
-timeout 120 sh -c 'until ctr --namespace k8s.io image import image.tar; do sleep 1; done'
+timeout 300 sh -c 'until ctr --namespace k8s.io image import image.tar; do sleep 1; done'
 kubelet --config kubelet.yml --kubeconfig "$KUBECONFIG" --node-ip "192.0.2.$2" \
   --node-labels "topology.kubernetes.io/zone=zone-$(($2 % 3))" &
 kube-proxy --kubeconfig "$KUBECONFIG" --oom-score-adj 0 --conntrack-max-per-core 0 \

@@ -93,17 +93,18 @@ successor_of (const struct inventory_volume *v, const struct inventory_member *m
   return NULL;
 }
 
-/* True if M is the new leg of a replace that cannot end.  That waits for the snapshots only while
- * the old leg works (Q17).
+/* True if M is a leg whose resync or replace cannot end.  A replace waits for the snapshots only
+ * while the old leg works (Q17).
  */
 static bool
 lacks_room (const struct inventory_volume *v, const struct inventory_member *m)
 {
   const struct inventory_member *old = predecessor_of (v, m);
 
-  return old != NULL &&
-         (!room_can_resync (v, m) ||
-          (old->works && !room_fits (m->place.machine->survey, v->name, room_need_of (v))));
+  if (old == NULL)
+    return m->slot >= 0 && !m->works && !room_can_resync (v, m);
+  return !room_can_resync (v, m) ||
+         (old->works && !room_fits (m->place.machine->survey, v->name, room_need_of (v)));
 }
 
 /* Why the machine of M counts as away, as a constant that follows its address; or NULL. */

@@ -5,7 +5,7 @@
 
 /* Decides how a volume gets back the members whose machines stay away (Q19).  Its server carries
  * that out, or else 'dmioctl heal'.  A machine also counts as away if it cannot store, or has no
- * room to end a replace.
+ * room to end a resync or a replace.
  *
  * Each step is chosen from a new inventory, as the log records a replace that has begun.  All
  * servers and hosts see the same queue in their inventories, so they take turns without a lock.

@@ -240,6 +240,7 @@ struct growth {
   sector_t wanted;                           /* or 0 */
   struct device *devices[DM_IO_MAX_REGIONS]; /* by slot; NULL for a leg that is away */
   unsigned long away;
+  enum refusal refusal; /* of a machine */
 };
 
 static bool
@@ -350,7 +351,9 @@ enlarge (struct growth *g, unsigned int slot, char **error)
   else if (!machine_enlarge (d->id, dm_log_uuid (legs->log), d->region.count * DM_IO_SECTOR_SIZE,
                              size, legs->params->timeout, &why) &&
            (why.code == MACHINE_REFUSES || !may_be_away (g, slot)))
-    return refuse (error, "%s", why.text);
+    return refuse_as (&g->refusal,
+                      why.code == MACHINE_REFUSES ? REFUSAL_OUT_OF_RANGE : REFUSAL_NONE, error,
+                      "%s", why.text);
   if (why.code == MACHINE_OK && !device_resize (legs->devices, d, error))
     return false;
   if (d->region.count < g->wanted && may_be_away (g, slot)) {
@@ -477,7 +480,7 @@ legs_grow (struct legs *legs, sector_t wanted, legs_make_room *make_room, void *
   const int r = record_sizes (&g, volume);
 
   if (!is_ready)
-    return refuse (error, "%s", failure);
+    return refuse_as (&cmd->refusal, g.refusal, error, "%s", failure);
   if (r < 0)
     return refuse (error, "the volume cannot grow: %s: %s",
                    r == -EIO      ? "the log cannot be written" :

@@ -16,6 +16,7 @@
 #include "csi/access.h"
 #include "csi/controller/controller-private.h"
 #include "csi/host.h"
+#include "csi/pods/guard.h"
 #include "dm-log/record.h"
 
 #define DEFAULT_SIZE (INT64_C (1) << 30)
@@ -126,7 +127,24 @@ struct creation {
   int64_t least, size;
   const char *origin; /* the volume that is cloned, or NULL */
   const char *from;   /* the id of a snapshot, or NULL */
+  GPtrArray *drained; /* machines that get no leg */
 };
+
+/* Any other volume survives the deletion of one node (Q22). */
+static GPtrArray *
+find_drained (const struct volumes *seen, const struct settings *wanted)
+{
+  GPtrArray *drained = g_ptr_array_new ();
+
+  for (guint i = 0; i < seen->all->machines->len && host.guard_port != 0 && wanted->copies == 1;
+       i++) {
+    struct inventory_machine *m = seen->all->machines->pdata[i];
+
+    if (m->survey != NULL && guard_ask (m->address) == GUARD_MISSING)
+      g_ptr_array_add (drained, m);
+  }
+  return drained;
+}
 
 static bool
 check_source (struct call *c, const struct volumes *seen, struct creation *n)
@@ -183,7 +201,7 @@ check_size (struct call *c, const struct volumes *seen, const struct creation *n
 static bool
 check_room (struct call *c, const struct volumes *seen, const struct creation *n)
 {
-  const struct placement_wish leg = { n->name, n->size, n->wanted.thick ? n->size : 0,
+  const struct placement_wish leg = { n->name, n->size, n->wanted.thick ? n->size : 0, n->drained,
                                       .is_thick = n->wanted.thick };
   g_autoptr (GPtrArray) legs = placement_choose (seen->all, &leg, n->wanted.copies);
   g_autoptr (GPtrArray) voters = placement_choose (
@@ -197,8 +215,9 @@ check_room (struct call *c, const struct volumes *seen, const struct creation *n
     return false;
   if (legs->len < n->wanted.copies || voters->len < count_voters (&n->wanted))
     return call_fail (c, CALL_RESOURCE_EXHAUSTED,
-                      "the volume needs %u leg servers, %" PRIu64 " of them with room for it%s",
-                      count_voters (&n->wanted), n->wanted.copies, why);
+                      "the volume needs %u leg servers, %" PRIu64 " of them with room for it%s%s",
+                      count_voters (&n->wanted), n->wanted.copies,
+                      n->drained->len > 0 ? " and a guard that answers" : "", why);
   return (uint64_t)n->size <= largest_volume (legs, legs->len, false) ||
          call_fail (
            c, CALL_RESOURCE_EXHAUSTED,
@@ -221,6 +240,9 @@ run_create (struct call *c, const struct creation *n)
     g_strv_builder_add (words, "--no-integrity");
   if (n->from != NULL)
     g_strv_builder_add_many (words, "--from", n->from, NULL);
+  for (guint i = 0; i < n->drained->len; i++)
+    g_strv_builder_add_many (
+      words, "--not-on", ((const struct inventory_machine *)n->drained->pdata[i])->address, NULL);
 
   g_auto (GStrv) argv = g_strv_builder_end (words);
   return process_must_dmioctl (c, (const char *const *)argv);
@@ -268,7 +290,11 @@ static bool
 create (struct call *c, struct creation *n)
 {
   g_autoptr (Volumes) seen = volumes_take ();
+  g_autoptr (GPtrArray) drained = find_drained (seen, &n->wanted);
   const struct inventory_volume *v;
+
+  n->drained = drained;
+
   bool ok = volumes_look_up (c, seen, n->name, &v) &&
             (v != NULL ? check_same (c, v, n) :
                          check_source (c, seen, n) && check_room (c, seen, n) &&
@@ -278,6 +304,7 @@ create (struct call *c, struct creation *n)
     ok = add_witness (c, n);
   ok &= controller_forget (c, n->name);
   ok &= n->origin == NULL || c->code == CALL_ABORTED || controller_drop_snapshot (c, n->from);
+  n->drained = NULL;
   return ok;
 }
 

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "backup/replicas.h"
 #include "csi/controller/controller-private.h"
 
 bool
@@ -24,9 +25,12 @@ controller_find_snapshot (struct call *c, const struct volumes *seen, const char
   g_auto (GStrv) parts = g_strsplit (id, "@", 2);
   const struct inventory_volume *v = NULL;
   const bool ok = g_strv_length (parts) < 2 || volumes_look_up (c, seen, parts[0], &v);
+  g_autoptr (GArray) catalog = ok && v != NULL ? replicas_read_catalog (v) : catalog_read (NULL);
 
-  *e = ok && v != NULL ? catalog_find (v->log->record, parts[1], 0) :
-                         (struct catalog_entry){ .id = 0 };
+  *e = (struct catalog_entry){ .id = 0 };
+  FOR_EACH_SNAPSHOT (each, catalog)
+    if (each->state != CATALOG_DELETED && strcmp (each->name, parts[1]) == 0)
+      *e = *each;
   return ok;
 }
 
@@ -95,8 +99,13 @@ controller_create_snapshot (struct call *c)
   }
 
   const struct inventory_volume *v = volumes_need (c, before, volume);
-  if (v == NULL || !controller_take_snapshot (c, v, name))
+  if (v == NULL || !controller_take_snapshot (c, v, name)) {
+    /* The snapshotter takes that code for "still under way", and would keep the claim from being
+     * deleted. */
+    if (c->code == CALL_RESOURCE_EXHAUSTED)
+      c->code = CALL_FAILED_PRECONDITION;
     return false;
+  }
 
   g_autoptr (Volumes) after = volumes_take ();
   struct catalog_entry e;
@@ -131,7 +140,7 @@ controller_list_snapshots (struct call *c)
 
   for (guint i = 0; i < seen->all->volumes->len; i++) {
     const struct inventory_volume *v = seen->all->volumes->pdata[i];
-    g_autoptr (GArray) catalog = catalog_read (v->log->record);
+    g_autoptr (GArray) catalog = replicas_read_catalog (v);
 
     FOR_EACH_SNAPSHOT (e, catalog) {
       g_autofree char *id = g_strconcat (v->name, "@", e->name, NULL);

@@ -16,6 +16,7 @@
 #include "csi/host.h"
 
 #define TEND_SECONDS 20
+#define PATIENCE_FACTOR 4
 
 static bool
 can_resync (const GArray *members)
@@ -47,8 +48,13 @@ has_room (const struct inventory_volume *v)
 struct healing {
   const struct call *call;
   const char *uuid;
-  unsigned int seconds;
+  unsigned int seconds, patience;
+  bool has_given_way;
 };
+
+/* By UUID: the seconds for which the next heal lets calls wait.  They grow each time that it gives
+ * way, or a call that is refused and repeated would keep it from ever ending.  This thread's. */
+static GHashTable *patiences;
 
 static bool
 may_heal (void *healing)
@@ -57,7 +63,8 @@ may_heal (void *healing)
   g_autoptr (Volumes) seen = ++h->seconds % TEND_SECONDS == 0 ? volumes_take () : NULL;
   const struct inventory_volume *v = seen != NULL ? inventory_volume (seen->all, h->uuid) : NULL;
 
-  return !call_is_in_the_way (h->call) && (v == NULL || has_room (v));
+  h->has_given_way = h->seconds > h->patience && call_is_in_the_way (h->call);
+  return !h->has_given_way && (v == NULL || has_room (v));
 }
 
 static void
@@ -80,10 +87,18 @@ heal (struct call *c, const struct inventory_volume *v)
   const bool resyncs = has_room (v) && (can_resync (v->legs) || can_resync (v->voters) ||
                                         replicas_differ_from_catalog (v));
   const bool rebuilds = rebuild_after_recorded (v->log->record) != 0 && !inventory_is_whole (v);
+  struct healing h = { c, v->uuid,
+                       .patience = GPOINTER_TO_UINT (g_hash_table_lookup (patiences, v->uuid)) };
 
-  if ((resyncs || rebuilds) && call_claim (c, v->name))
-    process_run_while (ARGV ("dmioctl", "heal", resyncs ? "--" : "--scheduled", v->name), may_heal,
-                       &(struct healing){ c, v->uuid, 0 });
+  if (!(resyncs || rebuilds) || !call_claim (c, v->name))
+    return;
+  process_run_while (ARGV ("dmioctl", "heal", resyncs ? "--" : "--scheduled", v->name), may_heal,
+                     &h);
+  if (h.has_given_way)
+    g_hash_table_insert (patiences, g_strdup (v->uuid),
+                         GUINT_TO_POINTER (PATIENCE_FACTOR * MAX (h.patience, TEND_SECONDS)));
+  else
+    g_hash_table_remove (patiences, v->uuid);
 }
 
 /* The configuration binds the deletion to the UUID: a repeated call may have made another volume.
@@ -115,6 +130,7 @@ tend_volume (struct call *c, const struct volumes *seen, const struct inventory_
 void *
 controller_tend (void *unused)
 {
+  patiences = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   for (;;) {
     g_usleep (TEND_SECONDS * G_USEC_PER_SEC);
 

@@ -15,7 +15,7 @@
 /* Returns the object at PATH, to be unreferenced, after merging PATCH into it unless that is NULL.
  * NULL after a failure. */
 extern GVariant *api_request (struct call *c, const char *path, const char *patch);
-/* The same for a PATH such as "deployments/NAME" in the namespace of this pod. */
+/* The same for a PATH such as "replicasets/NAME" in the namespace of this pod. */
 extern GVariant *api_request_apps (struct call *c, const char *path, const char *patch);
 
 #endif /* DMIO_CSI_PODS_API_H */

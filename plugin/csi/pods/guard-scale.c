@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* 'kubectl drain' leaves the pods of a DaemonSet alone, so the guards are a Deployment. */
+/* 'kubectl drain' leaves the pods of a DaemonSet alone, so the guards are a ReplicaSet. */
 
 #include <config.h>
 
@@ -16,7 +16,7 @@
 
 #define ROUND_SECONDS 5
 #define LEGS "daemonsets/dmio-leg"
-#define GUARDS "deployments/dmio-guard/scale"
+#define GUARDS "replicasets/dmio-guard/scale"
 
 /* The pending guard of a deleted node uses up the budget until its copies are rebuilt. */
 static bool

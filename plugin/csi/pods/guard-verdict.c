@@ -19,8 +19,8 @@ struct verdict {
   char *reason;
 };
 
-static enum guard_state
-ask_guard (const char *address)
+enum guard_state
+guard_ask (const char *address)
 {
   g_autoptr (GSocketClient) client =
     g_object_new (G_TYPE_SOCKET_CLIENT, "timeout", ASK_SECONDS, "enable-proxy", FALSE, NULL);
@@ -44,15 +44,15 @@ static enum guard_state
 guard_of (struct verdict *j, const struct inventory_machine *m)
 {
   if (!g_hash_table_contains (j->guards, m))
-    g_hash_table_insert (j->guards, (void *)m, GUINT_TO_POINTER (ask_guard (m->address)));
+    g_hash_table_insert (j->guards, (void *)m, GUINT_TO_POINTER (guard_ask (m->address)));
   return GPOINTER_TO_UINT (g_hash_table_lookup (j->guards, m));
 }
 
 static bool
-is_protected (const struct inventory_volume *v)
+is_protected (const struct volumes *seen, const struct inventory_volume *v)
 {
   return volumes_is_finished (v) && !(v->is_given_up && v->is_rescue_done) &&
-         !volumes_is_ignored (v->name) && !(host.ignores_single_copies && v->legs->len == 1);
+         !volumes_is_ignored (seen, v->name);
 }
 
 static const char *
@@ -110,7 +110,7 @@ check_loss (struct verdict *j, const struct inventory_machine *m)
   for (guint i = 0; i < j->seen->all->volumes->len; i++) {
     const struct inventory_volume *v = j->seen->all->volumes->pdata[i];
 
-    if (is_protected (v) && inventory_has_member (v, m) && !inventory_can_serve (v, m))
+    if (is_protected (j->seen, v) && inventory_has_member (v, m) && !inventory_can_serve (v, m))
       return refuse (
         &j->reason, "volume '%s' %s %s; guard.ignore of the chart gives up its protection", v->name,
         v->legs->len == 1 ? "has only one copy, and needs" : "would stop without", m->address);
@@ -127,7 +127,7 @@ check_all (struct verdict *j)
   AUTO_CALL c = { .code = CALL_OK };
 
   for (guint i = 0; i < all->volumes->len; i++)
-    if (is_protected (all->volumes->pdata[i]) && !check_volume (j, all->volumes->pdata[i]))
+    if (is_protected (j->seen, all->volumes->pdata[i]) && !check_volume (j, all->volumes->pdata[i]))
       return false;
   if (j->own != NULL && j->own->survey == NULL)
     return refuse (&j->reason, "%s", j->own->error.text);
@@ -152,4 +152,12 @@ guard_judge (const struct volumes *seen, const struct inventory_machine *own)
   struct verdict j = { seen, own, guards, faulty, NULL };
 
   return check_all (&j) ? NULL : j.reason;
+}
+
+char *
+guard_judge_loss (const struct volumes *seen, const struct inventory_machine *m)
+{
+  struct verdict j = { .seen = seen };
+
+  return check_loss (&j, m) ? NULL : j.reason;
 }

@@ -99,3 +99,17 @@ guard_start (void)
   g_signal_connect (service, "incoming", G_CALLBACK (tell_state), NULL);
   g_thread_unref (g_thread_new ("watch", watch, NULL));
 }
+
+/* The pod's grace period bounds this. */
+void
+guard_await_stop (void)
+{
+  for (;; g_usleep (LEAST_PAUSE_USEC)) {
+    g_autoptr (Volumes) seen = volumes_take ();
+    g_autofree char *reason = guard_judge_loss (seen, volumes_own_machine (seen));
+
+    if (reason == NULL)
+      return;
+    warnx ("waiting: %s", reason);
+  }
+}

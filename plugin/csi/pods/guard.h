@@ -20,10 +20,15 @@ enum guard_state { GUARD_MISSING = '-', GUARD_READY = 'y', GUARD_NOT_READY = 'n'
 /* guard-verdict.c: Why the guard of the machine OWN is not ready, to be freed with g_free; or NULL.
  * OWN is NULL for a node without copies. */
 extern char *guard_judge (const struct volumes *seen, const struct inventory_machine *own);
+/* Likewise, what the loss of M alone would cost. */
+extern char *guard_judge_loss (const struct volumes *seen, const struct inventory_machine *m);
+/* Ask the guard beside the leg server at ADDRESS. */
+extern enum guard_state guard_ask (const char *address);
 
-/* guard.c: The roles guard and guard-ready, which exit after a failure. */
+/* guard.c: The roles guard, guard-ready and guard-stop, which exit after a failure. */
 extern void guard_start (void); /* it serves in the default main context */
 extern void guard_probe (void);
+extern void guard_await_stop (void);
 
 /* guard-scale.c: The controller's thread that keeps as many guards as there are storage nodes. */
 extern void *guard_scale (void *unused);

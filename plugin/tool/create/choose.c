@@ -54,6 +54,18 @@ is_unfinished (const struct inventory *all, const struct inventory_machine *m,
                                   g_hash_table_size (r->notes) == 0;
 }
 
+static void
+add_unwanted (const struct inventory *all, GPtrArray *machines)
+{
+  for (char **address = options.not_on; address != NULL && *address != NULL; address++) {
+    const struct inventory_machine *m = inventory_machine (all, *address);
+
+    if (m == NULL)
+      die ("--not-on %s: is no known machine; see 'dmioctl machine list'", *address);
+    g_ptr_array_add (machines, (void *)m);
+  }
+}
+
 /* Add N machines to TAKEN and to the ARGUMENTS: first those that an earlier create has chosen. */
 static void
 choose (const struct inventory *all, struct placement_wish wish, unsigned int n, GPtrArray *taken,
@@ -68,7 +80,12 @@ choose (const struct inventory *all, struct placement_wish wish, unsigned int n,
     if (is_unfinished (all, m, r) && (r->leg.size == 0) == (wish.size == 0))
       g_ptr_array_add (taken, (void *)m);
   }
-  wish.without = wish.legs = wish.voters = taken;
+
+  g_autoptr (GPtrArray) without = g_ptr_array_copy (taken, NULL, NULL);
+  if (wish.size != 0)
+    add_unwanted (all, without);
+  wish.without = without;
+  wish.legs = wish.voters = taken;
   g_ptr_array_extend_and_steal (taken, placement_choose (all, &wish, first + n - taken->len));
   if (taken->len < first + n)
     die_as (

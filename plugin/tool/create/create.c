@@ -286,6 +286,8 @@ command_create (char **arguments)
 {
   if ((options.copies != NULL) == (arguments[1] != NULL))
     die ("create: use it with NAME SPEC..., or with NAME --copies N; see 'dmioctl help create'");
+  if (options.not_on != NULL && options.copies == NULL)
+    die ("--not-on needs --copies N");
 
   const uint64_t wanted = create_parse_size ();
   g_autoptr (Mirror) mirror = register_reserve (arguments[0]);
@@ -306,6 +308,7 @@ command_create (char **arguments)
   if (c.is_shared && options.from != NULL)
     reserve_begin (&c);
   tool_task_add_undo (undo_locations, &c);
+  die_set_refusal (wanted != 0 && wanted < c.image.size ? REFUSAL_OUT_OF_RANGE : REFUSAL_NONE);
   must (creation_prepare (&c));
   if (options.thick)
     allocate_files (&c);

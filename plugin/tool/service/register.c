@@ -65,9 +65,11 @@ register_check_free (const struct mirror *mirror)
 
   daemon_check (mirror);
   if (lstat (mirror->config, &st) == 0)
-    die ("there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first; "
-         "'dmioctl start %s' starts it",
-         name, mirror->config, name, name);
+    die_as (
+      REFUSAL_EXISTS,
+      "there is a mirror '%s' already (%s); choose another name, or 'dmioctl destroy %s' first; "
+      "'dmioctl start %s' starts it",
+      name, mirror->config, name, name);
   if (!rpc_client_is_stopped (mirror))
     die ("a server listens at %s; end it, or choose another name", mirror->control);
   check_writable (mirror->config);

@@ -24,11 +24,9 @@ case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
 {{ .Values.rebuildAfter | default "off" }}
 {{- end }}
 
-{{- /* The options of the guards; empty if there are none. */}}
+{{- /* The option for the guards; empty if there are none. */}}
 {{- define "dmio.guards" -}}
 {{- if and .Values.guard.enabled (ne (include "dmio.rebuildAfter" .) "off") -}}
 --guard-port={{ .Values.guard.port }}
-{{- range .Values.guard.ignore }} --ignore={{ . }}{{ end }}
-{{- if .Values.guard.ignoreSingleCopies }} --ignore-single-copies{{ end }}
 {{- end }}
 {{- end }}

@@ -23,3 +23,10 @@ metadata: {name: {{ .Values.storageClass.name }}}
 driver: csi.dmio
 deletionPolicy: Delete
 {{- end }}
+---
+# Guards, leg servers and the controller follow this without a restart.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: dmio-ignore, namespace: {{ .Release.Namespace }}}
+data:
+  volumes: "{{ join " " .Values.guard.ignore }}{{ if .Values.guard.ignoreSingleCopies }} copies=1{{ end }}"

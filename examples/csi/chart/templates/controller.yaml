@@ -33,7 +33,8 @@ spec:
             - {{ include "dmio.legs" . }}
             - --key=/key/key.psk
             - --rebuild-after={{ include "dmio.rebuildAfter" . }}
-            {{- range compact (splitList " " (include "dmio.guards" .)) }}
+            - --ignore=/ignore/volumes
+            {{- with include "dmio.guards" . }}
             - {{ . }}
             {{- end }}
           env: [{name: DMIO_ROOT, value: /tmp}]
@@ -43,6 +44,7 @@ spec:
           volumeMounts:
             - {name: socket, mountPath: /csi}
             - {name: key, mountPath: /key}
+            - {name: ignore, mountPath: /ignore}
             - {name: tmp, mountPath: /tmp}
         {{- range compact (list "provisioner" "resizer" (ternary "snapshotter" "" .Values.snapshots)) }}
         - name: {{ . }}
@@ -65,6 +67,7 @@ spec:
         - {name: socket, emptyDir: {medium: Memory}}
         - {name: tmp, emptyDir: {medium: Memory}}
         - {{ include "dmio.key" . }}
+        - {name: ignore, configMap: {name: dmio-ignore}}
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -7,12 +7,12 @@ spec:
   selector:
     matchLabels: {app: dmio-guard}
 ---
-# The controller sets the replicas to the number of storage nodes.
+# The controller sets the replicas to the number of storage nodes.  At an upgrade, a Deployment would
+# delete the guard of a node whose drain is waiting.
 apiVersion: apps/v1
-kind: Deployment
+kind: ReplicaSet
 metadata: {name: dmio-guard, namespace: {{ .Release.Namespace }}}
 spec:
-  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   selector:
     matchLabels: {app: dmio-guard}
   template:
@@ -54,7 +54,7 @@ spec:
             - -fc
             - |
               {{ include "dmio.host" . }}
-              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} {{ include "dmio.guards" . }}" > /dev/shm/options
+              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} {{ include "dmio.guards" . }} --ignore=/ignore/volumes" > /dev/shm/options
               exec dmio-csi guard --key=/key/key.psk `cat /dev/shm/options`
           env:
             - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
@@ -68,19 +68,20 @@ spec:
           # A drain waits for this too, so it catches a fault that the budget does not show yet.
           lifecycle:
             preStop:
-              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /dev/shm/options`"]}
+              exec: {command: [sh, -fc, "exec dmio-csi guard-stop `cat /dev/shm/options`"]}
           resources: {{ toJson .Values.guard.resources }}
           securityContext: {{ include "dmio.confined" . }}
-          volumeMounts: [{name: key, mountPath: /key}]
+          volumeMounts: [{name: key, mountPath: /key}, {name: ignore, mountPath: /ignore}]
       volumes:
         - {{ include "dmio.key" . }}
+        - {name: ignore, configMap: {name: dmio-ignore}}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
 rules:
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [dmio-leg], verbs: [get]}
-  - {apiGroups: [apps], resources: [deployments/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [replicasets/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

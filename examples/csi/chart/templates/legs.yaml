@@ -55,7 +55,7 @@ spec:
             - -c
             - |
               {{ include "dmio.host" . }}
-              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }}" > /tmp/options
+              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} --ignore=/ignore/volumes" > /tmp/options
               [ ! -e /tmp/zone ] || read -r zone < /tmp/zone
               {{- range $node, $zone := .Values.legs.zones }}
               [ "$NODE" != {{ $node }} ] || zone={{ $zone }}
@@ -96,10 +96,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: key, mountPath: /key}
+            - {name: ignore, mountPath: /ignore}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: data, hostPath: {path: {{ quote .Values.legs.directory }}, type: DirectoryOrCreate}}
         - {{ include "dmio.key" . }}
+        - {name: ignore, configMap: {name: dmio-ignore}}
         - {name: tmp, emptyDir: {medium: Memory}}
 {{- if .Values.legs.zoneLabel }}
         - name: account
