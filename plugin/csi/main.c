@@ -10,6 +10,7 @@
 #include <err.h>
 #include <errno.h>
 #include <glib-unix.h>
+#include <locale.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -275,6 +276,7 @@ main (int argc, char **argv)
   g_autoptr (GOptionContext) context = g_option_context_new ("ROLE [-- COMMAND]");
   g_autoptr (GError) error = NULL;
 
+  setlocale (LC_CTYPE, "C.UTF-8"); /* or GLib logs question marks */
   mallopt (M_ARENA_MAX, 1);
   g_setenv ("DMIO_EXIT_CODES", "detailed", TRUE);
   g_option_context_set_summary (context,

@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -76,7 +77,9 @@ class Node:
 
     def power_off(self):
         end(self.guard)
-        end(self.leg)
+        server = Path(f"/proc/{self.leg.pid}/task/{self.leg.pid}/children").read_text()
+        os.kill(int(server), signal.SIGKILL)
+        assert self.leg.wait(PATIENCE) == 1
         nodes.remove(self)
 
 
