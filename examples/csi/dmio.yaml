@@ -309,7 +309,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: "system-node-critical"
       imagePullSecrets: []
-      hostNetwork: true # its port keeps a second guard off the node
+      hostNetwork: true # other guards find it at the address of its leg server
       dnsPolicy: ClusterFirstWithHostNet
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
       nodeSelector: {}
@@ -317,9 +317,11 @@ spec:
         podAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: dmio-leg}}}
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: dmio-guard}}}
+      # Kubernetes evicts the guard of a dead node after five minutes, so that node can be replaced.
       tolerations:
-        - {key: node.kubernetes.io/unreachable, effect: NoExecute}
-        - {key: node.kubernetes.io/not-ready, effect: NoExecute}
         - {key: node.kubernetes.io/disk-pressure}
         - {key: node.kubernetes.io/memory-pressure}
         - {key: node.kubernetes.io/pid-pressure}
