@@ -204,6 +204,18 @@ add_legs (struct planner *p, struct spec *(*find) (struct planner *p, unsigned i
   }
 }
 
+/* A replica has left LOCATION.  That is planned if an absent leg gets it in exchange (Q8). */
+static void
+offer_vacated (struct planner *p, struct spec *location)
+{
+  const guint last = p->plan->legs->len;
+
+  append (p, location, -1, false);
+  match_legs (p, true);
+  if (PLANNED_LEG (p->plan, last)->slot < 0)
+    g_array_remove_index (p->plan->legs, last);
+}
+
 /* Machines may have exchanged their addresses: a leg that is not found may be where another was. */
 static void
 add_other_addresses (struct planner *p)
@@ -223,6 +235,8 @@ add_other_addresses (struct planner *p)
 
     if (seen != NULL && (!seen->export.is_tried || slot >= 0))
       append (p, location, slot, false);
+    else if (seen != NULL && taken_slots (p) & 1UL << i)
+      offer_vacated (p, location);
   }
 }
 

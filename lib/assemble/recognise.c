@@ -22,7 +22,8 @@ G_STATIC_ASSERT (DM_IO_MAX_REGIONS <= 8 * sizeof (unsigned long));
 
 struct search {
   unsigned int num_legs;
-  const struct known_leg *legs;
+  struct known_leg legs[DM_IO_MAX_REGIONS];
+  const char *found_at[DM_IO_MAX_REGIONS]; /* for each leg that its replica label has shown */
   const struct given_region *regions;
   struct recognised *results;
   unsigned long legs_left, regions_left; /* sets of indexes */
@@ -144,8 +145,21 @@ apply (struct search *s, rule *fits, unsigned int region)
   if (leg == -1 || only_member (regions_for (s, fits, leg)) == -1)
     return;
   settle (&s->legs[leg], &s->regions[region], &s->results[region]);
+  if (identity_is_replica (s->legs[leg].identity) &&
+      same_identity (&s->legs[leg], &s->regions[region]))
+    s->found_at[leg] = s->regions[region].place;
   s->regions_left &= ~(1UL << region);
   s->legs_left &= ~(1UL << leg);
+}
+
+/* LEG has not been found.  It trades locations with each replica that has come to its own (Q8). */
+static void
+trade_locations (const struct search *s, struct known_leg *leg)
+{
+  for (unsigned int trades = 0; trades < s->num_legs; trades++)
+    for (unsigned int i = 0; i < s->num_legs; i++)
+      if (g_strcmp0 (s->found_at[i], leg->place) == 0)
+        leg->place = s->legs[i].place;
 }
 
 /* No rule has found a leg for this region.  If it has the identity of one, that is ambiguous. */
@@ -172,19 +186,26 @@ recognise (unsigned int num_legs, const struct known_leg *legs, unsigned int num
 {
   struct search s = {
     .num_legs = num_legs,
-    .legs = legs,
     .regions = regions,
     .results = results,
     .legs_left = first_members (num_legs),
     .regions_left = first_members (num_regions),
   };
 
+  for (unsigned int i = 0; i < num_legs; i++)
+    s.legs[i] = legs[i];
   for (unsigned int i = 0; i < num_regions; i++)
     results[i] = (struct recognised){ .leg = -1 };
   for (size_t k = 0; k < G_N_ELEMENTS (rules); k++)
     for (unsigned int i = 0; i < num_regions; i++)
       if (s.regions_left & 1UL << i)
         apply (&s, rules[k], i);
+  for (unsigned int i = 0; i < num_legs; i++)
+    if (s.legs_left & 1UL << i)
+      trade_locations (&s, &s.legs[i]);
+  for (unsigned int i = 0; i < num_regions; i++)
+    if (s.regions_left & 1UL << i)
+      apply (&s, same_location, i);
   for (unsigned int i = 0; i < num_regions; i++)
     if (s.regions_left & 1UL << i)
       give_up (&s, i);

@@ -288,6 +288,19 @@ inventory_export (const struct inventory_member *m, const struct survey_replica 
   return m->slot < 0 ? &r->log : &r->leg;
 }
 
+/* ADDRESS belongs to a member of V, or is NULL. */
+static void
+expect (const struct inventory *all, const struct inventory_volume *v, struct inventory_member *m,
+        const char *address)
+{
+  const struct inventory_machine *there = address != NULL ? inventory_machine (all, address) : NULL;
+
+  m->expected_at = address;
+  m->place.machine = there;
+  m->place.replica =
+    there != NULL && there->survey != NULL ? survey_find (there->survey, v->name) : NULL;
+}
+
 /* Of several replicas that fit, the one at the recorded address counts; but a clone that was given
  * outranks what a search has found (L8).
  */
@@ -295,12 +308,9 @@ static void
 locate (const struct inventory *all, struct inventory_volume *v, struct inventory_member *m,
         int copy)
 {
-  const struct inventory_machine *recorded =
-    m->address != NULL ? inventory_machine (all, m->address) : NULL;
+  expect (all, v, m, m->address);
 
-  m->place.machine = recorded;
-  if (recorded != NULL && recorded->survey != NULL)
-    m->place.replica = survey_find (recorded->survey, v->name);
+  const struct inventory_machine *recorded = m->place.machine;
   for (unsigned int i = 0; i < v->replicas->len; i++) {
     const struct inventory_place at = PLACE (v->replicas, i);
 
@@ -319,6 +329,38 @@ locate (const struct inventory *all, struct inventory_volume *v, struct inventor
   if (log_rivals_may_serve (report, log_rivals_least_term (&v->log->super)) &&
       (v->server == NULL || report->term.number > v->server->number))
     v->server = &report->term;
+}
+
+/* The one of MEMBERS that has come to the machine THERE from another address; or NULL. */
+static const struct inventory_member *
+find_newcomer (const struct inventory *all, const GArray *members,
+               const struct inventory_machine *there)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = MEMBER (members, i);
+
+    if (m->is_found && m->place.machine == there && m->address != NULL &&
+        inventory_machine (all, m->address) != there)
+      return m;
+  }
+  return NULL;
+}
+
+/* An absent member trades addresses with each one that has come to its own, as at a start (Q8). */
+static void
+trade_addresses (const struct inventory *all, const struct inventory_volume *v, GArray *members)
+{
+  for (unsigned int i = 0; i < members->len; i++) {
+    struct inventory_member *m = MEMBER (members, i);
+
+    for (unsigned int trades = 0; trades < members->len && !m->is_found; trades++) {
+      const struct inventory_member *other = find_newcomer (all, members, m->place.machine);
+
+      if (other == NULL)
+        break;
+      expect (all, v, m, other->address);
+    }
+  }
 }
 
 static bool
@@ -436,6 +478,8 @@ find_members (const struct inventory *all, struct inventory_volume *v)
   for (int i = 0; i < (int)log->num_legs; i++)
     if (log->legs[i].state != DM_LOG_VACANT)
       locate (all, v, add_member (v->legs, log->legs[i].names.id, i), -1);
+  trade_addresses (all, v, v->voters);
+  trade_addresses (all, v, v->legs);
   for (unsigned int i = 0; i < v->voters->len; i++)
     judge (v, MEMBER (v->voters, i));
   for (unsigned int i = 0; i < v->legs->len; i++)
@@ -535,7 +579,7 @@ add_machines_of (struct inventory *all, const GArray *members, bool also_found)
 {
   for (unsigned int i = 0; i < members->len; i++)
     if (also_found || !MEMBER (members, i)->is_found)
-      add_machine (all, MEMBER (members, i)->address, false);
+      add_machine (all, MEMBER (members, i)->expected_at, false);
 }
 
 static bool

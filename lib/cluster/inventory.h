@@ -35,7 +35,9 @@ struct inventory_member {
   bool is_found;    /* a machine has it, with its label */
   bool works;       /* a voter that is found; or a leg that is found, in sync and not set back */
   bool is_used;     /* it works, and the server of the volume, if there is one, is using it */
-  /* If it is not found: the machine at its address, and any replica of that name there. */
+  /* Its address; but if it is not found and another member is there, the one left vacant (Q8). */
+  const char *expected_at;
+  /* If it is not found: the machine where it is expected, and any replica of that name there. */
   struct inventory_place place;
 };
 

@@ -33,7 +33,7 @@ const char *
 parameters_address (const struct inventory *all, const struct inventory_member *m)
 {
   if (!m->is_found || m->address == NULL || leads_to (all, m->address, m->place.machine))
-    return m->address;
+    return m->expected_at;
   return m->place.machine->address;
 }
 

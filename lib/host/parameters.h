@@ -8,6 +8,7 @@
  * A member keeps its recorded address while that is seen to lead to it, as other hosts may know no
  * other (Q8).  Otherwise it gets the address at which it was found.  The inventory ALL shows where
  * an address leads; see inventory_ask_recorded.  If ALL is NULL, these functions ask, and may wait.
+ * A member that is not found gets the address at which it is expected.
  * Strings are to be freed with g_free, and the arrays that are returned free theirs.
  */
 

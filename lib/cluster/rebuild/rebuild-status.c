@@ -17,7 +17,7 @@ rebuild_status_of (const struct rebuild_plan *plan)
 {
   return (struct rebuild_status){
     .state = plan->state,
-    .machine = plan->member != NULL ? g_strdup (plan->member->address) : NULL,
+    .machine = plan->member != NULL ? g_strdup (plan->member->expected_at) : NULL,
     .target = plan->target != NULL ? g_strdup (plan->target->address) : NULL,
     .reason = g_strdup (plan->reason),
     .due_at = plan->time_left == REBUILD_NEVER ? REBUILD_NEVER : clock_now () + plan->time_left,

@@ -182,7 +182,7 @@ static bool
 begin_step (struct callee *c, const struct inventory_volume *v, const struct rebuild_plan *plan,
             char **error)
 {
-  g_autofree char *what = spec_quote (plan->member->address, "");
+  g_autofree char *what = spec_quote (plan->member->expected_at, "");
   g_autofree char *to = plan->state == REBUILD_REPLACE ? rebuild_target_spec (plan) : NULL;
 
   return (to == NULL || rebuild_prepare_target (v, plan->target, plan->member->slot >= 0,

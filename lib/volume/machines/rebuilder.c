@@ -245,7 +245,10 @@ carry_out (struct rebuilder *r, const struct inventory_volume *v, struct rebuild
   const int slot = plan->member->slot;
   char *why = NULL;
 
-  if (replaces && slot >= 0 && legs_has_own_history (r->v->legs, slot))
+  if (plan->member->expected_at != plan->member->address)
+    refuse (&why,
+            "another member has its address, and is not used there yet; try 'dmioctl restart'");
+  else if (replaces && slot >= 0 && legs_has_own_history (r->v->legs, slot))
     refuse (&why, "its leg has writes of its own (split brain); see 'dmioctl status'");
   else if ((!replaces ||
             rebuild_prepare_target (v, plan->target, slot >= 0, SURVEY_TIMEOUT, &why)) &&
