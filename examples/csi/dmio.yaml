@@ -81,6 +81,8 @@ metadata: {name: dmio-controller, namespace: kube-system}
 rules:
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [dmio-leg], verbs: [get]}
   - {apiGroups: [apps], resources: [replicasets/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [replicasets], resourceNames: [dmio-guard], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
 ---
 # Source: dmio/templates/guard.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -303,8 +305,11 @@ spec:
   template:
     metadata:
       labels: {app: dmio-guard}
-      # The guard of a drained node stays pending, and is no reason to add a node.
-      annotations: {cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h}
+      annotations:
+        # The guard of a drained node stays pending, and is no reason to add a node.
+        cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h
+        # The controller replaces a pending guard that has other values.
+        csi.dmio/values: "11c6b50d1e38938c"
     spec:
       automountServiceAccountToken: false
       priorityClassName: "system-node-critical"
@@ -363,7 +368,8 @@ kind: Deployment
 metadata: {name: dmio-controller, namespace: kube-system}
 spec:
   replicas: 1
-  strategy: {type: Recreate}
+  # Recreate would wait for ever for a pod on a dead node.
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   selector:
     matchLabels: {app: dmio-controller}
   template:

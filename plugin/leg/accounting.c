@@ -32,7 +32,7 @@
 
 struct accounting {
   const struct directory_options *options;
-  uint64_t allocating;  /* atomic: the bytes of accounting_begin_allocation */
+  uint64_t allocating;  /* atomic: the bytes of the writes and allocations that are under way */
   bool is_stopping;     /* atomic */
   pthread_mutex_t lock; /* owns the rest, with what is in the tables; a leaf */
   pthread_cond_t ended;
@@ -361,14 +361,15 @@ is_allocated (const char *path, uint64_t at, uint64_t end)
 }
 
 bool
-accounting_may_write (const struct accounting *a, struct block_device *bdev, uint32_t count,
-                      uint64_t offset)
+accounting_begin_write (struct accounting *a, struct block_device *bdev, uint32_t count,
+                        uint64_t offset)
 {
   if (a->options->keep_free == 0)
     return true;
 
+  const uint64_t all = __atomic_add_fetch (&a->allocating, count, __ATOMIC_SEQ_CST);
   const struct bdev_space space = accounting_space (a, bdev);
-  if (space.size == 0 || space.free >= count ||
+  if (space.size == 0 || space.free >= all ||
       room_used_by_file (&space, bdev_size (bdev)) >= bdev_size (bdev))
     return true;
 
@@ -397,5 +398,6 @@ accounting_begin_allocation (struct accounting *a, struct block_device *bdev, ui
 void
 accounting_end_allocation (struct accounting *a, uint64_t bytes)
 {
-  __atomic_sub_fetch (&a->allocating, bytes, __ATOMIC_SEQ_CST);
+  if (a->options->keep_free != 0)
+    __atomic_sub_fetch (&a->allocating, bytes, __ATOMIC_SEQ_CST);
 }

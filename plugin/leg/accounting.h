@@ -37,11 +37,10 @@ extern uint64_t accounting_reserved_for_legs (struct accounting *a, const char *
 /* The bytes that keep-free= withholds of the file system of BDEV, and its space without them. */
 extern uint64_t accounting_kept_free (const struct accounting *a, struct block_device *bdev);
 extern struct bdev_space accounting_space (const struct accounting *a, struct block_device *bdev);
-/* False if a write to that range of BDEV would take from those bytes. */
-extern bool accounting_may_write (const struct accounting *a, struct block_device *bdev,
-                                  uint32_t count, uint64_t offset);
-/* The same for allocating all of BDEV, beside other such calls.  The second function has to follow
- * in any case. */
+/* False if a write to BDEV, or allocating all of it, would take from those bytes, together with
+ * others that are under way.  The last function has to follow in any case, with COUNT or *BYTES. */
+extern bool accounting_begin_write (struct accounting *a, struct block_device *bdev, uint32_t count,
+                                    uint64_t offset);
 extern bool accounting_begin_allocation (struct accounting *a, struct block_device *bdev,
                                          uint64_t *bytes);
 extern void accounting_end_allocation (struct accounting *a, uint64_t bytes);

@@ -497,24 +497,6 @@ is_gone (const struct client *client)
   return true;
 }
 
-/* To a leg, the file system is full when only keep-free= is left.  Logs are small, and votes must go on. */
-static bool
-lacks_room (const struct client *client, enum dm_io_op op, uint32_t count, uint64_t offset)
-{
-  if (leg.surveyor == NULL || client->is_log || !is_plain (client) ||
-      accounting_may_write (surveyor_accounting (leg.surveyor), client->bdev, count, offset))
-    return false;
-  if (!begin (client, failure_log_op_name (op), count, offset))
-    return true;
-  end (client);
-  failure_log_add (leg.failures, &(struct failure) {
-    .name = client->bdev->name, .op = op, .offset = offset, .length = count, .error = ENOSPC,
-    .consequence = "the rest of the file system stays free (keep-free=)",
-  });
-  nbdkit_set_error (ENOSPC);
-  return true;
-}
-
 /* Like other NBD servers this one reports a loss once, with EIO; the mirror then writes again what may be lost. */
 static int
 run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint32_t count, uint64_t offset)
@@ -551,6 +533,31 @@ run (void *handle, enum dm_io_op op, unsigned int flags, const void *data, uint3
   });
   nbdkit_set_error (op == DM_IO_FLUSH ? EIO : reply_errno (&result, 1));
   return -1;
+}
+
+/* To a leg, the file system is full when only keep-free= is left.  Logs are small, and votes must go on. */
+static int
+run_within_room (struct client *client, enum dm_io_op op, unsigned int flags, const void *data, uint32_t count,
+                 uint64_t offset)
+{
+  struct accounting *accounting;
+  int r = -1;
+
+  if (leg.surveyor == NULL || client->is_log)
+    return run (client, op, flags, data, count, offset);
+  accounting = surveyor_accounting (leg.surveyor);
+  if (accounting_begin_write (accounting, client->bdev, count, offset))
+    r = run (client, op, flags, data, count, offset);
+  else if (begin (client, failure_log_op_name (op), count, offset)) {
+    end (client);
+    failure_log_add (leg.failures, &(struct failure) {
+      .name = client->bdev->name, .op = op, .offset = offset, .length = count, .error = ENOSPC,
+      .consequence = "the rest of the file system stays free (keep-free=)",
+    });
+    nbdkit_set_error (ENOSPC);
+  }
+  accounting_end_allocation (accounting, count);
+  return r;
 }
 
 static int
@@ -613,9 +620,7 @@ leg_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset, uint
     return take_order (handle, buf, count);
   if (client->points != NULL)
     return points_write (client->points, client->export, buf, count, offset) ? 0 : -1;
-  if (lacks_room (client, DM_IO_WRITE, count, offset))
-    return -1;
-  return run (handle, DM_IO_WRITE, 0, buf, count, offset);
+  return run_within_room (handle, DM_IO_WRITE, 0, buf, count, offset);
 }
 
 static int
@@ -639,8 +644,8 @@ leg_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 
   if (!request_zero_flags (flags, leg_can_punch (handle), &io_flags))
     return -1;
-  if (!(flags & NBDKIT_FLAG_MAY_TRIM) && lacks_room (handle, DM_IO_WRITE_ZEROES, count, offset))
-    return -1;
+  if (!(flags & NBDKIT_FLAG_MAY_TRIM))
+    return run_within_room (handle, DM_IO_WRITE_ZEROES, io_flags, NULL, count, offset);
   return run (handle, DM_IO_WRITE_ZEROES, io_flags, NULL, count, offset);
 }
 

@@ -153,6 +153,16 @@ def damaged_snapshot():
     c.call("DeleteSnapshot", snapshot_id="a@gone")
 
 
+def damaged_origin():
+    c.call("CreateVolume", **wish("rotten", 6, source={"volume": {"volume_id": "a"}}))
+    serve("rotten")
+    for leg in files("rotten"):
+        run("fallocate", "--punch-hole", "--length=4096", leg)
+    c.refuses("FAILED_PRECONDITION", "CreateVolume",
+              **wish("b", 6, source={"volume": {"volume_id": "rotten"}}))
+    dmioctl("host", "destroy", "--data", "--yes", "rotten")
+
+
 def tending():
     """A missing copy of a snapshot is made, and the snapshot of an interrupted clone is deleted."""
     dmioctl("c", "snapshot", "create", "old@kept")
@@ -180,5 +190,6 @@ def silent_machines():
 Path("host/etc/dmio").mkdir(parents=True)
 run("cp", "key.psk", "host/etc/dmio")
 slow = [] if SHORT else [tending, silent_machines]
-for case in [identity, bad_input, volumes, snapshots, exit_codes, damaged_snapshot, *slow]:
+for case in [identity, bad_input, volumes, snapshots, exit_codes, damaged_snapshot, damaged_origin,
+             *slow]:
     case()

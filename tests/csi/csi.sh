@@ -37,7 +37,7 @@ drive ()
   for machine in "${@:2}"; do
     boot "$machine"
   done
-  DMIO_TIMEOUT=600 bounded "${with_nbdkit[@]}" env "PYTHONPATH=$tmp" "DMIOCTL=$DMIOCTL" \
+  DMIO_TIMEOUT=900 bounded "${with_nbdkit[@]}" env "PYTHONPATH=$tmp" "DMIOCTL=$DMIOCTL" \
     "${no_aslr[@]}" /usr/bin/python3 -B "$srcdir/csi/$1" "${@:2}"
   for machine in "${@:2}"; do
     kill_named "$machine"

@@ -234,6 +234,19 @@ def full_node():
     guards_are_ready(nodes[-1])
 
 
+def taken_while_cut_off():
+    """The old server reaches no leg server that could tell it."""
+    agents[1].process.send_signal(signal.SIGSTOP)
+    moving = list(nodes)
+    for node in moving:
+        node.power_off()
+    for number, node in enumerate(moving, 51):
+        node.boot(number)
+    stage(a, "used")
+    agents[1].process.send_signal(signal.SIGCONT)
+    wait_for(lambda: not Path("b/etc/dmio/used.conf").exists())
+
+
 def data():
     unstage(b, "used")
     for name in "used", "unused":
@@ -256,6 +269,7 @@ c.call("CreateVolume", **wish("used"))
 c.call("CreateVolume", **wish("unused", copies="2"))
 (stage(a, "unused") / "file").write_text("data")
 unstage(a, "unused")
-for case in single_copy, move, keys, new_address, broken_disk, replacement, full_node, data:
+for case in (single_copy, move, keys, new_address, broken_disk, replacement, full_node,
+             taken_while_cut_off, data):
     print(case.__name__, flush=True)
     case()

@@ -102,7 +102,7 @@ lacks_room (const struct inventory_volume *v, const struct inventory_member *m)
   const struct inventory_member *old = predecessor_of (v, m);
 
   if (old == NULL)
-    return m->slot >= 0 && !m->works && !room_can_resync (v, m);
+    return m->slot >= 0 && !m->works && (!room_can_resync (v, m) || room_is_full (m));
   return !room_can_resync (v, m) ||
          (old->works && !room_fits (m->place.machine->survey, v->name, room_need_of (v)));
 }

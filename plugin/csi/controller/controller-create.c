@@ -147,6 +147,15 @@ find_drained (const struct volumes *seen, const struct settings *wanted)
 }
 
 static bool
+refuse_damaged (struct call *c, const struct creation *n)
+{
+  return call_fail (c, CALL_FAILED_PRECONDITION,
+                    "'%s' has blocks that no copy has right; use another source, or 'dmioctl "
+                    "create --salvage --from' on a snapshot",
+                    n->origin ?: n->from);
+}
+
+static bool
 check_source (struct call *c, const struct volumes *seen, struct creation *n)
 {
   const struct inventory_volume *origin =
@@ -163,10 +172,7 @@ check_source (struct call *c, const struct volumes *seen, struct creation *n)
     return call_fail (c, CALL_NOT_FOUND, "there is no snapshot '%s'", n->from);
   if (e.state == CATALOG_DAMAGED ||
       (origin != NULL && inventory_damage (origin) & DAMAGE_FAILS_READS))
-    return call_fail (c, CALL_FAILED_PRECONDITION,
-                      "'%s' has blocks that no copy has right; use another source, or 'dmioctl "
-                      "create --salvage --from' on a snapshot",
-                      n->origin ?: n->from);
+    return refuse_damaged (c, n);
 
   const int64_t size =
     origin != NULL ? volumes_size (origin) : (int64_t)e.sectors * DM_IO_SECTOR_SIZE;
@@ -176,8 +182,15 @@ check_source (struct call *c, const struct volumes *seen, struct creation *n)
 static bool
 snapshot_origin (struct call *c, const struct volumes *seen, const struct creation *n)
 {
-  return n->origin == NULL ||
-         controller_take_snapshot (c, volumes_need (c, seen, n->origin), strchr (n->from, '@') + 1);
+  if (n->origin == NULL)
+    return true;
+  if (!controller_take_snapshot (c, volumes_need (c, seen, n->origin), strchr (n->from, '@') + 1))
+    return false;
+
+  g_autoptr (Volumes) after = volumes_take ();
+  struct catalog_entry e;
+  return controller_find_snapshot (c, after, n->from, &e) &&
+         (e.state != CATALOG_DAMAGED || refuse_damaged (c, n));
 }
 
 /* A machine that does not answer may be large enough. */

@@ -10,6 +10,7 @@
 
 #include "backup/replicas.h"
 #include "cluster/leftovers.h"
+#include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
 #include "config/rebuild-after.h"
 #include "csi/controller/controller-private.h"
@@ -37,8 +38,8 @@ has_room (const struct inventory_volume *v)
     const struct inventory_member *m = &g_array_index (v->legs, struct inventory_member, i);
 
     if (!m->works && (room_is_full (m) || !room_can_resync (v, m))) {
-      g_printerr ("dmio-csi: volume '%s' cannot be healed; free some space on %s\n", v->name,
-                  m->place.machine->address);
+      g_printerr ("dmio-csi: volume '%s' lacks room on %s; free some space, or add a node\n",
+                  v->name, m->place.machine->address);
       return false;
     }
   }
@@ -64,7 +65,7 @@ may_heal (void *healing)
   const struct inventory_volume *v = seen != NULL ? inventory_volume (seen->all, h->uuid) : NULL;
 
   h->has_given_way = h->seconds > h->patience && call_is_in_the_way (h->call);
-  return !h->has_given_way && (v == NULL || has_room (v));
+  return !h->has_given_way && (v == NULL || rebuild_is_running (v) || has_room (v));
 }
 
 static void

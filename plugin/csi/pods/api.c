@@ -40,7 +40,7 @@ write_headers (struct call *c, const char *path)
 }
 
 GVariant *
-api_request (struct call *c, const char *path, const char *patch)
+api_request (struct call *c, const char *method, const char *path, const char *body)
 {
   const char *server = g_getenv ("KUBERNETES_SERVICE_HOST"),
              *port = g_getenv ("KUBERNETES_SERVICE_PORT");
@@ -54,12 +54,13 @@ api_request (struct call *c, const char *path, const char *patch)
   if (c->code != CALL_OK || !write_headers (c, headers))
     return NULL;
 
-  g_autofree char *url = g_uri_join (G_URI_FLAGS_NONE, "https", NULL, server,
-                                     (uint16_t)g_ascii_strtoull (port, NULL, 10), path, NULL, NULL);
+  g_autofree char *base = g_uri_join (G_URI_FLAGS_NONE, "https", NULL, server,
+                                      (uint16_t)g_ascii_strtoull (port, NULL, 10), "", NULL, NULL);
+  g_autofree char *url = g_strconcat (base, path, NULL);
   AUTO_RESULT r =
     process_run (ARGV ("curl", "--silent", "--show-error", "--fail", "--max-time", "20",
-                       "--noproxy", "*", "--cacert", authority, "--header", from_file, url,
-                       patch != NULL ? "--request" : NULL, "PATCH", "--data", patch));
+                       "--noproxy", "*", "--cacert", authority, "--header", from_file, "--request",
+                       method, url, body != NULL ? "--data" : NULL, body));
   if (r.status == 0)
     return process_parse_object (c, &r);
   call_fail (c, CALL_UNAVAILABLE, "%s: %s", url, r.err);
@@ -67,10 +68,11 @@ api_request (struct call *c, const char *path, const char *patch)
 }
 
 GVariant *
-api_request_apps (struct call *c, const char *path, const char *patch)
+api_request_here (struct call *c, const char *method, const char *api, const char *path,
+                  const char *body)
 {
   g_autofree char *namespace = read_account (c, ACCOUNT "namespace");
-  g_autofree char *whole = g_strconcat ("/apis/apps/v1/namespaces/", namespace, "/", path, NULL);
+  g_autofree char *whole = g_strconcat ("/", api, "/namespaces/", namespace, "/", path, NULL);
 
-  return namespace != NULL ? api_request (c, whole, patch) : NULL;
+  return namespace != NULL ? api_request (c, method, whole, body) : NULL;
 }

@@ -12,10 +12,13 @@
 
 #include "csi/call.h"
 
-/* Returns the object at PATH, to be unreferenced, after merging PATCH into it unless that is NULL.
- * NULL after a failure. */
-extern GVariant *api_request (struct call *c, const char *path, const char *patch);
-/* The same for a PATH such as "replicasets/NAME" in the namespace of this pod. */
-extern GVariant *api_request_apps (struct call *c, const char *path, const char *patch);
+/* Returns the answer, to be unreferenced; NULL after a failure, also an earlier one of C.  PATH can
+ * have a query.  BODY is NULL unless METHOD is "PATCH". */
+extern GVariant *api_request (struct call *c, const char *method, const char *path,
+                              const char *body);
+/* The same for a PATH such as "pods/NAME" in the namespace of this pod, below API such as "api/v1".
+ */
+extern GVariant *api_request_here (struct call *c, const char *method, const char *api,
+                                   const char *path, const char *body);
 
 #endif /* DMIO_CSI_PODS_API_H */

@@ -30,7 +30,7 @@ extern void guard_start (void); /* it serves in the default main context */
 extern void guard_probe (void);
 extern void guard_await_stop (void);
 
-/* guard-scale.c: The controller's thread that keeps as many guards as there are storage nodes. */
+/* guard-scale.c: The controller's thread that keeps one guard for each storage node. */
 extern void *guard_scale (void *unused);
 
 #endif /* DMIO_CSI_PODS_GUARD_H */

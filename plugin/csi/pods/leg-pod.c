@@ -25,7 +25,7 @@ leg_pod_print_zone (void)
 {
   g_autofree char *path = g_strconcat ("/api/v1/nodes/", host.node_id, NULL);
   AUTO_CALL c = { .code = CALL_OK };
-  g_autoptr (GVariant) node = api_request (&c, path, NULL),
+  g_autoptr (GVariant) node = api_request (&c, "GET", path, NULL),
                        metadata = value_get_object (node, "metadata"),
                        labels = value_get_object (metadata, "labels");
 

@@ -13,6 +13,7 @@
 
 #define ROUND_SECONDS 10
 #define QUIET_ROUNDS 12
+#define EXIT_CRITICAL 2
 
 /* True if no majority of the voters answers at the addresses that the log has. */
 static bool
@@ -29,22 +30,45 @@ has_moved_away (const struct inventory *all, const struct inventory_volume *v)
   return reached <= v->log->voters / 2;
 }
 
-/* False if the volume needs another look. */
+/* An inventory from before the claim may be older than the stage.  A server whose machines have all
+ * moved cannot hear of a takeover. */
+static void
+mend (struct call *c, const char *name)
+{
+  g_autoptr (Volumes) seen = volumes_take ();
+  const struct inventory_volume *v = volumes_need (c, seen, name);
+
+  if (v != NULL && !volumes_is_ours (v)) {
+    g_printerr ("dmio-csi: volume '%s' has been taken, so its device here only fails\n", name);
+    DMIOCTL (c, "detach", "--force", "--yes", name);
+  }
+  else if (v != NULL && has_moved_away (seen->all, v) && volumes_configure (c, seen, v)) {
+    g_printerr ("dmio-csi: volume '%s' is restarted, as its leg servers have new addresses\n",
+                name);
+    DMIOCTL (c, "restart", name);
+  }
+  if (c->code != CALL_OK)
+    g_printerr ("dmio-csi: volume '%s': %s\n", name, c->message);
+}
+
+/* False if the volume needs another look.  One that is not found may be on nodes that have left the
+ * list for a while. */
 static bool
 follow (const struct volumes *seen, const char *name)
 {
   AUTO_CALL c = { .code = CALL_OK };
   const struct inventory_volume *v;
+  AUTO_ATTACHMENT a;
 
-  if (!volumes_look_up (&c, seen, name, &v) || v == NULL)
-    return c.code == CALL_OK;
-  if (!has_moved_away (seen->all, v))
-    return inventory_is_whole (v);
-  if (!call_claim (&c, name) || !volumes_is_ours (v))
+  host_read_attachment (name, &a);
+  if (a.device == NULL || a.failure != NULL || !volumes_look_up (&c, seen, name, &v) || v == NULL)
     return false;
-  g_printerr ("dmio-csi: volume '%s' is restarted, as its leg servers have new addresses\n", name);
-  if (!volumes_configure (&c, seen, v) || !DMIOCTL (&c, "restart", name))
-    g_printerr ("dmio-csi: volume '%s': %s\n", name, c.message);
+  if (volumes_is_ours (v) && !has_moved_away (seen->all, v))
+    return inventory_is_whole (v);
+
+  AUTO_RESULT health = process_run (ARGV ("dmioctl", "-m", name, "status", "--check"));
+  if (health.status == EXIT_CRITICAL && call_claim (&c, name))
+    mend (&c, name);
   return false;
 }
 

@@ -3,7 +3,8 @@ kind: Deployment
 metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
 spec:
   replicas: 1
-  strategy: {type: Recreate}
+  # Recreate would wait for ever for a pod on a dead node.
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}
   selector:
     matchLabels: {app: dmio-controller}
   template:

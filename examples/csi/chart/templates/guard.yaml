@@ -18,8 +18,11 @@ spec:
   template:
     metadata:
       labels: {app: dmio-guard}
-      # The guard of a drained node stays pending, and is no reason to add a node.
-      annotations: {cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h}
+      annotations:
+        # The guard of a drained node stays pending, and is no reason to add a node.
+        cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h
+        # The controller replaces a pending guard that has other values.
+        csi.dmio/values: {{ toJson .Values | sha256sum | trunc 16 | quote }}
     spec:
       automountServiceAccountToken: false
       priorityClassName: {{ quote .Values.guard.priorityClassName }}
@@ -84,6 +87,8 @@ metadata: {name: dmio-controller, namespace: {{ .Release.Namespace }}}
 rules:
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [dmio-leg], verbs: [get]}
   - {apiGroups: [apps], resources: [replicasets/scale], resourceNames: [dmio-guard], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [replicasets], resourceNames: [dmio-guard], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

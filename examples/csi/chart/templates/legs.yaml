@@ -1,3 +1,8 @@
+{{- range (lookup "v1" "Service" .Release.Namespace "dmio-legs" | dig "spec" "ports" list) }}
+{{- if and (eq .name "nbd") (ne (int .port) (int $.Values.legs.port)) }}
+{{- fail "running volumes cannot follow a change of legs.port; end their pods, and uninstall first" }}
+{{- end }}
+{{- end -}}
 # Its name has the addresses of all leg servers.
 apiVersion: v1
 kind: Service
