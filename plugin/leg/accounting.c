@@ -345,7 +345,7 @@ accounting_space (const struct accounting *a, struct block_device *bdev)
 static bool
 is_allocated (const char *path, uint64_t at, uint64_t end)
 {
-  g_autofree struct fiemap *map = g_malloc0 (sizeof *map + sizeof map->fm_extents[0]);
+  struct fiemap *map = g_malloc0 (sizeof *map + sizeof map->fm_extents[0]);
   const int fd = open (path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 
   while (fd != -1 && at < end) {
@@ -357,6 +357,7 @@ is_allocated (const char *path, uint64_t at, uint64_t end)
   }
   if (fd != -1)
     close (fd);
+  g_free (map);
   return at >= end;
 }
 

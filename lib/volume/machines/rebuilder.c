@@ -39,6 +39,7 @@ struct rebuilder {
   uint64_t delay;          /* rebuild-after= */
   char **known;            /* from the list; NULL if that cannot be read */
   uint64_t list_at, inventory_at;
+  bool is_following;    /* a member could not be moved to its new address yet */
   GHashTable *reported; /* the errors since all members last worked */
 };
 
@@ -180,6 +181,7 @@ follow (struct rebuilder *r, const struct inventory_volume *v, const struct inve
   g_autofree char *why = NULL;
   const bool ok = r->move (r->v, m, to, &why);
 
+  r->is_following = !ok;
   if (ok)
     notice (&r->v->owner.notices, NOTICE_MACHINE_MOVED, -1, to, "the %s of %s is used at %s now",
             m->slot >= 0 ? "leg" : "vote", m->address, now.address);
@@ -345,9 +347,10 @@ rebuilder_job (void *context)
     return JOB_NEVER;
   }
   if (review_list (r) || has_changed || clock_now () >= r->inventory_at) {
-    const uint64_t pause = look_for_machines (r);
+    r->is_following = false;
 
-    r->inventory_at = clock_now () + MIN (pause, INVENTORY_NSEC);
+    const uint64_t pause = look_for_machines (r);
+    r->inventory_at = clock_now () + MIN (pause, r->is_following ? LIST_NSEC : INVENTORY_NSEC);
   }
   return clock_now () + ROUND_NSEC;
 }

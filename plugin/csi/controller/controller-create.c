@@ -72,7 +72,7 @@ parse_class (struct call *c, struct settings *wanted)
 static uint64_t
 largest_volume (const GPtrArray *machines, uint64_t copies, bool is_thick)
 {
-  g_autofree uint64_t *sizes = g_new0 (uint64_t, machines->len + 1);
+  uint64_t *sizes = g_new0 (uint64_t, machines->len + 1);
   uint64_t largest = 0;
 
   for (guint i = 0; i < machines->len; i++) {
@@ -92,6 +92,7 @@ largest_volume (const GPtrArray *machines, uint64_t copies, bool is_thick)
     if (as_large >= copies)
       largest = MAX (largest, sizes[i]);
   }
+  g_free (sizes);
   return largest - largest % SIZE_UNIT;
 }
 

@@ -24,14 +24,21 @@
 /* The annotation with a digest of the values of the chart. */
 #define VALUES "csi.dmio/values"
 
-/* The pending guard of a deleted node uses up the budget until its copies are rebuilt. */
+/* The pending guard of a deleted node uses up the budget until its copies are rebuilt.  A leg
+ * server that is ending still answers. */
 static bool
-may_shrink (void)
+may_shrink (uint64_t nodes)
 {
   g_autoptr (Volumes) seen = volumes_take ();
   g_autofree char *reason = guard_judge (seen, NULL);
+  uint64_t answering = 0;
 
-  return reason == NULL;
+  for (guint i = 0; i < seen->all->machines->len; i++) {
+    const struct inventory_machine *m = seen->all->machines->pdata[i];
+
+    answering += m->survey != NULL && m->same == NULL;
+  }
+  return reason == NULL && answering <= nodes;
 }
 
 /* A leg server on a node that has got a taint counts as misscheduled. */
@@ -46,7 +53,7 @@ scale (struct call *c)
                          value_get_number (status, "numberMisscheduled");
   const uint64_t replicas = value_get_number (spec, "replicas");
 
-  if (c->code != CALL_OK || nodes == replicas || (nodes < replicas && !may_shrink ()))
+  if (c->code != CALL_OK || nodes == replicas || (nodes < replicas && !may_shrink (nodes)))
     return;
 
   g_autofree char *patch = g_strdup_printf ("{\"spec\": {\"replicas\": %" PRIu64 "}}", nodes);
