@@ -226,7 +226,7 @@ spec:
             timeoutSeconds: 30
           lifecycle:
             preStop:
-              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /tmp/options` 2> /proc/1/fd/2"]}
+              exec: {command: [sh, -fc, "dmio-csi leg-stop `cat /tmp/options` 2>&1 | tee /proc/1/fd/2"]}
           resources: {"requests":{"cpu":"50m","memory":"128Mi"}}
           securityContext:
             allowPrivilegeEscalation: false
@@ -354,7 +354,7 @@ spec:
           # A drain waits for this too, so it catches a fault that the budget does not show yet.
           lifecycle:
             preStop:
-              exec: {command: [sh, -fc, "exec dmio-csi guard-stop `cat /dev/shm/options` 2> /proc/1/fd/2"]}
+              exec: {command: [sh, -fc, "dmio-csi guard-stop `cat /dev/shm/options` 2>&1 | tee /proc/1/fd/2"]}
           resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: key, mountPath: /key}, {name: ignore, mountPath: /ignore}]

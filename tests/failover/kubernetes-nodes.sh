@@ -41,7 +41,7 @@ add_programs ()
   ldd root/bin/* "$plugins"/* | awk '/^\t.*\/.*\(0x/ { print $(NF - 1) }' | sort -u |
     xargs cp --dereference --parents --target-directory root
   cp "$(command -v busybox)" root/bin
-  for program in cat sh sleep stat; do
+  for program in cat sh sleep stat tee; do
     ln -s busybox root/bin/$program
   done
 }

@@ -73,7 +73,7 @@ spec:
           # A drain waits for this too, so it catches a fault that the budget does not show yet.
           lifecycle:
             preStop:
-              exec: {command: [sh, -fc, "exec dmio-csi guard-stop `cat /dev/shm/options` 2> /proc/1/fd/2"]}
+              exec: {command: [sh, -fc, "dmio-csi guard-stop `cat /dev/shm/options` 2>&1 | tee /proc/1/fd/2"]}
           resources: {{ toJson .Values.guard.resources }}
           securityContext: {{ include "dmio.confined" . }}
           volumeMounts: [{name: key, mountPath: /key}, {name: ignore, mountPath: /ignore}]

@@ -91,7 +91,7 @@ spec:
             timeoutSeconds: 30
           lifecycle:
             preStop:
-              exec: {command: [sh, -fc, "exec dmio-csi leg-stop `cat /tmp/options` 2> /proc/1/fd/2"]}
+              exec: {command: [sh, -fc, "dmio-csi leg-stop `cat /tmp/options` 2>&1 | tee /proc/1/fd/2"]}
           resources: {{ toJson .Values.legs.resources }}
           securityContext:
             allowPrivilegeEscalation: false
