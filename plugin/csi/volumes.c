@@ -192,13 +192,18 @@ volumes_configure (struct call *c, const struct volumes *seen, const struct inve
 }
 
 bool
+volumes_may_lose_leg (const struct volumes *seen, const struct inventory_volume *v)
+{
+  return v->legs->len == 1 && g_strv_contains ((const char *const *)seen->ignored, "copies=1");
+}
+
+bool
 volumes_is_ignored (const struct volumes *seen, const char *name)
 {
-  const char *const *words = (const char *const *)seen->ignored;
   const struct inventory_volume *v = inventory_volume_called (seen->all, name);
 
-  return g_strv_contains (words, name) ||
-         (v != NULL && v->legs->len == 1 && g_strv_contains (words, "copies=1"));
+  return g_strv_contains ((const char *const *)seen->ignored, name) ||
+         (v != NULL && volumes_may_lose_leg (seen, v) && inventory_count (v, v->legs, NULL) == 0);
 }
 
 static unsigned int

@@ -58,6 +58,9 @@ volumes_own_machine (const struct volumes *seen)
   return seen->all->machines->pdata[0];
 }
 
+/* True if V has one leg, which the user does not want protected.  Its votes are, until that is
+ * gone. */
+extern bool volumes_may_lose_leg (const struct volumes *seen, const struct inventory_volume *v);
 /* True if the user does not want anything to wait for the volume NAME. */
 extern bool volumes_is_ignored (const struct volumes *seen, const char *name);
 

@@ -151,6 +151,11 @@ def single_copy():
         guards_are_ready()
         Path("ignore").write_text("")
         guards_say("volume 'one'")
+    Path("ignore").write_text("copies=1")
+    guards_are_ready()
+    end(z.guard)
+    guards_say("volume 'one' has a vote", x, y)
+    z.start_guard()
     c.insist("DeleteVolume", volume_id="one")
 
 

@@ -87,22 +87,24 @@ list_pods (struct call *c, const char *path)
   return value_get_list (list, "items");
 }
 
-/* True if its node has no leg server any more, or if it waits for a node by outdated settings. */
+/* True if its node has no leg server any more, or if it has not started, and has outdated settings.
+ */
 static bool
 is_misplaced (GVariant *guard, GVariant *template, const GPtrArray *legs)
 {
   g_autofree char *node = get_field (guard, "spec", "nodeName"), *has = values_of (guard),
                   *wanted = values_of (template);
+  g_autofree char *phase = get_field (guard, "status", "phase");
 
-  if (node == NULL)
-    return g_strcmp0 (has, wanted) != 0;
+  if (g_strcmp0 (phase, "Pending") == 0 && g_strcmp0 (has, wanted) != 0)
+    return true;
   for (guint i = 0; i < legs->len; i++) {
     g_autofree char *other = get_field (legs->pdata[i], "spec", "nodeName");
 
     if (g_strcmp0 (node, other) == 0)
       return false;
   }
-  return true;
+  return node != NULL;
 }
 
 static void

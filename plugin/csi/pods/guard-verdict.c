@@ -110,6 +110,8 @@ check_loss (struct verdict *j, const struct inventory_machine *m)
   for (guint i = 0; i < j->seen->all->volumes->len; i++) {
     const struct inventory_volume *v = j->seen->all->volumes->pdata[i];
 
+    if (volumes_may_lose_leg (j->seen, v) && inventory_count (v, v->legs, m) == 0)
+      continue;
     if (is_protected (j->seen, v) && inventory_has_member (v, m) && !inventory_can_serve (v, m))
       return refuse (
         &j->reason, "volume '%s' %s %s; guard.ignore of the chart gives up its protection", v->name,

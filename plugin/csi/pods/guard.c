@@ -16,6 +16,8 @@
 #define PAUSE_USEC_PER_MACHINE (G_USEC_PER_SEC / 2)
 /* A verdict lapses if the next is so late. */
 #define LATE_USEC (INT64_C (30) * G_USEC_PER_SEC)
+/* An objection is logged again, so that it stays the last line. */
+#define REPEAT_ROUNDS 5
 
 static int state = GUARD_NOT_READY; /* atomic */
 
@@ -55,13 +57,17 @@ guard_probe (void)
 static void *
 watch (void *unused)
 {
-  for (char *said = NULL;;) {
+  char *said = NULL;
+
+  for (unsigned int round = 0;; round++) {
     g_autoptr (Volumes) seen = volumes_take ();
     g_autofree char *reason = guard_judge (seen, volumes_own_machine (seen));
     const int64_t pause =
       MAX (LEAST_PAUSE_USEC, (int64_t)seen->all->machines->len * PAUSE_USEC_PER_MACHINE);
 
     publish (reason, pause);
+    if (reason != NULL && round % REPEAT_ROUNDS == 0)
+      g_clear_pointer (&said, g_free);
     host_report (&said, reason ?: "this guard is ready");
     g_usleep (pause);
   }
