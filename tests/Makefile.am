@@ -243,6 +243,7 @@ plugin_tests = \
 	names/test-cluster-swaps.sh \
 	names/test-cluster-moves.sh \
 	names/test-cluster-dead.sh \
+	names/test-blank-machine.sh \
 	names/test-calls.sh \
 	names/test-drain.sh \
 	names/test-heal.sh \

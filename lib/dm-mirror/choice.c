@@ -133,6 +133,16 @@ are_peers (const struct chooser *s, unsigned long legs)
   return legs == s->e->all;
 }
 
+/* True if LEGS are only new files on leg servers.  The real legs may yet return (Q1). */
+static bool
+are_blank_replicas (const struct chooser *s, unsigned long legs)
+{
+  FOR_EACH_LEG (i, legs)
+    if (!(s->e->legs[i].facts & FACT_REPLICA) || !is_blank (s, i))
+      return false;
+  return true;
+}
+
 /* True if an unverified leg is unchanged, and cannot be mistaken for a stale one. */
 static bool
 is_identified (const struct chooser *s, unsigned int leg)
@@ -165,7 +175,7 @@ take_unverified (const struct chooser *s)
   FOR_EACH_LEG (i, taken == 0 ? legs & evidence_legs (e, FACT_SUSPECT) : 0)
     taken |= e->legs[i].verdict.kind == DM_MIRROR_VOUCHED ? 1UL << i : 0;
   if (taken == 0 && legs != 0 && !e->lacks_copy && (s->recorded & ~s->there) == 0 &&
-      (are_peers (s, legs) || sums_decide (s)))
+      (are_peers (s, legs) || (!are_blank_replicas (s, legs) && sums_decide (s))))
     taken = legs;
   s->c->in_sync = s->c->unverified = taken;
   s->c->lost &= ~taken;

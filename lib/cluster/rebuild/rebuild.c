@@ -119,6 +119,8 @@ find_fault (const struct inventory_volume *v, const struct inventory_member *m)
     return "does not answer";
   if (m->place.machine->survey->cannot_store || (r != NULL && (r->cannot_store || r->hangs)))
     return "cannot write to its disk";
+  if (m->slot >= 0 && !m->is_found && r != NULL && r->leg.report.replica.id != 0)
+    return "has another replica in its place";
   return lacks_room (v, m) ? "has too little free space" : NULL;
 }
 
