@@ -202,7 +202,7 @@ spec:
             - -c
             - |
               case $IP in *:*) host=[$IP] ;; *) host=$IP ;; esac
-              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --ignore=/ignore/volumes" > /tmp/options
+              echo "--machine=nbds://$host:10809 --legs=dmio-legs.kube-system.svc:10809 --guard-port=9730 --ignore=/ignore/volumes" > /tmp/options
               [ ! -e /tmp/zone ] || read -r zone < /tmp/zone
               # kubelet keeps the second file in its own directory.
               [ "`stat -c %d /data`" = "`stat -c %d /dev/termination-log`" ] && free=12% || free=0%

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "cluster/tombstone.h"
+#include "config/config-file.h"
 #include "csi/agent.h"
 #include "csi/host.h"
 #include "csi/mounts.h"
@@ -189,6 +191,21 @@ find_chore (const char *name)
   return is_served (name) ? CHORE_NONE : CHORE_RESTART;
 }
 
+/* Its nodes may only have left the list for a while. */
+static bool
+check_deleted (struct call *c, const struct volumes *seen, const char *name)
+{
+  g_autofree char *config = host_config (name);
+  g_auto (GStrv) uuids = config_file_values (config, "volume");
+  g_autofree char *proof =
+    *uuids != NULL ? tombstone_destroyed (seen->all->surveys, *uuids, NULL) : NULL;
+
+  return proof != NULL || call_fail (c, CALL_UNAVAILABLE,
+                                     "no leg server has it; bring its nodes back, or end its "
+                                     "device with 'dmioctl detach --force --yes %s'",
+                                     name);
+}
+
 /* Requests wait for the new server.  But if another node has had the volume, they are to fail (D1).
  */
 static bool
@@ -197,7 +214,7 @@ restart (struct call *c, const char *name)
   g_autoptr (Volumes) seen = volumes_take ();
   const struct inventory_volume *v;
 
-  if (!volumes_look_up (c, seen, name, &v))
+  if (!volumes_look_up (c, seen, name, &v) || (v == NULL && !check_deleted (c, seen, name)))
     return false;
   if (v != NULL && volumes_is_ours (v))
     return volumes_configure (c, seen, v) &&

@@ -214,10 +214,16 @@ no_quorum (const struct inventory_volume *v)
 
 /* Servers outlive the leg server of their node.  A volume of one copy never does without it. */
 char *
-volumes_objection (const struct volumes *seen, const struct inventory_machine *m)
+volumes_objection (const struct volumes *seen, const struct inventory_machine *m,
+                   const GPtrArray *drained)
 {
-  g_autoptr (GPtrArray) objections = switch_off_check (seen->all, m, no_quorum);
+  g_autoptr (GPtrArray) off = g_ptr_array_new ();
 
+  g_ptr_array_add (off, (void *)m);
+  if (drained != NULL)
+    g_ptr_array_extend (off, (GPtrArray *)drained, NULL, NULL);
+
+  g_autoptr (GPtrArray) objections = switch_off_check_with (seen->all, m, off, no_quorum);
   for (guint i = 0; i < objections->len; i++) {
     const struct objection *o = objections->pdata[i];
     const struct inventory_volume *v = NULL;

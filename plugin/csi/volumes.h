@@ -64,7 +64,9 @@ extern bool volumes_may_lose_leg (const struct volumes *seen, const struct inven
 /* True if the user does not want anything to wait for the volume NAME. */
 extern bool volumes_is_ignored (const struct volumes *seen, const char *name);
 
-/* What speaks against ending the leg server M, apart from what no waiting can change; or NULL. */
-extern char *volumes_objection (const struct volumes *seen, const struct inventory_machine *m);
+/* What speaks against ending the leg server M, apart from what no waiting can change; or NULL.  The
+ * machines DRAINED, which may be NULL, do not count. */
+extern char *volumes_objection (const struct volumes *seen, const struct inventory_machine *m,
+                                const GPtrArray *drained);
 
 #endif /* DMIO_CSI_VOLUMES_H */

@@ -155,7 +155,10 @@ def single_copy():
     guards_are_ready()
     end(z.guard)
     guards_say("volume 'one' has a vote", x, y)
+    hook = x.spawn("leg-stop", LEGS, GUARDS, stderr=subprocess.PIPE)
+    assert "a drained node counts as off" in hook.stderr.readline()
     z.start_guard()
+    assert hook.wait(PATIENCE) == 0
     c.insist("DeleteVolume", volume_id="one")
 
 

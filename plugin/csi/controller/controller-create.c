@@ -131,22 +131,6 @@ struct creation {
   GPtrArray *drained; /* machines that get no leg */
 };
 
-/* Any other volume survives the deletion of one node (Q22). */
-static GPtrArray *
-find_drained (const struct volumes *seen, const struct settings *wanted)
-{
-  GPtrArray *drained = g_ptr_array_new ();
-
-  for (guint i = 0; i < seen->all->machines->len && host.guard_port != 0 && wanted->copies == 1;
-       i++) {
-    struct inventory_machine *m = seen->all->machines->pdata[i];
-
-    if (m->survey != NULL && guard_ask (m->address) == GUARD_MISSING)
-      g_ptr_array_add (drained, m);
-  }
-  return drained;
-}
-
 static bool
 refuse_damaged (struct call *c, const struct creation *n)
 {
@@ -304,7 +288,9 @@ static bool
 create (struct call *c, struct creation *n)
 {
   g_autoptr (Volumes) seen = volumes_take ();
-  g_autoptr (GPtrArray) drained = find_drained (seen, &n->wanted);
+  /* Any other volume survives the deletion of one node (Q22). */
+  g_autoptr (GPtrArray) drained =
+    n->wanted.copies == 1 ? guard_find_drained (seen) : g_ptr_array_new ();
   const struct inventory_volume *v;
 
   n->drained = drained;

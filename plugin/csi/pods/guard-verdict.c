@@ -19,7 +19,7 @@ struct verdict {
   char *reason;
 };
 
-enum guard_state
+static enum guard_state
 guard_ask (const char *address)
 {
   g_autoptr (GSocketClient) client =
@@ -38,6 +38,20 @@ guard_ask (const char *address)
   return letter == GUARD_READY     ? GUARD_READY :
          letter == GUARD_NOT_READY ? GUARD_NOT_READY :
                                      GUARD_MISSING;
+}
+
+GPtrArray *
+guard_find_drained (const struct volumes *seen)
+{
+  GPtrArray *drained = g_ptr_array_new ();
+
+  for (guint i = 0; i < seen->all->machines->len && host.guard_port != 0; i++) {
+    struct inventory_machine *m = seen->all->machines->pdata[i];
+
+    if (m->survey != NULL && m->same == NULL && guard_ask (m->address) == GUARD_MISSING)
+      g_ptr_array_add (drained, m);
+  }
+  return drained;
 }
 
 static enum guard_state
@@ -118,7 +132,7 @@ check_loss (struct verdict *j, const struct inventory_machine *m)
         v->legs->len == 1 ? "has only one copy, and needs" : "would stop without", m->address);
   }
 
-  g_autofree char *objection = volumes_objection (j->seen, m);
+  g_autofree char *objection = volumes_objection (j->seen, m, NULL);
   return objection == NULL || refuse (&j->reason, "%s must stay: %s", m->address, objection);
 }
 

@@ -22,8 +22,8 @@ enum guard_state { GUARD_MISSING = '-', GUARD_READY = 'y', GUARD_NOT_READY = 'n'
 extern char *guard_judge (const struct volumes *seen, const struct inventory_machine *own);
 /* Likewise, what the loss of M alone would cost. */
 extern char *guard_judge_loss (const struct volumes *seen, const struct inventory_machine *m);
-/* Ask the guard beside the leg server at ADDRESS. */
-extern enum guard_state guard_ask (const char *address);
+/* The machines that answer, but whose guards do not.  None without --guard-port. */
+extern GPtrArray *guard_find_drained (const struct volumes *seen);
 
 /* guard.c: The roles guard, guard-ready and guard-stop, which exit after a failure. */
 extern void guard_start (void); /* it serves in the default main context */

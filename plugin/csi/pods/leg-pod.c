@@ -13,6 +13,7 @@
 #include "config/dictionary.h"
 #include "csi/host.h"
 #include "csi/pods/api.h"
+#include "csi/pods/guard.h"
 #include "csi/pods/leg-pod.h"
 #include "csi/process.h"
 #include "csi/volumes.h"
@@ -95,6 +96,21 @@ check_stores (void)
           s->write_error ?: "it is read-only");
 }
 
+/* Another node that is drained may be deleted while M restarts (Q22).  If M has no guard either, it
+ * is that node, or the guards have been removed. */
+static char *
+object_to_restart (const struct volumes *seen, const struct inventory_machine *m,
+                   GPtrArray *drained)
+{
+  const bool is_other_drained = drained->len > 0 && !g_ptr_array_find (drained, m, NULL);
+  g_autofree char *objection = volumes_objection (seen, m, is_other_drained ? drained : NULL);
+
+  return objection != NULL ?
+           g_strconcat (objection, is_other_drained ? " (a drained node counts as off)" : "",
+                        NULL) :
+           NULL;
+}
+
 /* Once ready, the pod stays so while it can store: a rolling update would at once delete all pods
  * that are not ready because another is down.
  */
@@ -108,9 +124,10 @@ leg_pod_check_ready (void)
     return;
 
   g_autoptr (Volumes) seen = volumes_take ();
+  g_autoptr (GPtrArray) drained = guard_find_drained (seen);
   for (guint i = 1; i < seen->all->machines->len; i++) {
     const struct inventory_machine *m = seen->all->machines->pdata[i];
-    g_autofree char *objection = m->same == NULL ? volumes_objection (seen, m) : NULL;
+    g_autofree char *objection = m->same == NULL ? object_to_restart (seen, m, drained) : NULL;
 
     if (objection != NULL)
       errx (EXIT_FAILURE, "%s cannot be restarted yet: %s", m->address, objection);
@@ -125,7 +142,8 @@ leg_pod_await_stop (void)
 {
   for (;; g_usleep (2 * G_USEC_PER_SEC)) {
     g_autoptr (Volumes) seen = volumes_take ();
-    g_autofree char *objection = volumes_objection (seen, volumes_own_machine (seen));
+    g_autoptr (GPtrArray) drained = guard_find_drained (seen);
+    g_autofree char *objection = object_to_restart (seen, volumes_own_machine (seen), drained);
 
     if (objection == NULL)
       return;

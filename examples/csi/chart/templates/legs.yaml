@@ -60,7 +60,7 @@ spec:
             - -c
             - |
               {{ include "dmio.host" . }}
-              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} --ignore=/ignore/volumes" > /tmp/options
+              echo "--machine=nbds://$host:{{ .Values.legs.port }} {{ include "dmio.legs" . }} {{ include "dmio.guards" . }} --ignore=/ignore/volumes" > /tmp/options
               [ ! -e /tmp/zone ] || read -r zone < /tmp/zone
               {{- range $node, $zone := .Values.legs.zones }}
               [ "$NODE" != {{ $node }} ] || zone={{ $zone }}
