@@ -762,6 +762,7 @@ EXTRA_DIST = \
 	fuzz/write-seeds.c \
 	lib/processes.sh \
 	lib/timed.sh \
+	lint/cleanups.h \
 	lint/exempt \
 	lint/lint.sh \
 	lib/hangs.sh \

@@ -91,7 +91,8 @@ flags=(-xc -std=gnu11 -fno-caret-diagnostics -Wreserved-identifier "${flags[@]/#
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
 # In the short run it follows fewer paths through each function, which takes a sixth of the time.
-[ -z "${DMIO_SHORT:-}" ] || flags+=(-Xclang -analyzer-config -Xclang max-nodes=8000)
+[ -z "${DMIO_SHORT:-}" ] ||
+  flags+=(-Xclang -analyzer-config -Xclang max-nodes=8000 -include "$here/cleanups.h")
 
 printf '%s\n' "${flags[@]}" >"$build/compile_flags.txt"
 tidy=("clang-tidy-$clang" --quiet -p "$build")
