@@ -576,6 +576,8 @@ check_settings ()
 
 # Of these releases, the short run has only the mirrors that match.
 declare -A few=(
+  [157d0a5]='^(clean|failed-and-killed)'
+  [15858a9]='checksums-killed|scrub|majority-killed'
   [43df8f5]='files-clean|disks-degraded|witness-killed|backups'
   [d8e7ba04]='labels|snapshots|rollback|points|drained|keys|journal|settings|disks-degraded'
 )
