@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # An empty machine at the address of the last leg in sync does not pass for that leg (Q1), and a retired replica at
-# the address of a dead member does not keep that from being rebuilt (Q19).
+# the address of a dead member does not keep the volume from becoming whole (Q19).
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -47,12 +47,17 @@ dmioctl machine add "$(at p)"
 kill_named x
 wait_for is_on three 3 p
 kill_named y
+io three 'write -P 4 0 1M'
 swap x y
 boot y
 dmioctl machine add "$(at q)"
-wait_for is_on three 3 q
-io three 'read -P 3 0 1M'
+# The server may also take that replica for a stale leg, and resync it.
+third=''
+wait_for eval 'is_on three 3 q && third=q || { is_on three 3 y && third=y; }'
+io three 'read -P 4 0 1M'
 dmioctl stop three
+cmp z/three/leg.img p/three/leg.img
+cmp z/three/leg.img "$third/three/leg.img"
 for machine in y z p q; do
   kill_named $machine
 done
