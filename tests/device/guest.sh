@@ -46,7 +46,9 @@ part_scheduler ()
   dmioctl create first --size 8M legs/a legs/b
   dmioctl attach --foreground first &
   wait_for [ /dev/dmio/first -ef /dev/nbd0 ]
+  if echo mq-deadline > /sys/block/nbd0/queue/scheduler; then false; fi
   has_scheduler none
+  chmod u+w /sys/block/nbd0/queue/scheduler      # as with an earlier release
   echo mq-deadline > /sys/block/nbd0/queue/scheduler
   dmioctl attach first
   has_scheduler none

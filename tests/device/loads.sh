@@ -38,6 +38,15 @@ await_writers ()
   done
 }
 
+# With the rule of part_scheduler, each event tries to give an NBD device a scheduler.
+send_events ()
+{
+  [[ $(realpath "$1") = /dev/nbd* && -S /run/udev/control ]] || return 0
+  for _ in 1 2 3 4 5 6; do
+    udevadm trigger --settle "$1"
+  done
+}
+
 # run_load MIRROR TYPE ROUNDS
 run_load ()
 {
@@ -55,6 +64,7 @@ run_load ()
   done
   for (( round = 0; round < $3; round++ )); do
     await_writers
+    send_events "$link"
     (( round % 2 )) || kill -KILL "$(< "${DMIO_ROOT:-}/run/dmio/$1/pid")"
     dmioctl restart "$1"
     kill_writer $(( round % 4 ))

@@ -289,7 +289,10 @@ extern bool kernel_has_nbd (void);
 extern char *kernel_make_device (const struct mirror *mirror, int socket,
                                  const struct export_shape *shape);
 
-/* Take the I/O scheduler off the device at PATH, or else print a warning. */
+/* Take the I/O scheduler off the device at PATH and let nobody set one, or else print a warning. */
 extern void kernel_remove_scheduler (const char *path);
+
+/* Let the next user of PATH set one.  IS_OWN: the caller's failed device is still there. */
+extern void kernel_allow_scheduler (const char *path, bool is_own);
 
 #endif /* DMIO_ATTACH_PRIVATE_H */

@@ -204,12 +204,17 @@ void
 block_disconnect (const char *name, const struct attachment *a)
 {
   const struct block_driver *driver = block_find (name, a);
+  const bool is_nbd = a->last_device != NULL && driver_of (a->last_device) == &kernel_driver;
+
+  if (is_nbd)
+    kernel_allow_scheduler (a->last_device, driver != NULL);
+
   const int error = driver != NULL ? disconnect (driver, name, a) : 0;
 
   if (error != 0)
     note ("%s: cannot be ended: %s; use 'dmioctl detach %s' as root, outside any container",
           a->last_device, g_strerror (error), name);
-  if (a->last_device != NULL && driver_of (a->last_device) == &kernel_driver)
+  if (is_nbd)
     drop_partitions (a->last_device);
 }
 

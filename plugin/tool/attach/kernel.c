@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <linux/genetlink.h>
@@ -21,6 +22,7 @@
 #include "tool/die.h"
 
 #define DEVICE "/dev/nbd"
+#define SCHEDULER "queue/scheduler"
 #define BACKEND "dmio/"
 
 struct message {
@@ -208,24 +210,54 @@ resize (const char *name, const char *path, uint64_t size)
   return send_to_device (name, path, NBD_CMD_RECONFIGURE, NBD_ATTR_SIZE_BYTES, size);
 }
 
+static bool
+has_scheduler (const char *file)
+{
+  g_autofree char *text = NULL;
+
+  return !g_file_get_contents (file, &text, NULL, NULL) ||
+         (strchr (text, '[') != NULL && strstr (text, "[none]") == NULL);
+}
+
 /* Before Linux 6.14, a request whose sending a signal interrupts can get another tag from the
- * scheduler.  The kernel then rejects the reply, and closes the connection.
+ * scheduler.  The kernel then rejects the reply, and closes the connection.  A moment with a
+ * scheduler is enough, so the file becomes read-only, which in sysfs also holds for root.
  */
 void
 kernel_remove_scheduler (const char *path)
 {
-  g_autofree char *file = sysfs_path (path, "queue/scheduler");
-  g_autofree char *text = NULL;
+  g_autofree char *file = sysfs_path (path, SCHEDULER);
+  const int fd =
+    has_scheduler (file) && chmod (file, 0644) == -1 ? -1 : open (file, O_WRONLY | O_CLOEXEC);
+  const bool is_locked = chmod (file, 0444) == 0;
 
-  if (g_file_get_contents (file, &text, NULL, NULL) &&
-      (strchr (text, '[') == NULL || strstr (text, "[none]") != NULL))
+  if (has_scheduler (file) && (fd == -1 || write (fd, "none", strlen ("none")) == -1))
+    note ("%s: %m; write 'none' there, or else a signal to a writing program can end the device",
+          file);
+  else if (!is_locked)
+    note ("%s: cannot be made read-only; let no rule of udev give the device a scheduler", file);
+  if (fd != -1)
+    close (fd);
+}
+
+static bool
+has_mirror (const char *path)
+{
+  g_autofree char *file = sysfs_path (path, kernel_driver.attribute), *text = NULL;
+
+  return g_file_get_contents (file, &text, NULL, NULL) && g_str_has_prefix (text, BACKEND);
+}
+
+void
+kernel_allow_scheduler (const char *path, bool is_own)
+{
+  g_autofree char *file = sysfs_path (path, SCHEDULER);
+
+  if (!is_own && has_mirror (path))
     return;
-
-  const int error = sysfs_write (path, "queue/scheduler", "none");
-
-  if (error != 0)
-    note ("%s: %s; write 'none' there, or else a signal to a writing program can end the device",
-          file, g_strerror (error));
+  chmod (file, 0644);
+  if (!is_own && has_mirror (path)) /* another mirror has just taken the number */
+    kernel_remove_scheduler (path);
 }
 
 char *
