@@ -257,6 +257,9 @@ extern bool block_is_claimed (const char *path);
 /* To be freed with g_free. */
 extern char *sysfs_path (const char *path, const char *attribute);
 
+/* For writing.  Returns as open does. */
+extern int sysfs_open (const char *path, const char *attribute);
+
 /* Returns 0 or an error number. */
 extern int sysfs_write (const char *path, const char *attribute, const char *value);
 

@@ -227,13 +227,14 @@ void
 kernel_remove_scheduler (const char *path)
 {
   g_autofree char *file = sysfs_path (path, SCHEDULER);
-  const int fd =
-    has_scheduler (file) && chmod (file, 0644) == -1 ? -1 : open (file, O_WRONLY | O_CLOEXEC);
+  const bool may_open = !has_scheduler (file) || chmod (file, 0644) == 0;
+  const int fd = may_open ? sysfs_open (path, SCHEDULER) : -1;
+  const int open_error = errno;
   const bool is_locked = chmod (file, 0444) == 0;
 
   if (has_scheduler (file) && (fd == -1 || write (fd, "none", strlen ("none")) == -1))
-    note ("%s: %m; write 'none' there, or else a signal to a writing program can end the device",
-          file);
+    note ("%s: %s; write 'none' there, or else a signal to a writing program can end the device",
+          file, g_strerror (fd == -1 ? open_error : errno));
   else if (!is_locked)
     note ("%s: cannot be made read-only; let no rule of udev give the device a scheduler", file);
   if (fd != -1)

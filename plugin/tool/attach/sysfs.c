@@ -28,10 +28,17 @@ sysfs_path (const char *path, const char *attribute)
 }
 
 int
-sysfs_write (const char *path, const char *attribute, const char *value)
+sysfs_open (const char *path, const char *attribute)
 {
   g_autofree char *file = sysfs_path (path, attribute);
-  const int fd = open (file, O_WRONLY | O_CLOEXEC);
+
+  return open (file, O_WRONLY | O_CLOEXEC);
+}
+
+int
+sysfs_write (const char *path, const char *attribute, const char *value)
+{
+  const int fd = sysfs_open (path, attribute);
   const int error = fd == -1 || write (fd, value, strlen (value)) == -1 ? errno : 0;
 
   if (fd != -1)
