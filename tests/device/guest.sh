@@ -62,6 +62,15 @@ part_scheduler ()
   udevadm trigger --settle /dev/nbd0
   has_scheduler none
   [ "$(blockdev --getro /dev/nbd0)" -eq 0 ]      # nor does it inherit that
+  dmioctl detach first
+
+  exec 8> /sys/block/nbd0/queue/scheduler        # as a rule that runs during the attach
+  dmioctl attach first 8>&-
+  echo mq-deadline >&8
+  exec 8>&-
+  udevadm trigger --settle /dev/nbd0
+  has_scheduler none
+  if echo mq-deadline > /sys/block/nbd0/queue/scheduler; then false; fi
   dmioctl stop first
 }
 

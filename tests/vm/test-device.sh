@@ -28,8 +28,8 @@ for release in ${DMIO_KERNELS:-trixie}; do
   build_vm {dm-mod,mq-deadline,loop,fuse,xfs}.ko "$builddir"/{../plugin/dmioctl,device/device-user} "$DMIO_PLUGIN" \
     "$srcdir"/device/{guest,table,ends,loads}.sh "$srcdir"/../examples/systemd/*.rules \
     /lib/udev/rules.d/60-{block,persistent-storage}.rules \
-    bash blkdiscard blockdev cmp dash dd debugfs fallocate fsfreeze losetup mkfs.xfs mountpoint nbdfuse nbdkit \
-    dmsetup partx sync udevadm xfs_repair
+    bash blkdiscard blockdev chmod cmp dash dd debugfs fallocate fsfreeze losetup mkfs.xfs mountpoint nbdfuse \
+    nbdkit dmsetup partx sync udevadm xfs_repair
   rm -f ./*.disk
   make_regions 400M one.disk two.disk
   start_vm user,id=net,restrict=on "dmio.scenario=device dmio.rounds=${DMIO_ROUNDS:-2} dmio.parts=${DMIO_PARTS// /,}" \
