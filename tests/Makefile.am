@@ -150,6 +150,7 @@ plugin_tests = \
 	backup/test-snapshot-readers.sh \
 	backup/test-snapshot-races.sh \
 	backup/test-snapshot-rot.sh \
+	backup/test-snapshot-scrubs.sh \
 	backup/test-snapshot-writes.sh \
 	backup/test-snapshots.sh \
 	compat/test-stored.sh \

@@ -14,6 +14,7 @@
 #include "volume/scrub/scrub-record.h"
 
 #define GROUP "scrub"
+#define POSITION "position"
 
 static const char *const state_words[] = {
   [SCRUB_NONE] = "none",
@@ -45,6 +46,16 @@ put_result (GKeyFile *file, const char *group, const struct scrub_result *result
   for (size_t i = 0; i < G_N_ELEMENTS (result_members); i++)
     g_key_file_set_uint64 (file, group, result_members[i].key,
                            G_STRUCT_MEMBER (const uint64_t, result, result_members[i].offset));
+}
+
+static void
+put_position (GKeyFile *file, const struct scrub_position *at)
+{
+  if (at->snapshot == 0)
+    return;
+  g_key_file_set_uint64 (file, POSITION, "snapshot", at->snapshot);
+  g_key_file_set_uint64 (file, POSITION, "extent", at->extent);
+  g_key_file_set_uint64 (file, POSITION, "lost", at->lost);
 }
 
 /* Line I of a list.  Frees VALUE. */
@@ -94,6 +105,7 @@ scrub_record_compose (const struct scrub_record *record, const char *uuid, size_
     g_key_file_set_integer (file, GROUP, "from", record->from);
   put_result (file, "now", &record->now);
   put_result (file, "last", &record->last);
+  put_position (file, &record->position);
   put_lists (file, record);
   return g_key_file_to_data (file, length, NULL);
 }
@@ -203,6 +215,8 @@ make_consistent (struct scrub_record *record)
     record->state = SCRUB_NONE;
   if (record->state == SCRUB_NONE)
     record->now.began = 0;
+  if (record->state == SCRUB_NONE || record->position.snapshot == 0)
+    record->position = (struct scrub_position){ 0 };
   record->now.ended = 0;
   record->now.done -= record->now.done % DM_IO_PAGE_SIZE;
 }
@@ -229,6 +243,9 @@ scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t 
     record->from = -1;
   get_result (file, "now", &record->now);
   get_result (file, "last", &record->last);
+  record->position = (struct scrub_position){ get_number (file, POSITION, "snapshot", INT64_MAX, 0),
+                                              get_number (file, POSITION, "extent", INT64_MAX, 0),
+                                              get_number (file, POSITION, "lost", INT64_MAX, 0) };
   get_lists (file, sectors, record);
   make_consistent (record);
   return true;
@@ -238,7 +255,17 @@ scrub_record_parse (const char *text, size_t length, const char *uuid, uint64_t 
  * The summary
  */
 
-enum { SUMMARY_STATE, SUMMARY_RATE, SUMMARY_REPAIR, SUMMARY_FROM, SUMMARY_RESULTS };
+enum {
+  SUMMARY_STATE,
+  SUMMARY_RATE,
+  SUMMARY_REPAIR,
+  SUMMARY_FROM,
+  SUMMARY_RESULTS,
+  SUMMARY_SNAPSHOT = SUMMARY_RESULTS + 2 * G_N_ELEMENTS (result_members), /* the rest is optional */
+  SUMMARY_EXTENT,
+  SUMMARY_LOST,
+  SUMMARY_NUMBERS
+};
 
 static void
 summarize_result (GString *text, const struct scrub_result *result)
@@ -257,6 +284,9 @@ scrub_record_summarize (const struct scrub_record *record)
                    record->from + 1);
   summarize_result (text, &record->now);
   summarize_result (text, &record->last);
+  if (record->position.snapshot != 0)
+    g_string_append_printf (text, " %" PRIu64 " %" PRIu64 " %" PRIu64, record->position.snapshot,
+                            record->position.extent, record->position.lost);
   return g_string_free (text, FALSE);
 }
 
@@ -271,9 +301,10 @@ void
 scrub_record_parse_summary (const char *summary, struct scrub_record *record)
 {
   g_auto (GStrv) words = g_strsplit (summary ?: "", " ", -1);
-  uint64_t numbers[SUMMARY_RESULTS + 2 * G_N_ELEMENTS (result_members)];
+  const size_t n = g_strv_length (words) >= SUMMARY_NUMBERS ? SUMMARY_NUMBERS : SUMMARY_SNAPSHOT;
+  uint64_t numbers[SUMMARY_NUMBERS] = { 0 };
 
-  for (size_t i = 0; i < G_N_ELEMENTS (numbers); i++)
+  for (size_t i = 0; i < n; i++)
     if (!parse_number (words[i], 10, &numbers[i]) || numbers[i] > INT64_MAX)
       return;
   if (numbers[SUMMARY_STATE] > SCRUB_PAUSED || numbers[SUMMARY_FROM] > DM_IO_MAX_REGIONS)
@@ -284,5 +315,7 @@ scrub_record_parse_summary (const char *summary, struct scrub_record *record)
   record->from = (int)numbers[SUMMARY_FROM] - 1;
   fill_result (&record->now, numbers + SUMMARY_RESULTS);
   fill_result (&record->last, numbers + SUMMARY_RESULTS + G_N_ELEMENTS (result_members));
+  record->position = (struct scrub_position){ numbers[SUMMARY_SNAPSHOT], numbers[SUMMARY_EXTENT],
+                                              numbers[SUMMARY_LOST] };
   make_consistent (record);
 }

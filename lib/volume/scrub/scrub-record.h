@@ -41,6 +41,13 @@ struct scrub_result {
   uint64_t repaired;          /* of those that are different */
 };
 
+/* How far a scrub has come in the snapshots, which follow the legs. */
+struct scrub_position {
+  uint64_t snapshot; /* those with a lower id are done */
+  uint64_t extent;   /* the next one of that snapshot */
+  uint64_t lost;     /* bytes before it that could not be repaired */
+};
+
 enum scrub_state { SCRUB_NONE, SCRUB_RUNNING, SCRUB_PAUSED };
 
 struct scrub_record {
@@ -54,6 +61,7 @@ struct scrub_record {
   unsigned int n;           /* differences in the list, which are the last ones */
   struct scrub_difference list[SCRUB_KEPT];
   struct damage_list damage; /* of the mirror */
+  struct scrub_position position;
 };
 
 /* Is there, or was there, a scrub? */

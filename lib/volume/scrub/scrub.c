@@ -127,6 +127,7 @@ end_scrub (struct scrub *s, const char *how)
   r->last.ended = clock_date ();
   r->last.size = volume_bytes (s);
   r->now = (struct scrub_result){ 0 };
+  r->position = (struct scrub_position){ 0 };
   r->state = SCRUB_NONE;
   s->generation++;
   s->save_at = JOB_NOW;
@@ -221,7 +222,7 @@ compare_step (struct scrub *s)
 static bool
 extra_step (struct scrub *s)
 {
-  struct scrub_step step = { .is_first = !s->extra_begun };
+  struct scrub_step step = { .is_first = !s->extra_begun, .at = s->record.position };
   const unsigned int generation = s->generation;
 
   s->extra_begun = true;
@@ -230,6 +231,8 @@ extra_step (struct scrub *s)
   pthread_mutex_lock (&s->lock);
   if (generation != s->generation)
     return true;
+  s->record.position = step.at;
+  s->save_at = MIN (s->save_at, clock_now () + SAVE_PROGRESS);
   s->record.now.different += step.repaired + step.lost;
   s->record.now.repaired += step.repaired;
   s->record.now.differences += step.repaired + step.lost > 0;

@@ -53,7 +53,8 @@ extern uint64_t scrub_rate (struct scrub *s);
  * returns false after the last.  To be set before the scheduler starts.
  */
 struct scrub_step {
-  bool is_first;
+  bool is_first;            /* of this scrub in this server */
+  struct scrub_position at; /* as the last step has left it, maybe in an earlier server */
   uint64_t read, repaired, lost;
 };
 typedef bool scrub_extra (void *context, struct scrub_step *step);

@@ -505,6 +505,7 @@ struct scrubbing {
   struct point *point; /* NULL if no label can be read */
   GPtrArray *folders;
   uint64_t next, repaired, lost;
+  bool is_resumed; /* an earlier server has verified the extents before some point */
 };
 
 void
@@ -579,7 +580,9 @@ scrub_batch (struct snapshots *s, struct scrubbing *b, struct scrub_step *step)
          (b->next += batch_at (b->point, b->next)) < extents_count (b->point->label.header.extents);
 }
 
-/* A place that was away, or is new, may have a copy with gaps. */
+/* A place that was away, or is new, may have a copy with gaps.  Nothing tells which places an
+ * earlier server had.
+ */
 static bool
 covers_all_places (struct snapshots *s, const struct scrubbing *b)
 {
@@ -591,7 +594,7 @@ covers_all_places (struct snapshots *s, const struct scrubbing *b)
     for (guint i = 0; i < b->folders->len && !p->is_former; i++)
       n += strcmp (folder_location (b->folders->pdata[i]), p->location) == 0;
   }
-  return n == places->len;
+  return n == places->len && !b->is_resumed;
 }
 
 static void
@@ -610,23 +613,43 @@ conclude (struct snapshots *s, const struct scrubbing *b)
   snapshots_follow_legs (s);
 }
 
+/* Begin with the first snapshot that is not before AT.  NULL if there is none. */
+static struct scrubbing *
+scrubbing_from (struct snapshots *s, struct scrub_position at)
+{
+  g_autoptr (GArray) catalog = snapshots_catalog (s);
+
+  FOR_EACH_SNAPSHOT (e, catalog) {
+    if (e->id < at.snapshot || !catalog_is_readable (e))
+      continue;
+
+    struct scrubbing *b = scrubbing_new (s, e);
+
+    b->is_resumed = e->id == at.snapshot && at.extent > 0 && b->point != NULL &&
+                    at.extent < extents_count (b->point->label.header.extents);
+    b->next = b->is_resumed ? at.extent : 0;
+    b->lost = b->is_resumed ? at.lost : 0;
+    return b;
+  }
+  return NULL;
+}
+
 bool
 snapshots_scrub (void *snapshots, struct scrub_step *step)
 {
   struct snapshots *s = snapshots;
   struct scrubbing *b = step->is_first ? NULL : s->scrubbing;
 
-  if (b != NULL && scrub_batch (s, b, step))
+  if (b != NULL && scrub_batch (s, b, step)) {
+    step->at = (struct scrub_position){ b->entry.id, b->next, b->lost };
     return true;
-  if (b != NULL)
+  }
+  if (b != NULL) {
     conclude (s, b);
-
-  const uint64_t last = b != NULL ? b->entry.id : 0;
-  g_autoptr (GArray) catalog = snapshots_catalog (s);
+    step->at = (struct scrub_position){ .snapshot = b->entry.id + 1 };
+  }
   copies_end_scrub (s);
-  FOR_EACH_SNAPSHOT (e, catalog)
-    if (e->id > last && catalog_is_readable (e) && s->scrubbing == NULL)
-      s->scrubbing = scrubbing_new (s, e);
+  s->scrubbing = scrubbing_from (s, step->at);
   return s->scrubbing != NULL;
 }
 
