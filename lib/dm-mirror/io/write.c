@@ -224,6 +224,7 @@ struct write {
   bool is_lone; /* see slow_legs_wants_lone_write */
   unsigned int losses;
   unsigned long legs, absent;
+  unsigned long in_sync;      /* when it began: another request may drop a leg first */
   uint64_t window_checked_at; /* clock_date when the mtime window was last checked */
   enum { STEP_LOG, STEP_JOURNAL, STEP_LEGS } step;
   bool ok;
@@ -310,20 +311,19 @@ refuse_write (const struct write *w, unsigned long full, unsigned long failed)
 
 /* A leg that the quorum needs has gone away during the write, which will be tried again.  If that
  * leg came back without room for what the others have taken, nothing could be written any more, not
- * even a trim.  So the write is withdrawn from the others (E10).  True if so: this try must not
- * succeed.
+ * even a trim.  So the write is withdrawn from those that have DONE it (E10).  True if so: this
+ * try must not succeed.
  */
 static bool
-withdraw (const struct write *w, unsigned long legs, unsigned long failed)
+withdraw (const struct write *w, unsigned long done)
 {
   struct dm_mirror *m = w->mirror;
-  unsigned long away = 0;
+  const unsigned long missing = w->in_sync & ~done;
 
-  FOR_EACH_LEG (i, m->has_majority && w->sums != NULL && w->request->op == DM_IO_WRITE ? failed : 0)
-    away |= w->results[i].error == ENOTCONN || w->results[i].error == ETIMEDOUT ? 1UL << i : 0;
-  return away != 0 && space_may_run_out (m, away & members_in_sync (m)) &&
-         !members_have_quorum (m, legs & ~failed & ~members_offline (m), w->sector, w->count) &&
-         undo_first_writes (m, legs & ~failed, w->sector, w->count);
+  return missing != 0 && m->has_majority && w->sums != NULL && w->request->op == DM_IO_WRITE &&
+         space_may_run_out (m, missing) &&
+         !members_have_quorum (m, done & ~members_offline (m), w->sector, w->count) &&
+         undo_first_writes (m, done, w->sector, w->count);
 }
 
 /* The write was sent to LEGS, and has FAILED on some of them. */
@@ -334,7 +334,7 @@ end_write (const struct write *w, unsigned long legs, unsigned long failed)
   const struct dm_io_request *req = w->request;
   const bool refused = req->flags & BDEV_FAST_ZERO && excuse (&failed, w->results, BDEV_REFUSED);
   const bool slow = req->flags & BDEV_FAST_ZERO && excuse (&failed, w->results, BDEV_DONE_SLOWLY);
-  const bool is_withdrawn = failed != 0 && withdraw (w, legs, failed);
+  const bool is_withdrawn = withdraw (w, legs & ~failed);
   bool ok = conclude (m, req, w->sector, w->count, legs, failed, w->results) && !is_withdrawn;
 
   if (req->op == DM_IO_WRITE)
@@ -447,6 +447,7 @@ write_legs (struct write *w)
 
   w->losses = members_losses (m);
   w->legs = members_all (m);
+  w->in_sync = members_in_sync (m);
   w->step = m->log != NULL ? STEP_LOG : STEP_LEGS;
   if (m->log != NULL && (!members_have_quorum (m, ~0UL, w->sector, w->count) ||
                          (w->sums != NULL && !prepare_sums (m, w->sums)) ||
