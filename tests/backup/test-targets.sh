@@ -46,6 +46,14 @@ exits 0 whole examine "$named"
 exits 0 'nothing was changed' import --dry-run "$named" new
 restores "$named" first
 
+# A point has its lease when its address is printed, even if the server is slow to connect.
+strace -D -f -o /dev/null -e trace=connect -e inject=connect:delay_enter=300ms \
+  env ASAN_OPTIONS=detect_leaks=0 "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL" backup serve "$named@1" > served &
+serving=$!
+wait_for test -s served
+[ -e "$(echo vault/.lease.*)" ]
+end_serving
+
 # A lease outlasts the leg server, even if the reader cannot renew it meanwhile.
 serve_point "$named@1"
 reader=$(pgrep -P "$serving")

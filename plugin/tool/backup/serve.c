@@ -9,6 +9,7 @@
 
 #include <glib-unix.h>
 #include <inttypes.h>
+#include <libnbd.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -68,6 +69,25 @@ spawn (struct serving *s, GError **error)
          g_unix_set_fd_nonblocking (s->messages, TRUE, error);
 }
 
+/* nbdkit writes its pid file before it opens the point, and takes connections only afterwards.  So
+ * an answer shows that the point cannot be pruned any more (B11).
+ */
+static bool
+has_point (const struct serving *s)
+{
+  struct nbd_handle *nbd = nbd_create ();
+  int r = nbd != NULL ? nbd_aio_connect_unix (nbd, s->socket) : -1;
+
+  while (r != -1 && nbd_aio_is_connecting (nbd) && !die_is_interrupted ())
+    r = nbd_poll (nbd, POLL_USEC / 1000);
+
+  const bool answers = r != -1 && nbd_aio_is_ready (nbd);
+  if (answers)
+    nbd_shutdown (nbd, 0);
+  nbd_close (nbd);
+  return answers;
+}
+
 /* nbdkit is killed, since it would not end while it has a client. */
 static void
 await_end (struct serving *s)
@@ -77,7 +97,7 @@ await_end (struct serving *s)
   bool runs = true;
 
   for (; runs && !die_is_interrupted (); runs = waitpid (s->pid, NULL, WNOHANG) == 0) {
-    if (unlink (s->ready) == 0) {
+    if (access (s->ready, F_OK) == 0 && has_point (s) && unlink (s->ready) == 0) {
       printf (options.as_json ? "{\"uri\": \"%s\"}\n" : "%s\n", uri);
       note ("it is served read-only until this command is ended");
     }
