@@ -10,8 +10,11 @@
 #include "csi/call.h"
 #include "tool/dmioctl-value.h"
 
+#define WAIT_USEC (30 * G_USEC_PER_SEC)
+
 static GMutex lock; /* owns the lists; a leaf */
-static GSList *claimed, *wanted;
+static GCond was_released;
+static GSList *of_requests, *of_background; /* the names that are claimed */
 
 void
 call_clear (struct call *c)
@@ -53,18 +56,31 @@ call_need (struct call *c, const char *field)
            NULL;
 }
 
+static bool
+has (GSList *names, const char *name)
+{
+  return g_slist_find_custom (names, name, (GCompareFunc)strcmp) != NULL;
+}
+
+static GSList **
+list_of (const struct call *c)
+{
+  return c->is_background ? &of_background : &of_requests;
+}
+
 bool
 call_claim (struct call *c, const char *name)
 {
+  const int64_t deadline = g_get_monotonic_time () + WAIT_USEC;
   g_autoptr (GMutexLocker) locker = g_mutex_locker_new (&lock);
 
-  const GSList *other = g_slist_find_custom (claimed, name, (GCompareFunc)strcmp);
-  if (other != NULL && g_slist_find (wanted, other->data) == NULL)
-    wanted = g_slist_prepend (wanted, other->data);
-  if (other != NULL)
+  if (has (of_requests, name) || has (*list_of (c), name))
     return call_fail (c, CALL_ABORTED, "another call is at work on '%s'; try again", name);
   c->claims = g_slist_prepend (c->claims, g_strdup (name));
-  claimed = g_slist_prepend (claimed, c->claims->data);
+  *list_of (c) = g_slist_prepend (*list_of (c), c->claims->data);
+  while (!c->is_background && has (of_background, name))
+    if (!g_cond_wait_until (&was_released, &lock, deadline))
+      return call_fail (c, CALL_ABORTED, "volume '%s' is being repaired; try again", name);
   return true;
 }
 
@@ -73,11 +89,10 @@ call_release (struct call *c)
 {
   g_autoptr (GMutexLocker) locker = g_mutex_locker_new (&lock);
 
-  for (const GSList *each = c->claims; each != NULL; each = each->next) {
-    claimed = g_slist_remove (claimed, each->data);
-    wanted = g_slist_remove (wanted, each->data);
-  }
+  for (const GSList *each = c->claims; each != NULL; each = each->next)
+    *list_of (c) = g_slist_remove (*list_of (c), each->data);
   g_clear_slist (&c->claims, g_free);
+  g_cond_broadcast (&was_released);
 }
 
 bool
@@ -85,5 +100,5 @@ call_is_in_the_way (const struct call *c)
 {
   g_autoptr (GMutexLocker) locker = g_mutex_locker_new (&lock);
 
-  return c->claims != NULL && g_slist_find (wanted, c->claims->data) != NULL;
+  return c->claims != NULL && has (of_requests, c->claims->data);
 }

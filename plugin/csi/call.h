@@ -32,6 +32,7 @@ struct call {
   enum call_code code;
   char *message;
   GSList *claims;
+  bool is_background; /* the controller's own work, which nobody has asked for */
 };
 
 extern void call_clear (struct call *c);
@@ -46,12 +47,13 @@ extern bool call_reply (struct call *c, GVariant *reply);
 /* A string of the request.  NULL after a failure, if it is empty. */
 extern const char *call_need (struct call *c, const char *field);
 
-/* Until call_release, no other call of this process gets the volume NAME.  A call never waits for
- * that: its sender may have given it up by then.
+/* Until call_release, no other call of this process gets the volume NAME.  Requests never wait for
+ * each other, since one that its sender has given up could then overtake a later one.  A request
+ * does wait for work in the background, for a while, and has the claim meanwhile.
  */
 extern bool call_claim (struct call *c, const char *name);
 extern void call_release (struct call *c);
-/* True if another call has been refused the last volume that this one has claimed. */
+/* True if a request waits for the last volume that this call in the background has claimed. */
 extern bool call_is_in_the_way (const struct call *c);
 
 #endif /* DMIO_CSI_CALL_H */

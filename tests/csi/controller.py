@@ -4,10 +4,13 @@
 
 """Each call of the controller: repeated, with the driver killed in it, and with bad input."""
 
+import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 from driver import (BLOCK, DMIOCTL, HERE, MACHINES, MIB, PATIENCE, SHORT, Driver, dmioctl, mount,
@@ -173,6 +176,45 @@ def tending():
     wait_for(lambda: not list(Path().glob("?/clone/*.dmpoints")))
 
 
+def catch_heal(lost):
+    """Stops the heal that is to make the file LOST, and returns its id."""
+    def find():
+        lost.unlink(missing_ok=True)
+        found = subprocess.run(["pgrep", "--parent", str(c.process.pid), "--full", "heal.* old$"],
+                               stdout=subprocess.PIPE, timeout=PATIENCE).stdout.split()
+        with contextlib.suppress(ProcessLookupError, IndexError):
+            os.kill(int(found[0]), signal.SIGSTOP)
+            caught.append(int(found[0]))
+        return caught
+
+    caught = []
+    wait_for(find)
+    return caught[0]
+
+
+def is_told_to_end(pid):
+    pending = re.search(r"ShdPnd:\s*(\w+)", Path(f"/proc/{pid}/status").read_text())[1]
+    return bool(int(pending, 16) >> signal.SIGTERM - 1 & 1)
+
+
+def giving_way():
+    """A call waits for a heal, which gives way the first time, and is left to finish the next."""
+    lost = next(Path().glob("?/old/*/kept.*.dmbackup"))
+    request = {"volume_id": "old", "range": {"required_bytes": 4 * MIB}}
+    for gives_way in True, False:
+        pid = catch_heal(lost)
+        future = c.begin("ControllerExpandVolume", **request)
+        if gives_way:
+            wait_for(lambda: is_told_to_end(pid))
+        else:
+            time.sleep(3)
+        assert is_told_to_end(pid) == gives_way and not future.done()
+        c.refuses("ABORTED", "ControllerExpandVolume", **request)
+        os.kill(pid, signal.SIGCONT)
+        assert future.result().capacity_bytes == 4 * MIB
+    wait_for(lost.exists)
+
+
 def silent_machines():
     """They could have the volume, so it is neither deleted nor made again.  Then one is healed."""
     pids = [int(Path(f"{leg.parts[0]}.pid").read_text()) for leg in files("a")]
@@ -189,7 +231,7 @@ def silent_machines():
 
 Path("host/etc/dmio").mkdir(parents=True)
 run("cp", "key.psk", "host/etc/dmio")
-slow = [] if SHORT else [tending, silent_machines]
+slow = [] if SHORT else [tending, giving_way, silent_machines]
 for case in [identity, bad_input, volumes, snapshots, exit_codes, damaged_snapshot, damaged_origin,
              *slow]:
     case()

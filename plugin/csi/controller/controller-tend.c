@@ -143,7 +143,7 @@ controller_tend (void *unused)
     for (guint i = 0; i < seen->all->volumes->len; i++) {
       const struct inventory_volume *v = seen->all->volumes->pdata[i];
       g_autoptr (Volumes) now = g_get_monotonic_time () > stale_at ? volumes_take () : NULL;
-      AUTO_CALL c = { .code = CALL_OK };
+      AUTO_CALL c = { .is_background = true };
 
       if (now != NULL && (v = inventory_volume (now->all, v->uuid)) == NULL)
         continue;
