@@ -26,6 +26,11 @@ def edit_secret(*lines):
         old.unlink()
 
 
+def publish(which):
+    with open("hosts", "r+", encoding="utf-8") as hosts:
+        hosts.write("".join(f"{node.ip} legs.test\n" for node in which).ljust(200))
+
+
 def end(process):
     process.kill()
     process.wait(PATIENCE)
@@ -61,8 +66,7 @@ class Node:
                               os.environ["LEG_PLUGIN"], f"dir={self.disk}", "keep-free=20%")
         wait_for(lambda: not self.probe("leg-alive"))
         nodes.append(self)
-        with open("hosts", "r+", encoding="utf-8") as hosts:
-            hosts.write("".join(f"{node.ip} legs.test\n" for node in nodes).ljust(200))
+        publish(nodes)
         self.start_guard()
 
     def start_guard(self):
@@ -199,14 +203,27 @@ def keys():
 
 def new_address():
     x.power_off()
-    guards_say("is not whole")
+    guards_say("have another ready for the rebuild")
     x.boot(21)
     guards_are_ready()
     assert x.ip in dmioctl("b", "status", "--json", "used")
     for node in y, z:
         node.power_off()
+    guards_say("the volume is lost")
     y.boot(22)
     z.boot(23)
+    run("dd", "if=/dev/zero", "of=b/used/later", "count=1", "conv=fsync")
+    guards_are_ready()
+
+
+def out_of_sight():
+    """That no listed node has a volume does not prove its deletion, so its device waits."""
+    empty = Node("empty", 29)
+    publish([empty])
+    os.kill(int(Path("b/run/dmio/used/pid").read_text()), signal.SIGKILL)
+    wait_for(lambda: "no leg server has it" in Path("b-agent.log").read_text())
+    empty.power_off()
+    publish(nodes)
     run("dd", "if=/dev/zero", "of=b/used/later", "count=1", "conv=fsync")
     guards_are_ready()
 
@@ -277,7 +294,7 @@ c.call("CreateVolume", **wish("used"))
 c.call("CreateVolume", **wish("unused", copies="2"))
 (stage(a, "unused") / "file").write_text("data")
 unstage(a, "unused")
-for case in (single_copy, move, keys, new_address, broken_disk, replacement, full_node,
-             taken_while_cut_off, data):
+for case in (single_copy, move, keys, new_address, out_of_sight, broken_disk, replacement,
+             full_node, taken_while_cut_off, data):
     print(case.__name__, flush=True)
     case()

@@ -70,9 +70,14 @@ is_protected (const struct volumes *seen, const struct inventory_volume *v)
 }
 
 static const char *
-describe_fault (const struct inventory_member *m)
+describe_fault (const struct inventory_volume *v, const struct inventory_member *m)
 {
-  if (m->place.machine == NULL || m->place.machine->survey == NULL)
+  const bool is_away = m->place.machine == NULL || m->place.machine->survey == NULL;
+
+  if (is_away && !inventory_can_serve (v, NULL))
+    return "does not answer, and too little is left for a rebuild; bring its nodes back, or else "
+           "the volume is lost, and belongs into guard.ignore";
+  if (is_away)
     return "does not answer; bring that node back, or have another ready for the rebuild";
   if (m->place.machine->survey->cannot_store)
     return "cannot be written; repair that disk, or replace the node";
@@ -94,7 +99,7 @@ check_member (struct verdict *j, const struct inventory_volume *v, const struct 
                    v->name, kind, at->address, host.guard_port);
   if (at == NULL || at == j->own || guard_of (j, at) != GUARD_NOT_READY)
     return refuse (&j->reason, "volume '%s' is not whole: its %s on %s %s", v->name, kind,
-                   at != NULL ? at->address : "an unknown node", describe_fault (m));
+                   at != NULL ? at->address : "an unknown node", describe_fault (v, m));
   g_hash_table_add (j->faulty, (void *)at);
   return true;
 }
