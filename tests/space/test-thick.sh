@@ -167,4 +167,14 @@ dmioctl create thin --size 4M legs/{a,b}.img
 dmioctl grow thin --size 8M
 [ "$(stat -c %b legs/a.img)" -lt 2048 ]
 dmioctl stop thin
-stop_named n s w e tight
+
+# Within keep-free=, a leg can still be written where it has its room, even if a trim has given some back.
+DMIO_SPACE_FS=ext4 small kept 48
+boot kept keep-free=20%
+dmioctl create trimmed --size 8M --thick "$(at kept)" "$(at n),witness" "$(at s),witness"
+ask trimmed "write 0 4096 1" "trim 1048576 1048576" flush
+fallocate -l "$(( $(df --output=avail -k kept | tail -n 1) - 8192 ))K" kept/.images
+ask trimmed "write 4194304 65536 2" flush "read 4194304 65536 2"
+ask trimmed "write 1048576 65536 2 ENOSPC"
+dmioctl stop trimmed
+stop_named n s w e tight kept
