@@ -226,6 +226,7 @@ has_told ()
 # has_warned EVENT...: of these, in the order of the alphabet, and of nothing else.
 has_warned ()
 {
+  events '.[] | select(.warning).message'
   [ "$(events 'map(select(.warning).event) | sort | join(" ")')" = "$*" ]
 }
 
