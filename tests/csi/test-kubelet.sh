@@ -67,8 +67,8 @@ keeps_writing
 bounded curl -sf "http://192.0.2.${number[$node]}:9728/metrics" | grep 'mirror="vol"' > /dev/null
 bounded curl -sf http://192.0.2.1:9729/metrics | grep 'dmio_machine_replicas.* 1'
 
-manifests --dry-run=server > /dev/null
-! manifests --dry-run=server --set legs.port=10810 || die "the port of running leg servers can be changed"
+manifests --dry-run=server --is-upgrade > /dev/null
+! manifests --dry-run=server --is-upgrade --set legs.port=10810 || die "the port can be changed"
 
 # A guard that cannot start with its settings is replaced after the next upgrade.
 manifests --set guard.resources.requests.cpu=1000 | kubectl apply -f -
