@@ -253,7 +253,8 @@ def replacement():
 
 
 def full_node():
-    nodes[0].leave(0)
+    """It has no copy of the unused volume, which would stay there and make the guards object."""
+    next(node for node in nodes if not (node.disk / "unused/leg.img").exists()).leave(0)
     run("dd", "if=/dev/urandom", "of=b/used/later", "bs=1M", "count=4", "conv=fsync")
     wait_for((Node("roomy", 41).disk / "used/log.img").exists)
     guards_are_ready(nodes[-1])
