@@ -246,6 +246,7 @@ plugin_tests = \
 	names/test-cluster-dead.sh \
 	names/test-blank-machine.sh \
 	names/test-calls.sh \
+	names/test-costs.sh \
 	names/test-drain.sh \
 	names/test-heal.sh \
 	names/test-drain-restart.sh \
@@ -772,6 +773,7 @@ EXTRA_DIST = \
 	lib/machines.sh \
 	lib/mirror.sh \
 	names/cluster.sh \
+	names/costs.py \
 	names/distant.py \
 	names/device.sh \
 	names/named.sh \

@@ -20,6 +20,7 @@
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
+#include "series.h"
 #include "volume/events.h"
 #include "volume/run.h"
 
@@ -3339,6 +3340,9 @@ const struct scripted_case scripted_cases[] = {
   CASE (takeover_costs_little),
   CASE (takeover_without_checksums_costs_little),
   CASE (dead_machine_costs_little),
+  CASE (steps_in_series_on_files),
+  CASE (steps_in_series_on_disks),
+  CASE (steps_in_series_on_machines),
   CASE (fragmented_leg_takes_few_round_trips),
   CASE (scattered_resync_shares_its_third),
   CASE (writes_cost_a_resync_no_flushes),

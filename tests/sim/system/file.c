@@ -47,12 +47,15 @@ struct file {
   unsigned int calls; /* that wait for the medium */
 };
 
+uint64_t sim_flush_latency;
+
 static struct file *files;
 
 void
 sim_files_reset (void)
 {
   files = NULL;
+  sim_flush_latency = 0;
 }
 
 struct sim_medium *
@@ -218,6 +221,8 @@ await_medium (struct file *f, unsigned int kind)
 
   f->calls++;
   sim_await_hang (m);
+  if (kind == SIM_FLUSHES && sim_flush_latency > 0)
+    sim_sleep (sim_flush_latency);
   if (kind == SIM_FLUSHES && sim_now < m->drive->fault.flushes_until)
     sim_block (NULL, m->drive->fault.flushes_until, "a long flush");
   if (sim_now < MAX (m->fault.slow_until, m->drive->fault.slow_until))

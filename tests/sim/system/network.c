@@ -30,6 +30,7 @@ struct listener {
 };
 
 unsigned int network_timeout, network_late;
+uint64_t network_latency;
 void (*network_gate) (const struct connection *c, const struct command *command);
 void (*network_before_send) (const struct command *command);
 
@@ -45,6 +46,7 @@ network_reset (void)
   memset (cut_until, 0, sizeof cut_until);
   connections = NULL;
   network_late = 0;
+  network_latency = 0;
   late_write_at = 0;
   network_gate = NULL;
   network_before_send = NULL;
@@ -78,6 +80,8 @@ is_cut (const struct connection *c)
 static bool
 travel (const struct connection *c)
 {
+  if (network_latency > 0)
+    sim_sleep (network_latency / 2);
   if (network_late > 0 && pick (0, 999) < network_late)
     sim_sleep (pick (0, 4000) * MSEC);
   else if (chance (30))

@@ -25,6 +25,9 @@
  */
 extern unsigned int network_timeout, network_late;
 
+/* The nanoseconds that are added to each round trip. */
+extern uint64_t network_latency;
+
 /* NULL, or called in the server when a request arrives; it may wait.  COMMAND is NULL for the
  * greeting.
  */

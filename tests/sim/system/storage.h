@@ -241,4 +241,7 @@ extern void sim_await_hang (struct sim_medium *m);
 extern const char *sim_left_open (const struct sim_process *process);
 extern void sim_files_reset (void);
 
+/* The nanoseconds that are added to each flush of a file or disk. */
+extern uint64_t sim_flush_latency;
+
 #endif /* DMIO_SIM_STORAGE_H */
