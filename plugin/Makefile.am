@@ -76,6 +76,11 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/announcements.h \
 	leg/accounting.c \
 	leg/accounting.h \
+	leg/connections/connection-answers.c \
+	leg/connections/connection-data.c \
+	leg/connections/connection-private.h \
+	leg/connections/connection.c \
+	leg/connections/connection.h \
 	leg/digests.c \
 	leg/directory.c \
 	leg/directory.h \
