@@ -49,6 +49,8 @@ libdmio_core_la_SOURCES = \
 	base/small-file.h \
 	base/worker.c \
 	base/worker.h \
+	block-device/batch.c \
+	block-device/batch.h \
 	block-device/block-device-extents.c \
 	block-device/block-device.c \
 	block-device/block-device.h \
@@ -112,6 +114,7 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/block-device-nbd.c \
 	block-device/nbd/block-device-nbd.h \
 	block-device/nbd/nbd-abilities.c \
+	block-device/nbd/nbd-batches.c \
 	block-device/nbd/nbd-bdev.h \
 	block-device/nbd/nbd-commands.c \
 	block-device/nbd/nbd-connect.c \
@@ -137,6 +140,7 @@ libdmio_core_la_SOURCES = \
 	dm-io/check-request.h \
 	dm-io/digests.c \
 	dm-io/digests.h \
+	dm-io/dm-io-batches.h \
 	dm-io/dm-io.c \
 	dm-io/kernel-api.c \
 	dm-io/open-bdev.c \
@@ -308,18 +312,23 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/repair/unverified.c \
 	dm-mirror/repair/unverified.h \
 	dm-sum/dm-sum.h \
+	dm-sum/sum-batch.c \
 	dm-sum/sum-cache.c \
 	dm-sum/sum-copies.c \
 	dm-sum/sum-digests.c \
 	dm-sum/sum-directory.c \
 	dm-sum/sum-entries.c \
+	dm-sum/sum-flush.c \
 	dm-sum/sum-format.c \
 	dm-sum/sum-format.h \
 	dm-sum/sum-io.c \
 	dm-sum/sum-journal.c \
+	dm-sum/sum-journal.h \
+	dm-sum/sum-leads.c \
 	dm-sum/sum-load.c \
 	dm-sum/sum-memory.c \
 	dm-sum/sum-private.h \
+	dm-sum/sum-replay.c \
 	dm-sum/sum-room.c \
 	dm-sum/sum-start.c \
 	dm-sum/sum-suspects.c \

@@ -77,6 +77,7 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/accounting.c \
 	leg/accounting.h \
 	leg/connections/connection-answers.c \
+	leg/connections/connection-batches.c \
 	leg/connections/connection-data.c \
 	leg/connections/connection-private.h \
 	leg/connections/connection.c \
@@ -87,6 +88,8 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/export.c \
 	leg/fence.c \
 	leg/fence.h \
+	leg/journal.c \
+	leg/journal.h \
 	leg/label-file.c \
 	leg/leg-private.h \
 	leg/leg.c \

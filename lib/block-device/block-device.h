@@ -28,6 +28,7 @@
 #include "block-device/term.h"
 #include "dm-io.h"
 
+struct bdev_batch;
 struct bdev_io;
 struct io_uring_sqe;
 struct open_file;
@@ -160,6 +161,8 @@ struct bdev_ops {
   int (*claim) (struct block_device *bdev, const struct term_claim *claim, char **error);
   /* Optional.  See bdev_set_mark. */
   int (*set_mark) (struct block_device *bdev, struct replica_mark mark);
+  /* Needed if takes_batches can be set.  See bdev_leg_beside. */
+  uint64_t (*leg_beside) (struct block_device *bdev);
   /* Optional.  See bdev_renew_cache_id. */
   void (*renew_cache_id) (struct block_device *bdev);
   /* Optional.  See bdev_welcome. */
@@ -260,6 +263,7 @@ struct block_device {
                                  * a flush resets it, the device fails if that server is back with another cache */
   bool has_met_other;           /* atomic: see bdev_has_met_other */
   bool has_met_member;          /* atomic, with that: it has the label of another member of this mirror */
+  bool takes_batches;           /* atomic: see bdev_takes_batches */
   bool outbid;                  /* atomic: see bdev_is_outbid */
   bool is_key_refused;          /* atomic: the last try to connect again has failed on the pre-shared key */
   bool cannot_connect;          /* atomic: the last try to make a further connection to its leg server has failed */
@@ -339,6 +343,10 @@ extern void bdev_fini (struct block_device *bdev);
 #define BDEV_DONE_SLOWLY 4097
 /* Only from bdev_run to dm-io: the thread was caught, and its deputy has taken over. */
 #define BDEV_CAUGHT 4098
+/* Only of an operation with a batch, and no failure of the device: any part of that may have been done, or none.  The
+ * parts have to be repeated one by one, which shows whether one fails.
+ */
+#define BDEV_REPEAT 4099
 
 /* One operation on one device. */
 struct bdev_io {
@@ -356,9 +364,14 @@ struct bdev_io {
    */
   void (*done) (struct bdev_io *io, int error);
   struct bdev_attendance *attendance; /* for bdev_start: NULL, or see poll-devices.h */
+  /* For bdev_start on a device that takes batches: NULL, or what a flush, or a write without flags of at most
+   * BATCH_MOST_WRITE bytes in one piece of memory, takes along.  The device resets it.
+   */
+  const struct bdev_batch *batch;
   /* The rest belongs to the device from bdev_start until done is called. */
   struct bdev_io *next;
   bool waiting, examines;
+  bool is_alone;                /* it shares its batch with no other */
   unsigned int stage, pending;
   int error;
 };
@@ -547,6 +560,22 @@ static inline int
 bdev_tell_checkpoint (struct block_device *bdev, uint64_t checkpoint, sector_t sectors)
 {
   return bdev->ops->set_mark (bdev, (struct replica_mark) { .checkpoint = checkpoint, .sectors = sectors });
+}
+
+/* True if it is claimed, and its leg server took batches (batch.h) when it was last connected to. */
+static inline bool
+bdev_takes_batches (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev->takes_batches, __ATOMIC_RELAXED);
+}
+
+/* If it is the log of a replica whose leg is open, too, and both take batches: the bdev_replica of that leg; else 0.
+ * Does not wait.
+ */
+static inline uint64_t
+bdev_leg_beside (struct block_device *bdev)
+{
+  return bdev_takes_batches (bdev) ? bdev->ops->leg_beside (bdev) : 0;
 }
 
 /* When (clock_since_boot) the last request was sent that its server has done; 0: none yet.  An idle one is probed. */

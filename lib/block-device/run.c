@@ -189,7 +189,7 @@ bdev_start (struct bdev_io *io)
 {
   io->examines = bdev_examining;
   io->next = NULL;
-  io->waiting = false;
+  io->waiting = io->is_alone = false;
   io->stage = io->pending = 0;
   io->error = 0;
   io->bdev->ops->start (io);

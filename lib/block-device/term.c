@@ -13,6 +13,7 @@
 
 #include <glib.h>
 
+#include "block-device/batch.h"
 #include "block-device/term.h"
 
 #define OWNER_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "-."
@@ -23,6 +24,10 @@
 #define SIZE " size="
 #define FREE " free="
 #define WANTED " wanted="
+#define RUN " run="
+#define FLUSHED " flushed="
+#define BATCH " batch="
+#define BYTES " bytes="
 
 void
 term_init (struct term *term, uint64_t highest, uint64_t id, const char *host)
@@ -142,11 +147,15 @@ term_describe (const struct term_report *report)
   g_autofree char *state = g_strdup_printf (MARK "%" PRIu64 CACHE "%" PRIu32, report->mark, report->cache);
   g_autofree char *space = g_strdup_printf (SIZE "%" PRIu64 FREE "%" PRIu64 WANTED "%" PRIu64, report->space.size,
                                             report->space.free, report->space.wanted);
+  g_autofree char *flushed = g_strdup_printf (RUN "%" PRIu64 FLUSHED "%" PRIu64, report->flushed.run,
+                                              report->flushed.position);
+  g_autofree char *batch = g_strdup_printf (BATCH "%u" BYTES "%" PRIu64, report->batch_writes, report->size);
   const bool has_label = report->replica.id != 0;
 
   return g_strconcat (DESCRIPTION, term, has_label ? " " : "", has_label ? label : "",
-                      report->mark != 0 ? state : "", report->space.size != 0 ? space : "", report->in_use ? IN_USE : "",
-                      NULL);
+                      report->mark != 0 ? state : "", report->space.size != 0 ? space : "",
+                      report->mark != 0 && report->flushed.position != 0 ? flushed : "",
+                      report->batch_writes != 0 ? batch : "", report->in_use ? IN_USE : "", NULL);
 }
 
 static uint64_t
@@ -173,6 +182,9 @@ term_parse_description (const char *text, struct term_report *report)
   report->mark = number_after (text, MARK);
   report->cache = number_after (text, CACHE);
   report->space = (struct bdev_space) { number_after (text, SIZE), number_after (text, FREE), number_after (text, WANTED), 0 };
+  report->flushed = (struct journal_position) { number_after (text, RUN), number_after (text, FLUSHED) };
+  report->batch_writes = MIN (number_after (text, BATCH), BATCH_MOST_WRITES);
+  report->size = number_after (text, BYTES);
   report->in_use = g_str_has_suffix (text, IN_USE);
   return words[0] != NULL && term_parse (words[0], &report->term);
 }

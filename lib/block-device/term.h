@@ -69,6 +69,11 @@ struct bdev_space {
   uint64_t used;                /* by the file, if that is not all that is not wanted; else 0 */
 };
 
+/* A position in the journal of the checksums, and the run that it belongs to: see batch.h. */
+struct journal_position {
+  uint64_t run, position;
+};
+
 /* What a leg server says of itself. */
 struct term_report {
   struct term term;             /* the one that it obeys */
@@ -77,6 +82,9 @@ struct term_report {
   uint64_t mark;                /* see bdev_mark; 0: an older release, which has neither that nor the next, nor digests */
   uint32_t cache;               /* see bdev_cache_id */
   struct bdev_space space;      /* only for a client without a term */
+  struct journal_position flushed; /* by the last batch that has named one; else 0 */
+  unsigned int batch_writes;    /* how many writes a batch may have; 0: this connection takes no batches, else */
+  uint64_t size;                /* this is the size of the export, in bytes */
 };
 /* The description of the export, to be freed with g_free; and back, false if it is not that of a leg server. */
 extern char *term_describe (const struct term_report *report);

@@ -46,6 +46,7 @@
 #include "block-device/file/ring.h"
 #include "block-device/sparse-zero.h"
 #include "dm-io/check-request.h"
+#include "dm-io/dm-io-batches.h"
 
 G_STATIC_ASSERT (DM_IO_MAX_REGIONS <= 64);
 
@@ -481,6 +482,18 @@ run_all_ways (struct job *job)
   sem_destroy (&job->finished);
 }
 
+static void
+run_job (struct job *job)
+{
+  if (!run_seated (job))
+    return;
+  job->ways &= ~(1U << BDEV_SEATED);
+  if ((job->ways & ~(1U << BDEV_COPY)) == 0)
+    run_copies (job);
+  else
+    run_all_ways (job);
+}
+
 /* Returns the error bits. */
 static unsigned long
 do_it_here (const struct dm_io_request *req, unsigned int num_regions,
@@ -489,13 +502,7 @@ do_it_here (const struct dm_io_request *req, unsigned int num_regions,
   struct job job;
 
   init_job (&job, req, num_regions, where);
-  if (!run_seated (&job))
-    return job.error_bits;
-  job.ways &= ~(1U << BDEV_SEATED);
-  if ((job.ways & ~(1U << BDEV_COPY)) == 0)
-    run_copies (&job);
-  else
-    run_all_ways (&job);
+  run_job (&job);
   return job.error_bits;
 }
 
@@ -652,6 +659,18 @@ complete_here (io_notify_fn fn, void *context, unsigned long error_bits)
 /*----------------------------------------------------------------------
  * The public functions
  */
+
+void
+dm_io_with_batches (const struct dm_io_request *request, unsigned int num_regions, const struct io_region *where,
+                    const struct bdev_batch *const *batches)
+{
+  struct job job;
+
+  init_job (&job, request, num_regions, where);
+  for (unsigned int i = 0; i < num_regions; i++)
+    job.parts[i].io.batch = batches[i];
+  run_job (&job);
+}
 
 int
 dm_io (const struct dm_io_request *request, unsigned int num_regions,

@@ -12,7 +12,6 @@
 #include <glib.h>
 
 #include "base/clock.h"
-#include "block-device/poll-devices.h"
 #include "dm-io/check-request.h"
 #include "dm-io/window.h"
 
@@ -134,6 +133,12 @@ window_uncache (struct block_device *bdev, uint64_t offset, uint64_t length)
 }
 
 static void
+window_renew_cache_id (struct block_device *bdev)
+{
+  bdev_renew_cache_id (window_of (bdev)->parent);
+}
+
+static void
 window_flush_again (struct block_device *bdev)
 {
   struct window *w = window_of (bdev);
@@ -161,6 +166,7 @@ static const struct bdev_ops window_ops = {
   .extents = window_extents,
   .uncache = window_uncache,
   .cache_id = window_cache_id,
+  .renew_cache_id = window_renew_cache_id,
   .close = window_close,
 };
 
@@ -193,59 +199,75 @@ window_enlarge (struct block_device *window, sector_t sectors)
     __atomic_store_n (&window->size, sectors * DM_IO_SECTOR_SIZE, __ATOMIC_RELAXED);
 }
 
-static void
-write_done (struct bdev_io *io, int error)
+struct io_region
+window_locate (const struct io_region *where)
 {
-  const struct window_write *write = (struct window_write *)io;
+  const struct window *w = window_of (where->bdev);
 
-  request_age_end (&io->bdev->age, io->generation);
-  request_age_end (&write->window->age, write->generation);
-  error = take_result (write->window, DM_IO_WRITE, error);
-  *write->request.results = (struct dm_io_result){ error, clock_now () - write->begun };
-  write->request.fn (error != 0, write->request.context);
-}
-
-/* A thread that examines one device may not write to another that has yet to be examined. */
-static bool
-is_attendable (const struct dm_io_request *request, const struct io_region *where)
-{
-  return where->bdev->ops == &window_ops && window_of (where->bdev)->parent->ops->attend != NULL &&
-         request->op == DM_IO_WRITE && request->flags == 0 && !bdev_examining &&
-         dm_io_check_region (request, where) == 0 && !window_is_stale (where->bdev);
+  return (struct io_region){ w->parent, w->start / DM_IO_SECTOR_SIZE + where->sector,
+                             where->count };
 }
 
 bool
-window_start_write (struct window_write *write, const struct dm_io_request *request,
-                    const struct io_region *where, uint64_t until)
+window_takes_batches (const struct block_device *bdev)
 {
-  struct block_device *bdev = where->bdev;
+  return bdev->ops == &window_ops && bdev_takes_batches (bdev->whole);
+}
 
-  if (!is_attendable (request, where))
+static void
+started_io_done (struct bdev_io *parents, int error)
+{
+  const struct window_io *io = (struct window_io *)parents;
+
+  request_age_end (&parents->bdev->age, parents->generation);
+  request_age_end (&io->window->age, io->generation);
+  error = take_result (io->window, parents->op, error == BDEV_REPEAT ? EIO : error);
+  *io->request.results = (struct dm_io_result){ error, clock_now () - io->begun };
+  io->request.fn (error != 0, io->request.context);
+}
+
+static bool
+can_start (const struct dm_io_request *request, const struct io_region *where, bool has_batch)
+{
+  if (where->bdev->ops != &window_ops || where->bdev->whole->ops->attend == NULL ||
+      request->flags != 0 || (request->op != DM_IO_WRITE && !has_batch))
     return false;
 
-  const struct window *w = window_of (bdev);
-  const struct io_region behind = { w->parent, w->start / DM_IO_SECTOR_SIZE + where->sector,
-                                    where->count };
-  struct bdev_attendance attendance;
+  const struct io_region behind = window_locate (where);
 
-  if (dm_io_check_region (request, &behind) != 0)
+  return dm_io_check_region (request, where) == 0 && dm_io_check_region (request, &behind) == 0 &&
+         !window_is_stale (where->bdev);
+}
+
+bool
+window_start (struct window_io *io, const struct dm_io_request *request,
+              const struct io_region *where, const struct bdev_batch *batch,
+              struct bdev_attendance *attendance)
+{
+  if (!can_start (request, where, batch != NULL))
     return false;
-  attendance.n = 0;
-  *write = (struct window_write){
-    .io = { .bdev = w->parent,
-            .op = DM_IO_WRITE,
+
+  const struct io_region behind = window_locate (where);
+  const bool was_examining = bdev_examining;
+
+  *io = (struct window_io){
+    .io = { .bdev = behind.bdev,
+            .op = request->op,
             .offset = behind.sector * DM_IO_SECTOR_SIZE,
             .length = behind.count * DM_IO_SECTOR_SIZE,
             .data = memory_begin (&request->mem),
-            .generation = request_age_begin (&w->parent->age),
-            .done = write_done,
-            .attendance = &attendance },
-    .window = bdev,
+            .generation = request_age_begin (&behind.bdev->age),
+            .done = started_io_done,
+            .attendance = attendance,
+            .batch = batch },
+    .window = where->bdev,
     .request = *request,
-    .generation = request_age_begin (&bdev->age),
+    .generation = request_age_begin (&where->bdev->age),
     .begun = clock_now (),
   };
-  bdev_start (&write->io);
-  bdev_attend (&attendance, until);
+  /* A thread that examines one device may not write to another that has yet to be examined. */
+  bdev_examining = false;
+  bdev_start (&io->io);
+  bdev_examining = was_examining;
   return true;
 }

@@ -16,7 +16,8 @@
 #ifndef DMIO_WINDOW_H
 #define DMIO_WINDOW_H
 
-#include "block-device/block-device.h"
+#include "block-device/batch.h"
+#include "block-device/poll-devices.h"
 
 /* A window on REGION, whose device must stay open until the window is closed with dm_bdev_close.
  * NULL: no memory.
@@ -26,8 +27,14 @@ extern struct block_device *window_open (const struct io_region *region);
 /* Grow to SECTORS of the parent, if that is more. */
 extern void window_enlarge (struct block_device *window, sector_t sectors);
 
-/* The memory of window_start_write, which alone uses the fields. */
-struct window_write {
+/* WHERE, a part of a window, on its parent. */
+extern struct io_region window_locate (const struct io_region *where);
+
+/* True if BDEV is a window, and its parent takes batches. */
+extern bool window_takes_batches (const struct block_device *bdev);
+
+/* The memory of window_start, which alone uses the fields. */
+struct window_io {
   struct bdev_io io;
   struct block_device *window;
   struct dm_io_request request;
@@ -35,15 +42,16 @@ struct window_write {
   uint64_t begun;
 };
 
-/* An asynchronous dm_io, with results, for a caller that is going to wait for it.  If it is a plain
- * write to a window on a server, it needs no worker: this thread sends it, and may wait for the
- * answer until UNTIL (clock_now).  Otherwise this does nothing and returns false.
+/* An asynchronous dm_io, with results, that needs no worker: this thread sends it.  That is for a
+ * window on a server, and a plain write or a flush with a BATCH.  Otherwise this does nothing and
+ * returns false.  BATCH and ATTENDANCE may be NULL: see struct bdev_io.
  *
- * The callback has to keep the rules of bdev_start.  WRITE must stay valid until the callback was
- * called and this function has returned.
+ * The callback has to keep the rules of bdev_start.  IO must stay valid until the callback was
+ * called and this function, and bdev_attend, have returned.
  */
-extern bool window_start_write (struct window_write *write, const struct dm_io_request *request,
-                                const struct io_region *where, uint64_t until);
+extern bool window_start (struct window_io *io, const struct dm_io_request *request,
+                          const struct io_region *where, const struct bdev_batch *batch,
+                          struct bdev_attendance *attendance);
 
 /* For the owner of PARENT, before it revives a device that may have lost writes, or was replaced.
  */

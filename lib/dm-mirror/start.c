@@ -32,7 +32,8 @@ struct findings {
   struct choice choice;
   const char *why_missing[DM_IO_MAX_REGIONS]; /* see struct dm_mirror_leg */
   bool sums_loaded;
-  uint64_t late; /* how long after the start writes of the last server may land (S5) */
+  unsigned long told_legs; /* see tell_legs */
+  uint64_t late;           /* how long after the start writes of the last server may land (S5) */
   struct {
     unsigned int source, leg;
     sector_t at;
@@ -225,19 +226,60 @@ is_blank (struct dm_mirror *m, unsigned int leg)
   return samples_count (region, region, mirror_sectors (m), NULL, &n) == 0 && n.with_data == 0;
 }
 
+/* The legs that the log has in sync after a start with those of IN_SYNC: if these are too few, it
+ * keeps the others (Q2).
+ */
+static unsigned long
+find_staying (const struct dm_mirror *m, const struct evidence *e, unsigned long in_sync)
+{
+  return mirror_count (m, in_sync) >= e->quorum ? in_sync :
+                                                  in_sync | evidence_legs (e, FACT_IN_SYNC);
+}
+
+/* Tell PAST which legs the journal has to be right for, and what their servers remember (E4). */
+static void
+tell_legs (struct dm_mirror *m, struct findings *f, unsigned long in_sync, struct dm_sum_past *past)
+{
+  const unsigned long kept = evidence_legs (&f->evidence, FACT_OPEN | FACT_KEPT_CACHE);
+
+  f->told_legs = find_staying (m, &f->evidence, in_sync);
+  FOR_EACH_LEG (i, f->told_legs) {
+    const struct term_report *said = kept & 1UL << i ? members_bdev (m, i)->leg_server : NULL;
+    const struct journal_position flushed =
+      said != NULL ? said->flushed : (struct journal_position){ 0 };
+
+    if (past->num_legs == 0)
+      past->flushed = flushed;
+    past->flushed.position =
+      flushed.run == past->flushed.run ? MIN (flushed.position, past->flushed.position) : 0;
+    past->legs[past->num_legs++] = said != NULL ? bdev_replica (members_bdev (m, i)) : 0;
+  }
+}
+
+/* IN_SYNC: the legs that are likely to be chosen. */
 static bool
-load_sums (struct dm_mirror *m, struct findings *f, struct choice_past chosen, char **error)
+load_sums (struct dm_mirror *m, struct findings *f, struct choice_past chosen,
+           unsigned long in_sync, char **error)
 {
   if (m->sums == NULL || f->sums_loaded)
     return true;
   f->sums_loaded = true;
 
-  const struct dm_sum_past past = { .lapsed = chosen.lapsed,
-                                    .none_stale = chosen.none_stale,
-                                    .degraded = m->options.degraded,
-                                    .recent = recent_blocks (m) };
+  struct dm_sum_past past = { .lapsed = chosen.lapsed,
+                              .none_stale = chosen.none_stale,
+                              .degraded = m->options.degraded,
+                              .recent = recent_blocks (m) };
 
+  tell_legs (m, f, in_sync, &past);
   return dm_sum_load (m->sums, m->options.integrity, &past, error);
+}
+
+/* The same for a question, before the legs are chosen. */
+static bool
+load_sums_early (struct dm_mirror *m, struct findings *f, const struct question *q, char **error)
+{
+  return load_sums (
+    m, f, q->past, evidence_legs (&f->evidence, FACT_IN_SYNC | FACT_OPEN | FACT_KEPT_CACHE), error);
 }
 
 static bool
@@ -285,7 +327,7 @@ take_samples (struct dm_mirror *m, struct findings *f, const struct question *q,
   unsigned long right = 0;
 
   if (r > 0 && has_sums (m)) {
-    if (!load_sums (m, f, q->past, error))
+    if (!load_sums_early (m, f, q, error))
       return false;
     r = find_decisive_sample (m, q->source, q->leg, &f->sampled.at, &right);
   }
@@ -375,7 +417,7 @@ answer (struct dm_mirror *m, struct findings *f, const struct question *q, char 
     e->legs[q->leg].is_blank = is_blank (m, q->leg) ? ANSWER_YES : ANSWER_NO;
     break;
   case ASK_SUMS:
-    if (has_sums (m) && !load_sums (m, f, q->past, error))
+    if (has_sums (m) && !load_sums_early (m, f, q, error))
       return false;
     e->sums_decide =
       has_sums (m) && verify_decides_all (m) && dm_sum_is_exact (m->sums) ? ANSWER_YES : ANSWER_NO;
@@ -577,6 +619,14 @@ check_recent (struct dm_mirror *m, const struct findings *f)
     dm_sum_forget_recent (m->sums);
 }
 
+/* So may a leg whose lead was not asked for. */
+static void
+check_leads (struct dm_mirror *m, const struct findings *f)
+{
+  if (f->sums_loaded && find_staying (m, &f->evidence, f->choice.in_sync) & ~f->told_legs)
+    dm_sum_forget_legs (m->sums);
+}
+
 /* Record the cache ids of the legs.  The log keeps the old id of a lost cache until the legs are
  * reconciled, in case of another crash.  A leg that left at an orderly stop, or has never been
  * written, has nothing in its cache that its medium lacks.
@@ -618,7 +668,7 @@ take_over (struct dm_mirror *m, const struct findings *f)
 static bool
 start_log (struct dm_mirror *m, struct findings *f, char **error)
 {
-  if (!load_sums (m, f, f->choice.past, error))
+  if (!load_sums (m, f, f->choice.past, f->choice.in_sync, error))
     return false;
   if (m->sums != NULL)
     dm_sum_start (m->sums);
@@ -660,6 +710,7 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
     return false;
   m->current_at_start = f->choice.current;
   check_recent (m, f);
+  check_leads (m, f);
   if (!start_log (m, f, error))
     return false;
   FOR_EACH_LEG (i, members_all (m))

@@ -25,6 +25,8 @@
 
 #include <glib.h>
 
+#include "block-device/batch.h"
+#include "block-device/term.h"
 #include "dm-io.h"
 #include "dm-log/dm-log.h"
 
@@ -104,6 +106,10 @@ struct dm_sum_past {
   bool degraded;   /* start even if no copy is up to date while one cannot be read */
   /* A block-list.h of all that was written since checksums were last made durable (E7); or NULL. */
   const GArray *recent;
+  /* The bdev_replica of each leg that stays in sync, or 0 for a leg that has none or is absent. */
+  unsigned int num_legs;
+  uint64_t legs[DM_IO_MAX_REGIONS];
+  struct journal_position flushed; /* what their servers say that all of them have flushed; or 0 */
 };
 
 /* Read the copies; they stay valid as they are.  ON: the mirror is to have checksums.  False with a
@@ -113,6 +119,8 @@ extern bool dm_sum_load (struct dm_sum *sums, bool on, const struct dm_sum_past 
                          char **error);
 /* Before dm_sum_start: a leg will be read that may have had writes outside the recent set. */
 extern void dm_sum_forget_recent (struct dm_sum *sums);
+/* Before dm_sum_start: a leg stays in sync that dm_sum_load was not told of. */
+extern void dm_sum_forget_legs (struct dm_sum *sums);
 /* Call this after dm_sum_load, just before dm_log_start. */
 extern void dm_sum_start (struct dm_sum *sums);
 /* Call this when dm_log_start has succeeded.  From then on the copies are not up to date for an
@@ -186,7 +194,8 @@ extern void dm_sum_doubt (struct dm_sum *sums);
 extern bool dm_sum_was_doubted (struct dm_sum *sums, uint64_t block);
 /* Grows whenever a copy fails, or the other copies have made up for that.  SUMS may be NULL. */
 extern uint64_t dm_sum_version (struct dm_sum *sums);
-/* True if the start has found a journal with every write that a leg may have.  SUMS may be NULL. */
+/* True if the start has found a journal with every write that a leg in sync may have.  SUMS may be
+ * NULL. */
 extern bool dm_sum_was_kept (const struct dm_sum *sums);
 /* True if no checksum has had to be doubted since the last server began to write. */
 extern bool dm_sum_is_exact (struct dm_sum *sums);
@@ -218,10 +227,33 @@ extern void dm_sum_fill_again (struct dm_sum *sums);
  * Writes and flushes.  They return 0, or -EIO if no copy can be written.
  */
 
+/* The legs of a write or flush, by their slots.  A leg on a machine can take the journal along to
+ * the copy beside it, in a batch, so that it need not wait for that (E4).
+ */
+struct dm_sum_legs {
+  /* The caller sets these, and batched to 0. */
+  unsigned long set;
+  struct block_device *bdevs[DM_IO_MAX_REGIONS];
+  bool may_batch;        /* the request fits into a batch */
+  unsigned long in_sync; /* of a flush: those legs, unless one may have lost a write; else 0 */
+  uint32_t caches[DM_IO_MAX_REGIONS]; /* of those: the cache id that the log has */
+
+  /* These legs must not get the request without their batches, until dm_sum_write_leads. */
+  unsigned long batched;
+  const struct bdev_batch *batches[DM_IO_MAX_REGIONS];
+  unsigned long stored; /* the copies that have got theirs */
+};
+
+/* Call this when the legs have answered, or will not be asked: those in DONE have succeeded with
+ * their batches.  No leg is batched afterwards.  Does not wait.
+ */
+extern void dm_sum_end_batches (struct dm_sum *sums, struct dm_sum_legs *legs, unsigned long done);
+
 /* The caller sets the runs, which may be empty, and keeps them until the end. */
 struct dm_sum_write {
   struct dm_sum_run runs[3]; /* a block that is written in part; whole ones; another in part */
   bool is_missed;            /* by a leg; it can also be set before the end */
+  struct dm_sum_legs *legs;  /* NULL: it may go to any, and has no batches */
 
   GList link;
   uint64_t ticket, position;
@@ -242,17 +274,24 @@ enum dm_sum_outcome {
 extern int dm_sum_begin_write (struct dm_sum *sums, struct dm_sum_write *write);
 extern int dm_sum_end_write (struct dm_sum *sums, struct dm_sum_write *write,
                              enum dm_sum_outcome outcome);
+/* In between, and after dm_sum_end_batches: afterwards its legs may be written without batches. */
+extern int dm_sum_write_leads (struct dm_sum *sums, struct dm_sum_write *write);
 
 /* Call these around a flush of the legs, so that all devices work at once.  FLUSHED: it has
- * succeeded on all legs in sync.
+ * succeeded on all legs in sync.  LEGS may be NULL; else it stays until the end.
  */
 struct dm_sum_flush {
   uint64_t ticket, position, changes, forced;
   struct sum_transfer *transfer;
   unsigned long sharing; /* copies that share a disk, and its flush, with a leg */
   uint64_t disk_tickets[DM_IO_MAX_REGIONS]; /* of those: see bdev_flush_ticket */
+  struct dm_sum_legs *legs;
+  unsigned long batched; /* copies that are flushed by the batch of a leg */
+  unsigned long told; /* of those, the ones whose legs are told the position; or 0 if not all legs
+                         in sync are */
 };
-extern void dm_sum_begin_flush (struct dm_sum *sums, struct dm_sum_flush *flush);
+extern void dm_sum_begin_flush (struct dm_sum *sums, struct dm_sum_flush *flush,
+                                struct dm_sum_legs *legs);
 extern int dm_sum_end_flush (struct dm_sum *sums, struct dm_sum_flush *flush, bool flushed);
 /* Flush only the checksums. */
 extern int dm_sum_flush (struct dm_sum *sums);

@@ -65,9 +65,10 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
 {
   struct sum_copy *c = &s->copies[copy];
   struct io_region region = c->region;
+  const bool is_in_use = sum_usable (s) & 1UL << copy; /* then its journal is in the old cache */
   /* As if the copy were opened again: an old error does not count. */
-  const bool again = region.bdev != NULL && !(sum_usable (s) & 1UL << copy) &&
-                     (c->held_open || s->failing & 1UL << copy);
+  const bool again =
+    region.bdev != NULL && !is_in_use && (c->held_open || s->failing & 1UL << copy);
 
   c->held_open = false;
   sum_begin_use (s, c);
@@ -75,7 +76,9 @@ sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, char **error
     bdev_flush_again (region.bdev);
   const int r =
     s->store.open (s->store.context, sum_location (s, c), pages * SUM_PAGE_SECTORS, &region, error);
-  const uint64_t cache = r == 0 ? bdev_cache_id (region.bdev) : c->cache;
+  if (r == 0 && !is_in_use)
+    bdev_renew_cache_id (region.bdev);
+  const uint64_t cache = r == 0 && !is_in_use ? bdev_cache_id (region.bdev) : c->cache;
   sum_end_use (s, c);
   c->region = region;
   c->cache = cache;
@@ -96,7 +99,7 @@ prepare (struct dm_sum *s, unsigned int copy)
     sum_fail_copy (s, copy, error);
     return false;
   }
-  s->copies[copy].journal_at = s->copies[copy].journal_version = 0;
+  s->copies[copy].journal_at = s->copies[copy].journal_end = s->copies[copy].journal_version = 0;
   sum_reserve_duplicate (s, copy);
   return true;
 }
@@ -482,7 +485,8 @@ sync_if_needed (struct dm_sum *s)
 {
   if (s->current != 0 && sum_usable (s) == 0)
     revive (s);
-  return sum_usable (s) != 0 && (!sum_is_ready (s) || sum_is_crowded (s) || s->repairs) &&
+  return sum_usable (s) != 0 &&
+         (!sum_is_ready (s) || sum_is_crowded (s) || s->repairs || sum_leads_are_outdated (s)) &&
          sum_sync (s) && sum_is_ready (s);
 }
 

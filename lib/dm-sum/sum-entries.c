@@ -245,6 +245,17 @@ dm_sum_forget_recent (struct dm_sum *s)
 }
 
 void
+dm_sum_forget_legs (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  if (s->relies_on_legs) {
+    s->was_kept = s->defers = false;
+    sum_doubt_dirty (s, false);
+  }
+  pthread_mutex_unlock (&s->lock);
+}
+
+void
 sum_weaken_dirty (struct dm_sum *s)
 {
   for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) * s->chunk < s->blocks; i++) {

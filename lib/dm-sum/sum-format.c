@@ -35,7 +35,8 @@ static const struct {
   FIELD (18, cache),         FIELD (19, alone),
   FIELD (20, journal_seed),  FIELD (21, head),
   FIELD (22, lapsed),        FIELD (23, none_stale),
-  FIELD (24, synced),
+  FIELD (24, synced),        FIELD (25, leg),
+  FIELD (26, leg_cache),     FIELD (27, legs),
 };
 
 static const char magic[8] = { 'D', 'M', 'I', 'O', ' ', 'S', 'U', 'M' };

@@ -89,13 +89,16 @@ struct sum_header {
   uint64_t weak_below, earlier_below; /* records of runs below these have at most that trust */
   uint64_t journal_pages;             /* how much of its room this run uses */
   uint64_t tail;                      /* the position from which on it has to be replayed */
-  uint64_t cache;                     /* bdev_cache_id, if this copy is the lead (sum-journal.c) */
-  uint64_t journal_seed;              /* random for each run: added to the sequences there */
-  uint64_t alone;                     /* see dm_sum_note_alone */
-  uint64_t head;                      /* the journal is durable at least up to here */
-  uint64_t lapsed;                    /* a copy with one of the tokens may lack these tables */
-  uint64_t none_stale;                /* see dm_sum_none_was_stale */
-  uint64_t synced;                    /* the tables have all writes that began before here */
+  uint64_t cache;        /* bdev_cache_id, if this copy is the only lead (sum-leads.c) */
+  uint64_t journal_seed; /* random for each run: added to the sequences there */
+  uint64_t alone;        /* see dm_sum_note_alone */
+  uint64_t head;         /* the journal is durable at least up to here */
+  uint64_t lapsed;       /* a copy with one of the tokens may lack these tables */
+  uint64_t none_stale;   /* see dm_sum_none_was_stale */
+  uint64_t synced;       /* the tables have all writes that began before here */
+  uint64_t leg,
+    leg_cache;   /* if it is the lead of the leg with this bdev_replica: its own bdev_cache_id, */
+  uint64_t legs; /* and the sum of the ids of all legs with leads */
 };
 
 /* PAGE has SUM_PAGE bytes.  UUID is that of the log.  Decoding returns false if it is no header, or

@@ -77,6 +77,7 @@ sum_drop_copies (struct dm_sum *s, unsigned long copies)
   s->current &= ~copies;
   s->failing &= ~copies;
   s->lead &= ~copies;
+  s->former_leads &= ~copies;
   pthread_cond_broadcast (&s->idle);
 }
 
@@ -331,6 +332,8 @@ struct part {
   unsigned int copy;
   struct io_region where;
   void *data;
+  struct sum_batch *batch; /* or NULL */
+  struct window_io io;
   bool ended;                 /* atomic */
   bool counted;               /* it is no user of its copy any more */
   struct dm_io_result result; /* once it has ended */
@@ -341,7 +344,6 @@ struct sum_transfer {
   unsigned int flags;
   unsigned char *buffer;
   GArray *parts;
-  struct window_write lone;  /* for the only part */
   unsigned long *full;       /* see sum_transfer_excuse; or NULL */
   sem_t ended;               /* posted by each part */
   unsigned int unfinished;   /* posts that are still to come */
@@ -364,6 +366,8 @@ sum_transfer_new (enum dm_io_op op, unsigned int flags, size_t pages)
 static void
 free_transfer (struct sum_transfer *t)
 {
+  for (unsigned int i = 0; i < t->parts->len; i++)
+    g_free (g_array_index (t->parts, struct part, i).batch);
   sem_destroy (&t->ended);
   g_array_unref (t->parts);
   g_free (t->buffer);
@@ -392,6 +396,13 @@ sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned long copies
 }
 
 void
+sum_transfer_add_batch (struct dm_sum *s, struct sum_transfer *t, struct sum_batch *batch)
+{
+  sum_transfer_add (s, t, 1UL << batch->copy, 0, 0, 0);
+  g_array_index (t->parts, struct part, t->parts->len - 1).batch = batch;
+}
+
+void
 sum_transfer_excuse (struct sum_transfer *t, unsigned long *full)
 {
   t->full = full;
@@ -408,24 +419,55 @@ part_ended (unsigned long error, void *context)
   sem_post (&t->ended);
 }
 
+/* Small writes to a server that takes batches share them. */
+static const struct bdev_batch *
+batch_of (const struct part *part)
+{
+  static const struct bdev_batch empty;
+
+  if (part->batch != NULL)
+    return &part->batch->batch;
+  return part->transfer->op == DM_IO_WRITE && window_takes_batches (part->where.bdev) &&
+             part->where.count <= BATCH_MOST_WRITE / DM_IO_SECTOR_SIZE ?
+           &empty :
+           NULL;
+}
+
+static void
+start_part (struct part *part, struct bdev_attendance *attendance)
+{
+  const struct sum_transfer *t = part->transfer;
+  struct dm_io_request request =
+    make_request (t->op, t->flags, &part->where, part->data, &part->result);
+
+  request.fn = part_ended;
+  request.context = part;
+  if (window_start (&part->io, &request, &part->where, batch_of (part), attendance))
+    return;
+  if (part->batch != NULL) { /* the window is stale */
+    part->result.error = EIO;
+    part_ended (1, part);
+    return;
+  }
+
+  const int r = dm_io (&request, 1, &part->where, NULL);
+  g_assert (r == 0);
+}
+
+/* A thread that is going to wait for writes to servers reads the answers itself, for a while. */
 static void
 start_transfer (struct dm_sum *s, struct sum_transfer *t)
 {
+  struct bdev_attendance attendance;
+
+  attendance.n = 0;
   t->unfinished = t->parts->len;
   pthread_mutex_unlock (&s->lock);
-  for (unsigned int i = 0; i < t->parts->len; i++) {
-    struct part *part = &g_array_index (t->parts, struct part, i);
-    struct dm_io_request request =
-      make_request (t->op, t->flags, &part->where, part->data, &part->result);
-
-    request.fn = part_ended;
-    request.context = part;
-    if (t->parts->len == 1 &&
-        window_start_write (&t->lone, &request, &part->where, clock_now () + NOTICE_NSEC))
-      continue;
-    const int r = dm_io (&request, 1, &part->where, NULL);
-    g_assert (r == 0);
-  }
+  for (unsigned int i = 0; i < t->parts->len; i++)
+    start_part (&g_array_index (t->parts, struct part, i),
+                t->op == DM_IO_WRITE ? &attendance : NULL);
+  if (attendance.n > 0)
+    bdev_attend (&attendance, clock_now () + NOTICE_NSEC);
   pthread_mutex_lock (&s->lock);
 }
 
@@ -459,6 +501,8 @@ count_parts (struct dm_sum *s, struct sum_transfer *t, bool abandoned)
     else if (!part->counted) {
       part->counted = true;
       end_request (&s->copies[part->copy], t->op, t->flags);
+      if (part->batch != NULL && part->result.error == 0)
+        sum_note_stored (s, part->batch);
       if (abandoned || !fails_copy (part->where.bdev, t->op, part->result.error))
         continue;
       if (t->full != NULL && bdev_lacks_room (part->result.error) && part->where.bdev->may_fill)
@@ -552,15 +596,21 @@ sum_find_rolled_back (struct dm_sum *s, unsigned long copies)
   return found;
 }
 
+void
+sum_start_flush_with (struct dm_sum *s, struct sum_transfer *t, unsigned long copies)
+{
+  FOR_EACH_COPY (i, copies)
+    s->copies[i].unflushed = false;
+  sum_transfer_add (s, t, copies, 0, 0, 0);
+  start_transfer (s, t);
+}
+
 struct sum_transfer *
 sum_start_flush (struct dm_sum *s, unsigned long copies)
 {
   struct sum_transfer *t = sum_transfer_new (DM_IO_FLUSH, 0, 0);
 
-  FOR_EACH_COPY (i, copies)
-    s->copies[i].unflushed = false;
-  sum_transfer_add (s, t, copies, 0, 0, 0);
-  start_transfer (s, t);
+  sum_start_flush_with (s, t, copies);
   return t;
 }
 

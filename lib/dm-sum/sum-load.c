@@ -6,10 +6,10 @@
 /* What a start believes of the copies of the checksums (E3, E4).
  *
  * The copies that have the log's token are up to date, and their journal is replayed.  The
- * checksums of blocks that may have been written lately are in doubt (E7), unless the lead copy has
- * kept its cache and its journal was certain.  Checksums that may have missed writes (lapsed), as
- * when no copy is up to date, are still evidence, but weak (E6).  Then a new run begins, with a new
- * token.
+ * checksums of blocks that may have been written lately are in doubt (E7), unless the leads have
+ * kept their caches and the journal was certain.  Checksums that may have missed writes (lapsed),
+ * as when no copy is up to date, are still evidence, but weak (E6).  Then a new run begins, with a
+ * new token.
  */
 
 #include <config.h>
@@ -180,7 +180,7 @@ weaken_all (struct dm_sum *s)
   s->exact = false;
 }
 
-/* Returns the lead, if it has kept its cache. */
+/* Returns the leads that have kept their caches. */
 static unsigned long
 take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
              const struct sum_header *header)
@@ -200,11 +200,60 @@ take_copies (struct dm_sum *s, const struct found *f, unsigned long copies,
       sum_report_damage (s, i);
     if (sum_open_copy (s, i, c->base + sum_end_at (s->blocks), &error) < 0)
       sum_fail_copy (s, i, error);
-    if (h->cache != 0 && h->cache == c->cache && h->journal_seed == header->journal_seed &&
-        !is_short)
-      kept = 1UL << i;
+    if (c->cache != 0 && c->cache == (h->leg != 0 ? h->leg_cache : h->cache) &&
+        h->journal_seed == header->journal_seed && !is_short)
+      kept |= 1UL << i;
   }
   return kept;
+}
+
+/* True if the KEPT leads have every write of any leg: one has led for all, or all pairs are there.
+ */
+static bool
+lead_all_legs (const struct found *f, unsigned long kept)
+{
+  FOR_EACH_COPY (i, kept) {
+    uint64_t legs = 0;
+
+    FOR_EACH_COPY (k, kept)
+      legs += f->headers[k].legs == f->headers[i].legs ? f->headers[k].leg : 0;
+    if (legs == f->headers[i].legs)
+      return true;
+  }
+  return false;
+}
+
+/* True if each leg that stays in sync was paired with one of the KEPT leads. */
+static bool
+lead_legs_in_sync (const struct found *f, unsigned long kept, const struct dm_sum_past *past)
+{
+  unsigned int found = 0;
+
+  for (unsigned int leg = 0; leg < past->num_legs; leg++) {
+    bool has_lead = false;
+
+    FOR_EACH_COPY (i, past->legs[leg] != 0 ? kept : 0)
+      has_lead = has_lead || f->headers[i].leg == past->legs[leg];
+    found += has_lead;
+  }
+  return found > 0 && found == past->num_legs;
+}
+
+/* Returns the trust that is left to the checksums of dirty chunks. */
+static enum dm_sum_trust
+replay (struct dm_sum *s, const struct found *f, unsigned long kept,
+        const struct sum_header *header, const struct dm_sum_past *past)
+{
+  struct sum_replay *r = sum_replay_read (s, header, &kept);
+  const bool has_all = sum_replay_has_memory (r) || lead_all_legs (f, kept);
+  const bool has_own = lead_legs_in_sync (f, kept, past);
+  const uint64_t flushed =
+    has_own && past->flushed.run == header->journal_seed ? past->flushed.position : 0;
+  const enum dm_sum_trust left = sum_replay_run (s, r, has_all || has_own, flushed, replay_change);
+
+  s->was_kept = left == DM_SUM_SURE;
+  s->relies_on_legs = has_own && (!has_all || flushed != 0);
+  return left;
 }
 
 /* A copy that has failed during the last sync, as when a takeover fenced it, can still have the
@@ -244,7 +293,7 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
   s->zeroes_lapsed = past->lapsed;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
   s->defers = past->recent != NULL && !past->lapsed;
-  const enum dm_sum_trust left = sum_journal_replay (s, header, kept, replay_change);
+  const enum dm_sum_trust left = replay (s, f, kept, header, past);
 
   if (past->lapsed)
     sum_directory_forget_zeroes (s);

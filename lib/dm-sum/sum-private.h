@@ -10,12 +10,16 @@
  * sum-directory.c  which pages of the table are stored, and which are zero
  * sum-room.c       room in a file system that is full
  * sum-cache.c      pages of the table in memory
+ * sum-batch.c      the records of the journal that a copy lacks, for a batch
  * sum-journal.c    changes that the tables of the copies may not have yet
+ * sum-leads.c      which copies get the journal before a leg is written
+ * sum-replay.c     reads the journal
  * sum-entries.c    gets and sets checksums
  * sum-sync.c       makes the tables durable; headers and tokens
  * sum-digests.c    which pages a copy that returns has already
  * sum-copies.c     opens copies, and fills new ones
- * sum-write.c      writes and flushes of the volume
+ * sum-flush.c      flushes of the volume
+ * sum-write.c      writes of the volume
  * sum-verify.c     the scrub of the copies
  * sum-memory.c     the journal in the memory of the host
  * sum-upgrade.c    version 1 becomes version 2
@@ -85,6 +89,8 @@ struct sum_copy {
   bool journal_busy;        /* a thread is writing its journal */
   uint64_t journal_version; /* the version of the journal that it has */
   uint64_t journal_at;      /* the first record of which it lacks something */
+  uint64_t journal_end;     /* batches have given it whole pages up to this record */
+  uint64_t leg;             /* if it is the lead of one leg: the bdev_replica of that; else 0 */
 };
 
 /* A position is 64 times the number of a record, counted from the start of the run, plus a word. */
@@ -94,6 +100,7 @@ struct sum_journal {
   uint64_t open[SUM_WORDS]; /* the record of head */
   uint64_t tail, head;
   uint64_t version; /* counts changes of what is to be stored */
+  uint64_t batches; /* counts those that were made: it is their version */
   bool live;        /* the headers are of this run, so it may be stored */
   bool overflowed;  /* a change has found no room */
 
@@ -134,9 +141,10 @@ struct dm_sum {
   bool none_stale;        /* see dm_sum_none_was_stale */
   bool token_is_stale;    /* a lapse was of a copy, not only of room in the journal */
   bool was_kept;          /* see dm_sum_was_kept; does not change after the start */
-  bool has_headers;       /* this process has written them */
-  bool proving;           /* a copy that has failed is being asked for its header: readers wait */
-  bool weakened;          /* by sum_weaken_dirty, in chunks that may still lack checksums */
+  bool relies_on_legs; /* the start has trusted the journal only for the legs that it was told of */
+  bool has_headers;    /* this process has written them */
+  bool proving;        /* a copy that has failed is being asked for its header: readers wait */
+  bool weakened;       /* by sum_weaken_dirty, in chunks that may still lack checksums */
 
   struct sum_copy copies[SUM_MAX_COPIES];
   unsigned long written;  /* those in current, and at most one that is being filled */
@@ -145,7 +153,10 @@ struct dm_sum {
                            * when a sync has succeeded on another copy (E5). */
   unsigned long headless; /* of those in current, one that has no header yet */
   unsigned long opening;  /* copies that are open, and may be about to be used */
-  unsigned long lead;     /* the current copy whose journal each write enters first */
+  unsigned long lead;     /* current copies whose journals writes enter first: see sum-leads.c */
+  unsigned long former_leads; /* they do so, too, until the headers have changed */
+  bool has_pairs;             /* each lead is that of the leg beside it; else there is only one */
+  bool are_leads_changing;    /* the headers may still name other leads */
   /* How often copies that have the token may have missed something, and for how many of these a
    * sync has made up.  Writes wait while they differ.
    */
@@ -200,6 +211,25 @@ struct dm_sum {
   bool has_dropped;           /* some unstored pages were forgotten */
   uint64_t unstored_retry_at; /* clock_now */
 };
+
+/* Records of the journal on their way to a copy. */
+struct sum_batch {
+  struct bdev_batch batch;
+  unsigned int copy;
+  uint64_t version, at, end; /* the copy's journal_ fields when it has got them */
+  unsigned char records[];
+};
+
+/* The copy has got B.  It has had a user since B was made. */
+static inline void
+sum_note_stored (struct dm_sum *s, const struct sum_batch *b)
+{
+  struct sum_copy *c = &s->copies[b->copy];
+
+  c->journal_version = MAX (c->journal_version, b->version);
+  c->journal_at = MAX (c->journal_at, b->at);
+  c->journal_end = MAX (c->journal_end, b->end);
+}
 
 static inline unsigned long
 sum_usable (const struct dm_sum *s)
@@ -317,6 +347,9 @@ extern struct sum_transfer *sum_transfer_new (enum dm_io_op op, unsigned int fla
 extern unsigned char *sum_transfer_page (struct sum_transfer *t, size_t page);
 extern void sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned long copies,
                               uint64_t at, size_t from, size_t n);
+/* Add a request without data for the copy of BATCH, which takes that along.  T frees it. */
+extern void sum_transfer_add_batch (struct dm_sum *s, struct sum_transfer *t,
+                                    struct sum_batch *batch);
 /* Copies whose file system is full do not fail, but are added to *FULL by sum_transfer_end. */
 extern void sum_transfer_excuse (struct sum_transfer *t, unsigned long *full);
 /* I/O.  Wait for a flush that has begun, and free T.  Each request has then succeeded, or its copy
@@ -327,8 +360,9 @@ extern void sum_transfer_end (struct dm_sum *s, struct sum_transfer *t);
 extern void sum_transfer_run (struct dm_sum *s, struct sum_transfer *t);
 /* I/O.  Those of COPIES that have a valid header, but not the one that they were last given. */
 extern unsigned long sum_find_rolled_back (struct dm_sum *s, unsigned long copies);
-/* I/O.  Begin to flush these copies. */
+/* I/O.  Begin to flush these copies; the second adds them to T, which has flushes with batches. */
 extern struct sum_transfer *sum_start_flush (struct dm_sum *s, unsigned long copies);
+extern void sum_start_flush_with (struct dm_sum *s, struct sum_transfer *t, unsigned long copies);
 /* Free the abandoned transfers that have ended.  With WAIT, which does I/O, free all. */
 extern void sum_reap (struct dm_sum *s, bool wait);
 
@@ -434,6 +468,21 @@ extern void sum_forget_pages (struct dm_sum *s);
 extern void sum_keep_only_cached (struct dm_sum *s);
 
 /*----------------------------------------------------------------------
+ * sum-batch.c.  A copy whose server takes batches gets the journal in no other way.
+ */
+
+extern bool sum_takes_batches (const struct dm_sum *s, unsigned int copy);
+/* True if it does, and one batch can have all that it lacks. */
+extern bool sum_fits_batch (const struct dm_sum *s, unsigned int copy);
+/* The next records that it lacks, to be freed with g_free.  The head has to be sealed. */
+extern struct sum_batch *sum_batch_new (struct dm_sum *s, unsigned int copy);
+/* Give a LEG the batch for this copy.  NULL if the copy's own connections would not be used. */
+extern struct sum_batch *sum_batch_for_leg (struct dm_sum *s, unsigned int copy,
+                                            struct dm_sum_legs *legs, unsigned int leg);
+/* See dm_sum_end_batches. */
+extern void sum_end_batches (struct dm_sum *s, struct dm_sum_legs *legs, unsigned long done);
+
+/*----------------------------------------------------------------------
  * sum-journal.c
  */
 
@@ -459,24 +508,65 @@ extern uint64_t sum_journal_size (const struct dm_sum *s);
 /* The position before which all writes have ended; and that before which they are also flushed. */
 extern uint64_t sum_journal_ended (const struct dm_sum *s);
 extern uint64_t sum_journal_settled (const struct dm_sum *s);
-/* Call APPLY for the changes from the settled position on.  False if the journal lacks some. */
-extern bool sum_journal_unflushed (struct dm_sum *s,
-                                   void (*apply) (struct dm_sum *s,
-                                                  const struct sum_change *change));
+/* True if the journal has every write that the legs have not flushed. */
+extern bool sum_journal_has_unflushed (const struct dm_sum *s);
+/* True if the tables and the journal together leave no checksum in doubt. */
+extern bool sum_journal_is_certain (const struct dm_sum *s);
 /* I/O.  On return, COPIES have all that is appended now, not durably, or have failed.  With HERE,
  * local copies are written in this thread, which is quicker, but cannot be abandoned.
  */
 extern void sum_journal_write (struct dm_sum *s, unsigned long copies, bool here);
-/* Seal the head as open, and store the journal in the memory, if there is one. */
+/* Seal the head as open.  The second also stores the journal in the memory, if there is one. */
+extern void sum_journal_seal (struct dm_sum *s);
 extern void sum_journal_store (struct dm_sum *s);
-/* I/O.  As sum_journal_write, for the memory if that leads, else for the lead. */
-extern void sum_journal_write_first (struct dm_sum *s, bool here);
-/* I/O.  Call APPLY for each change that the copies have from the tail of HEADER on.  KEPT: the
- * lead, if it has kept its cache.  Returns the trust that is left to checksums of dirty chunks.
+
+/*----------------------------------------------------------------------
+ * sum-leads.c
+ */
+
+/* With maintenance.  A sync chooses the leads, gives them the journal, names them in the header of
+ * each copy, and says when it has written those.
+ */
+extern void sum_leads_choose (struct dm_sum *s);
+extern void sum_leads_name (const struct dm_sum *s, unsigned int copy, struct sum_header *header);
+extern void sum_leads_were_named (struct dm_sum *s);
+/* True if a sync would choose other pairs. */
+extern bool sum_leads_are_outdated (struct dm_sum *s);
+
+/* The lead of the leg on BDEV alone, or -1. */
+extern int sum_lead_of (const struct dm_sum *s, const struct block_device *bdev);
+/* I/O.  As sum_journal_write, for the memory if that leads, else for the leads of LEGS; of all legs
+ * if that is NULL.
+ */
+extern void sum_leads_write (struct dm_sum *s, const struct dm_sum_legs *legs, bool here);
+/* In its place, give each of LEGS a batch.  False if that is not possible for all. */
+extern bool sum_leads_batch (struct dm_sum *s, struct dm_sum_legs *legs);
+
+/*----------------------------------------------------------------------
+ * sum-replay.c
+ */
+
+/* Call APPLY for the changes from the settled position on.  False if the journal lacks some. */
+extern bool sum_replay_unflushed (struct dm_sum *s,
+                                  void (*apply) (struct dm_sum *s,
+                                                 const struct sum_change *change));
+
+/* I/O.  Read what the copies and the memory have from the tail of HEADER on.  *KEPT are leads that
+ * have kept their caches; those whose journals do not end in order are taken out.
+ */
+extern struct sum_replay *sum_replay_read (struct dm_sum *s, const struct sum_header *header,
+                                           unsigned long *kept);
+/* True if the journal in memory was kept, which has the writes of all legs. */
+extern bool sum_replay_has_memory (const struct sum_replay *r);
+/* The blocks of all changes, as a block-list.h; NULL if the journal is damaged. */
+extern GArray *sum_replay_list_blocks (const struct sum_replay *r);
+/* I/O.  Call APPLY for each change, and free R.  IS_KEPT: it has every write of the legs in sync,
+ * which have FLUSHED at least up to there.  Returns the trust that is left to checksums of dirty
+ * chunks.
  */
 extern enum dm_sum_trust
-sum_journal_replay (struct dm_sum *s, const struct sum_header *header, unsigned long kept,
-                    void (*apply) (struct dm_sum *s, const struct sum_change *change));
+sum_replay_run (struct dm_sum *s, struct sum_replay *r, bool is_kept, uint64_t flushed,
+                void (*apply) (struct dm_sum *s, const struct sum_change *change));
 
 /*----------------------------------------------------------------------
  * sum-memory.c
@@ -588,6 +678,14 @@ extern bool sum_maintain (struct dm_sum *s);
 extern bool sum_close_unused (struct dm_sum *s);
 /* Do what is needed so that a write can go on.  False if that is not possible now. */
 extern bool sum_make_ready (struct dm_sum *s);
+
+/* I/O.  The same, unless nothing has to be done. */
+static inline bool
+sum_await_ready (struct dm_sum *s)
+{
+  return s->current == 0 || sum_is_ready (s) || sum_make_ready (s);
+}
+
 /* I/O.  These copies are not valid any more. */
 extern void sum_erase_headers (struct dm_sum *s, unsigned long copies);
 

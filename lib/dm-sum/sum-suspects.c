@@ -50,7 +50,7 @@ void
 sum_suspects_add (struct dm_sum *s, bool unflushed_only)
 {
   if (s->suspects != NULL && !s->suspects_are_recent && unflushed_only &&
-      sum_journal_unflushed (s, sum_suspects_add_change))
+      sum_replay_unflushed (s, sum_suspects_add_change))
     block_list_sort (s->suspects);
   else
     sum_suspects_free (s);

@@ -38,16 +38,6 @@ sum_is_crowded (const struct dm_sum *s)
                              2 * (uint64_t)s->num_dirty > s->max_pages || is_far_behind (s));
 }
 
-/* Prefer a local copy, since writing its page cache costs little, and outlives the process. */
-static void
-choose_lead (struct dm_sum *s)
-{
-  s->lead &= sum_usable (s);
-  FOR_EACH_COPY (i, sum_usable (s))
-    if (s->lead == 0 || (sum_is_lead_remote (s) && !bdev_is_on_server (s->copies[i].region.bdev)))
-      s->lead = 1UL << i;
-}
-
 static void
 write_tables (struct dm_sum *s)
 {
@@ -140,12 +130,13 @@ write_headers (struct dm_sum *s, struct sum_header header)
   header.lapsed = s->token_is_stale;
   FOR_EACH_COPY (i, sum_usable (s)) {
     header.base = s->copies[i].base;
-    header.cache =
-      s->lead & 1UL << i && s->journal.live && !sum_memory_leads (s) ? s->copies[i].cache : 0;
+    sum_leads_name (s, i, &header);
     sum_encode_header (sum_transfer_page (t, i), dm_log_uuid (s->log), &header);
   }
   sum_send_headers (s, t, sum_usable (s));
   s->has_headers = true;
+  if (sum_usable (s) != 0)
+    sum_leads_were_named (s);
 }
 
 /* Writes that the legs have not flushed stay in the journal, so that a replay knows them, unless
@@ -212,7 +203,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
                                .alone = s->alone,
                                .none_stale = s->none_stale };
 
-  choose_lead (s);
+  sum_leads_choose (s);
   write_tables (s);
   if (s->num_unstored == 0)
     sum_limit_unstored (s);
@@ -250,7 +241,7 @@ is_log_alive (struct dm_sum *s)
 }
 
 /* If the log has the token, the headers lose the token before it.  After a start, this also names
- * the lead for the first time: by then it has a journal.
+ * the leads for the first time: by then they have a journal.
  */
 static void
 confirm (struct dm_sum *s)
@@ -261,7 +252,7 @@ confirm (struct dm_sum *s)
   check_headers (s);
   s->token_before = s->token;
   s->journal.version++;
-  sum_journal_write_first (s, false);
+  sum_leads_write (s, NULL, false);
   write_headers (s, s->header);
 }
 

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The checksums follow writes and flushes of the volume (E4).
+/* The checksums follow the writes of the volume (E4).
  *
  * A write of data announces its checksums in the journal.  A write of zeroes only announces that
  * the old checksums are not sure, since it may be refused.  So it has to enter the journal again
@@ -14,35 +14,39 @@
 
 #include <errno.h>
 
-#include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
 #define FOR_EACH_RUN(run, write)                                                                   \
   for (const struct dm_sum_run *run = (write)->runs; /* NOLINT(bugprone-macro-parentheses) */      \
        (run) < (write)->runs + G_N_ELEMENTS ((write)->runs); (run)++)
 
-static bool
-is_ready (struct dm_sum *s)
-{
-  return s->current == 0 || sum_is_ready (s) || sum_make_ready (s);
-}
-
-/* Write the journal to the memory or the lead.  If that fails, the sync that follows writes it to
- * the next lead.  The memory may be lost while the legs keep their caches.  That must not let a
+/* Write the journal to the memory or the leads.  If that fails, the sync that follows writes it to
+ * the next leads.  The memory may be lost while the legs keep their caches.  That must not let a
  * stale leg, which matches the old checksum, overrule an acknowledged write: so the lead gets
  * those, too.
  */
 static int
-write_lead (struct dm_sum *s, struct dm_sum_write *w)
+write_leads (struct dm_sum *s, struct dm_sum_write *w, bool may_batch)
 {
-  if (!is_ready (s))
+  if (!sum_await_ready (s))
     return -EIO;
-  w->is_on_lead = w->is_missed;
-  if (w->is_missed)
-    sum_journal_write (s, s->lead, true);
+  w->is_on_lead = w->is_missed || !sum_memory_leads (s);
+  if (may_batch && sum_leads_batch (s, w->legs))
+    return 0;
+  if (w->is_missed && sum_memory_leads (s))
+    sum_journal_write (s, s->lead | s->former_leads, true);
   else
-    sum_journal_write_first (s, true);
-  return is_ready (s) ? 0 : -EIO;
+    sum_leads_write (s, w->legs, true);
+  return sum_await_ready (s) ? 0 : -EIO;
+}
+
+int
+dm_sum_write_leads (struct dm_sum *s, struct dm_sum_write *w)
+{
+  pthread_mutex_lock (&s->lock);
+  const int r = write_leads (s, w, false);
+  pthread_mutex_unlock (&s->lock);
+  return r;
 }
 
 /* The trust in the checksums of a write that not all legs may have.  A weak checksum would say that
@@ -95,7 +99,7 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
   FOR_EACH_RUN (run, w) { sum_reserve_run (s, run); }
   if (s->num_dirty > s->max_pages || 8 * sum_journal_used (s, j->tail) > 7 * sum_journal_size (s))
     sum_make_ready (s);
-  if (!is_ready (s)) {
+  if (!sum_await_ready (s)) {
     pthread_mutex_unlock (&s->lock);
     return -EIO;
   }
@@ -106,7 +110,7 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
   g_queue_push_tail_link (&j->writes, &w->link);
   if (s->current != 0) {
     announce (s, w);
-    r = write_lead (s, w);
+    r = write_leads (s, w, true);
   }
   pthread_mutex_unlock (&s->lock);
   if (r < 0 && w->link.data != NULL) /* else the takeover handler has ended the write */
@@ -154,102 +158,9 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
   w->link.data = NULL;
   if (outcome == DM_SUM_DONE &&
       (!w->announced || w->position < j->forced_at || (w->is_missed && !w->is_on_lead)))
-    r = write_lead (s, w);
+    r = write_leads (s, w, false);
   if (!sum_is_ready (s) || sum_is_crowded (s))
     __atomic_store_n (&s->crowded, true, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&s->lock);
   return outcome == DM_SUM_DURABLE ? dm_sum_flush (s) : r;
-}
-
-/* A copy on the disk of a leg is not flushed yet: the flush of that leg will do. */
-static void
-start_flush (struct dm_sum *s, struct dm_sum_flush *f)
-{
-  if (s->current == 0 || !sum_is_ready (s) || s->journal.durable >= f->position)
-    return;
-  sum_journal_write (s, s->current, false);
-  FOR_EACH_COPY (i, sum_usable (s)) {
-    f->disk_tickets[i] = bdev_flush_ticket (bdev_whole (s->copies[i].region.bdev));
-    f->sharing |= f->disk_tickets[i] != 0 ? 1UL << i : 0;
-  }
-  f->transfer = sum_start_flush (s, sum_usable (s) & ~f->sharing);
-}
-
-/* Flush the copies that no flush of a leg has covered after all. */
-static void
-end_flush (struct dm_sum *s, const struct dm_sum_flush *f)
-{
-  unsigned long left = 0;
-
-  sum_transfer_end (s, f->transfer);
-  FOR_EACH_COPY (i, f->sharing & sum_usable (s)) {
-    struct block_device *bdev = s->copies[i].region.bdev;
-
-    if (window_is_stale (bdev) || !bdev_was_flushed (bdev_whole (bdev), f->disk_tickets[i]))
-      left |= 1UL << i;
-  }
-  if (left != 0)
-    sum_transfer_end (s, sum_start_flush (s, left));
-}
-
-void
-dm_sum_begin_flush (struct dm_sum *s, struct dm_sum_flush *f)
-{
-  const struct sum_journal *j = &s->journal;
-
-  pthread_mutex_lock (&s->lock);
-  *f = (struct dm_sum_flush){ s->ticket, j->head, j->changes, .forced = j->forced };
-  sum_follow_log (s);
-  start_flush (s, f);
-  pthread_mutex_unlock (&s->lock);
-}
-
-/* If a copy fails, the sync that follows makes everything durable.  A sync that was under way when
- * the flush began may have passed the journal already.
- */
-int
-dm_sum_end_flush (struct dm_sum *s, struct dm_sum_flush *f, bool flushed)
-{
-  struct sum_journal *j = &s->journal;
-
-  pthread_mutex_lock (&s->lock);
-  const bool ready = f->transfer != NULL || is_ready (s);
-  if (f->transfer == NULL)
-    start_flush (s, f);
-  if (f->transfer != NULL)
-    end_flush (s, f);
-  const bool ok = ready && is_ready (s);
-  if (ok && f->transfer != NULL) {
-    j->durable = MAX (j->durable, f->position);
-    j->durable_changes = MAX (j->durable_changes, f->changes);
-  }
-  if (ok && flushed && f->ticket == s->ticket && f->position <= j->durable &&
-      (f->position > j->flushed || f->forced > j->forced_flushed)) {
-    j->flushed = MAX (j->flushed, f->position);
-    j->forced_flushed = MAX (j->forced_flushed, f->forced);
-    j->version++;
-    if (sum_memory_leads (s) || (s->lead != 0 && s->copies[__builtin_ctzl (s->lead)].cache != 0))
-      sum_journal_write_first (s, true);
-  }
-  const int r = ok || f->changes <= j->durable_changes ? 0 : -EIO;
-  pthread_mutex_unlock (&s->lock);
-  return r;
-}
-
-int
-dm_sum_flush (struct dm_sum *s)
-{
-  struct dm_sum_flush flush;
-
-  dm_sum_begin_flush (s, &flush);
-  return dm_sum_end_flush (s, &flush, false);
-}
-
-bool
-dm_sum_flush_doubts (struct dm_sum *s)
-{
-  pthread_mutex_lock (&s->lock);
-  const bool is_settled = s->num_doubtful == 0;
-  pthread_mutex_unlock (&s->lock);
-  return is_settled && dm_sum_flush (s) == 0;
 }

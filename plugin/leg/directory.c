@@ -35,6 +35,7 @@ struct held {
   unsigned int holders; /* under the directory's lock; also those that wait */
   pthread_mutex_t lock; /* owns the slots */
   struct slot leg, log;
+  pthread_rwlock_t lending; /* is needed, too, to change a slot's export; batches hold it shared */
 };
 
 struct directory {
@@ -53,6 +54,7 @@ free_held (void *data)
 
   export_close (h->leg.export);
   export_close (h->log.export);
+  pthread_rwlock_destroy (&h->lending);
   pthread_mutex_destroy (&h->lock);
   g_free (h->name);
   g_free (h);
@@ -188,7 +190,9 @@ directory_hold (struct directory *d, const char *name)
   struct held *h = g_hash_table_lookup (d->replicas, replica);
   if (h == NULL) {
     h = g_new (struct held, 1);
-    *h = (struct held){ .directory = d, .name = g_steal_pointer (&replica) };
+    *h = (struct held){ .directory = d,
+                        .name = g_steal_pointer (&replica),
+                        .lending = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP };
     pthread_mutex_init (&h->lock, NULL);
     g_hash_table_insert (d->replicas, h->name, h);
   }
@@ -223,11 +227,23 @@ slot_of (struct held *h, const char *name)
 }
 
 static void
+set_export (struct held *h, struct slot *slot, struct export *export)
+{
+  pthread_rwlock_wrlock (&h->lending);
+  slot->export = export;
+  pthread_rwlock_unlock (&h->lending);
+}
+
+static void
 close_export (struct held *h, struct slot *slot)
 {
-  if (slot->export != NULL)
-    __atomic_store_n (&h->directory->quiet_since, clock_now (), __ATOMIC_RELAXED);
-  g_clear_pointer (&slot->export, export_close);
+  struct export *export = slot->export;
+
+  if (export == NULL)
+    return;
+  __atomic_store_n (&h->directory->quiet_since, clock_now (), __ATOMIC_RELAXED);
+  set_export (h, slot, NULL);
+  export_close (export);
 }
 
 struct export *
@@ -253,7 +269,7 @@ directory_find (struct held *h, const char *name)
 
   g_autofree char *path = directory_path (d, name);
   if (path != NULL && directory_size (d, name) > 0)
-    slot->export = export_open (path, NULL, d->options->direct);
+    set_export (h, slot, export_open (path, NULL, d->options->direct));
   if (slot->export != NULL)
     fence_listen_since (export_fence (slot->export),
                         __atomic_load_n (&d->quiet_since, __ATOMIC_RELAXED));
@@ -320,4 +336,28 @@ directory_put (struct directory *d, const char *name)
 
   if (--slot->users == 0 && !is_in_place (slot))
     close_export (h, slot);
+}
+
+struct held *
+directory_replica (struct directory *d, const char *name)
+{
+  g_autofree char *replica = g_strndup (name, replica_name_length (name));
+
+  pthread_mutex_lock (&d->lock);
+  struct held *h = g_hash_table_lookup (d->replicas, replica);
+  pthread_mutex_unlock (&d->lock);
+  return h;
+}
+
+struct export *
+directory_enter_log (struct held *h)
+{
+  pthread_rwlock_rdlock (&h->lending);
+  return h->log.export;
+}
+
+void
+directory_leave_log (struct held *h)
+{
+  pthread_rwlock_unlock (&h->lending);
 }

@@ -29,6 +29,14 @@ extern const struct directory_options *directory_options (const struct directory
 extern struct export *directory_get (struct directory *d, const char *name);
 extern void directory_put (struct directory *d, const char *name);
 
+/* The replica of the export NAME, which is not locked.  It is valid until directory_put. */
+extern struct held *directory_replica (struct directory *d, const char *name);
+/* The log of that replica if it is open, else NULL.  It is not closed until directory_leave_log,
+ * which has to follow in either case.  These do not wait for the lock of the replica.
+ */
+extern struct export *directory_enter_log (struct held *h);
+extern void directory_leave_log (struct held *h);
+
 /* The names in the directory that a replica can have, in order.  Nothing is looked at. */
 extern GPtrArray *directory_names (const struct directory *d);
 

@@ -33,6 +33,7 @@ struct export
 {
   struct block_device *bdev;
   struct fence *fence;
+  struct journal *journal;
   struct mailbox *mailbox;
   struct recent_writes *recent;
   struct written_sums *written;
@@ -106,6 +107,7 @@ export_open (const char *path, const char *terms, unsigned int direct)
 {
   struct export *e = g_new0 (struct export, 1);
 
+  e->journal = journal_new ();
   e->mailbox = mailbox_new ();
   pthread_mutex_init (&e->lock, NULL);
   e->recent = recent_writes_new ();
@@ -132,6 +134,7 @@ export_close (struct export *e)
   fence_close (e->fence);
   recent_writes_free (e->recent);
   written_sums_free (e->written);
+  journal_free (e->journal);
   mailbox_free (e->mailbox);
   pthread_mutex_destroy (&e->lock);
   g_free (e);
@@ -147,6 +150,12 @@ struct fence *
 export_fence (const struct export *e)
 {
   return e->fence;
+}
+
+struct journal *
+export_journal (const struct export *e)
+{
+  return e->journal;
 }
 
 struct mailbox *
@@ -167,12 +176,26 @@ export_written (const struct export *e)
   return e->written;
 }
 
+uint32_t
+export_cache (const struct export *e)
+{
+  return __atomic_load_n (&e->cache, __ATOMIC_SEQ_CST);
+}
+
+/* What it has noted of writes no longer holds. */
+static void
+forget_writes (struct export *e)
+{
+  recent_writes_forget (e->recent);
+  written_sums_forget (e->written);
+  journal_set_flushed (e->journal, (struct journal_position){ 0 });
+}
+
 GBytes *
 export_list_recent (struct export *e)
 {
   pthread_mutex_lock (&e->lock);
-  GBytes *list =
-    recent_writes_list (e->recent, e->file.label.id, __atomic_load_n (&e->cache, __ATOMIC_RELAXED));
+  GBytes *list = recent_writes_list (e->recent, e->file.label.id, export_cache (e));
   pthread_mutex_unlock (&e->lock);
   return list;
 }
@@ -196,8 +219,7 @@ relabel (struct export *e, const struct replica *label)
   else
     g_message ("%s: this no longer passes for %s, as a client that names no mirror may write it",
                e->bdev->name, what);
-  recent_writes_forget (e->recent);
-  written_sums_forget (e->written);
+  forget_writes (e);
   return true;
 }
 
@@ -217,6 +239,9 @@ export_connect (struct export *e, const struct replica_wish *wish, const struct 
     ok = fence_hand_over (e->fence, term);
   if (ok && verdict != REPLICA_REFUSE)
     ok = fence_connect (e->fence, term, pass);
+  /* A batch may have left a loss for the old connections.  New ones see it in the cache id. */
+  if (*pass != FENCE_NO_PASS && term_judge (term, &report.term) == TERM_RAISE)
+    bdev_flush_again (e->bdev);
   if (*pass != FENCE_NO_PASS && report.term.number > 0)
     e->is_contested |= strcmp (term_host (term), term_host (&report.term)) != 0;
   if (*pass != FENCE_NO_PASS && verdict != REPLICA_SERVE && !relabel (e, &wish->replica)) {
@@ -298,13 +323,14 @@ export_answer (struct export *e, const char *question, bool may_change)
   return answer;
 }
 
-void
+bool
 export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark)
 {
+  bool has_mark = false;
+
   pthread_mutex_lock (&e->lock);
   if (fence_enter (e->fence, pass)) {
-    const bool counts =
-      e->file.label.id != 0 && mark->cache == __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
+    const bool counts = e->file.label.id != 0 && mark->cache == export_cache (e);
 
     if (counts && mark->number > e->file.mark)
       label_file_set (&e->file, e->file.label, mark->number);
@@ -312,17 +338,18 @@ export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *m
       recent_writes_checkpoint (e->recent, mark->checkpoint, mark->sectors);
     if (counts && mark->checkpoint != 0 && mark->sectors != 0)
       written_sums_age (e->written);
+    has_mark = counts && (mark->number == 0 || mark->number == e->file.mark);
     fence_leave (e->fence);
   }
   pthread_mutex_unlock (&e->lock);
+  return has_mark;
 }
 
 void
 export_note_loss (struct export *e)
 {
-  __atomic_store_n (&e->cache, g_random_int () | 1, __ATOMIC_RELAXED);
-  recent_writes_forget (e->recent);
-  written_sums_forget (e->written);
+  __atomic_store_n (&e->cache, g_random_int () | 1, __ATOMIC_SEQ_CST);
+  forget_writes (e);
 }
 
 void
@@ -332,7 +359,8 @@ export_report (struct export *e, struct term_report *report)
   fence_report (e->fence, report);
   report->replica = e->file.label;
   report->mark = stays_unlabelled (e) ? 0 : e->file.mark;
-  report->cache = __atomic_load_n (&e->cache, __ATOMIC_RELAXED);
+  report->cache = export_cache (e);
+  report->flushed = journal_flushed (e->journal);
   pthread_mutex_unlock (&e->lock);
 }
 

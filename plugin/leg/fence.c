@@ -179,6 +179,16 @@ fence_enter (struct fence *fence, fence_pass pass)
   return false;
 }
 
+bool
+fence_enter_as (struct fence *fence, const char *owner, uint64_t count)
+{
+  pthread_rwlock_rdlock (&fence->lock);
+  if (count == fence->highest.count && strcmp (owner, fence->highest.owner) == 0)
+    return true;
+  pthread_rwlock_unlock (&fence->lock);
+  return false;
+}
+
 void
 fence_leave (struct fence *fence)
 {

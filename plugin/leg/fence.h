@@ -42,6 +42,8 @@ extern void fence_disconnect (struct fence *fence, fence_pass pass);
 
 /* A request begins.  False if it must be refused; else fence_leave has to be called when it has ended. */
 extern bool fence_enter (struct fence *fence, fence_pass pass);
+/* The same for a request that another export's connection has brought, for those of this OWNER and COUNT. */
+extern bool fence_enter_as (struct fence *fence, const char *owner, uint64_t count);
 extern void fence_leave (struct fence *fence);
 
 /* For how long (nsec) the owner of the highest term has not been heard, at least: since fence_open, unless

@@ -14,6 +14,7 @@
 #include "block-device/block-device.h"
 #include "inspect/identity.h"
 #include "leg/fence.h"
+#include "leg/journal.h"
 #include "leg/mailbox.h"
 #include "leg/recent-writes.h"
 #include "leg/written-sums.h"
@@ -65,6 +66,7 @@ extern void export_close (struct export *e);
 
 extern struct block_device *export_bdev (const struct export *e);
 extern struct fence *export_fence (const struct export *e);
+extern struct journal *export_journal (const struct export *e);
 extern struct mailbox *export_mailbox (const struct export *e);
 extern struct recent_writes *export_recent (const struct export *e);
 extern struct written_sums *export_written (const struct export *e);
@@ -81,11 +83,13 @@ extern bool export_connect (struct export *e, const struct replica_wish *wish,
  */
 extern char *export_answer (struct export *e, const char *question, bool may_change);
 
-/* For a connection with this PASS: see REPLICA_MARK.  Its client sees the result in the report. */
-extern void export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark);
+/* For a connection with this PASS: see REPLICA_MARK.  False if the export does not have it now. */
+extern bool export_set_mark (struct export *e, fence_pass pass, const struct replica_mark *mark);
 
 /* A flush has failed, so writes may be lost.  The cache id changes, which clients notice (Q3). */
 extern void export_note_loss (struct export *e);
+/* See bdev_cache_id. */
+extern uint32_t export_cache (const struct export *e);
 
 extern void export_report (struct export *e, struct term_report *report);
 

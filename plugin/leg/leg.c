@@ -210,7 +210,7 @@ leg_export_description (void *handle)
 static int64_t
 leg_get_size (void *handle)
 {
-  struct leg_connection *c = handle;
+  const struct leg_connection *c = handle;
 
   return c->ops->size (c);
 }

@@ -109,7 +109,7 @@ steps_in_series_on_files (void)
 {
   static const struct steps expected[KINDS] = {
     [KIND_FLUSHED] = { .flushes = 1 },
-    [KIND_FUA] = { .flushes = 2 },
+    [KIND_FUA] = { .flushes = 1 },
     [KIND_FIRST] = { .flushes = 1 },
   };
 
@@ -121,7 +121,7 @@ steps_in_series_on_disks (void)
 {
   static const struct steps expected[KINDS] = {
     [KIND_FLUSHED] = { .flushes = 1 },
-    [KIND_FUA] = { .flushes = 2 },
+    [KIND_FUA] = { .flushes = 1 },
     [KIND_FIRST] = { .flushes = 1 },
   };
 
@@ -133,10 +133,10 @@ steps_in_series_on_machines (void)
 {
   static const struct steps expected[KINDS] = {
     [KIND_READ] = { .round_trips = 1 },
-    [KIND_WRITE] = { .round_trips = 2 },
-    [KIND_FLUSHED] = { .round_trips = 5, .flushes = 1 },
-    [KIND_FUA] = { .round_trips = 4, .flushes = 2 },
-    [KIND_FIRST] = { .round_trips = 3, .flushes = 1 },
+    [KIND_WRITE] = { .round_trips = 1 },
+    [KIND_FLUSHED] = { .round_trips = 2, .flushes = 1 },
+    [KIND_FUA] = { .round_trips = 2, .flushes = 1 },
+    [KIND_FIRST] = { .round_trips = 2, .flushes = 1 },
   };
 
   expect_steps (SETUP_MACHINES, 3, expected);

@@ -299,7 +299,7 @@ sums_flush (struct sums *f)
 
   if (mock_power_is_off ())
     return false;
-  dm_sum_begin_flush (f->sums, &flush);
+  dm_sum_begin_flush (f->sums, &flush, NULL);
   const bool ok = dm_sum_end_flush (f->sums, &flush, true) == 0;
   for (uint64_t i = 0; i < BLOCKS; i++) {
     f->model[i].unflushed = false;

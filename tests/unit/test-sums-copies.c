@@ -677,7 +677,7 @@ test_flush_during_sync (void)
     GThread *thread = g_thread_new ("sync", sync_in_thread, f);
     mock_gate_await (&gate, 1);
     g_assert_true (dm_sum_learn (f->sums, dm_sum_ticket (f->sums), &run, true));
-    dm_sum_begin_flush (f->sums, &flush);
+    dm_sum_begin_flush (f->sums, &flush, NULL);
     mock_gate_open (&gate);
     g_assert_cmpint (dm_sum_end_flush (f->sums, &flush, true), ==, 0);
     g_thread_join (thread);

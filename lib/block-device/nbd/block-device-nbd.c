@@ -196,6 +196,20 @@ hurry_neighbour (const struct nbdev *nbd)
 }
 
 static uint64_t
+nbdev_leg_beside (struct block_device *bdev)
+{
+  const struct nbdev *nbd = (struct nbdev *) bdev;
+  uint64_t replica = 0;
+
+  pthread_mutex_lock (&open_lock);
+  for (const struct nbdev *other = open_nbds; other != NULL && replica == 0; other = other->next_open)
+    if (are_of_one_replica (other->export_name, nbd->export_name))
+      replica = __atomic_load_n (&other->batch_replica, __ATOMIC_RELAXED);
+  pthread_mutex_unlock (&open_lock);
+  return replica;
+}
+
+static uint64_t
 nbdev_unanswered (struct block_device *bdev)
 {
   struct nbdev *nbd = (struct nbdev *) bdev;
@@ -231,8 +245,12 @@ do_round (struct nbdev *nbd)
   nbdev_end_commands (nbd);
   if (nbd->spread.larger != NULL)
     nbdev_spread_renew (nbd);
-  if (nbd->waiting != NULL)
+  if (nbd->waiting != NULL) {
     nbdev_run_waiting (nbd);
+    nbdev_cork (nbd);
+    nbdev_send_batches (nbd);
+    nbdev_uncork (nbd);
+  }
   nbdev_keep_time (nbd);
   if (nbd->was_late)
     hurry_neighbour (nbd);
@@ -413,12 +431,13 @@ nbdev_start (struct bdev_io *io)
   pthread_mutex_lock (&nbd->lock);
   err = start_thread (nbd);
   while ((io = take_inbox (nbd)) != NULL) {
-    nbd->gathers = g_str_has_prefix (nbd->uri, "nbds://");
+    nbdev_cork (nbd);
     for (; io != NULL; io = next) {
       next = io->next;
       nbdev_loan_ask (nbd, io == own ? own : NULL);
       begin (nbd, io, err);
     }
+    nbdev_send_batches (nbd);
     nbdev_uncork (nbd);
   }
   if (own != NULL && nbd->loan.borrower == own && nbdev_loan_go_on (nbd, &own->attendance->fds[2 * own->attendance->n]))
@@ -719,6 +738,7 @@ nbdev_open_beside (struct block_device *bdev, const char *suffix)
 static const struct bdev_ops ops = {
   .open_beside = nbdev_open_beside, .renew_cache_id = nbdev_renew_cache_id,
   .cache_id = nbdev_cache_id, .set_mark = nbdev_set_mark, .space = nbdev_space,
+  .leg_beside = nbdev_leg_beside,
   .start = nbdev_start,
   .attend = nbdev_attend,
   .activate = nbdev_activate,

@@ -65,6 +65,9 @@ nbdev_take_abilities (struct nbdev *nbd)
   __atomic_store_n (&bdev->outbid, false, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->cannot_connect, false, __ATOMIC_RELAXED);
   nbdev_take_replica (nbd);
+  __atomic_store_n (&bdev->takes_batches, can->batch_writes > 0, __ATOMIC_RELAXED);
+  __atomic_store_n (&nbd->batch_replica, can->batch_writes > 0 ? bdev_replica (bdev) : 0,
+                    __ATOMIC_RELAXED);
 
   cannot_flush = writable && !can->flush && !can->fua;
   if (!__atomic_exchange_n (&bdev->cannot_flush, cannot_flush, __ATOMIC_RELAXED) && cannot_flush)

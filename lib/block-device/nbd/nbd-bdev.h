@@ -17,6 +17,7 @@
  * nbd-spread.c          chooses the connection for a command; makes more for a slow disk
  * nbd-lend-connection.c            lets a thread that waits alone read its answer itself
  * nbd-commands.c        turns operations into commands
+ * nbd-batches.c         gathers operations into batches
  * nbd-waited.c          block status and prefetch, whose callers wait
  * nbd-reconnect.c       gives up connections, and connects again
  * nbd-release.c         ends all connections until the caller wants them again
@@ -30,6 +31,7 @@
 
 #include "base/clock.h"
 #include "base/ratelimit.h"
+#include "block-device/batch.h"
 #include "block-device/block-device.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-disconnect.h"
@@ -51,6 +53,8 @@
 /* Values of io->op in addition to those of dm-io, used with struct nbdev_waited. */
 #define NBD_OP_EXTENTS ((enum dm_io_op) (DM_IO_WRITE_ZEROES + 1))
 #define NBD_OP_PREFETCH ((enum dm_io_op) (DM_IO_WRITE_ZEROES + 2))
+/* A batch that only sets a mark. */
+#define NBD_OP_MARK ((enum dm_io_op) (DM_IO_WRITE_ZEROES + 3))
 
 /* An operation of one of these kinds.  A thread waits for it, unless it is a probe. */
 struct nbdev_waited {
@@ -69,7 +73,8 @@ struct nbdev_waited {
 struct nbdev_command {
   struct nbdev_command *prev, *next;
   struct nbdev *nbd;
-  struct bdev_io *io;
+  struct bdev_io *io;           /* of a batch: the first of a list */
+  void *message;                /* of a batch: its bytes; else NULL */
   unsigned int connection;
   uint64_t sent_at, ended_at;   /* clock_now */
   uint64_t lease_from;          /* clock_since_boot when it was sent: see bdev_heard_at */
@@ -110,6 +115,13 @@ struct nbdev_spread {
   struct nbdev_connections *larger; /* see nbdev_spread_renew; or NULL */
 };
 
+/* The batches of a device that have writes.  Times are clock_now. */
+struct nbdev_batches {
+  unsigned int in_flight;
+  uint64_t sent_at;             /* of the last */
+  uint64_t refused_at;          /* when the server has last given back one that was shared; or 0 */
+};
+
 /* Of nbd-lend-connection.c. */
 struct nbdev_loan {
   bool is_offered;              /* the owner thread does not read from the first connection */
@@ -130,6 +142,7 @@ struct nbdev {
                                  * export.can is of the last connections, and lock owns it */
   const struct term_claim *claim; /* of a leg server, once it obeys that; else NULL */
   uint32_t cache;               /* atomic: see bdev_cache_id */
+  uint64_t batch_replica;       /* atomic: bdev_replica if it takes batches, else 0; also valid while it is opened */
   uint64_t hurried_until;       /* atomic: clock_now; until then its commands get less time (Q8) */
   uint64_t timed_out_at;        /* atomic: clock_now; a silence that began earlier is too long (bdev_time_out) */
   int wake_fd;                  /* an eventfd that wakes the owner thread from poll */
@@ -151,7 +164,7 @@ struct nbdev {
   bool polling;                 /* the owner thread is in poll, */
   short polled[NBD_CONNECTIONS]; /* for these events of each connection, */
   unsigned int num_polled;      /* of which there were so many */
-  bool gathers;                 /* nbdev_start is sending over TLS: see nbdev_uncork */
+  bool gathers;                 /* a thread is sending over TLS: see nbdev_cork */
   unsigned int corked;          /* bit set of the connections that it has corked */
   bool readable;                /* the last poll found something to read */
   bool was_late;                /* a command has had its whole timeout, and the neighbour is not hurried yet */
@@ -160,6 +173,7 @@ struct nbdev {
   struct nbdev_connections connections; /* n is 0: not connected */
   unsigned int in_flight[NBD_CONNECTIONS]; /* commands on each connection */
   struct nbdev_spread spread;
+  struct nbdev_batches batches;
   struct nbdev_loan loan;
   struct nbdev_flow flow;
   uint64_t advanced_at;         /* clock_now when the oldest command in flight was last sent, or answered */
@@ -249,9 +263,20 @@ extern void nbdev_commands_init (struct nbdev *nbd);
  */
 extern void nbdev_run_io (struct nbdev *nbd, struct bdev_io *io);
 
-/* With TLS, libnbd sends the header and the data of a write as a packet each, and each wakes the server.  So while
- * nbd->gathers, a connection that gets a write is corked, until this function is called.
+/* Put the operation at the end of nbd->waiting.  One with a batch stays there until nbdev_send_batches. */
+extern void nbdev_wait (struct nbdev *nbd, struct bdev_io *io);
+extern bool nbdev_waits_for_batch (const struct bdev_io *io);
+
+/* Send M for the list of operations from FIRST on.  False if they have to wait until that can be done. */
+extern bool nbdev_send_batch (struct nbdev *nbd, struct bdev_io *first, const struct batch_message *m);
+
+/* nbd-batches.c: send what may go of the operations that wait for a batch. */
+extern void nbdev_send_batches (struct nbdev *nbd);
+
+/* With TLS, libnbd sends the header and the data of a write as a packet each, and each wakes the server.  So between
+ * calls of these functions, a connection that gets a write is corked.
  */
+extern void nbdev_cork (struct nbdev *nbd);
 extern void nbdev_uncork (struct nbdev *nbd);
 
 /* Go on with the operations in nbd->waiting. */

@@ -38,8 +38,8 @@ static const unsigned char zeroes[256 * 1024];
 /* The values of io->stage. */
 enum stage { BEGIN, PREFLUSH, DATA, POSTFLUSH };
 
-static void
-wait_for_command (struct nbdev *nbd, struct bdev_io *io)
+void
+nbdev_wait (struct nbdev *nbd, struct bdev_io *io)
 {
   io->next = NULL;
   io->waiting = true;
@@ -74,6 +74,13 @@ note_shutdown (struct nbdev *nbd)
     nbd->why = g_strdup ("the server is shutting down");
 }
 
+/* The answer to a batch with several writes does not say which of them has failed. */
+static bool
+has_to_repeat (const struct nbdev_command *c)
+{
+  return c->error == EINVAL || (c->io->next != NULL && c->error != 0 && c->error != ENOTCONN && c->error != ESHUTDOWN);
+}
+
 /* libnbd's completion callback.  libnbd has locked the handle, so this only notes
  * the end of the command, for nbdev_end_commands.
  *
@@ -99,6 +106,8 @@ command_ended (void *user_data, int *error)
   }
   if (c->fast && c->error == ENOTSUP)
     c->error = BDEV_REFUSED;
+  if (c->message != NULL && has_to_repeat (c))
+    c->error = BDEV_REPEAT;
   nbdev_note_end (c->nbd, c);
   if (c->error == ESHUTDOWN)
     note_shutdown (c->nbd);
@@ -136,7 +145,8 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   c->sent_at = clock_now ();
   c->lease_from = clock_since_boot ();
   c->connection = probed >= 0 ? (unsigned int) probed :
-    nbdev_spread_choose (nbd, c->sent_at, io->op == DM_IO_FLUSH || io->flags & (DM_IO_FUA | DM_IO_PREFLUSH));
+    nbdev_spread_choose (nbd, c->sent_at, io->op == DM_IO_FLUSH || io->op == NBD_OP_MARK ||
+                         io->flags & (DM_IO_FUA | DM_IO_PREFLUSH));
   nbd->sent_at[c->connection] = c->sent_at;
   if (probed < 0)
     nbd->used_at = c->sent_at;
@@ -144,6 +154,7 @@ new_command (struct nbdev *nbd, struct bdev_io *io)
   c->flush = c->fua = c->fast = c->durable = c->remembered = false;
   c->length = 0;
   c->bounced = NULL;
+  c->message = NULL;
   c->error = 0;
   c->flying = true;
   nbdev_list_append (&nbd->flying, c);
@@ -154,6 +165,7 @@ static void
 free_command (struct nbdev *nbd, struct nbdev_command *c)
 {
   mempool_free (&bdev_bounce_pages, c->bounced);
+  g_free (c->message);
   nbdev_list_append (&nbd->free, c);
 }
 
@@ -177,7 +189,7 @@ has_data (const struct nbdev *nbd, const struct bdev_io *io)
 static size_t
 bytes_of (const struct nbdev_command *c)
 {
-  return has_data (c->nbd, c->io) ? c->length : 0;
+  return c->message != NULL || has_data (c->nbd, c->io) ? c->length : 0;
 }
 
 static void
@@ -265,6 +277,15 @@ extents_arrived (void *user_data, const char *context, uint64_t offset,
   return 0;
 }
 
+static void
+number_flush (struct nbdev *nbd, struct nbdev_command *c)
+{
+  c->flush = true;
+  c->number = ++nbd->flushes;
+  c->failures = nbd->flush_failures;
+  c->changes = nbd->changes;
+}
+
 /* Send a flush for the operation.  False if it has to wait until that can be done.
  * The operation fails without one if an earlier flush has failed (F1).
  */
@@ -282,10 +303,7 @@ send_flush (struct nbdev *nbd, struct bdev_io *io)
   c = new_command (nbd, io);
   if (c == NULL)
     return false;
-  c->flush = true;
-  c->number = ++nbd->flushes;
-  c->failures = nbd->flush_failures;
-  c->changes = nbd->changes;
+  number_flush (nbd, c);
   return sent (nbd, c, nbd_aio_flush (handle_of (c), completion_of (c), 0));
 }
 
@@ -386,6 +404,12 @@ set_cork (struct nbdev *nbd, unsigned int i, int on)
 }
 
 void
+nbdev_cork (struct nbdev *nbd)
+{
+  nbd->gathers = g_str_has_prefix (nbd->uri, "nbds://");
+}
+
+void
 nbdev_uncork (struct nbdev *nbd)
 {
   nbd->gathers = false;
@@ -424,6 +448,57 @@ send_data (struct nbdev *nbd, struct bdev_io *io)
   if (!sent (nbd, c, call_libnbd (nbd, c)))
     return false;
   advance (io, length);
+  return true;
+}
+
+/* Go on with the operations of a batch that has ended with ERROR.  Writes that have shared it are repeated alone. */
+static void
+end_batch (struct nbdev *nbd, struct bdev_io *io, int error)
+{
+  const bool repeats = error == BDEV_REPEAT && io->next != NULL;
+
+  if (repeats)
+    nbd->batches.refused_at = clock_now ();
+  for (struct bdev_io *next; io != NULL; io = next) {
+    next = io->next;
+    io->pending = 0;
+    io->is_alone = true;
+    if (!repeats)
+      nbdev_drop_rest (io, error);
+    nbdev_run_io (nbd, io);
+  }
+}
+
+bool
+nbdev_send_batch (struct nbdev *nbd, struct bdev_io *first, const struct batch_message *m)
+{
+  struct nbdev_command *c = new_command (nbd, first);
+
+  if (c == NULL)
+    return false;
+  c->length = batch_length (m, nbd->export.block_size);
+  c->message = g_try_malloc (c->length);
+  if (c->message == NULL) {
+    nbd->retry_at = clock_now () + NO_MEMORY_DELAY;
+    forget_command (nbd, c);
+    return false;
+  }
+  batch_encode (m, nbd->export.block_size, c->message);
+  if (m->flushes)
+    number_flush (nbd, c);
+  if (nbd->gathers)
+    set_cork (nbd, c->connection, true);
+
+  const int64_t cookie = nbd_aio_pwrite (handle_of (c), c->message, c->length, BATCH_OFFSET, completion_of (c), 0);
+
+  if (!sent (nbd, c, cookie))
+    return false;
+  if (cookie < 0)
+    end_batch (nbd, first, first->error);
+  else if (first->op == DM_IO_WRITE) {
+    nbd->batches.in_flight++;
+    nbd->batches.sent_at = c->sent_at;
+  }
   return true;
 }
 
@@ -481,7 +556,7 @@ next_stage (struct nbdev *nbd, struct bdev_io *io)
   switch ((enum stage) io->stage) {
   case BEGIN:
     fit_to_server (nbd, io);
-    return enter (nbd, io, PREFLUSH, io->op == DM_IO_FLUSH ||
+    return enter (nbd, io, PREFLUSH, (io->op == DM_IO_FLUSH && io->batch == NULL) ||
                   io->flags & DM_IO_PREFLUSH);
   case PREFLUSH:
     if (io->error != 0)
@@ -503,6 +578,12 @@ may_send (const struct nbdev *nbd, const struct bdev_io *io)
   return (!nbd->failed && (!nbd->common.returned || io->examines)) || probed_by (nbd, io) >= 0;
 }
 
+bool
+nbdev_waits_for_batch (const struct bdev_io *io)
+{
+  return io->stage == DATA && io->batch != NULL;
+}
+
 /* False if the operation has to wait for a command or memory. */
 static bool
 go_on_with (struct nbdev *nbd, struct bdev_io *io)
@@ -512,6 +593,8 @@ go_on_with (struct nbdev *nbd, struct bdev_io *io)
   while (go_on) {
     if (!may_send (nbd, io) && io->stage != POSTFLUSH)
       nbdev_drop_rest (io, nbd->failed ? EIO : ENOTCONN);
+    if (nbdev_waits_for_batch (io))
+      return false;
     if (io->stage == DATA && io->length > 0)
       go_on = send_data (nbd, io);
     else if (io->pending > 0)
@@ -530,7 +613,7 @@ void
 nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
 {
   if (!go_on_with (nbd, io))
-    wait_for_command (nbd, io);
+    nbdev_wait (nbd, io);
 }
 
 /* They take turns, so that a small operation does not wait for the end of a large one: one that has
@@ -554,10 +637,10 @@ nbdev_run_waiting (struct nbdev *nbd)
     if (served == NULL && io->length < length)
       served = io;
     else
-      wait_for_command (nbd, io);
+      nbdev_wait (nbd, io);
   }
   if (served != NULL)
-    wait_for_command (nbd, served);
+    nbdev_wait (nbd, served);
 }
 
 /* Let libnbd free a command that it has kept.  For a read libnbd checks here that
@@ -584,6 +667,14 @@ end_command (struct nbdev *nbd, struct nbdev_command *c)
   nbdev_spread_ended (nbd, c);
   io->pending--;
   retire (c);
+  if (c->message != NULL) {
+    const int error = c->error;
+
+    nbd->batches.in_flight -= io->op == DM_IO_WRITE;
+    free_command (nbd, c);
+    end_batch (nbd, io, error);
+    return;
+  }
   if (c->error != 0)
     command_failed (c, c->error);
   else if (io->op == DM_IO_READ && c->bounced != NULL)

@@ -41,6 +41,7 @@
 
 #include "base/clock.h"
 #include "base/io-thread.h"
+#include "block-device/batch.h"
 #include "block-device/block-device.h"
 #include "block-device/nbd/key-file.h"
 #include "block-device/nbd/nbd-connect.h"
@@ -353,7 +354,11 @@ describe (struct nbd_handle *nbd, struct nbdev_export *export)
     .can.multi_conn = nbd_can_multi_conn (nbd) > 0,
   };
   recognise_leg_server (nbd, export);
-  return NULL;
+  if (!export->is_leg_server || export->report.batch_writes == 0)
+    return NULL;
+  export->size = export->report.size;
+  export->can.batch_writes = export->report.batch_writes;
+  return (uint64_t) size == BATCH_EXPORT_SIZE ? NULL : "a filter changes the size of its exports; start it without that";
 }
 
 /* Make more connections if the server allows that.  Failures do not matter. */

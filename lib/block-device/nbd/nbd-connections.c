@@ -67,7 +67,7 @@ nbdev_same_export (const struct nbdev_export *a, const struct nbdev_export *b)
     a->can.flush == b->can.flush && a->can.fua == b->can.fua &&
     a->can.zero == b->can.zero && a->can.fast_zero == b->can.fast_zero &&
     a->can.cache == b->can.cache &&
-    a->can.block_status == b->can.block_status &&
+    a->can.block_status == b->can.block_status && a->can.batch_writes == b->can.batch_writes &&
     a->can.multi_conn == b->can.multi_conn && a->is_leg_server == b->is_leg_server &&
     replica_equal (&a->report.replica, &b->report.replica);
 }

@@ -22,6 +22,7 @@ struct nbdev_abilities {
   bool flush, fua, zero, fast_zero, cache;
   bool block_status;            /* with base:allocation */
   bool multi_conn;
+  unsigned int batch_writes;    /* see struct term_report */
 };
 
 /* What the server says about the export. */

@@ -83,7 +83,7 @@ static bool
 has_not_flushed (const struct nbdev_command *c)
 {
   if (c->flush)
-    return c->error != 0;
+    return c->error != 0 && c->error != BDEV_REPEAT;
   return c->fua && (c->error == EIO || c->error == ENOTCONN);
 }
 
@@ -115,8 +115,10 @@ nbdev_note_end (struct nbdev *nbd, struct nbdev_command *c)
 
   if (has_not_flushed (c))
     note_failed_flush (nbd, c->error);
+  if (c->error == BDEV_REPEAT)  /* the server may have another cache id */
+    __atomic_store_n (&nbd->common.cache_in_doubt, true, __ATOMIC_RELAXED);
   if (nbdev_is_change (c)) {
-    if (c->error != 0 && c->error != BDEV_REFUSED) /* what was refused may have been done in part */
+    if (c->error != 0 && c->error != BDEV_REFUSED && c->error != BDEV_REPEAT) /* these may have been done in part */
       nbd->missed = true;
     else if (!c->durable)
       nbd->changes++;

@@ -89,10 +89,16 @@ nbdev_spread_choose (struct nbdev *nbd, uint64_t now, bool flushes)
   return s->last = best;
 }
 
+static bool
+waits_for_disk (const struct nbdev_command *c)
+{
+  return c->flush || c->fua || c->io->op == NBD_OP_MARK;
+}
+
 void
 nbdev_spread_sent (struct nbdev *nbd, const struct nbdev_command *c)
 {
-  if (nbd->claim != NULL && (c->flush || c->fua))
+  if (nbd->claim != NULL && waits_for_disk (c))
     nbd->spread.flushing[c->connection]++;
 }
 
@@ -116,7 +122,7 @@ nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c)
 
   if (nbd->claim == NULL)
     return;
-  if (c->flush || c->fua)
+  if (waits_for_disk (c))
     s->flushing[c->connection]--;
   else if (c->sent_at < previous && c->error == 0)
     note_gap (s, c->ended_at - previous, BYTE_NSEC * c->length + s->lag[c->connection]);
@@ -133,7 +139,7 @@ do_without (struct nbdev *nbd, const char *why)
 }
 
 /* A flush on any connection has to cover all, so they must lead to the same process.  A server that
- * is short of connections keeps them for nbdev_set_mark.
+ * is short of connections keeps them for questions and marks.
  */
 static bool
 may_join (const struct nbdev_connections *own, const struct nbdev_connections *more)
@@ -226,7 +232,7 @@ nbdev_spread_keep_time (struct nbdev *nbd, uint64_t now)
   if (s->attempt != NULL && nbdev_attempt_ended (s->attempt))
     take_attempt (nbd, now);
   if (s->attempt == NULL && s->wants_more) {
-    s->attempt = nbdev_begin_beside (nbd, "");
+    s->attempt = nbdev_begin_beside (nbd, BATCH_WORD);
     if (s->attempt == NULL)
       do_without (nbd, g_strerror (errno));
   }

@@ -15,6 +15,7 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 #include "block-device/nbd/nbd-uri.h"
+#include "block-device/poll-devices.h"
 
 /* How long a server may take to say which term it obeys.  One that is shutting down does not answer at all. */
 #define ASK_SECONDS 2
@@ -55,7 +56,7 @@ nbdev_begin_attempt (struct nbdev *nbd, const struct term_claim *claim)
     return nbdev_attempt_begin (uri_without_term (nbd), nbd->timeout, nbd->wake_fd);
   term = term_of_claim (claim);
   term.count = __atomic_add_fetch (&last_count, 1, __ATOMIC_RELAXED);
-  return begin_with_term (nbd, "", &nbd->wish, &term);
+  return begin_with_term (nbd, nbd->wish.replica.id != 0 ? BATCH_WORD : "", &nbd->wish, &term);
 }
 
 int
@@ -125,7 +126,7 @@ nbdev_try_connection (struct block_device *bdev)
 bool
 nbdev_connect_beside (struct nbdev *nbd, struct nbdev_connections *connections)
 {
-  struct nbdev_attempt *attempt = nbdev_begin_beside (nbd, "");
+  struct nbdev_attempt *attempt = nbdev_begin_beside (nbd, BATCH_WORD);
   g_autofree char *error = NULL;
   int err;
 
@@ -137,20 +138,16 @@ nbdev_connect_beside (struct nbdev *nbd, struct nbdev_connections *connections)
   return err == 0;
 }
 
-/* By a connection of its own. */
-int
-nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)
+static int
+mark_by_connection (struct nbdev *nbd, struct replica_mark mark, struct replica replica)
 {
-  struct nbdev *nbd = (struct nbdev *) bdev;
+  struct block_device *bdev = &nbd->common;
   struct nbdev_connections connections;
   struct nbdev_attempt *attempt;
   g_autofree char *text = NULL, *prefix = NULL, *error = NULL;
-  struct replica replica;
   int err;
 
   pthread_mutex_lock (&nbd->lock);
-  replica = nbd->wish.replica;
-  mark.cache = nbd->cache;
   text = replica_format_mark (&mark);
   prefix = g_strconcat (REPLICA_MARK, text, NULL);
   attempt = nbdev_begin_beside (nbd, prefix);
@@ -172,6 +169,33 @@ nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)
     __atomic_store_n (&nbd->cache, connections.export.report.cache, __ATOMIC_RELAXED);
     return -ESTALE;
   }
+  return 0;
+}
+
+static bool
+mark_by_batch (struct block_device *bdev, struct replica_mark mark)
+{
+  const struct bdev_batch batch = { .mark = mark };
+
+  return bdev_takes_batches (bdev) &&
+    bdev_start_and_wait (&(struct bdev_io) { bdev, NBD_OP_MARK, .batch = &batch }, bdev_start) == 0;
+}
+
+/* The answer to a batch does not say why a mark was not taken; the description in a new connection does. */
+int
+nbdev_set_mark (struct block_device *bdev, struct replica_mark mark)
+{
+  struct nbdev *nbd = (struct nbdev *) bdev;
+  struct replica replica;
+  int r;
+
+  pthread_mutex_lock (&nbd->lock);
+  replica = nbd->wish.replica;
+  mark.cache = nbd->cache;
+  pthread_mutex_unlock (&nbd->lock);
+  r = mark_by_batch (bdev, mark) ? 0 : mark_by_connection (nbd, mark, replica);
+  if (r < 0 || mark.number == 0)
+    return r;
   pthread_mutex_lock (&nbd->lock);
   if (replica_equal (&nbd->wish.replica, &replica))
     __atomic_store_n (&bdev->mark, mark.number, __ATOMIC_RELAXED);

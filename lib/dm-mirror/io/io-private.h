@@ -64,6 +64,34 @@ extern bool undo_first_writes (struct dm_mirror *m, unsigned long legs, sector_t
  */
 extern bool undo_unfinished (const struct comparison *s);
 
+/* leg-io.c: requests that take the journal of the checksums along (E4). */
+
+/* Set the fields of *WHICH that the checksums need for a request to LEGS. */
+extern void leg_io_describe (struct dm_mirror *m, unsigned long legs, bool may_batch,
+                             struct dm_sum_legs *which);
+/* As leg_io_run, with the batches of WHICH, which it ends.  Sets *REPEAT to the legs that need the
+ * request again, without a batch.
+ */
+extern unsigned long leg_io_run_batched (struct dm_mirror *m, const struct dm_io_request *request,
+                                         unsigned long legs, sector_t sector, sector_t count,
+                                         struct dm_sum_legs *which, unsigned long *repeat,
+                                         struct dm_io_result *results);
+/* As leg_io_run, but the RESULTS of other legs stay. */
+extern unsigned long leg_io_repeat (struct dm_mirror *m, const struct dm_io_request *request,
+                                    unsigned long legs, sector_t sector, sector_t count,
+                                    struct dm_io_result *results);
+
+/* A flush of LEGS with the checksums.  The second function returns as leg_io_run does, and
+ * dm_sum_end_flush has to follow.
+ */
+struct leg_flush {
+  struct dm_sum_legs which;
+  struct dm_sum_flush sums;
+};
+extern void leg_io_begin_flush (struct dm_mirror *m, unsigned long legs, struct leg_flush *f);
+extern unsigned long leg_io_run_flush (struct dm_mirror *m, unsigned long legs, struct leg_flush *f,
+                                       struct dm_io_result *results);
+
 /* For leg-io*.c alone: what comes before and after each request to legs. */
 
 /* Sets the regions for dm_io, and returns their number. */

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "dm-io/dm-io-batches.h"
 #include "dm-mirror/io/io-private.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/monitor/free-space.h"
@@ -130,6 +131,104 @@ leg_io_run (struct dm_mirror *m, const struct dm_io_request *request, unsigned l
   return leg_io_end (m, req.op, legs, some, results);
 }
 
+void
+leg_io_describe (struct dm_mirror *m, unsigned long legs, bool may_batch, struct dm_sum_legs *which)
+{
+  which->set = which->in_sync = which->batched = 0;
+  which->may_batch = may_batch;
+  FOR_EACH_LEG (i, legs) {
+    which->bdevs[i] = members_bdev (m, i);
+    which->set |= which->bdevs[i] != NULL ? 1UL << i : 0;
+  }
+}
+
+unsigned long
+leg_io_run_batched (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
+                    sector_t sector, sector_t count, struct dm_sum_legs *which,
+                    unsigned long *repeat, struct dm_io_result *results)
+{
+  struct io_region where[DM_IO_MAX_REGIONS];
+  const struct bdev_batch *batches[DM_IO_MAX_REGIONS];
+  struct dm_io_result some[DM_IO_MAX_REGIONS];
+  struct dm_io_request req = *request;
+  unsigned long done = 0;
+  unsigned int n = 0;
+
+  *repeat = 0;
+  if (which->batched == 0)
+    return leg_io_run (m, request, legs, sector, count, results);
+  req.results = some;
+  FOR_EACH_LEG (i, legs)
+    batches[n++] = which->batched & 1UL << i ? which->batches[i] : NULL;
+  dm_io_with_batches (&req, leg_io_begin (m, req.op, legs, sector, count, where), where, batches);
+  n = 0;
+  FOR_EACH_LEG (i, legs) {
+    struct dm_io_result *result = &some[n++];
+
+    done |= result->error == 0 ? 1UL << i : 0;
+    *repeat |= result->error == BDEV_REPEAT ? 1UL << i : 0;
+    result->error = result->error == BDEV_REPEAT ? 0 : result->error;
+  }
+  dm_sum_end_batches (m->sums, which, done);
+  return leg_io_end (m, req.op, legs, some, results);
+}
+
+unsigned long
+leg_io_repeat (struct dm_mirror *m, const struct dm_io_request *request, unsigned long legs,
+               sector_t sector, sector_t count, struct dm_io_result *results)
+{
+  struct dm_io_result again[DM_IO_MAX_REGIONS];
+  const unsigned long failed = legs != 0 ? leg_io_run (m, request, legs, sector, count, again) : 0;
+
+  FOR_EACH_LEG (i, legs)
+    results[i] = again[i];
+  return failed;
+}
+
+/* The cache ids are read first: a leg that has another by the time of its flush has lost writes. */
+static void
+note_in_sync (struct dm_mirror *m, struct dm_sum_legs *which)
+{
+  bool takes_batches = false;
+
+  FOR_EACH_LEG (i, which->set) {
+    struct dm_log_leg known = { .cache = 0 };
+
+    if (bdev_takes_batches (which->bdevs[i]))
+      dm_log_get_leg (m->log, i, &known);
+    which->caches[i] = (uint32_t)known.cache;
+    takes_batches = takes_batches || known.cache != 0;
+  }
+  if (takes_batches && members_unflushed (m) == 0 && !dm_log_is_short (m->log))
+    which->in_sync = members_in_sync (m);
+}
+
+void
+leg_io_begin_flush (struct dm_mirror *m, unsigned long legs, struct leg_flush *f)
+{
+  leg_io_describe (m, legs, true, &f->which);
+  note_in_sync (m, &f->which);
+  dm_sum_begin_flush (m->sums, &f->sums, &f->which);
+}
+
+unsigned long
+leg_io_run_flush (struct dm_mirror *m, unsigned long legs, struct leg_flush *f,
+                  struct dm_io_result *results)
+{
+  const struct dm_io_request req = { .op = DM_IO_FLUSH };
+  unsigned long repeat;
+
+  if (legs == 0) {
+    dm_sum_end_batches (m->sums, &f->which, 0);
+    return 0;
+  }
+
+  const unsigned long failed =
+    leg_io_run_batched (m, &req, legs, 0, 0, &f->which, &repeat, results);
+
+  return failed | leg_io_repeat (m, &req, repeat, 0, 0, results);
+}
+
 int
 leg_io_read (struct dm_mirror *m, unsigned int leg, void *data, sector_t sector, sector_t count,
              struct dm_io_result *result)
@@ -221,56 +320,71 @@ leg_io_copied (const struct dm_mirror *m)
   return LOAD (m->leg_io->copied);
 }
 
+static void
+add_failures (struct leg_failure *failure, unsigned long failed, const struct dm_io_result *results)
+{
+  FOR_EACH_LEG (i, failed)
+    leg_failure_add (failure, i, results[i].error);
+}
+
 /* Returns the legs that have FAILED. */
 static unsigned long
 drop (struct dm_mirror *m, struct leg_failure *failure, unsigned long failed,
       const struct dm_io_result *results)
 {
-  FOR_EACH_LEG (i, failed)
-    leg_failure_add (failure, i, results[i].error);
+  add_failures (failure, failed, results);
   if (failure->legs != 0)
     members_drop (m, failure);
   return failure->legs;
 }
 
-static void
-try_flush (struct dm_mirror *m, unsigned long legs, struct leg_failure *failure)
+static unsigned long
+try_flush (struct dm_mirror *m, unsigned long legs, struct dm_io_result *results)
 {
   const struct dm_io_request req = { .op = DM_IO_FLUSH };
-  struct dm_io_result results[DM_IO_MAX_REGIONS];
-  const unsigned long failed = legs != 0 ? leg_io_run (m, &req, legs, 0, 0, results) : 0;
 
-  FOR_EACH_LEG (i, failed)
-    leg_failure_add (failure, i, results[i].error);
+  return legs != 0 ? leg_io_run (m, &req, legs, 0, 0, results) : 0;
 }
 
-int
-leg_io_flush (struct dm_mirror *m, unsigned long legs)
+/* A flush of LEGS has FAILED on these.  Returns what leg_io_flush does. */
+static int
+end_flush (struct dm_mirror *m, unsigned long legs, unsigned long failed,
+           struct dm_io_result *results)
 {
   struct leg_failure failure = { .op = DM_IO_FLUSH };
 
-  try_flush (m, legs, &failure);
-  if (failure.legs == 0)
+  if (failed == 0)
     return 0;
-  try_flush (m, members_left_unflushed (m, failure.legs) & ~legs, &failure);
+  add_failures (&failure, failed, results);
+  failed = try_flush (m, members_left_unflushed (m, failed) & ~legs, results);
+  add_failures (&failure, failed, results);
   members_drop (m, &failure);
   return -EIO;
 }
 
 int
+leg_io_flush (struct dm_mirror *m, unsigned long legs)
+{
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  return end_flush (m, legs, try_flush (m, legs, results), results);
+}
+
+int
 leg_io_flush_with_sums (struct dm_mirror *m, unsigned long legs)
 {
-  struct dm_sum_flush sums;
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+  struct leg_flush f;
 
   if (!dm_sum_is_on (m->sums))
     return leg_io_flush (m, legs);
-  dm_sum_begin_flush (m->sums, &sums);
-  const int r = leg_io_flush (m, legs);
+  leg_io_begin_flush (m, legs, &f);
+  const int r = end_flush (m, legs, leg_io_run_flush (m, legs, &f, results), results);
   /* A leg that has left must be out of sync in the log, or the next start would blame it. */
   const bool all = r == 0 && (members_in_sync (m) & ~legs) == 0 && members_await_drops (m) == 0 &&
                    !dm_log_is_short (m->log);
 
-  dm_sum_end_flush (m->sums, &sums, all && members_unflushed (m) == 0);
+  dm_sum_end_flush (m->sums, &f.sums, all && members_unflushed (m) == 0);
   return r;
 }
 

@@ -47,6 +47,7 @@ struct write_sums {
   const unsigned char *data; /* NULL: zeroes */
   sector_t sector, end;
   struct dm_sum_write write; /* its runs: a part of a block, whole blocks, and a part */
+  struct dm_sum_legs legs;
   uint64_t head, tail, *values, few[FEW_SUMS];
 };
 
@@ -232,6 +233,21 @@ struct write {
   struct dm_io_result *results;
 };
 
+/* No other leg than these is written, since the log has all others as absent. */
+static int
+begin_sums (const struct write *w)
+{
+  const struct dm_io_request *req = w->request;
+  const bool may_batch =
+    req->op == DM_IO_WRITE && req->flags == 0 && BYTES (w->count) <= BATCH_MOST_WRITE;
+
+  leg_io_describe (w->mirror, (w->legs | members_all (w->mirror)) & ~w->absent, may_batch,
+                   &w->sums->legs);
+  w->sums->write.legs = &w->sums->legs;
+  w->sums->write.is_missed = w->absent != 0;
+  return dm_sum_begin_write (w->mirror->sums, &w->sums->write);
+}
+
 /* Record what is about to be written (W1, E4).  False if this thread must not write it. */
 static bool
 begin_write (struct write *w)
@@ -248,9 +264,7 @@ begin_write (struct write *w)
     w->window_checked_at = clock_date ();
     w->step = STEP_JOURNAL;
   }
-  if (w->sums != NULL)
-    w->sums->write.is_missed = w->absent != 0;
-  const bool ok = w->sums == NULL || dm_sum_begin_write (m->sums, &w->sums->write) == 0;
+  const bool ok = w->sums == NULL || begin_sums (w) == 0;
 
   if (!ok && !w->handler.has_taken_over)
     dm_log_end (m->log, w->sector, w->count);
@@ -383,15 +397,44 @@ find_legs (struct write *w)
   }
 }
 
-/* WAS_SENT: a blocked thread may have written to some legs. */
+/* WAS_SENT: some legs may have been written. */
 static void
 abandon_write (const struct write *w, bool was_sent)
 {
   if (was_sent)
     members_unreconcile (w->mirror, w->sector, w->count);
-  if (w->sums != NULL)
+  if (w->sums != NULL) {
+    dm_sum_end_batches (w->mirror->sums, &w->sums->legs, 0);
     end_sums (w->mirror, w->sums, 0, !was_sent, false);
+  }
   dm_log_end (w->mirror->log, w->sector, w->count);
+}
+
+/* Send the write to *LEGS, and return those that have failed.  A leg that gives its batch back gets
+ * the write after its lead has the journal, which shows which of the two fails.  If that is not
+ * possible, the failed legs are dropped and *LEGS becomes empty.
+ */
+static unsigned long
+send_write (struct write *w, unsigned long *legs, struct dm_io_result *results)
+{
+  struct dm_mirror *m = w->mirror;
+  unsigned long repeat = 0;
+  const unsigned long failed = w->sums == NULL ?
+                                 leg_io_run (m, w->request, *legs, w->sector, w->count, results) :
+                                 leg_io_run_batched (m, w->request, *legs, w->sector, w->count,
+                                                     &w->sums->legs, &repeat, results);
+
+  if (repeat == 0)
+    return failed;
+
+  const unsigned long left = dm_sum_write_leads (m->sums, &w->sums->write) == 0 ? find_legs (w) : 0;
+
+  *legs = left != 0 ? *legs & ~(repeat & ~left) : 0;
+  if (*legs != 0)
+    return failed | leg_io_repeat (m, w->request, repeat & left, w->sector, w->count, results);
+  if (failed != 0)
+    drop (m, w->request, w->sector, w->count, failed, results);
+  return 0;
 }
 
 /* Do the steps that are left, and unlock the range. */
@@ -400,10 +443,10 @@ go_on (struct write *w)
 {
   struct dm_mirror *m = w->mirror;
   struct dm_io_result results[DM_IO_MAX_REGIONS];
-  const bool was_sent = w->step == STEP_LEGS, has_begun = was_sent || begin_write (w);
-  const unsigned long legs = has_begun ? find_legs (w) : 0;
-  const unsigned long failed =
-    legs != 0 ? leg_io_run (m, w->request, legs, w->sector, w->count, results) : 0;
+  const bool is_resumed = w->step == STEP_LEGS, has_begun = is_resumed || begin_write (w);
+  unsigned long legs = has_begun ? find_legs (w) : 0;
+  const bool was_sent = is_resumed || legs != 0;
+  const unsigned long failed = legs != 0 ? send_write (w, &legs, results) : 0;
 
   timeout_set_handler (NULL);
   if (w->handler.has_taken_over)
@@ -529,6 +572,7 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   sums.sector = sector;
   sums.end = sector + count;
   sums.values = NULL;
+  sums.legs.batched = 0;
   w.sums = with_sums ? &sums : NULL;
   write_legs (&w);
   /* A thread that was blocked answers long after its write, and a loss may have come since (F1). */
@@ -546,6 +590,63 @@ write_once (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const voi
   return ok && mirror_damage_record (m);
 }
 
+static bool
+flush_once (struct dm_mirror *m, struct dm_io_result *results)
+{
+  JOBS_VISIT (m);
+  const struct dm_io_request req = { .op = DM_IO_FLUSH };
+  const unsigned int losses = members_losses (m);
+  struct leg_flush f;
+
+  jobs_note_request (m);
+  regain_quorum (m, 0, 0);
+  const bool with_sums = dm_sum_is_on (m->sums);
+  if (with_sums)
+    leg_io_begin_flush (m, members_written (m), &f);
+  const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
+  const unsigned long failed =
+    with_sums ? leg_io_run_flush (m, legs, &f, results) : leg_io_run (m, &req, legs, 0, 0, results);
+  bool ok = conclude (m, &req, 0, 0, legs, failed, results);
+  slow_legs_note (m, TIMED_FLUSH, 0, legs & ~failed, results);
+  if (m->log == NULL)
+    return ok;
+  /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
+  ok = ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) &&
+       members_adopt_cached_writes (m, members_in_sync (m)) && losses == members_losses (m);
+  if (with_sums)
+    ok = dm_sum_end_flush (m->sums, &f.sums, ok && members_unflushed (m) == 0) == 0 && ok;
+  return ok;
+}
+
+/* True if a write with FUA had better be a plain write and a flush.  Its legs would flush for it
+ * anyway, and the checksums would need another flush after theirs.
+ */
+static bool
+flushes_for_fua (const struct dm_mirror *m)
+{
+  JOBS_VISIT (m);
+  FOR_EACH_LEG (i, members_written (m))
+    if (!members_bdev (m, i)->fua_by_flush && members_bdev (m, i)->leg_server == NULL)
+      return false;
+  return dm_sum_is_on (m->sums);
+}
+
+/* As write_once.  A loss between the write and its flush may have taken the write. */
+static bool
+try_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
+           sector_t sector, sector_t count, struct dm_io_result *results, bool *is_reported,
+           bool *is_refused)
+{
+  if (!(flags & DM_IO_FUA) || !flushes_for_fua (m))
+    return write_once (m, op, flags, data, sector, count, results, is_reported, is_refused);
+
+  const unsigned int losses = members_losses (m);
+
+  return write_once (m, op, flags & ~DM_IO_FUA, data, sector, count, results, is_reported,
+                     is_refused) &&
+         flush_once (m, results) && losses == members_losses (m);
+}
+
 bool
 dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, const void *data,
                  sector_t sector, sector_t count, struct dm_io_result *results)
@@ -557,42 +658,15 @@ dm_mirror_write (struct dm_mirror *m, enum dm_io_op op, unsigned int flags, cons
   if (m->options.track_write != NULL)
     m->options.track_write (m->options.context, sector, count, true);
   if (!m->has_majority)
-    ok = write_once (m, op, flags, data, sector, count, results, &is_reported, &is_refused);
+    ok = try_write (m, op, flags, data, sector, count, results, &is_reported, &is_refused);
   else {
     range_lock (m->held, &turn, sector, count);
     while (!ok && !is_refused && hold_next_try (&hold))
-      ok = write_once (m, op, flags, data, sector, count, results, &is_reported, &is_refused);
+      ok = try_write (m, op, flags, data, sector, count, results, &is_reported, &is_refused);
     range_unlock (m->held, &turn);
   }
   if (!is_reported)
     report_end (m, sector, count);
-  return ok;
-}
-
-static bool
-flush_once (struct dm_mirror *m, struct dm_io_result *results)
-{
-  JOBS_VISIT (m);
-  const struct dm_io_request req = { .op = DM_IO_FLUSH };
-  const unsigned int losses = members_losses (m);
-  struct dm_sum_flush sums;
-
-  jobs_note_request (m);
-  regain_quorum (m, 0, 0);
-  const bool with_sums = dm_sum_is_on (m->sums);
-  if (with_sums)
-    dm_sum_begin_flush (m->sums, &sums);
-  const unsigned long legs = m->log != NULL ? members_written (m) : members_all (m);
-  const unsigned long failed = leg_io_run (m, &req, legs, 0, 0, results);
-  bool ok = conclude (m, &req, 0, 0, legs, failed, results);
-  slow_legs_note (m, TIMED_FLUSH, 0, legs & ~failed, results);
-  if (m->log == NULL)
-    return ok;
-  /* A leg that another thread is just dropping was not flushed: that has to be durable first. */
-  ok = ok && members_await_drops (m) == 0 && !dm_log_is_short (m->log) &&
-       members_adopt_cached_writes (m, members_in_sync (m)) && losses == members_losses (m);
-  if (with_sums)
-    ok = dm_sum_end_flush (m->sums, &sums, ok && members_unflushed (m) == 0) == 0 && ok;
   return ok;
 }
 

@@ -24,7 +24,7 @@ describe_answer (const struct leg_connection *c)
  */
 
 static int64_t
-answer_size (struct leg_connection *c)
+answer_size (const struct leg_connection *c)
 {
   return (int64_t)(g_bytes_get_size (c->answer) / DM_IO_SECTOR_SIZE + 1) * DM_IO_SECTOR_SIZE;
 }
@@ -51,7 +51,7 @@ const struct leg_connection_ops connection_answer_ops = {
  */
 
 static int64_t
-keys_size (struct leg_connection *c)
+keys_size (const struct leg_connection *c)
 {
   return KEYS_BYTES;
 }
@@ -80,7 +80,7 @@ const struct leg_connection_ops connection_keys_ops = {
  */
 
 static int64_t
-survey_size (struct leg_connection *c)
+survey_size (const struct leg_connection *c)
 {
   return (int64_t)((g_strv_length (c->surveyed) + 1) * SURVEY_STRIDE);
 }
@@ -108,7 +108,7 @@ const struct leg_connection_ops connection_survey_ops = {
  */
 
 static int64_t
-points_size (struct leg_connection *c)
+points_size (const struct leg_connection *c)
 {
   return POINTS_BYTES;
 }
@@ -138,7 +138,7 @@ const struct leg_connection_ops connection_points_ops = {
  */
 
 static int64_t
-size_of_digests (struct leg_connection *c)
+size_of_digests (const struct leg_connection *c)
 {
   return (int64_t)c->digests_size;
 }

@@ -9,29 +9,37 @@
 
 #include <inttypes.h>
 
-#include "base/failure-log.h"
 #include "leg/connections/connection-private.h"
 #include "request/reply.h"
 #include "text/log.h"
 
+#define TOLD "the client is told"
+
+void
+connection_report (const struct leg_connection *c, struct term_report *report)
+{
+  const struct leg_server *s = c->server;
+
+  export_report (c->export, report);
+  if (!c->knows_labels)
+    report->replica.id = report->mark = 0;
+  else if (!c->has_term)
+    report->space = s->surveyor != NULL ?
+                      accounting_space (surveyor_accounting (s->surveyor), c->bdev) :
+                      bdev_space (c->bdev);
+}
+
 char *
 connection_describe (const struct leg_connection *c)
 {
-  const struct leg_server *s = c->server;
   struct term_report report;
 
-  export_report (c->export, &report);
-  if (!c->knows_labels)
-    report.replica.id = report.mark = 0;
-  else if (!c->has_term)
-    report.space = s->surveyor != NULL ?
-                     accounting_space (surveyor_accounting (s->surveyor), c->bdev) :
-                     bdev_space (c->bdev);
+  connection_report (c, &report);
   return term_describe (&report);
 }
 
 static int64_t
-data_size (struct leg_connection *c)
+data_size (const struct leg_connection *c)
 {
   return (int64_t)(bdev_size (c->bdev) - bdev_size (c->bdev) % c->block_size);
 }
@@ -43,11 +51,11 @@ leg_connection_can_punch (const struct leg_connection *c)
 }
 
 /*----------------------------------------------------------------------
- * Within the fence.  These return 0, or the errno for the client.
+ * Within the fence
  */
 
-static int
-report_failure (const struct leg_connection *c, const struct failure *failure)
+int
+connection_report_failure (const struct leg_connection *c, const struct failure *failure)
 {
   failure_log_add (c->server->failures, failure);
   return reply_errno (&(struct dm_io_result){ .error = failure->error }, 1);
@@ -56,6 +64,17 @@ report_failure (const struct leg_connection *c, const struct failure *failure)
 /* Like other NBD servers this one reports a loss once, with EIO; the mirror then writes again what
  * may be lost.
  */
+int
+connection_report_loss (const struct leg_connection *c, int error)
+{
+  export_note_loss (c->export);
+  bdev_flush_again (c->bdev);
+  connection_report_failure (
+    c, &(struct failure){
+         .name = c->bdev->name, .op = DM_IO_FLUSH, .error = error, .consequence = TOLD });
+  return EIO;
+}
+
 static int
 transfer (const struct leg_connection *c, enum dm_io_op op, unsigned int flags, const void *data,
           uint32_t count, uint64_t offset)
@@ -81,27 +100,22 @@ transfer (const struct leg_connection *c, enum dm_io_op op, unsigned int flags, 
     digests_note_unknown (export_written (c->export), count, offset);
   if (r == 0)
     return 0;
-  if (op == DM_IO_FLUSH) {
-    export_note_loss (c->export);
-    bdev_flush_again (c->bdev);
-  }
-
-  const int error = report_failure (c, &(struct failure){ .name = c->bdev->name,
+  if (op == DM_IO_FLUSH)
+    return connection_report_loss (c, result.error);
+  return connection_report_failure (c, &(struct failure){ .name = c->bdev->name,
                                                           .op = op,
                                                           .offset = offset,
                                                           .length = count,
                                                           .error = result.error,
-                                                          .consequence = "the client is told" });
-
-  return op == DM_IO_FLUSH ? EIO : error;
+                                                          .consequence = TOLD });
 }
 
 /* To a leg, the file system is full when only keep-free= is left.  Logs are small, and votes must
  * go on.
  */
-static int
-carry_out (const struct leg_connection *c, enum dm_io_op op, unsigned int flags, const void *data,
-           uint32_t count, uint64_t offset)
+int
+connection_carry_out (const struct leg_connection *c, enum dm_io_op op, unsigned int flags,
+                      const void *data, uint32_t count, uint64_t offset)
 {
   const bool allocates = op == DM_IO_WRITE || flags & DM_IO_NO_UNMAP;
 
@@ -112,8 +126,9 @@ carry_out (const struct leg_connection *c, enum dm_io_op op, unsigned int flags,
   const int error =
     accounting_begin_write (accounting, c->bdev, count, offset) ?
       transfer (c, op, flags, data, count, offset) :
-      report_failure (c, &(struct failure){
-                           .name = c->bdev->name,
+      connection_report_failure (
+        c,
+        &(struct failure){ .name = c->bdev->name,
                            .op = op,
                            .offset = offset,
                            .length = count,
@@ -128,16 +143,15 @@ carry_out (const struct leg_connection *c, enum dm_io_op op, unsigned int flags,
  * Requests
  */
 
-static void
-end (const struct leg_connection *c)
+void
+connection_end (const struct leg_connection *c)
 {
   if (c->has_term)
     fence_leave (export_fence (c->export));
 }
 
-/* False after an error has been set; else end has to follow. */
-static bool
-begin (const struct leg_connection *c, const char *op, uint32_t count, uint64_t offset)
+bool
+connection_begin (const struct leg_connection *c, const char *op, uint32_t count, uint64_t offset)
 {
   if (c->has_term && !fence_enter (export_fence (c->export), c->pass)) {
     nbdkit_set_error (ESHUTDOWN);
@@ -145,7 +159,7 @@ begin (const struct leg_connection *c, const char *op, uint32_t count, uint64_t 
   }
   if (request_is_aligned (op, count, offset, c->block_size))
     return true;
-  end (c);
+  connection_end (c);
   return false;
 }
 
@@ -153,20 +167,20 @@ static int
 run (const struct leg_connection *c, enum dm_io_op op, unsigned int flags, const void *data,
      uint32_t count, uint64_t offset)
 {
-  if (!begin (c, failure_log_op_name (op), count, offset))
+  if (!connection_begin (c, failure_log_op_name (op), count, offset))
     return -1;
 
-  const int error = carry_out (c, op, flags, data, count, offset);
+  const int error = connection_carry_out (c, op, flags, data, count, offset);
 
-  end (c);
+  connection_end (c);
   return connection_reply (error);
 }
 
 /* A replica that was deleted must not pass for a copy.  Flushes look, and the probes of an idle
  * mirror.
  */
-static bool
-is_gone (const struct leg_connection *c)
+bool
+connection_is_gone (const struct leg_connection *c)
 {
   if (c->server->directory == NULL || bdev_place (c->bdev) == BDEV_IN_PLACE)
     return false;
@@ -190,7 +204,7 @@ write_data (struct leg_connection *c, const void *data, uint32_t count, uint64_t
 static int
 flush_data (struct leg_connection *c)
 {
-  return is_gone (c) ? -1 : run (c, DM_IO_FLUSH, 0, NULL, 0, 0);
+  return connection_is_gone (c) ? -1 : run (c, DM_IO_FLUSH, 0, NULL, 0, 0);
 }
 
 static int
@@ -215,13 +229,14 @@ list_extents (struct leg_connection *c, uint32_t count, uint64_t offset, uint32_
 {
   struct bdev_extent found[REQUEST_MAX_EXTENTS];
 
-  if ((offset == 0 && is_gone (c)) || !begin (c, "block status", count, offset))
+  if ((offset == 0 && connection_is_gone (c)) ||
+      !connection_begin (c, "block status", count, offset))
     return -1;
 
   const int n = bdev_extents (c->bdev, offset, count, found,
                               flags & NBDKIT_FLAG_REQ_ONE ? 1 : REQUEST_MAX_EXTENTS);
 
-  end (c);
+  connection_end (c);
   if (n > 0 && c->is_log && offset == 0 && count == c->block_size &&
       mailbox_has_call (export_mailbox (c->export)))
     return nbdkit_add_extent (extents, 0, count, NBDKIT_EXTENT_HOLE); /* see cluster/calls.h */

@@ -135,6 +135,20 @@ parse_term (const char *text, struct replica_wish *wish, struct term *term)
   return true;
 }
 
+/* A batch names cache ids, and an export without a label tells none. */
+static void
+offer_batches (struct leg_connection *c, const struct term *term)
+{
+  struct term_report report;
+
+  export_report (c->export, &report);
+  if (c->server->directory == NULL || c->pass == FENCE_NO_PASS || report.mark == 0)
+    return;
+  c->ops = &connection_batch_ops;
+  c->replica = directory_replica (c->server->directory, c->name);
+  g_strlcpy (c->owner, term->owner, sizeof c->owner);
+}
+
 /* A client without a term cannot flush either: a loss is reported only once, and the mirror has to
  * be the one who hears of it.
  */
@@ -162,6 +176,8 @@ open_data (struct leg_connection *c, const char *name, bool is_read_only)
   c->can_multi_conn = marked == NULL; /* what needs only one connection is spared the others */
   if (marked != NULL && replica_parse_mark (marked + strlen (REPLICA_MARK), &mark))
     export_set_mark (c->export, c->pass, &mark);
+  if (is_member && strstr (name, BATCH_WORD "@") != NULL)
+    offer_batches (c, &term);
   return true;
 }
 

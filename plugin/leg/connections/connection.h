@@ -4,7 +4,7 @@
  */
 
 /* A connection to a leg server.  Its export name is parsed once, and chooses a table of operations:
- * those of an export's data, of its digests, or of an answer.
+ * those of an export's data, with or without batches, of its digests, or of an answer.
  *
  * nbdkit calls the functions of one connection one at a time.  They return what its callbacks do.
  */
@@ -32,7 +32,7 @@ struct leg_connection;
 /* Those from write on are NULL if the connection does not offer them. */
 struct leg_connection_ops {
   char *(*describe) (const struct leg_connection *c); /* to be freed with g_free */
-  int64_t (*size) (struct leg_connection *c);
+  int64_t (*size) (const struct leg_connection *c);
   int (*read) (struct leg_connection *c, void *data, uint32_t count, uint64_t offset);
   int (*write) (struct leg_connection *c, const void *data, uint32_t count, uint64_t offset);
   int (*flush) (struct leg_connection *c);
@@ -60,6 +60,10 @@ struct leg_connection {
   bool has_term; /* else it can only read, and needs no pass */
   bool is_log;   /* so nobody will ask what it has written */
   fence_pass pass;
+
+  /* For the data with batches. */
+  struct held *replica;
+  char owner[TERM_OWNER]; /* of its term */
 
   /* For digests: their size as the client was told, since the leg may have been enlarged. */
   uint64_t digests_size;
