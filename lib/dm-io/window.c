@@ -214,6 +214,32 @@ window_takes_batches (const struct block_device *bdev)
   return bdev->ops == &window_ops && bdev_takes_batches (bdev->whole);
 }
 
+void
+window_write_all (const struct dm_io_request *request, unsigned int n,
+                  const struct io_region *where)
+{
+  struct io_region behind[DM_IO_MAX_REGIONS];
+  unsigned long refused = 0;
+
+  g_assert (n > 0);
+  for (unsigned int i = 0; i < n; i++) {
+    behind[i] = window_locate (&where[i]);
+    if (window_is_stale (where[i].bdev) || dm_io_check_region (request, &where[i]) != 0) {
+      behind[i].count = 0;
+      refused |= 1UL << i;
+    }
+  }
+
+  const int r = dm_io (request, n, behind, NULL);
+
+  g_assert (r == 0 || r == -EIO);
+  for (unsigned int i = 0; i < n; i++) {
+    int *error = &request->results[i].error;
+
+    *error = take_result (where[i].bdev, DM_IO_WRITE, refused & 1UL << i ? EIO : *error);
+  }
+}
+
 static void
 started_io_done (struct bdev_io *parents, int error)
 {

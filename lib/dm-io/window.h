@@ -33,6 +33,10 @@ extern struct io_region window_locate (const struct io_region *where);
 /* True if BDEV is a window, and its parent takes batches. */
 extern bool window_takes_batches (const struct block_device *bdev);
 
+/* A synchronous write with results to N windows, as one request to their parents. */
+extern void window_write_all (const struct dm_io_request *request, unsigned int n,
+                              const struct io_region *where);
+
 /* The memory of window_start, which alone uses the fields. */
 struct window_io {
   struct bdev_io io;

@@ -488,8 +488,22 @@ extern int dm_log_begin (struct dm_log *log, sector_t sector, sector_t count,
                          unsigned long *absent);
 /* The same for a write that is no sign of more to come: it widens no marks (P4). */
 extern int dm_log_begin_lone (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent);
+/* The same as dm_log_begin, for a write that enters the journal of the checksums before it reaches a leg. */
+extern int dm_log_begin_journalled (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent);
 /* The write has succeeded or failed.  Call this once for each dm_log_begin that returned 0. */
 extern void dm_log_end (struct dm_log *log, sector_t sector, sector_t count);
+
+/* The journal stands for a part of the exact record (P4): see log-exact.h.  SEED names the journal of this run, or is 0
+ * if there is none.  The first function does not wait.  Call the second before the journal drops entries; -EIO: it must
+ * keep them.
+ */
+extern void dm_log_use_journal (struct dm_log *log, uint64_t seed);
+extern int dm_log_complete_record (struct dm_log *log);
+/* Before dm_log_start.  The first is true if the last server's journal may show that fewer chunks are dirty.  The second
+ * takes that journal, with a block-list.h of the CHUNKS that it has.  It must have every write that a leg may have.
+ */
+extern bool dm_log_wants_journal (struct dm_log *log);
+extern void dm_log_take_journal (struct dm_log *log, uint64_t seed, const GArray *chunks);
 
 /* LEGS have missed a write: they are absent and out of sync from now on, and all chunks that are
  * dirty now are out of sync on them (W6).  For dm_log_commit.

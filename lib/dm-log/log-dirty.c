@@ -76,9 +76,12 @@ count_in_flight (struct dm_log *log, uint64_t first, uint64_t end, int n)
   }
 }
 
+enum write_kind { WRITE_LONE, WRITE_PLAIN, WRITE_JOURNALLED };
+
 static int
-begin (struct dm_log *log, sector_t sector, sector_t count, bool widens, unsigned long *absent)
+begin (struct dm_log *log, sector_t sector, sector_t count, enum write_kind kind, unsigned long *absent)
 {
+  const bool widens = kind != WRITE_LONE;
   uint64_t first, end, now = clock_date ();
 
   log_get_chunks (log, sector, count, &first, &end);
@@ -93,7 +96,7 @@ begin (struct dm_log *log, sector_t sector, sector_t count, bool widens, unsigne
       log_wide_step (log, first, end);
     else if (!is_durable || log_exact_needs_commit (log))
       log_step (log);
-    else if (log_exact_note (log, first, end))
+    else if (log_exact_note (log, first, end, kind == WRITE_JOURNALLED))
       break;
   }
   if (log->dead) {
@@ -109,13 +112,28 @@ begin (struct dm_log *log, sector_t sector, sector_t count, bool widens, unsigne
 int
 dm_log_begin (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
 {
-  return begin (log, sector, count, true, absent);
+  return begin (log, sector, count, WRITE_PLAIN, absent);
 }
 
 int
 dm_log_begin_lone (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
 {
-  return begin (log, sector, count, false, absent);
+  return begin (log, sector, count, WRITE_LONE, absent);
+}
+
+int
+dm_log_begin_journalled (struct dm_log *log, sector_t sector, sector_t count, unsigned long *absent)
+{
+  return begin (log, sector, count, WRITE_JOURNALLED, absent);
+}
+
+int
+dm_log_complete_record (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const int r = log_exact_complete (log) ? log_commit (log, false) : 0;
+  pthread_mutex_unlock (&log->lock);
+  return r;
 }
 
 void

@@ -10,6 +10,7 @@
 
 #include <xxhash.h>
 
+#include "base/block-list.h"
 #include "base/clock.h"
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
@@ -206,7 +207,8 @@ log_exact_begin (struct dm_log *log)
   if (!may_begin (log) || log->current != copies)
     return false;
   e->token = log_random () | 1;
-  e->seed = e->token + caches;
+  e->journal = e->next_journal;
+  e->seed = e->token + caches + e->journal;
   log->super_wanted++;
   memcpy (e->noted, log->dirty.wanted, log->g.map_words * sizeof *e->noted);
   write_all (log);
@@ -231,16 +233,52 @@ log_exact_needs_commit (struct dm_log *log)
 }
 
 bool
-log_exact_note (struct dm_log *log, uint64_t first, uint64_t end)
+log_exact_note (struct dm_log *log, uint64_t first, uint64_t end, bool is_journalled)
 {
   const struct log_exact *e = &log->exact;
 
+  if (is_journalled && e->journal != 0)
+    return true;
   for (; e->token != 0 && first < end; first = (first | 63) + 1)
     if ((log_bits (first, end) & ~e->noted[first / 64]) != 0) {
       write_block (log, first / LOG_BLOCK_BITS);
       return false;
     }
   return true;
+}
+
+void
+dm_log_use_journal (struct dm_log *log, uint64_t seed)
+{
+  struct log_exact *e = &log->exact;
+
+  pthread_mutex_lock (&log->lock);
+  e->next_journal = seed;
+  if (e->token != 0 && e->journal != 0 && e->journal != seed)
+    end (log);
+  pthread_mutex_unlock (&log->lock);
+}
+
+static bool
+lacks_chunks (const struct dm_log *log, unsigned int index)
+{
+  for (size_t i = (size_t)index * LOG_BLOCK_WORDS; i < (index + 1UL) * LOG_BLOCK_WORDS; i++)
+    if ((log->dirty.wanted[i] & ~log->exact.noted[i]) != 0)
+      return true;
+  return false;
+}
+
+bool
+log_exact_complete (struct dm_log *log)
+{
+  const struct log_exact *e = &log->exact;
+
+  if (e->copies == 0) /* this server has kept none */
+    return false;
+  log_exact_check (log);
+  for (unsigned int i = 0; e->token != 0 && e->journal != 0 && i < count_blocks (log);)
+    i += !lacks_chunks (log, i) || write_block (log, i);
+  return log->super_durable < e->ended_at;
 }
 
 /* A chunk leaves the record only after the commit, which also stores the bits of absent legs and
@@ -306,8 +344,63 @@ log_exact_load (struct dm_log *log, void *buffer)
   const uint64_t caches = token != 0 ? name_caches (log, log->current) : 0;
   uint64_t words[LOG_BLOCK_WORDS];
 
-  for (unsigned int index = 0; caches != 0 && index < count_blocks (log); index++)
-    if (read_block (log, token + caches, index, buffer, words))
-      for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
-        log_clear_word (log, &log->dirty, (uint64_t)index * LOG_BLOCK_WORDS + i, ~words[i]);
+  log->exact.found_seed = caches != 0 ? token + caches : 0;
+  for (unsigned int index = 0; caches != 0 && index < count_blocks (log); index++) {
+    if (!read_block (log, token + caches, index, buffer, words))
+      continue;
+    log->exact.found_seed = 0;
+    for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
+      log_clear_word (log, &log->dirty, (uint64_t)index * LOG_BLOCK_WORDS + i, ~words[i]);
+  }
+}
+
+/* The token ends if the volume grows before the start. */
+bool
+dm_log_wants_journal (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const bool wants = log->starting && log->exact.token != 0 && log->exact.found_seed != 0;
+  pthread_mutex_unlock (&log->lock);
+  return wants;
+}
+
+/* These chunks of a word were dirty only by their span: take back what the load has made of that.
+ */
+static void
+forget_dirty (struct dm_log *log, uint64_t word, uint64_t bits)
+{
+  bits &= log->dirty.wanted[word];
+  log_clear_word (log, &log->dirty, word, bits);
+  log->unreconciled[word] &= ~bits;
+  for (unsigned int leg = 0; leg < log->num_legs; leg++)
+    if (!(log->lacking & 1UL << leg))
+      log_clear_word (log, &log->out_of_sync[leg], word, bits & ~log->out_of_sync[leg].disk[word]);
+}
+
+/* Add those of CHUNKS to WORDS that belong into the block INDEX. */
+static void
+add_chunks (const GArray *chunks, unsigned int index, uint64_t *words)
+{
+  const uint64_t base = (uint64_t)index * LOG_BLOCK_BITS;
+
+  for (uint64_t at = base, n; block_list_next (chunks, &at, &n, base + LOG_BLOCK_BITS); at += n)
+    for (uint64_t bit = at; bit < at + n; bit = (bit | 63) + 1)
+      words[(bit - base) / 64] |= log_bits (bit, at + n);
+}
+
+void
+dm_log_take_journal (struct dm_log *log, uint64_t seed, const GArray *chunks)
+{
+  uint64_t words[LOG_BLOCK_WORDS];
+  struct block b;
+
+  for (unsigned int index = 0; dm_log_wants_journal (log) && index < count_blocks (log); index++) {
+    if (!read_block (log, log->exact.found_seed + seed, index, &b, words))
+      continue;
+    add_chunks (chunks, index, words);
+    pthread_mutex_lock (&log->lock);
+    for (size_t i = 0; i < LOG_BLOCK_WORDS; i++)
+      forget_dirty (log, (uint64_t)index * LOG_BLOCK_WORDS + i, ~words[i]);
+    pthread_mutex_unlock (&log->lock);
+  }
 }

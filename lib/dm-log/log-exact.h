@@ -13,6 +13,11 @@
  * coarse regions count.  So if the record cannot be kept, no write begins until the superblock has
  * no token.
  *
+ * With checksums, the journal names each write of a client before a leg has it (E4).  Those chunks
+ * enter the record only before the journal drops their entries.  Such a record has the journal's
+ * seed in its own, so it is valid only together with that journal, and for no release that would
+ * take it alone.
+ *
  * All functions are called with log->lock, which owns the state, and release it for I/O.
  */
 
@@ -36,7 +41,11 @@ extern bool log_exact_needs_commit (struct dm_log *log);
 /* Call this next.  True if the record does not hold up a write to the dirty chunks [FIRST, END).
  * Else the function has done or awaited one step towards that.
  */
-extern bool log_exact_note (struct dm_log *log, uint64_t first, uint64_t end);
+extern bool log_exact_note (struct dm_log *log, uint64_t first, uint64_t end, bool is_journalled);
+/* Write the chunks that only the journal has.  True if a commit has to record that the record has
+ * ended instead.
+ */
+extern bool log_exact_complete (struct dm_log *log);
 /* A commit has made chunks clean, or removed coarse dirty regions. */
 extern void log_exact_cleaned (struct dm_log *log);
 

@@ -18,6 +18,9 @@
  */
 #define LOG_WIDE_OFTEN 32
 
+/* A span is chosen so that the first writes that have called for it lie in at most so many. */
+#define LOG_WIDE_SPANS 8
+
 /* A round ends with dm_log_narrow. */
 struct log_wide {
   uint64_t *marks;           /* a bit for each chunk in a coarse dirty region */
@@ -25,12 +28,19 @@ struct log_wide {
   unsigned int often;        /* LOG_WIDE_OFTEN, but in tests with few chunks */
   unsigned int first_writes; /* in this round, until there are enough */
   unsigned int commits;      /* for first writes, in this round and with this shift */
-  uint64_t counted;          /* the number of the last of these */
+  unsigned int num_seen;
+  uint64_t seen[LOG_WIDE_OFTEN]; /* the first chunk of each of these */
+  uint64_t counted;              /* the number of the last of these */
 };
 
 struct log_exact {
-  uint64_t token;        /* for the next superblock; 0: no record is kept */
-  uint64_t seed;         /* of the checksums */
+  uint64_t token; /* for the next superblock; 0: no record is kept */
+  uint64_t seed;  /* of the checksums */
+  uint64_t
+    journal; /* the seed of the journal that has what the record lacks; 0: it lacks nothing */
+  uint64_t next_journal; /* that of the next record */
+  uint64_t
+    found_seed; /* at a start: the seed without the journal's, if the record needs that; else 0 */
   uint64_t ended_at;     /* log->super_wanted, when the token last became 0 */
   uint64_t *noted;       /* chunks that each valid block has */
   uint64_t *writing;     /* blocks that a thread is writing, by their numbers in the bitmap */

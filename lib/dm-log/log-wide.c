@@ -10,7 +10,7 @@
 #include "dm-log/log-private.h"
 #include "dm-log/log-wide.h"
 
-/* Spans become four times as large at a time. */
+/* Spans become at least four times as large at a time. */
 #define STEP 2
 /* A commit counts once more for each such period that it takes, since few commits fit into a round
  * on a slow copy.
@@ -58,6 +58,28 @@ mark_spans (struct dm_log *log, uint64_t first, uint64_t end)
   log_exact_begin (log);
 }
 
+static unsigned int
+count_spans (const struct log_wide *w)
+{
+  unsigned int n = 0;
+
+  for (unsigned int i = 0, k; i < w->num_seen; i++) {
+    for (k = 0; w->seen[k] >> w->shift != w->seen[i] >> w->shift;)
+      k++;
+    n += k == i;
+  }
+  return n;
+}
+
+/* Writes that go all over the volume would pay for each step on the way to the span they need. */
+static void
+widen_spans (struct log_wide *w)
+{
+  for (w->shift += STEP; count_spans (w) > LOG_WIDE_SPANS;)
+    w->shift++;
+  w->commits = w->num_seen = 0;
+}
+
 /* Writes that share a commit count once.  A commit that hangs counts as at most a quarter of the
  * limit.
  */
@@ -71,10 +93,10 @@ log_wide_step (struct dm_log *log, uint64_t first, uint64_t end)
 
   if (counts) {
     w->counted = log->begun + 1;
-    if (++w->commits >= w->often && UINT64_C (1) << w->shift < log->g.chunks) {
-      w->shift += STEP;
-      w->commits = 0;
-    }
+    if (w->num_seen < G_N_ELEMENTS (w->seen))
+      w->seen[w->num_seen++] = first;
+    if (++w->commits >= w->often && UINT64_C (1) << w->shift < log->g.chunks)
+      widen_spans (w);
   }
   if (needs_bits && w->shift != 0)
     mark_spans (log, first, end);
@@ -149,7 +171,7 @@ dm_log_narrow (struct dm_log *log, bool thorough)
   pthread_mutex_lock (&log->lock);
   const unsigned int halves = !is_busy (w) ? STEP : thorough ? 1 : 0;
 
-  w->first_writes = w->commits = 0;
+  w->first_writes = w->commits = w->num_seen = 0;
   if (w->shift != 0 && halves != 0) {
     shrink_spans (log, halves);
     if (log_commit (log, true) == 0)

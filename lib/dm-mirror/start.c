@@ -322,6 +322,12 @@ static bool
 take_samples (struct dm_mirror *m, struct findings *f, const struct question *q, char **error)
 {
   struct leg_evidence *l = &f->evidence.legs[q->leg];
+
+  /* Dirty chunks are not compared, and the journal may show that most are clean (P4). */
+  if (has_sums (m) && !q->past.lapsed && dm_log_wants_journal (m->log) &&
+      !load_sums_early (m, f, q, error))
+    return false;
+
   int r =
     examine_samples (m, q->source, q->leg, &members_leg (m, q->leg)->region, 0, &f->sampled.at);
   unsigned long right = 0;

@@ -16,9 +16,23 @@
 #include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
+/* True if each of COPIES is on the disk of one of LEGS.  If that hangs, this thread waits anyway.
+ */
+static bool
+are_on_disks_of (const struct dm_sum *s, unsigned long copies, const struct dm_sum_legs *legs)
+{
+  FOR_EACH_COPY (i, copies) {
+    const struct shared_flush *disk = sum_disk_of (&s->copies[i]);
+
+    FOR_EACH_COPY (leg, disk != NULL && legs != NULL ? legs->set : 0)
+      copies &= legs->bdevs[leg]->shared_flush == disk ? ~(1UL << i) : ~0UL;
+  }
+  return copies == 0;
+}
+
 /* I/O.  Returns the usable copies whose flushes can take the journal along.  The others have it. */
 static unsigned long
-write_journal_unless_batched (struct dm_sum *s)
+write_journal_unless_batched (struct dm_sum *s, const struct dm_sum_legs *legs)
 {
   for (unsigned long written = 0;;) {
     unsigned long batched = 0;
@@ -30,7 +44,7 @@ write_journal_unless_batched (struct dm_sum *s)
 
     if (left == 0)
       return batched;
-    sum_journal_write (s, left, false);
+    sum_journal_write (s, left, are_on_disks_of (s, left, legs));
     written |= left;
   }
 }
@@ -68,7 +82,7 @@ start_flush (struct dm_sum *s, struct dm_sum_flush *f)
   if (s->current == 0 || !sum_is_ready (s) || s->journal.durable >= f->position)
     return;
 
-  const unsigned long batched = write_journal_unless_batched (s);
+  const unsigned long batched = write_journal_unless_batched (s, f->legs);
 
   if (batched != 0)
     sum_journal_store (s);

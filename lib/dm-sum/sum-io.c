@@ -286,6 +286,33 @@ sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint
   return result.error;
 }
 
+void
+sum_write_windows (struct dm_sum *s, unsigned long copies, uint64_t at, uint64_t n, void *data)
+{
+  struct io_region where[SUM_MAX_COPIES];
+  struct dm_io_result results[SUM_MAX_COPIES];
+  unsigned int k = 0;
+
+  g_assert (copies != 0);
+  FOR_EACH_COPY (i, copies) {
+    where[k++] = sum_locate (&s->copies[i], at, n);
+    s->copies[i].users++;
+  }
+
+  const struct dm_io_request request = make_request (DM_IO_WRITE, 0, where, data, results);
+
+  pthread_mutex_unlock (&s->lock);
+  window_write_all (&request, k, where);
+  pthread_mutex_lock (&s->lock);
+  k = 0;
+  FOR_EACH_COPY (i, copies) {
+    end_request (&s->copies[i], DM_IO_WRITE, 0);
+    if (results[k].error != 0)
+      sum_fail_copy (s, i, why_failed (where[k].bdev, results[k].error));
+    k++;
+  }
+}
+
 /* The other page is one that is stored: a hole could be read without the medium. */
 bool
 sum_is_bad_sector (struct dm_sum *s, unsigned int copy, uint64_t at)

@@ -150,7 +150,7 @@ sum_journal_store (struct dm_sum *s)
   sum_memory_store (s, s->journal.tail / STRIDE, s->journal.head / STRIDE);
 }
 
-/* Write the next pages to COPIES, which are not busy.  With HERE there is only one copy. */
+/* Write the next pages to COPIES, which are not busy.  With HERE, several are all on disks. */
 static void
 write_once (struct dm_sum *s, unsigned long copies, bool here)
 {
@@ -171,7 +171,10 @@ write_once (struct dm_sum *s, unsigned long copies, bool here)
     unsigned char data[HERE_PAGES * SUM_PAGE];
 
     memcpy (data, j->ring + at * SUM_PAGE, n * SUM_PAGE);
-    sum_io (s, __builtin_ctzl (copies), DM_IO_WRITE, at, n, data);
+    if (__builtin_popcountl (copies) > 1)
+      sum_write_windows (s, copies, at, n, data);
+    else
+      sum_io (s, __builtin_ctzl (copies), DM_IO_WRITE, at, n, data);
   }
   else {
     struct sum_transfer *t = sum_transfer_new (DM_IO_WRITE, 0, n);
@@ -213,7 +216,7 @@ sum_journal_write (struct dm_sum *s, unsigned long copies, bool here)
   const uint64_t version = s->journal.version;
 
   while (s->journal.live) {
-    unsigned long busy = 0, local = 0, batched = 0;
+    unsigned long busy = 0, local = 0, disks = 0, batched = 0;
 
     copies &= sum_usable (s);
     FOR_EACH_COPY (i, copies)
@@ -223,6 +226,8 @@ sum_journal_write (struct dm_sum *s, unsigned long copies, bool here)
         busy |= 1UL << i;
       else if (sum_takes_batches (s, i))
         batched |= 1UL << i;
+      else if (here && sum_disk_of (&s->copies[i]) != NULL)
+        local = disks |= 1UL << i;
       else if (here && !bdev_is_on_server (s->copies[i].region.bdev))
         local = 1UL << i;
     if (copies == 0)

@@ -239,6 +239,19 @@ lead_legs_in_sync (const struct found *f, unsigned long kept, const struct dm_su
   return found > 0 && found == past->num_legs;
 }
 
+/* R has every write that a leg may have, so it stands for a part of the exact record (P4). */
+static void
+give_to_log (struct dm_sum *s, const struct sum_replay *r, uint64_t seed)
+{
+  g_autoptr (GArray) chunks = dm_log_wants_journal (s->log) ? sum_replay_list_chunks (s, r) : NULL;
+
+  if (chunks == NULL)
+    return;
+  pthread_mutex_unlock (&s->lock);
+  dm_log_take_journal (s->log, seed, chunks);
+  pthread_mutex_lock (&s->lock);
+}
+
 /* Returns the trust that is left to the checksums of dirty chunks. */
 static enum dm_sum_trust
 replay (struct dm_sum *s, const struct found *f, unsigned long kept,
@@ -249,6 +262,10 @@ replay (struct dm_sum *s, const struct found *f, unsigned long kept,
   const bool has_own = lead_legs_in_sync (f, kept, past);
   const uint64_t flushed =
     has_own && past->flushed.run == header->journal_seed ? past->flushed.position : 0;
+
+  if (has_all && !past->lapsed)
+    give_to_log (s, r, header->journal_seed);
+
   const enum dm_sum_trust left = sum_replay_run (s, r, has_all || has_own, flushed, replay_change);
 
   s->was_kept = left == DM_SUM_SURE;

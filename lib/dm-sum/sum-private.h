@@ -243,6 +243,15 @@ sum_is_lead_remote (const struct dm_sum *s)
   return s->lead != 0 && bdev_is_on_server (s->copies[__builtin_ctzl (s->lead)].region.bdev);
 }
 
+/* What stands for the cache of the disk that C is on, if a flush of any part covers it; or NULL. */
+static inline const struct shared_flush *
+sum_disk_of (const struct sum_copy *c)
+{
+  const struct block_device *whole = c->region.bdev->whole;
+
+  return whole != NULL && bdev_flush_ticket (whole) != 0 ? whole->shared_flush : NULL;
+}
+
 static inline bool
 sum_is_ready (const struct dm_sum *s)
 {
@@ -330,6 +339,10 @@ extern struct io_region sum_locate (const struct sum_copy *c, uint64_t at, uint6
  */
 extern int sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64_t at, uint64_t n,
                    void *data);
+
+/* The same for a write to all COPIES, which are windows, in one request. */
+extern void sum_write_windows (struct dm_sum *s, unsigned long copies, uint64_t at, uint64_t n,
+                               void *data);
 
 /* I/O.  Set PAGE to the header that the duplicate on the medium has.  False if there is none. */
 extern bool sum_read_duplicate (struct dm_sum *s, unsigned int copy, unsigned char *page);
@@ -513,7 +526,8 @@ extern bool sum_journal_has_unflushed (const struct dm_sum *s);
 /* True if the tables and the journal together leave no checksum in doubt. */
 extern bool sum_journal_is_certain (const struct dm_sum *s);
 /* I/O.  On return, COPIES have all that is appended now, not durably, or have failed.  With HERE,
- * local copies are written in this thread, which is quicker, but cannot be abandoned.
+ * local copies are written in this thread, which is quicker, but waits until their devices answer
+ * or are abandoned.  Those on disks then share one request.
  */
 extern void sum_journal_write (struct dm_sum *s, unsigned long copies, bool here);
 /* Seal the head as open.  The second also stores the journal in the memory, if there is one. */
@@ -558,8 +572,8 @@ extern struct sum_replay *sum_replay_read (struct dm_sum *s, const struct sum_he
                                            unsigned long *kept);
 /* True if the journal in memory was kept, which has the writes of all legs. */
 extern bool sum_replay_has_memory (const struct sum_replay *r);
-/* The blocks of all changes, as a block-list.h; NULL if the journal is damaged. */
-extern GArray *sum_replay_list_blocks (const struct sum_replay *r);
+/* The chunks of all changes, as a block-list.h; NULL if the journal is damaged. */
+extern GArray *sum_replay_list_chunks (const struct dm_sum *s, const struct sum_replay *r);
 /* I/O.  Call APPLY for each change, and free R.  IS_KEPT: it has every write of the legs in sync,
  * which have FLUSHED at least up to there.  Returns the trust that is left to checksums of dirty
  * chunks.

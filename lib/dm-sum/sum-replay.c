@@ -232,9 +232,9 @@ get_entry (const struct record *record, uint64_t at, struct sum_change *change)
 }
 
 GArray *
-sum_replay_list_blocks (const struct sum_replay *r)
+sum_replay_list_chunks (const struct dm_sum *s, const struct sum_replay *r)
 {
-  g_autoptr (GArray) blocks = block_list_new ();
+  g_autoptr (GArray) chunks = block_list_new ();
   const struct record *last;
   const uint64_t end = find_end (r, &last);
   struct sum_change change;
@@ -244,11 +244,11 @@ sum_replay_list_blocks (const struct sum_replay *r)
       n = get_entry (&r->records[i % r->size], at, &change);
       if (n == 0)
         return NULL;
-      block_list_add (blocks, change.run.first,
-                      change.run.first + MIN (change.run.n, UINT64_MAX - change.run.first));
+      block_list_add (chunks, change.run.first / s->chunk,
+                      (change.run.first + MIN (change.run.n, s->blocks) + s->chunk - 1) / s->chunk);
     }
-  block_list_sort (blocks);
-  return is_complete (r) ? g_steal_pointer (&blocks) : NULL;
+  block_list_sort (chunks);
+  return is_complete (r) ? g_steal_pointer (&chunks) : NULL;
 }
 
 /* Positions: the first to replay; and those before which the legs, the tables, and the journals of

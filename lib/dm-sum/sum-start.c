@@ -205,6 +205,7 @@ turn (struct dm_sum *s, bool on)
     record_token (s, before);
     return -EIO;
   }
+  dm_log_use_journal (s->log, 0);
   sum_drop_copies (s, s->written);
   sum_forget_pages (s);
   sum_void_tickets (s);

@@ -180,6 +180,19 @@ note_durable (struct dm_sum *s, uint64_t changes)
     s->journal.durable_changes = MAX (s->journal.durable_changes, changes);
 }
 
+/* The journal stands for a part of the log's exact record, until its tail passes the entries (P4).
+ */
+static bool
+may_move_tail (struct dm_sum *s, uint64_t tail)
+{
+  if (tail == s->journal.tail && tail == s->header.tail)
+    return true;
+  pthread_mutex_unlock (&s->lock);
+  const int r = dm_log_complete_record (s->log);
+  pthread_mutex_lock (&s->lock);
+  return r == 0;
+}
+
 bool
 sum_sync_headers (struct dm_sum *s, bool new_token)
 {
@@ -208,12 +221,16 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   if (s->num_unstored == 0)
     sum_limit_unstored (s);
   header.filled = MIN (MIN (header.filled, s->filled), s->unstored_from);
-  if (new_token) {
+
+  const bool may_move = may_move_tail (s, header.tail);
+
+  if (may_move && new_token) {
     s->token_before = dm_log_sums (s->log);
     s->token = sum_random ();
   }
-  write_headers (s, header);
-  if (!conclude (s)) {
+  if (may_move)
+    write_headers (s, header);
+  if (!conclude (s) || !may_move) {
     s->token = token;
     j->overflowed = j->overflowed || overflowed;
     return false;
@@ -224,6 +241,7 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   j->durable = MAX (j->durable, j->live ? head : 0);
   note_durable (s, changes);
   j->live = true;
+  dm_log_use_journal (s->log, j->seed);
   sum_journal_store (s); /* the memory gives back what is before the tail */
   s->headless = 0;
   sum_limit_unstored (s);

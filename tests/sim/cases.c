@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "batches.h"
 #include "cluster/heard-format.h"
 #include "cluster/machine.h"
 #include "cluster/predecessor.h"
@@ -613,7 +614,7 @@ delay_digests (const struct connection *c, const struct command *command)
   if (command == NULL || strstr (c->export, "/leg") == NULL)
     return;
   for (size_t i = 0; i < G_N_ELEMENTS (d->flushes) && d->most > 0; i++)
-    d->flushes[i] += command->type == COMMAND_FLUSH && c->machine == MEMBER (i)->drive->machine;
+    d->flushes[i] += command_flushes (command) && c->machine == MEMBER (i)->drive->machine;
   if (strstr (c->export, "@digests") == NULL || command->type != COMMAND_READ)
     return;
   if (d->now++ == 0) {
@@ -3478,5 +3479,21 @@ const struct scripted_case scripted_cases[] = {
   CASE (hung_disk_is_not_given_up_for_a_hung_file),
   CASE (label_of_hung_disk_is_not_damaged),
   CASE (newest_copy_is_left_alone),
+  CASE (entry_comes_before_its_data),
+  CASE (takeover_merges_the_journals),
+  CASE (lost_journal_leaves_a_doubt),
+  CASE (overtaken_batch_replaces_no_record),
+  CASE (servers_remember_a_flush),
+  CASE (half_a_flush_is_none),
+  CASE (flush_covers_the_journal),
+  CASE (failing_log_costs_no_leg),
+  CASE (lost_flush_of_log_is_reported),
+  CASE (fence_of_log_covers_a_batch),
+  CASE (checkpoints_make_no_connections),
+  CASE (waiting_writes_share_a_batch),
+  CASE (slow_writes_share_no_batch),
+  CASE (earlier_server_takes_its_writes),
+  CASE (journal_is_the_exact_record),
+  CASE (record_takes_over_from_the_journal),
   { .name = NULL },
 };

@@ -453,6 +453,8 @@ end_daemon (void)
     network_stop (m->daemon);
   m->is_daemon_ending = true;
   m->has_lost_cache = true;
+  if (world.setup == SETUP_MACHINES && choose_flag ("other-release", chance (25)))
+    network_earlier ^= 1U << m->machine->number;
 
   const uint64_t until = choose_end ("for") + 2 * SECOND;
 

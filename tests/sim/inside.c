@@ -58,3 +58,28 @@ inside_finds_damaged_label (struct volume *volume)
       return true;
   return false;
 }
+
+bool
+inside_doubts (struct volume *volume, uint32_t block)
+{
+  return dm_sum_was_doubted (volume->sums, block);
+}
+
+bool
+inside_has_kept_journal (struct volume *volume)
+{
+  return dm_sum_was_kept (volume->sums);
+}
+
+void
+inside_sync_sums (struct volume *volume)
+{
+  if (!dm_sum_sync (volume->sums))
+    sim_fail ("the checksums cannot be written");
+}
+
+uint64_t
+inside_count_dirty (struct volume *volume)
+{
+  return dm_log_count_dirty (volume_log (volume));
+}

@@ -16,6 +16,15 @@ extern void inside_tune (struct volume *volume, bool wide);
 /* From now on, watch the locks of this volume in the running process; NULL: no longer. */
 extern void inside_watch (struct volume *volume);
 
+/* What the checksums say of a block: whether it is in doubt as unflushed, and whether the start has
+ * found every write in the journal.
+ */
+extern bool inside_doubts (struct volume *volume, uint32_t block);
+extern bool inside_has_kept_journal (struct volume *volume);
+/* Write the tables of the checksums, so that the journal drops what is flushed. */
+extern void inside_sync_sums (struct volume *volume);
+extern uint64_t inside_count_dirty (struct volume *volume);
+
 /* Verify the disk labels now.  True if the health then says that one is damaged. */
 extern bool inside_finds_damaged_label (struct volume *volume);
 

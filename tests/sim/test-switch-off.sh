@@ -29,6 +29,21 @@ E9 dm-mirror/repair/scan.c scan_is_scattered scattered_resync_shares_its_third r
 E9 dm-mirror/repair/remote-compare.c reject_matches writes_cost_a_resync_no_flushes return 256;
 E10 dm-mirror/io/undo.c undo_write full_files_keep_their_data return true;
 E10 dm-mirror/io/write.c find_needed_full full_machines_keep_their_data return 0;
+E11 ../plugin/leg/connections/connection-batches.c store_beside entry_comes_before_its_data return 0;
+E11 ../plugin/leg/fence.c fence_enter_as fence_of_log_covers_a_batch s/if (.*/if (true)/
+E11 ../plugin/leg/journal.c has_newer overtaken_batch_replaces_no_record return false;
+E11 ../plugin/leg/journal.c journal_set_flushed servers_remember_a_flush return;
+E11 ../plugin/leg/connections/connection-batches.c flush_with_log flush_covers_the_journal s/G_N_ELEMENTS (where),$/(results[1].error = 0) + 1,/
+E11 ../plugin/leg/connections/connection-batches.c is_log_flushed lost_flush_of_log_is_reported bdev_flush_again (export_bdev (log)); return true;
+E11 block-device/nbd/nbd-commands.c has_to_repeat failing_log_costs_no_leg return false;
+E11 dm-sum/sum-load.c take_copies takeover_merges_the_journals s/kept |= /kept = /
+E11 dm-sum/sum-load.c lead_legs_in_sync lost_journal_leaves_a_doubt return true;
+E11 dm-sum/sum-leads.c sum_leads_write earlier_server_takes_its_writes s/s->lead); /s->has_pairs \&\& legs ? 0 : s->lead); /
+E11 dm-mirror/start.c tell_legs half_a_flush_is_none s/MIN (/MAX (/
+P1 ../plugin/leg/connections/connection-batches.c write_parts slow_writes_share_no_batch s/return REPEAT;/continue;/
+P4 dm-log/log-exact.c add_chunks journal_is_the_exact_record return;
+P4 dm-log/log-exact.c log_exact_complete record_takes_over_from_the_journal return false;
+P4 dm-log/log-exact.c dm_log_take_journal journal_is_the_exact_record return;
 H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return true;
 H4 cluster/inventory.c inventory_can_serve dead_server_is_taken_over return false;
 H4 cluster/inventory.c inventory_goes_on needed_machine_stays_on return true;

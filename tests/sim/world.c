@@ -614,6 +614,9 @@ world_create (const struct plan *plan)
   if (plan->is_unusual && is_local && choose_flag ("quorum-2", chance (25)))
     world.quorum = MIN (2, plan->legs);
   network_timeout = world.timeout;
+  if (!is_local && plan->blocks == 0)
+    network_earlier = choose_number ("earlier-servers", 0, 0, (1U << SIM_MAX_MACHINES) - 1,
+                                     chance (20) ? pick (1, (1U << SIM_MAX_MACHINES) - 1) : 0);
   world.host = machine_new ();
   drive_new_file_system (world.host, "/sim/state");
   choose_size (plan);

@@ -255,7 +255,8 @@ begin_write (struct write *w)
   struct dm_mirror *m = w->mirror;
 
   if (w->step == STEP_LOG) {
-    if (dm_log_begin (m->log, w->sector, w->count, &w->absent) < 0)
+    if ((w->sums != NULL ? dm_log_begin_journalled : dm_log_begin) (m->log, w->sector, w->count,
+                                                                    &w->absent) < 0)
       return false;
     if (w->handler.has_taken_over) { /* the handler has begun the write again */
       dm_log_end (m->log, w->sector, w->count);

@@ -364,7 +364,7 @@ file_flush (struct block_device *bdev)
 static enum bdev_way
 file_way (const struct bdev_io *io)
 {
-  return chance (30) ? BDEV_COPY : BDEV_WAIT;
+  return chance (30) && io->op != DM_IO_FLUSH ? BDEV_COPY : BDEV_WAIT;
 }
 
 /*----------------------------------------------------------------------

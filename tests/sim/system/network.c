@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "block-device/batch.h"
 #include "network.h"
 
 /* After so long, a server's kernel ends a connection whose other machine has gone. */
@@ -27,9 +28,10 @@ struct listener {
   const struct nbdkit_plugin *plugin;
   const char *key, *value;
   bool is_ready;
+  bool is_earlier; /* see network_earlier */
 };
 
-unsigned int network_timeout, network_late;
+unsigned int network_timeout, network_late, network_earlier;
 uint64_t network_latency;
 void (*network_gate) (const struct connection *c, const struct command *command);
 void (*network_before_send) (const struct command *command);
@@ -45,7 +47,7 @@ network_reset (void)
   memset ((void *)listeners, 0, sizeof listeners);
   memset (cut_until, 0, sizeof cut_until);
   connections = NULL;
-  network_late = 0;
+  network_late = network_earlier = 0;
   network_latency = 0;
   late_write_at = 0;
   network_gate = NULL;
@@ -142,6 +144,9 @@ greet (void *arg)
   network_on_event ("connection", c->machine);
   if (network_gate != NULL)
     network_gate (c, NULL);
+  char *word = c->listener->is_earlier ? strstr (c->export, BATCH_WORD) : NULL;
+  if (word != NULL) /* it is as unknown as any other */
+    word[1] = '?';
   c->handle = plugin_open (c->listener->plugin, c->export, &c->offer);
   c->refusal = c->handle == NULL ? ENOENT : 0;
   c->has_greeting = travel (c);
@@ -388,7 +393,8 @@ serve (struct sim_machine *machine, const struct nbdkit_plugin *plugin, const ch
 {
   struct listener *l = g_new (struct listener, 1);
 
-  *l = (struct listener){ sim_process_new (machine->name, machine), plugin, key, value, false };
+  *l = (struct listener){ sim_process_new (machine->name, machine), plugin, key, value,
+                          .is_earlier = network_earlier & 1U << machine->number };
   listeners[machine->number] = l;
   sim_detach (sim_spawn (l->process, start, l, "nbdkit"));
   return l->process;

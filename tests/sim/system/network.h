@@ -28,6 +28,9 @@ extern unsigned int network_timeout, network_late;
 /* The nanoseconds that are added to each round trip. */
 extern uint64_t network_latency;
 
+/* The machines, a bit for each number, whose next leg servers are of a release without batches. */
+extern unsigned int network_earlier;
+
 /* NULL, or called in the server when a request arrives; it may wait.  COMMAND is NULL for the
  * greeting.
  */
