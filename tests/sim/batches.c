@@ -118,15 +118,21 @@ begin_order (struct client_order wish)
   sim_sleep (20 * MSEC);
 }
 
-/* The first chunk is dirty afterwards, and its writes are flushed. */
+/* The first chunk is dirty afterwards, and its writes are flushed.  Outside of an act, the
+ * simulator would draw a tiny cache, with which checksums are written all the time.
+ */
 static void
 begin_with (struct plan plan)
 {
+  static struct act without_words;
+
+  sim_locals ()->act = &without_words;
   plan.filled = 100;
   plan.chunk_blocks = CHUNK_BLOCKS;
   world_create (&plan);
   start_on (world.host);
   await_start ();
+  sim_locals ()->act = NULL;
   sim_sleep (5 * SECOND);
   order ((struct client_order){ 0, 1, .flushes = true });
   gate = (struct gate){ .of = server };

@@ -525,12 +525,24 @@ rescue (const struct comparison *s, struct finding *f, uint64_t sum)
   f->stale &= ~having;
 }
 
+/* True if the servers of the legs in sync know that the block was last written with this SUM. */
+static bool
+is_of_last_write (const struct comparison *s, const struct finding *f, uint64_t sum)
+{
+  uint64_t written;
+
+  return s->unflushed == 0 &&
+         remote_compare_written (s->mirror, s->read & s->legs & members_kept_cache (s->mirror),
+                                 f->sector, 1, &written) &&
+         written == sum;
+}
+
 /* After a crash, the copies of the checksums may have lost their last writes.  Two legs that agree
  * against a checksum are then as likely to be right as a stale leg is (E8).  One of the two may
  * have returned only later.
  */
 static bool
-must_dispute (const struct comparison *s, const struct finding *f)
+must_dispute (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
   struct dm_mirror *m = s->mirror;
 
@@ -539,7 +551,8 @@ must_dispute (const struct comparison *s, const struct finding *f)
     return false;
   if (COUNT (f->right & s->legs) < 2)
     return f->data != NULL && !dm_log_ended_in_order (m->log);
-  return members_differ_since_start (m) && members_count_equal (m, f->sector, f->count) < f->count;
+  return members_differ_since_start (m) &&
+         members_count_equal (m, f->sector, f->count) < f->count && !is_of_last_write (s, f, sum);
 }
 
 /* True if the legs in sync fail a checksum from before the crash, and their servers know of no
@@ -548,12 +561,7 @@ must_dispute (const struct comparison *s, const struct finding *f)
 static bool
 is_known_damage (const struct comparison *s, const struct finding *f, uint64_t sum)
 {
-  uint64_t written;
-
-  return f->trust == DM_SUM_EARLIER && !f->matches && s->unflushed == 0 &&
-         remote_compare_written (s->mirror, s->read & s->legs & members_kept_cache (s->mirror),
-                                 f->sector, 1, &written) &&
-         written == sum;
+  return f->trust == DM_SUM_EARLIER && !f->matches && is_of_last_write (s, f, sum);
 }
 
 static bool
@@ -606,7 +614,7 @@ judge_again (const struct comparison *s, struct finding *f, const struct dm_sum_
     dm_sum_distrust (m->sums, block, 1, f->trust);
     judge (s, f, entry);
   }
-  if (must_dispute (s, f)) {
+  if (must_dispute (s, f, entry->sum)) {
     f->trust = DM_SUM_WEAK;
     f->listed = DAMAGE_LOST;
     mirror_damage_add (m, f->listed, f->sector, f->count);
