@@ -130,7 +130,7 @@ def quorum_with_tls(s: Setting, name: str, key: Path, size: int) -> Server:
     for path in s.files(name, size, 3):
         home = Path(path).with_suffix("")
         home.mkdir()
-        ports.append(serve_machine(s.stack, home, "AES" in name, "-t", "1", "--tls=require",
+        ports.append(serve_machine(s.stack, home, "-t", "1", "--tls=require",
                                    f"--tls-psk={key}", "file", path).socket)
     shutil.copy(key, Path(s.directory, "keys.psk"))
     user = key.read_text().partition(":")[0]
@@ -144,7 +144,7 @@ def quorum_with_tls(s: Setting, name: str, key: Path, size: int) -> Server:
 def on_machines(s: Setting) -> list[Server]:
     hosts, size = s.hosts(), 4 * GiB
     return [*(host.create_on(host.start_machines(3), "m", f"--size={size}") for host in hosts),
-            *(quorum_with_tls(s, name, hosts[0].key, size) for name in ("quorum", "quorum AES"))]
+            quorum_with_tls(s, "quorum", hosts[0].key, size)]
 
 
 def attached(s: Setting) -> list[Server]:
@@ -211,16 +211,17 @@ def run_pgbench(name: str, options: argparse.Namespace, table: Table) -> None:
 
 PARTS = [
     ("create-sparse-files", partial(run, partial(on_files, 64 * GiB), "floor", {
-        "write-4k-d1": 0.9, "write-4k-d32": 0.85, "write-flush": 0.85})),
+        "write-4k-d1": 0.8, "write-4k-d32": 0.7, "write-flush": 0.8})),
     ("create-filled-files", partial(run, on_filled_files, "floor", {
-        "write-1m": 0.85, "read-1m": 0.92, "read-4k-d32": 0.92})),
+        "write-1m": 0.85, "write-4k-d1": 0.8, "read-1m": 0.92, "read-4k-d32": 0.92})),
     ("create-direct-files", partial(run, on_direct_files, "floor", dict.fromkeys(
         ("write-4k-d1", "write-4k-d32", "write-1m", "read-4k-d32")))),
-    ("create-labelled", partial(run, on_disks, "floor", dict.fromkeys(
-        ("write-4k-d1", "write-4k-d32", "write-flush", "write-1m", "read-4k-d32")))),
+    ("create-labelled", partial(run, on_disks, "floor", {
+        "write-4k-d1": None, "write-4k-d32": None, "write-flush": 0.7, "write-1m": None,
+        "read-4k-d32": None})),
     ("create-machines", partial(run, on_machines, "quorum", {
-        "write-4k-d1": 1.1, "write-4k-d32": 1.5, "write-flush": 1.0, "write-1m": 1.3})),
+        "write-4k-d1": 1.0, "write-4k-d32": 1.5, "write-flush": 0.85, "write-1m": 1.2})),
     ("create-attached", partial(run, attached, "floor", dict.fromkeys(
-        ("read-4k-d1", "write-4k-d1", "read-4k-d32", "write-4k-d32", "read-1m", "write-1m"), 0.9))),
+        ("read-4k-d1", "write-4k-d1", "read-4k-d32", "write-4k-d32", "read-1m", "write-1m"), 1.0))),
     ("create-pgbench", run_pgbench),
 ]

@@ -72,7 +72,7 @@ def resync(host: Host, server: Server, has_clients: bool) -> Round:
 def serve_file(stack: ExitStack, host: Host, name: str) -> str:
     home = host.root / f"server-of-{name}"
     home.mkdir()
-    server = serve_machine(stack, home, True, "--tls=require", f"--tls-psk={host.key}", "file",
+    server = serve_machine(stack, home, "--tls=require", f"--tls-psk={host.key}", "file",
                            str(host.root / name))
     user = host.key.read_text().partition(":")[0]
     return f"nbds://{user}@{HOST}:{server.socket}/?tls-psk-file={host.key}"

@@ -44,12 +44,12 @@ def choose_ciphers(path: Path) -> str:
     return f"GNUTLS_SYSTEM_PRIORITY_FILE={path}"
 
 
-def serve_machine(stack: ExitStack, home: Path, prefers_aes: bool, *arguments: str) -> Server:
-    """An nbdkit on TCP.  The socket of the result is its port."""
+def serve_machine(stack: ExitStack, home: Path, *arguments: str) -> Server:
+    """An nbdkit on TCP, with the ciphers of dmio-leg.service.  The result's socket is its port."""
     port, pid_file, said = free_port(), home.with_suffix(".pid"), home.with_suffix(".log")
-    argv = ["env", choose_ciphers(home.with_suffix(".ciphers"))] if prefers_aes else []
-    argv += ["nbdkit", "-f", "--exit-with-parent", "-P", str(pid_file), "-i", HOST, "-p", port,
-             *arguments]
+    argv = ["env", choose_ciphers(home.with_suffix(".ciphers")),
+            "nbdkit", "-f", "--exit-with-parent", "-P", str(pid_file), "-i", HOST, "-p", port,
+            *arguments]
     with said.open("wb") as log:
         process = stack.enter_context(child(argv, home, stdout=log, stderr=log))
     server = Server(home.name, process, port, said, ())
@@ -93,14 +93,13 @@ class Host:
         return device
 
     def start_machines(self, count: int) -> list[Server]:
-        """With the TLS of dmio-leg.service; that of "before" chose no cipher."""
         self.dmioctl("keygen")
         machines = []
         for home in (self.root / f"machine-{n}" for n in range(count)):
             home.mkdir()
             machines.append(serve_machine(
-                self.stack, home, self.name != "before", "--tls=require",
-                f"--tls-psk={self.key}", str(self.plugins / "nbdkit-dmio-leg-plugin.so"), "dir=."))
+                self.stack, home, "--tls=require", f"--tls-psk={self.key}",
+                str(self.plugins / "nbdkit-dmio-leg-plugin.so"), "dir=."))
         return machines
 
     def create_on(self, machines: list[Server], mirror: str, *arguments: str) -> Server:
