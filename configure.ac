@@ -39,6 +39,7 @@ PKG_CHECK_MODULES([LIBUDEV], [libudev])
 PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([JSON_GLIB], [json-glib-1.0 >= 1.6])
 PKG_CHECK_MODULES([MICROHTTPD], [libmicrohttpd >= 0.9.75])
+PKG_CHECK_MODULES([FUSE], [fuse3 >= 3.14])
 
 AC_ARG_ENABLE([csi],
   [AS_HELP_STRING([--enable-csi], [build dmio-csi, for Kubernetes (default: if possible)])])

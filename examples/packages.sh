@@ -8,7 +8,7 @@
 
 # Needed to build.
 # shellcheck disable=SC2034
-packages_build=(autoconf automake gcc libblkid-dev libc6-dev libglib2.0-dev
+packages_build=(autoconf automake gcc libblkid-dev libc6-dev libfuse3-dev libglib2.0-dev
                 libjson-glib-dev libmicrohttpd-dev libnbd-dev
                 libudev-dev liburing-dev libxxhash-dev libtool make nbdkit
                 nbdkit-plugin-dev perl pkg-config zlib1g-dev)

@@ -166,13 +166,16 @@ dmioctl_SOURCES = \
 	tool/attach/attach.h \
 	tool/attach/block.c \
 	tool/attach/clean-up.c \
+	tool/attach/client.h \
+	tool/attach/file-client.c \
 	tool/attach/files.c \
-	tool/attach/fuse.c \
 	tool/attach/kernel.c \
 	tool/attach/loop.c \
+	tool/attach/mount.c \
 	tool/attach/relay.c \
 	tool/attach/samples.c \
 	tool/attach/snapshots.c \
+	tool/attach/socket-client.c \
 	tool/attach/state.c \
 	tool/attach/supervisor.c \
 	tool/attach/sysfs.c \
@@ -277,9 +280,9 @@ dmioctl_SOURCES = \
 	tool/status/status.c \
 	tool/status/wait.c
 # With flags of its own, since the plugin is compiled another way.
-dmioctl_CFLAGS = $(AM_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
+dmioctl_CFLAGS = $(AM_CFLAGS) $(FUSE_CFLAGS) -DPLUGINDIR='"$(plugindir)"'
 dmioctl_LDADD = ../lib/libdmio-host.la ../lib/libdmio-offline.la $(volume_libs) $(JSON_GLIB_LIBS) \
-	$(LIBNBD_LIBS) $(MICROHTTPD_LIBS)
+	$(FUSE_LIBS) $(LIBNBD_LIBS) $(MICROHTTPD_LIBS)
 dmioctl_LDFLAGS = $(SANITIZER_CFLAGS)
 
 if CSI

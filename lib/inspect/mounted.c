@@ -430,7 +430,7 @@ find_below (const char *directory, GPtrArray *sockets,
   }
 }
 
-/* The file of nbdfuse is below RUNTIME/NAME@attach, and the socket is RUNTIME/NAME.sock.  That of a
+/* The FUSE file is below RUNTIME/NAME@attach, and the socket is RUNTIME/NAME.sock.  That of a
  * loop device has been unmounted, so it has only its own name.
  */
 static void

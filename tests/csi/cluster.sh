@@ -39,7 +39,7 @@ manifests ()
 # In place of build_image: the programs of this build and this machine.
 collect_image ()
 {
-  add_programs "${DMIOCTL%/*}"/dmio{ctl,-csi} curl e2fsck losetup mkfs.ext4 mkfs.xfs mount nbdfuse resize2fs \
+  add_programs "${DMIOCTL%/*}"/dmio{ctl,-csi} curl e2fsck losetup mkfs.ext4 mkfs.xfs mount resize2fs \
     rmdir sync umount xfs_growfs
 }
 

@@ -22,7 +22,7 @@ requires_python_nbd
 end_drivers ()
 {
   local program
-  for program in dmioctl nbdfuse dmio-csi nbdkit; do
+  for program in dmioctl dmio-csi nbdkit; do
     # shellcheck disable=SC2046
     kill -KILL $(grep -sxl "$program" /proc/[0-9]*/comm | cut -d/ -f3) 2> /dev/null
   done

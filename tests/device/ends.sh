@@ -17,11 +17,15 @@ attach_and_look ()
   server=$(< "${DMIO_ROOT:-}/run/dmio/ends/pid")
   supervisor=$(lock_holder lock)
   relay=$(lock_holder state)
-  nbdfuse=
   read -r -a children < "/proc/$supervisor/task/$supervisor/children" || true
   for child in "${children[@]}"; do
-    case $(< "/proc/$child/comm") in sh) guard=$child ;; nbdfuse) nbdfuse=$child ;; esac
+    [ "$(< "/proc/$child/comm")" != sh ] || guard=$child
   done
+}
+
+is_loop ()
+{
+  [[ $dev = /dev/loop* ]]
 }
 
 lock_holder ()
@@ -44,7 +48,7 @@ is_all_gone ()
 {
   local pid
 
-  for pid in $supervisor $relay $guard $nbdfuse; do
+  for pid in $supervisor $relay $guard; do
     has_ended "$pid" || return
   done
   has_lost_device && [ ! -L "$link" ]
@@ -67,12 +71,32 @@ kill_together ()
   [ "$*" != 'guard supervisor relay' ] || (dmioctl status ends &)
 }
 
+# The relay lives on, but loses its client.
+abort_fuse ()
+{
+  local fd number
+
+  for fd in "/proc/$supervisor/fd/"*; do
+    [[ $(readlink "$fd") != *.dmio-device ]] || number=$(stat -L -c %d "$fd")
+  done
+  mkdir -p connections
+  mount -t fusectl none connections
+  echo 1 > "connections/$(( number & 255 | number >> 12 ))/abort"
+  umount connections
+}
+
+# end_together ROLE...|fuse
+end_together ()
+{
+  if [ "$*" = fuse ]; then abort_fuse; else kill_together "$@"; fi
+}
+
 has_requests ()
 {
   grep -q '[1-9]' "/sys/block/${dev##*/}/inflight"
 }
 
-# end_under_requests ROLE...
+# end_under_requests ROLE...|fuse
 end_under_requests ()
 {
   local writer
@@ -86,12 +110,12 @@ end_under_requests ()
   fill mnt/waits conv=fsync &
   writer=$!
   wait_for has_requests
-  kill_together "$@"
+  end_together "$@"
   wait_for has_ended $writer
   fails wait $writer
   umount mnt
   kill_together server          # nbdkit 1.32 may abort when it answers a client that has gone
-  [ "$*" = nbdfuse ] || wait_for is_all_gone    # a living relay first flushes its writes
+  [ "$*" = fuse ] || wait_for is_all_gone       # a living relay first flushes its writes
   dmioctl start ends
   wait_for is_all_gone
   fails dmioctl status ends --check | tee health
@@ -103,7 +127,7 @@ end_under_requests ()
   cmp flushed mnt/flushed
   umount mnt
   settle
-  kill_together "$@"
+  end_together "$@"
   wait_for is_all_gone
 }
 
@@ -150,7 +174,7 @@ end_of_stopped_processes ()
   local writer
 
   attach_and_look
-  kill -STOP "$supervisor" "$relay" ${nbdfuse:+"$nbdfuse"}
+  kill -STOP "$supervisor" "$relay"
   exec 7< "$dev"
   fill "$dev" seek=31 oflag=direct &
   writer=$!
@@ -178,7 +202,7 @@ detach_while_failed ()
 # A loop device ends only at its last close.  Other tests probe all devices, and then wait for the server.
 is_unlinked_or_probed ()
 {
-  [ ! -L "$link" ] || { [ -n "$nbdfuse" ] && grep -q '^ *[1-9]' "/sys/block/${dev##*/}/inflight"; }
+  [ ! -L "$link" ] || { is_loop && grep -q '^ *[1-9]' "/sys/block/${dev##*/}/inflight"; }
 }
 
 # The link goes although the relay still waits to flush.  A loop device returns with the server.
@@ -188,10 +212,10 @@ end_by_others ()
   fill "$dev" seek=31 oflag=direct
   settle
   kill_together server
-  if [ -n "$nbdfuse" ]; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
+  if is_loop; then losetup --detach "$dev"; else nbd-client -d "$dev"; fi
   wait_for is_unlinked_or_probed
   dmioctl start ends
-  if [ -n "$nbdfuse" ]; then
+  if is_loop; then
     wait_for has_returned
     has bytes "$link" 31
     dmioctl detach ends
@@ -259,7 +283,7 @@ run_ends ()
   end_under_requests relay
   end_under_requests supervisor relay
   end_under_requests guard supervisor relay
-  [ -z "$nbdfuse" ] || end_under_requests nbdfuse
+  ! is_loop || end_under_requests fuse
   end_of_supervisor KILL
   end_of_supervisor TERM
   end_of_supervisor_without_server
@@ -267,7 +291,7 @@ run_ends ()
   end_of_stopped_processes supervisor
   detach_while_failed
   end_by_others
-  [ -z "$nbdfuse" ] || outlives_umount_d
-  [ -z "$nbdfuse" ] || loses_its_number
+  ! is_loop || outlives_umount_d
+  ! is_loop || loses_its_number
   dmioctl stop ends
 }

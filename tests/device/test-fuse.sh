@@ -3,7 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# The table, the ends of the processes and a load, on this machine: by nbdfuse and a loop device,
+# The table, the ends of the processes and a load, on this machine: by FUSE and a loop device,
 # unless its kernel has NBD.
 
 # shellcheck source=lib/own-mounts.sh

@@ -5,7 +5,7 @@
 # The build of fuzz.sh, in its directory; top is the top of the source.
 
 CC = clang-19
-packages = glib-2.0 json-glib-1.0 libmicrohttpd blkid libnbd libudev liburing \
+packages = fuse3 glib-2.0 json-glib-1.0 libmicrohttpd blkid libnbd libudev liburing \
 	libxxhash zlib
 CPPFLAGS := -DG_LOG_DOMAIN='"dmio"' -Iconfigured -I$(top)/lib -I$(top)/plugin -I$(top)/tests/lib \
 	$(shell pkg-config --cflags $(packages))

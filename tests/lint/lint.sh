@@ -83,7 +83,7 @@ wait $! || finding "the files of the source cannot be listed"
 c=("${product[@]}" "${variadic[@]}" "${other_c[@]}" "${wrappers[@]}")
 
 # With -isystem, what is in the macros of these libraries is no finding.
-read -r -a flags < <(pkg-config --cflags glib-2.0 json-glib-1.0 libmicrohttpd \
+read -r -a flags < <(pkg-config --cflags fuse3 glib-2.0 json-glib-1.0 libmicrohttpd \
                                 blkid libnbd libudev liburing libxxhash nbdkit)
 # Without carets, clang does not count the warnings that it has left out, in a line for each file.
 flags=(-xc -std=gnu11 -fno-caret-diagnostics -Wreserved-identifier "${flags[@]/#-I/-isystem}" "-I$build"

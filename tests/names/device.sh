@@ -3,11 +3,10 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# For tests with attached devices, by nbdfuse and loop devices.  Sourced after named.sh.
+# For tests with attached devices, by FUSE and loop devices.  Sourced after named.sh.
 
 [[ -n ${DMIO_OWN_MOUNTS:-} && -w /dev/loop-control && -w /dev/fuse ]] ||
   skip "it needs root, a mount namespace, FUSE and loop devices"
-requires nbdfuse libnbd-bin
 requires mkfs.ext4 e2fsprogs
 
 # No module is loaded for a test.

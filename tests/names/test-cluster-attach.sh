@@ -17,7 +17,6 @@
 # shellcheck source=names/cluster.sh
 . "$srcdir/names/cluster.sh"
 [ -w /dev/loop-control ] || skip "it needs root and loop devices"
-requires nbdfuse libnbd-bin
 requires_python_nbd
 set -x
 

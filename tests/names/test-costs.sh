@@ -19,7 +19,6 @@
 # shellcheck source=names/cluster.sh
 . "$srcdir/names/cluster.sh"
 requires strace strace
-requires pgrep procps
 
 # costs ARGUMENT...: of costs.py, but for the request.  Each line of the input has a request and those of its figures
 # that are fixed.  The parts of a large request depend on the kernel and on the number of connections.
@@ -60,12 +59,12 @@ END
 
 echo "The same, attached by FUSE"
 device=$(dmioctl attach m)
-pids=("$(server_of m)" "$(relay m)" "$(pgrep -f "^nbdfuse $DMIO_ROOT/")")
+pids=("$(server_of m)" "$(relay m)")
 costs "${pids[@]/#/--pid=}" --disk=mnt/{a,b} "$device" <<END
-read        calls=1  hops=5  bytes=0,0             flushes=0,0
-write       calls=3  hops=5  bytes=4096,4096       flushes=0,0
-write-flush calls=11 hops=5  bytes=8192,8192       flushes=2,2
-write-1m             hops=5  bytes=1048576,1048576 flushes=0,0
+read        calls=1  hops=3  bytes=0,0             flushes=0,0
+write       calls=3  hops=3  bytes=4096,4096       flushes=0,0
+write-flush calls=11 hops=3  bytes=8192,8192       flushes=2,2
+write-1m             hops=3  bytes=1048576,1048576 flushes=0,0
 END
 dmioctl detach m
 dmioctl stop m

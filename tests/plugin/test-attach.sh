@@ -3,7 +3,7 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# 'dmioctl attach' and 'detach' without systemd; by nbdfuse and a loop device, unless the kernel has NBD.  A file
+# 'dmioctl attach' and 'detach' without systemd; by FUSE and a loop device, unless the kernel has NBD.  A file
 # system outlives its server, no acknowledged write is lost in silence, and nothing stays behind.  vm/test-boot.sh
 # has both kinds of device, and systemd.
 
@@ -15,7 +15,6 @@ fi
 [ -n "${DMIO_OWN_MOUNTS:-}" ] || skip "it needs root and a mount namespace"
 [ -w /dev/fuse ] || skip "no /dev/fuse"
 [ -w /dev/loop-control ] || skip "no loop devices"
-requires nbdfuse libnbd-bin
 requires fusermount3 fuse3
 requires mkfs.ext4 e2fsprogs
 set -x

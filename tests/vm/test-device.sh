@@ -17,7 +17,6 @@
 requires dmsetup dmsetup
 requires udevadm udev
 requires mkfs.xfs xfsprogs
-requires nbdfuse libnbd-bin
 set -x
 
 : "${DMIO_PARTS:=scheduler link mapper table ends loads}"
@@ -28,7 +27,7 @@ for release in ${DMIO_KERNELS:-trixie}; do
   build_vm {dm-mod,mq-deadline,loop,fuse,xfs}.ko "$builddir"/{../plugin/dmioctl,device/device-user} "$DMIO_PLUGIN" \
     "$srcdir"/device/{guest,table,ends,loads}.sh "$srcdir"/../examples/systemd/*.rules \
     /lib/udev/rules.d/60-{block,persistent-storage}.rules \
-    bash blkdiscard blockdev chmod cmp dash dd debugfs fallocate fsfreeze losetup mkfs.xfs mountpoint nbdfuse \
+    bash blkdiscard blockdev chmod cmp dash dd debugfs fallocate fsfreeze losetup mkfs.xfs mountpoint \
     nbdkit dmsetup partx sync udevadm xfs_repair
   rm -f ./*.disk
   make_regions 400M one.disk two.disk

@@ -16,6 +16,7 @@
 
 #include "control/attachment.h"
 #include "tool/attach/attach.h"
+#include "tool/attach/client.h"
 #include "tool/names.h"
 
 /* snapshots.c: The device of a snapshot is that of a mirror called NAME@SNAPSHOT, which has the
@@ -68,15 +69,16 @@ extern pid_t attach_find_supervisor (const struct mirror *mirror, bool *runs);
 extern char *attach_link (const struct mirror *mirror);
 extern void attach_make_link (const struct mirror *mirror, const char *target);
 extern void attach_remove_link (const struct mirror *mirror);
-/* The link, and the mount of nbdfuse. */
-extern void attach_remove_files (const struct mirror *mirror);
 
-/* A stopped nbdfuse keeps its requests when the relay has ended.  Its lock on this file shows whom
- * to kill. */
-#define ATTACH_NBDFUSE_LOCK "nbdfuse"
+/* In earlier releases, nbdfuse served the file.  A stopped one keeps its requests when the relay
+ * has ended.
+ */
 extern void attach_kill_nbdfuse (const struct mirror *mirror);
 
 /* clean-up.c: Does what processes that were killed have left undone. */
+
+/* The link, and the mount of the FUSE file. */
+extern void attach_remove_files (const struct mirror *mirror);
 
 /* If the relay has ended, end the requests of its device, and remove what is left. */
 extern void attach_clean_up (const struct mirror *mirror);
@@ -110,15 +112,17 @@ extern void attach_warn_if_failed_in_use (const struct mirror *mirror);
 struct samples {
   struct sample {
     uint64_t offset;
-    uint32_t count; /* 0: unused */
-    void *data;     /* NULL: zeroes */
+    uint32_t count;   /* 0: unused */
+    const void *data; /* NULL: zeroes */
+    void *buffer;     /* the memory in which that lies */
     uint64_t number;
   } each[SAMPLES];
   uint64_t added;
 };
 
-/* Takes DATA over, which is from g_malloc; NULL stands for zeroes. */
-extern void samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *data);
+/* Takes BUFFER over, which is from g_malloc and holds DATA.  NULL stands for zeroes. */
+extern void samples_add (struct samples *samples, uint64_t offset, uint32_t count, const void *data,
+                         void *buffer);
 extern void samples_clear (struct samples *samples);
 /* Drop the samples in a range that may have changed. */
 extern void samples_forget (struct samples *samples, uint64_t offset, uint64_t count);
@@ -178,39 +182,34 @@ extern void upstream_say (const struct upstream *upstream, const char *message);
 /* Let 1 MiB enter this socket at once, so that its two ends wake each other once for a request. */
 extern void attach_widen_socket (int fd);
 
-/* relay.c: Carries the requests of one NBD client to the server of a mirror, and hides its
- * restarts.
+/* relay.c: Carries the requests of one client to the server of a mirror, and hides its restarts.
  *
- * Neither the kernel's client nor nbdfuse can do that: they pass ESHUTDOWN on to the file system,
- * and know nothing of writes that a server has acknowledged and then lost.
+ * The kernel's NBD client cannot do that: it passes ESHUTDOWN on to the file system, and knows
+ * nothing of writes that a server has acknowledged and then lost.
  */
 
-/* CLIENT is a socket in NBD's transmission phase, with simple replies.  If TRIM_ZEROES, what the
- * client trims reads as zeroes.  Returns when the client has gone and its writes are flushed: false
- * if some may be lost without its knowledge.
+/* Returns when CLIENT has gone and its writes are flushed: false if some may be lost without its
+ * knowledge.
  */
-extern bool relay_run (struct upstream *upstream, int client, bool trim_zeroes);
+extern bool relay_run (struct upstream *upstream, struct client *client);
 
-/* fuse.c: The volume as a file of nbdfuse. */
+/* mount.c: The mount point of the FUSE file that the relay serves. */
 
-/* Exits unless this user can run nbdfuse. */
-extern void fuse_require (void);
+/* Exits unless this user can mount one. */
+extern void mount_require_fuse (void);
 
-/* Returns NBD's greeting for a volume, which nbdfuse has to read from its socket first. */
-extern GBytes *fuse_greeting (const struct export_shape *shape, bool for_loop);
+/* The name of the file shows udev that of the mirror.  To be freed with g_free. */
+extern char *mount_file_path (const struct mirror *mirror);
 
-/* Starts nbdfuse on SOCKET, and mounts it on DIRECTORY, which is made.  Returns the path of the one
- * file there, whose name shows udev the mirror's NAME; to be freed with g_free.  nbdfuse holds a
- * record lock on the file LOCK.
+extern void mount_make_point (const struct mirror *mirror);
+
+/* Returns a descriptor that keeps the file system alive.  To close it never waits for a request. */
+extern int mount_hold_file (const char *file);
+
+/* Unmounts and removes the mount point, if there is one.  The file stays until its last user closes
+ * it.
  */
-extern char *fuse_mount_volume (const char *name, int socket, const char *directory,
-                                const char *lock, pid_t *pid);
-
-/* Returns a descriptor that keeps nbdfuse alive.  To close it never waits for a request. */
-extern int fuse_hold_file (const char *file);
-
-/* Unmounts DIRECTORY, if it is mounted.  nbdfuse ends when its file's last user closes it. */
-extern void fuse_unmount_volume (const char *directory);
+extern void mount_remove (const struct mirror *mirror);
 
 /* block.c: A block device of either driver.  None of our processes keeps it open (D3), so its
  * number may belong to another device at any time.
@@ -274,7 +273,7 @@ extern void sysfs_record (const struct block_driver *driver, const struct mirror
 /* A socket that gets the kernel's events of all devices, and does not block; or -1. */
 extern int sysfs_listen (void);
 
-/* loop.c: Makes and records a loop device on FILE, which is from fuse_hold_file.  It is the device
+/* loop.c: Makes and records a loop device on FILE, which is from mount_hold_file.  It is the device
  * FORMER, unless that is NULL or taken.  Returns its path, to be freed with g_free.
  */
 extern char *loop_make_device (const struct mirror *mirror, int file, const char *former,

@@ -20,6 +20,13 @@
 
 #define POLL_USEC (G_USEC_PER_SEC / 20)
 
+void
+attach_remove_files (const struct mirror *mirror)
+{
+  attach_remove_link (mirror);
+  mount_remove (mirror);
+}
+
 /* The device of an earlier release is known only by its name, so it is ended only if that IS_MEANT.
  */
 static void

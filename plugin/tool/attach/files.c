@@ -111,10 +111,11 @@ attach_find_supervisor (const struct mirror *mirror, bool *runs)
   return MAX (record.l_pid, 0);
 }
 
+/* Its lock shows whom to kill. */
 void
 attach_kill_nbdfuse (const struct mirror *mirror)
 {
-  g_autofree char *path = attach_own_file (mirror, ATTACH_NBDFUSE_LOCK);
+  g_autofree char *path = attach_own_file (mirror, "nbdfuse");
   struct flock record = { .l_type = F_WRLCK };
   const int fd = open (path, O_RDONLY | O_CLOEXEC);
 
@@ -168,16 +169,6 @@ attach_make_link (const struct mirror *mirror, const char *target)
   }
   if (symlink (target, link) == -1 && errno != EEXIST)
     die ("%s: %m", link);
-}
-
-void
-attach_remove_files (const struct mirror *mirror)
-{
-  g_autofree char *directory = attach_own_file (mirror, "fuse");
-
-  attach_remove_link (mirror);
-  if (!(access (directory, F_OK) == -1 && errno == ENOENT))
-    fuse_unmount_volume (directory);
 }
 
 int

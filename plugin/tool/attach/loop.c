@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A loop device on the file of nbdfuse. */
+/* A loop device on the FUSE file of the relay. */
 
 #include <config.h>
 
@@ -43,10 +43,10 @@ open_and_lock (int file, const struct export_shape *shape)
   const int64_t end = g_get_monotonic_time () + LOCK_USEC;
 
   if (fd == -1)
-    die ("cannot open the file of nbdfuse: %m; attach the mirror again");
+    die ("cannot open the FUSE file: %m; attach the mirror again");
   while (flock (fd, LOCK_EX | LOCK_NB) == -1) {
     if (g_get_monotonic_time () > end)
-      die ("cannot lock the file of nbdfuse: %m; 'losetup --list' shows which device has it");
+      die ("cannot lock the FUSE file: %m; 'losetup --list' shows which device has it");
     g_usleep (POLL_USEC);
   }
   return fd;

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* The relay between an attached device and its server.  It has one thread.
+/* The relay between an attached device and its server.  It runs in one thread.
  *
  * A request that the server does not answer, or answers with ESHUTDOWN, is sent again on a new
  * connection.  A write stays here from its acknowledgement until a flush has covered it; a new
@@ -20,16 +20,12 @@
 #include <malloc.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <linux/nbd.h>
 
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
-
-#define CMD_WRITE_ZEROES 6
-#define MAX_PAYLOAD (64 << 20)
 
 /* The relay flushes at this many unflushed bytes, and takes no requests at twice as many.  They
  * cannot be reclaimed, so a small machine gets fewer.
@@ -38,19 +34,18 @@
 #define PARTS_OF_MEMORY 64
 /* It also flushes when a write is this old, and disconnects after so long without requests. */
 #define LINGER_USEC (2 * G_USEC_PER_SEC)
-/* One system call receives many small requests. */
-#define INPUT_BYTES ((size_t)32 << 10)
 
 struct request {
-  char handle[8]; /* the client's */
-  bool is_own;    /* a flush that the client has not asked for */
+  union client_handle handle;
+  bool is_own; /* a flush that the client has not asked for */
   uint16_t type, flags;
   uint64_t offset;
   uint32_t count;
-  void *data;
-  uint32_t skip, asked; /* a read is of whole sectors; the client gets these bytes of them */
-  bool has_waited;      /* for a new connection, which knows the present size of the volume */
-  bool has_failed;      /* a flush: it gets a second try, after the writes have been repeated */
+  void *buffer, *data; /* the memory that it owns, and the payload within that */
+  uint32_t asked;      /* the client's count */
+  uint32_t skip;       /* a read is of whole sectors; the client's bytes begin here */
+  bool has_waited;     /* for a new connection, which knows the present size of the volume */
+  bool has_failed;     /* a flush: it gets a second try, after the writes have been repeated */
   bool was_sent;
   int64_t cookie;      /* libnbd's, while it is in flight */
   unsigned int covers; /* a flush in flight: this many at the head of unflushed */
@@ -61,10 +56,7 @@ struct relay {
   struct upstream *upstream;
   struct nbd_handle *nbd; /* NULL while there is no connection */
   bool is_ending;         /* this connection is to be closed, and gets no more requests */
-  int client;
-  char *input;                /* from the client */
-  size_t input_at, input_end; /* what has not been taken from there */
-  bool client_has_gone, trim_zeroes;
+  struct client *client;
   GQueue waiting;        /* to be sent */
   GQueue flushes;        /* likewise, one at a time, so that no success overtakes a failure */
   GHashTable *in_flight; /* by cookie */
@@ -81,121 +73,81 @@ struct relay {
 static void
 request_free (struct request *request)
 {
-  g_free (request->data);
+  g_free (request->buffer);
   g_free (request);
 }
 
 /*----------------------------------------------------------------------
- * The client.  It sends whole requests and always takes replies, so these calls can block.
+ * The client
  */
-
-/* Returns how many of COUNT bytes there are in BUFFER now. */
-static size_t
-receive_some (struct relay *relay, void *buffer, size_t count)
-{
-  if (relay->input_at == relay->input_end) {
-    const bool is_large = count >= INPUT_BYTES;
-    const ssize_t r = is_large ? recv (relay->client, buffer, count, MSG_WAITALL) :
-                                 recv (relay->client, relay->input, INPUT_BYTES, 0);
-
-    if (r == 0 || (r == -1 && errno != EINTR))
-      relay->client_has_gone = true;
-    if (r <= 0 || is_large)
-      return MAX (r, 0);
-    relay->input_at = 0;
-    relay->input_end = r;
-  }
-  count = MIN (count, relay->input_end - relay->input_at);
-  memcpy (buffer, relay->input + relay->input_at, count);
-  relay->input_at += count;
-  return count;
-}
-
-static bool
-receive (struct relay *relay, void *buffer, size_t count)
-{
-  size_t done = 0;
-
-  while (done < count && !relay->client_has_gone)
-    done += receive_some (relay, (char *)buffer + done, count - done);
-  return done == count;
-}
-
-static void
-transmit (struct relay *relay, struct iovec header, struct iovec data)
-{
-  struct iovec parts[] = { header, data };
-  const struct msghdr message = { .msg_iov = parts, .msg_iovlen = G_N_ELEMENTS (parts) };
-
-  while (parts[0].iov_len + parts[1].iov_len > 0 && !relay->client_has_gone) {
-    ssize_t r = sendmsg (relay->client, &message, MSG_NOSIGNAL);
-
-    if (r == -1 && errno != EINTR)
-      relay->client_has_gone = true;
-    for (size_t i = 0; i < G_N_ELEMENTS (parts) && r > 0; i++) {
-      const size_t n = MIN ((size_t)r, parts[i].iov_len);
-
-      parts[i] = (struct iovec){ (char *)parts[i].iov_base + n, parts[i].iov_len - n };
-      r -= (ssize_t)n;
-    }
-  }
-}
 
 static void
 answer (struct relay *relay, const struct request *request, int error)
 {
-  /* These have the same numbers in NBD as in Linux. */
   const bool is_known = error == 0 || error == EPERM || error == EINVAL || error == ENOSPC;
-  struct nbd_reply reply = { .magic = GUINT32_TO_BE (NBD_REPLY_MAGIC),
-                             .error = GUINT32_TO_BE (is_known ? error : EIO) };
+  const struct client_reply reply = {
+    .handle = request->handle,
+    .type = request->type,
+    .error = is_known ? error : EIO,
+    .count = request->asked,
+    .data = request->data != NULL ? (char *)request->data + request->skip : NULL,
+  };
 
-  memcpy (reply.handle, request->handle, sizeof reply.handle);
-  transmit (relay, (struct iovec){ &reply, sizeof reply },
-            request->type == NBD_CMD_READ && error == 0 ?
-              (struct iovec){ (char *)request->data + request->skip, request->asked } :
-              (struct iovec){ NULL, 0 });
+  relay->client->ops->answer (relay->client, &reply);
 }
 
 static void
-widen_read (struct request *read, uint32_t sector)
+fail_waiting (struct relay *relay)
+{
+  while (relay->waiting.length > 0) {
+    struct request *request = g_queue_pop_head (&relay->waiting);
+
+    answer (relay, request, EIO);
+    request_free (request);
+  }
+}
+
+static void
+prepare_read (struct request *read, uint32_t sector)
 {
   read->skip = read->offset % sector;
-  read->asked = read->count;
   read->offset -= read->skip;
   read->count = (read->skip + read->count + sector - 1) / sector * sector;
+  read->buffer = read->data = g_malloc (read->count);
 }
 
 static void
 take_request (struct relay *relay)
 {
-  struct nbd_request header;
-  struct request *request;
+  g_autofree struct client_request *given = g_queue_pop_head (&relay->client->requests);
+  struct request *request = g_new (struct request, 1);
 
-  if (!receive (relay, &header, sizeof header))
-    return;
-  request = g_new (struct request, 1);
-  *request = (struct request){ .type = GUINT32_FROM_BE (header.type) & 0xffff,
-                               .flags = GUINT32_FROM_BE (header.type) >> 16,
-                               .offset = GUINT64_FROM_BE (header.from),
-                               .count = GUINT32_FROM_BE (header.len) };
-  memcpy (request->handle, header.handle, sizeof header.handle);
-  if (GUINT32_FROM_BE (header.magic) != NBD_REQUEST_MAGIC ||
-      (request->type <= NBD_CMD_WRITE && request->count > MAX_PAYLOAD))
-    die ("the device has sent something that is no NBD request");
+  *request = (struct request){ .handle = given->handle,
+                               .type = given->type,
+                               .flags = given->flags,
+                               .offset = given->offset,
+                               .count = given->count,
+                               .asked = given->count,
+                               .buffer = given->buffer,
+                               .data = given->data };
   if (request->type == NBD_CMD_READ)
-    widen_read (request, relay->upstream->shape.sector_size);
-  if (request->type <= NBD_CMD_WRITE)
-    request->data = g_malloc (request->count);
-  if (request->type == NBD_CMD_TRIM && relay->trim_zeroes)
-    request->type = CMD_WRITE_ZEROES;
-  if (request->type == NBD_CMD_WRITE)
-    receive (relay, request->data, request->count);
-  if (request->type == NBD_CMD_DISC)
-    relay->client_has_gone = true;
-  if (relay->client_has_gone)
-    request_free (request);
-  else
-    g_queue_push_tail (request->type == NBD_CMD_FLUSH ? &relay->flushes : &relay->waiting, request);
+    prepare_read (request, relay->upstream->shape.sector_size);
+  g_queue_push_tail (request->type == NBD_CMD_FLUSH ? &relay->flushes : &relay->waiting, request);
+}
+
+/* These enclose each wait in which the client is not polled. */
+static void
+begin_wait (struct relay *relay)
+{
+  if (relay->client->ops->begin_wait != NULL)
+    relay->client->ops->begin_wait (relay->client);
+}
+
+static void
+end_wait (struct relay *relay)
+{
+  if (relay->client->ops->end_wait != NULL)
+    relay->client->ops->end_wait (relay->client);
 }
 
 /*----------------------------------------------------------------------
@@ -231,13 +183,17 @@ end_flush (struct relay *relay, struct request *flush, int error)
     relay->unflushed_bytes -= weight (write);
     samples_forget (&relay->samples, write->offset, write->count);
     if (error == 0 && is_sure && !relay->has_lost && write->type != NBD_CMD_TRIM)
-      samples_add (&relay->samples, write->offset, write->count, g_steal_pointer (&write->data));
+      samples_add (&relay->samples, write->offset, write->count, write->data,
+                   g_steal_pointer (&write->buffer));
     request_free (write);
   }
-  if (!flush->is_own && !relay->client_has_gone) {
+
+  const bool is_awaited = !flush->is_own && !relay->client->has_gone;
+
+  if (!flush->is_own)
     answer (relay, flush, relay->has_lost ? EIO : error);
+  if (is_awaited)
     relay->has_lost = false;
-  }
   else if (error != 0)
     note_loss (relay, "a flush", error);
   request_free (flush);
@@ -340,13 +296,15 @@ submit (struct nbd_handle *nbd, const struct request *r)
 
 /* Returns 0 or an error number. */
 static int
-send_and_wait (struct nbd_handle *nbd, const struct request *request)
+send_and_wait (struct relay *relay, const struct request *request)
 {
-  const int64_t cookie = submit (nbd, request);
+  const int64_t cookie = submit (relay->nbd, request);
   int done = cookie == -1 ? -1 : 0;
 
-  while (done == 0 && (done = nbd_aio_command_completed (nbd, cookie)) == 0)
-    nbd_poll (nbd, -1); /* if it fails for good, so does the command */
+  begin_wait (relay);
+  while (done == 0 && (done = nbd_aio_command_completed (relay->nbd, cookie)) == 0)
+    nbd_poll (relay->nbd, -1); /* if it fails for good, so does the command */
+  end_wait (relay);
   return done == 1 ? 0 : last_error ();
 }
 
@@ -357,7 +315,7 @@ static void
 prepare_to_write (struct relay *relay)
 {
   if (!relay->has_written && relay->upstream->is_shared)
-    send_and_wait (relay->nbd, &(struct request){ .type = NBD_CMD_FLUSH });
+    send_and_wait (relay, &(struct request){ .type = NBD_CMD_FLUSH });
   relay->has_written = true;
 }
 
@@ -386,10 +344,11 @@ change_part (struct relay *relay, const struct request *change, uint64_t offset,
   *sector = (struct request){ .type = NBD_CMD_READ,
                               .offset = offset - offset % size,
                               .count = size,
+                              .buffer = data,
                               .data = data,
                               .was_sent = true };
 
-  int error = send_and_wait (relay->nbd, sector);
+  int error = send_and_wait (relay, sector);
 
   if (change->data != NULL)
     memcpy (data + offset % size, (const char *)change->data + (offset - change->offset), count);
@@ -397,14 +356,14 @@ change_part (struct relay *relay, const struct request *change, uint64_t offset,
     memset (data + offset % size, 0, count);
   sector->type = NBD_CMD_WRITE;
   sector->flags = change->flags & LIBNBD_CMD_FLAG_FUA;
-  if (error == 0 && (error = send_and_wait (relay->nbd, sector)) == 0)
+  if (error == 0 && (error = send_and_wait (relay, sector)) == 0)
     keep_unflushed (relay, sector);
   else
     request_free (sector);
   return error;
 }
 
-/* The file of nbdfuse accepts writes of parts of sectors.  Nothing else may be in flight. */
+/* A FUSE file accepts writes of parts of sectors.  Nothing else may be in flight. */
 static void
 send_unaligned (struct relay *relay, struct request *change)
 {
@@ -484,18 +443,16 @@ connect_and_rewrite (struct relay *relay)
 {
   g_queue_foreach (&relay->unflushed, forget_samples_of, relay);
   g_queue_foreach (&relay->waiting, forget_samples_of, relay);
+  begin_wait (relay);
   relay->nbd = upstream_connect (relay->upstream, &relay->samples);
-  while (relay->upstream->is_refused && relay->waiting.length > 0) {
-    struct request *request = g_queue_pop_head (&relay->waiting);
-
-    answer (relay, request, EIO);
-    request_free (request);
-  }
+  end_wait (relay);
+  if (relay->upstream->is_refused)
+    fail_waiting (relay);
   if (relay->nbd == NULL)
     return;
   for (const GList *l = relay->unflushed.head; l != NULL && !relay->is_ending; l = l->next) {
     prepare_to_write (relay);
-    const int error = send_and_wait (relay->nbd, l->data);
+    const int error = send_and_wait (relay, l->data);
 
     if (is_server_gone (relay, error))
       relay->is_ending = true;
@@ -507,8 +464,10 @@ connect_and_rewrite (struct relay *relay)
 static void
 disconnect (struct relay *relay)
 {
+  begin_wait (relay);
   if (!relay->is_ending)
     nbd_shutdown (relay->nbd, 0);
+  end_wait (relay);
   g_clear_pointer (&relay->nbd, nbd_close);
   relay->is_ending = relay->has_written = false;
 }
@@ -565,8 +524,9 @@ collect_answers (struct relay *relay)
 static bool
 is_idle (const struct relay *relay)
 {
-  return relay->waiting.length == 0 && relay->flushes.length == 0 &&
-         g_hash_table_size (relay->in_flight) == 0 && relay->unflushed.length == 0;
+  return relay->client->requests.length == 0 && relay->waiting.length == 0 &&
+         relay->flushes.length == 0 && g_hash_table_size (relay->in_flight) == 0 &&
+         relay->unflushed.length == 0;
 }
 
 /* When the relay has to flush or to disconnect; G_MAXINT64 for never. */
@@ -577,7 +537,7 @@ next_deadline (const struct relay *relay)
     return relay->nbd != NULL ? relay->answered_at + LINGER_USEC : G_MAXINT64;
   if (relay->unflushed.length == 0 || relay->is_flushing || relay->flushes.length > 0)
     return G_MAXINT64;
-  if (relay->unflushed_bytes >= relay->flush_bytes || relay->client_has_gone)
+  if (relay->unflushed_bytes >= relay->flush_bytes || relay->client->has_gone)
     return 0;
   return ((const struct request *)relay->unflushed.head->data)->acknowledged_at + LINGER_USEC;
 }
@@ -597,13 +557,25 @@ meet_deadline (struct relay *relay)
     g_queue_push_tail (&relay->flushes, g_memdup2 (&flush, sizeof flush));
 }
 
+static bool
+has_room (const struct relay *relay)
+{
+  return relay->unflushed_bytes < 2 * relay->flush_bytes;
+}
+
+static bool
+can_take_request (const struct relay *relay)
+{
+  return relay->client->requests.length > 0 && has_room (relay);
+}
+
 /* In milliseconds, for poll. */
 static int
 time_to_sleep (const struct relay *relay)
 {
   const int64_t deadline = next_deadline (relay);
 
-  if (relay->nbd == NULL && !is_idle (relay))
+  if (can_take_request (relay) || (relay->nbd == NULL && !is_idle (relay)))
     return 0;
   if (relay->nbd != NULL && (is_disconnected (relay) || has_answer (relay) ||
                              (relay->is_ending && g_hash_table_size (relay->in_flight) == 0)))
@@ -614,38 +586,46 @@ time_to_sleep (const struct relay *relay)
 static void
 await_sockets (struct relay *relay)
 {
-  const bool has_room = !relay->client_has_gone && relay->unflushed_bytes < 2 * relay->flush_bytes;
+  const bool polls_client = !relay->client->has_gone && has_room (relay);
+  const int timeout = time_to_sleep (relay);
   const unsigned int direction = relay->nbd != NULL ? nbd_aio_get_direction (relay->nbd) : 0;
   struct pollfd fds[] = {
-    { .fd = has_room ? relay->client : -1, .events = POLLIN },
+    { .fd = polls_client ? relay->client->fd : -1, .events = POLLIN },
     { .fd = direction != 0 ? nbd_aio_get_fd (relay->nbd) : -1,
       .events = (direction & LIBNBD_AIO_DIRECTION_READ ? POLLIN : 0) |
                 (direction & LIBNBD_AIO_DIRECTION_WRITE ? POLLOUT : 0) },
   };
 
-  if (poll (fds, G_N_ELEMENTS (fds), time_to_sleep (relay)) <= 0)
+  if (!polls_client)
+    begin_wait (relay);
+
+  const int ready = poll (fds, G_N_ELEMENTS (fds), timeout);
+
+  if (!polls_client)
+    end_wait (relay);
+  if (ready <= 0)
     return;
   if (fds[1].revents & ~POLLOUT && direction & LIBNBD_AIO_DIRECTION_READ)
     nbd_aio_notify_read (relay->nbd);
   else if (fds[1].revents != 0)
     nbd_aio_notify_write (relay->nbd);
   if (fds[0].revents != 0)
-    take_request (relay);
-  while (relay->input_at < relay->input_end && !relay->client_has_gone)
-    take_request (relay);
+    relay->client->ops->receive (relay->client);
 }
 
 static void
 step (struct relay *relay)
 {
   await_sockets (relay);
+  while (can_take_request (relay))
+    take_request (relay);
   if (relay->nbd != NULL)
     collect_answers (relay);
   /* Not before all answers have come: a write of the old connection must not land later. */
   if (relay->is_ending && g_hash_table_size (relay->in_flight) == 0)
     disconnect (relay);
-  if (relay->client_has_gone)
-    g_queue_clear_full (&relay->waiting, (GDestroyNotify)request_free);
+  if (relay->client->has_gone)
+    fail_waiting (relay);
   meet_deadline (relay);
   if (relay->nbd == NULL && (relay->waiting.length > 0 || relay->unflushed.length > 0))
     connect_and_rewrite (relay);
@@ -655,26 +635,23 @@ step (struct relay *relay)
 }
 
 bool
-relay_run (struct upstream *upstream, int client, bool trim_zeroes)
+relay_run (struct upstream *upstream, struct client *client)
 {
   const uint64_t memory = (uint64_t)sysconf (_SC_PHYS_PAGES) * (uint64_t)sysconf (_SC_PAGESIZE);
   struct relay relay = { .upstream = upstream,
                          .flush_bytes = MIN (FLUSH_BYTES, memory / PARTS_OF_MEMORY),
                          .client = client,
-                         .input = g_malloc (INPUT_BYTES),
-                         .trim_zeroes = trim_zeroes,
                          .in_flight = g_hash_table_new (g_int64_hash, g_int64_equal) };
 
   /* A busy relay keeps the memory of the writes that a flush has freed: it needs it again at once.
    */
   mallopt (M_MMAP_THRESHOLD, 4 << 20);
   mallopt (M_TRIM_THRESHOLD, (int)(2 * relay.flush_bytes));
-  while (!relay.client_has_gone || !is_idle (&relay))
+  while (!client->has_gone || !is_idle (&relay))
     step (&relay);
   if (relay.nbd != NULL)
     disconnect (&relay);
   samples_clear (&relay.samples);
-  g_free (relay.input);
   g_hash_table_unref (relay.in_flight);
   return !relay.has_lost;
 }

@@ -15,7 +15,8 @@
 #define MOST_BYTES (4 << 20)
 
 void
-samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *data)
+samples_add (struct samples *samples, uint64_t offset, uint32_t count, const void *data,
+             void *buffer)
 {
   struct sample *const half = samples->each + (data != NULL ? SAMPLES / 2 : 0), *sample = half;
 
@@ -23,15 +24,15 @@ samples_add (struct samples *samples, uint64_t offset, uint32_t count, void *dat
     if (s->count == 0 || s->number < sample->number)
       sample = s;
 
-  g_free (sample->data);
-  *sample = (struct sample){ offset, MIN (count, MOST_BYTES), data, ++samples->added };
+  g_free (sample->buffer);
+  *sample = (struct sample){ offset, MIN (count, MOST_BYTES), data, buffer, ++samples->added };
 }
 
 void
 samples_clear (struct samples *samples)
 {
   for (unsigned int i = 0; i < SAMPLES; i++)
-    g_free (samples->each[i].data);
+    g_free (samples->each[i].buffer);
   *samples = (struct samples){ .added = 0 };
 }
 

@@ -36,22 +36,24 @@
 
 #define STATUS_SECONDS 1
 #define LOOP_CHECK_MSEC 1000 /* some containers get no events */
+/* The FUSE file does not grow.  So for a loop device it is huge, and the device is limited. */
+#define LOOP_FILE_BYTES (UINT64_C (1) << 62)
 
 enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 
 struct supervisor {
   const struct mirror *mirror;
   enum way way;
-  char *path;                  /* of the device or file */
-  pid_t relay, nbdfuse, guard; /* 0: there is none */
-  int socket;   /* the device's end; it stays open here only for the kernel's client */
-  int children; /* a signalfd for SIGCHLD, and for SIGHUP, which does nothing */
-  int stops;    /* a signalfd for SIGTERM and SIGINT */
+  char *path;         /* of the device or file */
+  pid_t relay, guard; /* 0: there is none */
+  int socket;         /* to the relay, also for the kernel's client; it hangs up with the device */
+  int children;       /* a signalfd for SIGCHLD, and for SIGHUP, which does nothing */
+  int stops;          /* a signalfd for SIGTERM and SIGINT */
   struct export_shape shape;
   struct attachment made; /* the state when the device was made */
 
   /* For a loop device; else -1. */
-  int file;   /* see fuse_hold_file */
+  int file;   /* see mount_hold_file */
   int events; /* see sysfs_listen */
 };
 
@@ -94,7 +96,35 @@ static void
 send_all (int socket, const void *buffer, size_t count)
 {
   if (send (socket, buffer, count, MSG_NOSIGNAL) != (ssize_t)count)
-    die ("cannot reach the device: %m");
+    die ("a process of the device has ended: %m");
+}
+
+/* If the other process has ended, it has said why. */
+static void
+receive_all (int socket, void *buffer, size_t count)
+{
+  if (recv (socket, buffer, count, MSG_WAITALL) != (ssize_t)count)
+    exit (EXIT_FAILURE);
+}
+
+/* A byte from the supervisor says that there is a guard, which would remove the mount.  It comes
+ * back when the file is there.
+ */
+static struct client *
+mount_file (const struct upstream *upstream, enum way way, int socket)
+{
+  g_autofree char *path = mount_file_path (upstream->mirror);
+  const struct client_file file = { .path = path,
+                                    .size = way == BY_LOOP ? LOOP_FILE_BYTES : upstream->shape.size,
+                                    .is_read_only = upstream->shape.flags & NBD_FLAG_READ_ONLY };
+  char byte;
+
+  receive_all (socket, &byte, sizeof byte);
+
+  struct client *client = file_client_new (&file, socket);
+
+  send_all (socket, &byte, sizeof byte);
+  return client;
 }
 
 /* The supervisor reads the shape of the volume from the socket before the device gets that. */
@@ -105,13 +135,13 @@ serve (const struct mirror *mirror, enum way way, int socket)
 
   attach_state_begin (mirror);
   upstream_init (&upstream, mirror);
-  g_autoptr (GBytes) greeting = fuse_greeting (&upstream.shape, way == BY_LOOP);
-
   send_all (socket, &upstream.shape, sizeof upstream.shape);
-  if (way != BY_KERNEL)
-    send_all (socket, g_bytes_get_data (greeting, NULL), g_bytes_get_size (greeting));
-  /* nbdfuse trims where a hole is punched, and a loop device punches holes to write zeroes. */
-  const bool is_flushed = relay_run (&upstream, socket, way != BY_KERNEL);
+
+  struct client *client =
+    way == BY_KERNEL ? socket_client_new (socket) : mount_file (&upstream, way, socket);
+  const bool is_flushed = relay_run (&upstream, client);
+
+  client->ops->free (client);
   if (!is_flushed)
     upstream_say (&upstream, "it is detached, but its last writes may be lost");
   attach_remove_link (mirror);
@@ -145,7 +175,7 @@ choose_way (void)
 {
   if (geteuid () == 0 && kernel_has_nbd ())
     return BY_KERNEL;
-  fuse_require ();
+  mount_require_fuse ();
   return geteuid () == 0 ? BY_LOOP : BY_FILE;
 }
 
@@ -155,8 +185,7 @@ has_ended (pid_t child)
 {
   siginfo_t ended = { .si_pid = 0 };
 
-  return child != 0 &&
-         (waitid (P_PID, child, &ended, WEXITED | WNOHANG | WNOWAIT) == -1 || ended.si_pid != 0);
+  return waitid (P_PID, child, &ended, WEXITED | WNOHANG | WNOWAIT) == -1 || ended.si_pid != 0;
 }
 
 static void
@@ -186,29 +215,28 @@ scan_partitions (const struct supervisor *s)
 static void
 make_device_by_fuse (struct supervisor *s)
 {
-  g_autofree char *directory = attach_own_file (s->mirror, "fuse");
-  g_autofree char *lock = attach_own_file (s->mirror, ATTACH_NBDFUSE_LOCK);
-  g_autofree char *file =
-    fuse_mount_volume (s->mirror->name, s->socket, directory, lock, &s->nbdfuse);
+  g_autofree char *file = mount_file_path (s->mirror);
+  char byte = 0;
 
-  close (g_steal_fd (&s->socket));
+  mount_make_point (s->mirror);
+  send_all (s->socket, &byte, sizeof byte);
+  receive_all (s->socket, &byte, sizeof byte);
   if (s->way == BY_FILE) {
     s->path = g_steal_pointer (&file);
     attach_state_add (s->mirror, ATTACHMENT_DEVICE, s->path);
     return;
   }
-  s->file = fuse_hold_file (file);
+  s->file = mount_hold_file (file);
   s->events = sysfs_listen ();
   s->path = loop_make_device (s->mirror, s->file, NULL, &s->shape);
   /* The loop device keeps the file.  At a shutdown this mount would be in the way. */
-  fuse_unmount_volume (directory);
+  mount_remove (s->mirror);
 }
 
 static void
 make_device (struct supervisor *s)
 {
-  if (recv (s->socket, &s->shape, sizeof s->shape, MSG_WAITALL) != sizeof s->shape)
-    exit (EXIT_FAILURE); /* the relay has said why */
+  receive_all (s->socket, &s->shape, sizeof s->shape);
   s->guard = attach_start_guard (s->mirror);
   if (s->way == BY_KERNEL)
     s->path = kernel_make_device (s->mirror, s->socket, &s->shape);
@@ -285,7 +313,7 @@ await_signal (struct supervisor *s)
                             { s->children, POLLIN, 0 },
                             { s->socket, 0, 0 },
                             { s->events, POLLIN, 0 } };
-    const bool is_over = has_ended (s->relay) || has_ended (s->nbdfuse);
+    const bool is_over = has_ended (s->relay);
 
     poll (fds, G_N_ELEMENTS (fds), is_over ? 0 : timeout);
     if (fds[0].revents != 0 || fds[2].revents != 0 || is_over)
@@ -308,11 +336,7 @@ end_device (struct supervisor *s, bool is_asked)
     close (g_steal_fd (&s->file));
   attach_remove_files (s->mirror);
   (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
-  if (s->nbdfuse != 0)
-    waitpid (s->nbdfuse, NULL, WNOHANG);
   waitpid (s->relay, &status, 0);
-  if (status != 0)
-    attach_kill_nbdfuse (s->mirror);
   block_disconnect (s->mirror->name, a);
   notify_udev (s, "change");
   if (s->guard != 0) {
