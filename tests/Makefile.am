@@ -118,6 +118,7 @@ unit_tests = \
 	unit/test-placement \
 	unit/test-record \
 	unit/test-retention \
+	unit/test-socket-client \
 	unit/test-spec \
 	unit/test-syscalls \
 	unit/test-value \
@@ -155,6 +156,7 @@ plugin_tests = \
 	backup/test-snapshots.sh \
 	compat/test-stored.sh \
 	$(disk_tests) \
+	device/test-file.sh \
 	device/test-fuse.sh \
 	device/test-late-open.sh \
 	device/test-points.sh \
@@ -403,6 +405,7 @@ plugin_tests = \
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
 	backup/test-retention.sh \
+	compat/test-device.sh \
 	compat/test-duplicates.sh \
 	compat/test-labels.sh \
 	compat/test-rebuilt.sh \
@@ -486,6 +489,9 @@ unit_test_escape_LDADD = ../lib/libdmio-util.la $(LDADD)
 unit_test_recent_writes_SOURCES = unit/test-recent-writes.c ../plugin/leg/recent-writes.c
 unit_test_written_sums_SOURCES = unit/test-written-sums.c ../plugin/leg/written-sums.c
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
+unit_test_socket_client_SOURCES = unit/test-socket-client.c ../plugin/tool/attach/socket-client.c \
+	../plugin/tool/die.c
+unit_test_socket_client_LDADD = ../lib/libdmio-util.la $(GLIB_LIBS)
 
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c
 unit_test_log_version_1_CPPFLAGS = $(AM_CPPFLAGS) -DTEST_DATA='"$(abs_srcdir)/data"'
