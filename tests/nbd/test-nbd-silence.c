@@ -340,7 +340,8 @@ check_window_write (struct nbd *f, bool is_lost)
   struct dm_io_request request = flagged_request (DM_IO_WRITE, 0, data);
   struct dm_io_result result = { .error = -1 };
   unsigned char buf[SECTOR];
-  struct window_write write;
+  struct bdev_attendance attendance = { .n = 0 };
+  struct window_io write;
   sem_t ended;
 
   begin_to_borrow (f);
@@ -351,7 +352,8 @@ check_window_write (struct nbd *f, bool is_lost)
   request.context = &ended;
   request.results = &result;
   fake_server_close_gate (f->server, true);
-  g_assert_true (window_start_write (&write, &request, &where, clock_now () + NSEC_PER_SEC / 100));
+  g_assert_true (window_start (&write, &request, &where, NULL, &attendance));
+  bdev_attend (&attendance, clock_now () + NSEC_PER_SEC / 100);
   g_assert_cmpint (sem_trywait (&ended), ==, -1);
   if (is_lost)
     window_tell_loss (f->bdev);
@@ -361,7 +363,7 @@ check_window_write (struct nbd *f, bool is_lost)
   g_assert_cmpint (run_at (f, DM_IO_READ, 0, buf, 19, 1), ==, 0);
   assert_same (buf, data, SECTOR);
   if (is_lost)
-    g_assert_false (window_start_write (&write, &request, &where, UINT64_MAX));
+    g_assert_false (window_start (&write, &request, &where, NULL, NULL));
   sem_destroy (&ended);
   dm_bdev_close (where.bdev);
   stop (f);
