@@ -24,6 +24,7 @@ unit_tests = \
 	unit/test-escape \
 	unit/test-file \
 	unit/test-file-lease \
+	fuzz/test-fuzz-batch \
 	fuzz/test-fuzz-log \
 	fuzz/test-fuzz-scrub \
 	fuzz/test-fuzz-sums \
@@ -371,6 +372,7 @@ plugin_tests = \
 	plugin/test-added-log.sh \
 	plugin/test-attach.sh \
 	nbd/test-late-write.sh \
+	nbd/test-leg-batches.sh \
 	nbd/test-leg-directory.sh \
 	nbd/test-leg-depth.sh \
 	nbd/test-leg-server.sh \
@@ -405,6 +407,7 @@ plugin_tests = \
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
 	backup/test-retention.sh \
+	compat/test-batches.sh \
 	compat/test-device.sh \
 	compat/test-duplicates.sh \
 	compat/test-labels.sh \
@@ -536,6 +539,7 @@ unit_test_sums_upgrade_SOURCES = unit/test-sums-upgrade.c $(sums_fixture)
 # The fuzz targets without libFuzzer: see fuzz/fuzz.h.
 mutate = fuzz/fuzz.c fuzz/fuzz.h fuzz/mutate.c
 log_image = fuzz/log-image.c fuzz/log-image.h fuzz/sparse-device.c fuzz/sparse-device.h
+fuzz_test_fuzz_batch_SOURCES = fuzz/test-fuzz-batch.c fuzz/fuzz-batch.c $(mutate)
 fuzz_test_fuzz_log_SOURCES = \
 	fuzz/test-fuzz-log.c \
 	fuzz/fuzz-log.c \
@@ -791,6 +795,7 @@ EXTRA_DIST = \
 	vm/lvm-compare.sh \
 	lib/functions.sh \
 	lib/release.sh \
+	nbd/batches.py \
 	nbd/in_flight.py \
 	lib/listen.py \
 	other-release.sh \

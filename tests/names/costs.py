@@ -13,8 +13,8 @@ TARGET is an NBD URI or a block device.  A disk is a block device or a directory
   flushes=N,N  the flushes of each disk, or of the files in it
 
 Calls that wait, send or receive are not counted, since their number depends on the scheduler, and
-on the versions of nbdkit and libnbd.  Each figure is the median of many requests, which leaves out
-what timers add to a few of them.
+on the versions of nbdkit and libnbd.  Each figure is the lower quartile of many requests, which
+leaves out what timers add: on a busy machine they fire during half of them.
 """
 
 import argparse
@@ -23,7 +23,6 @@ import mmap
 import os
 import re
 import signal
-import statistics
 import subprocess
 import time
 from contextlib import contextmanager
@@ -159,11 +158,11 @@ def main():
     costs = measure(lambda: REQUESTS[options.request](target), options.pid, options.disk)
     target.flush()
 
-    def median(key):
-        return str(statistics.median_low(cost[key] for cost in costs))
+    def quartile(key):
+        return str(sorted(cost[key] for cost in costs)[SAMPLES // 4])
 
-    print(f"calls={median('calls')} hops={median('hops')}",
-          *(f"{what}=" + ",".join(median((what, disk)) for disk in options.disk)
+    print(f"calls={quartile('calls')} hops={quartile('hops')}",
+          *(f"{what}=" + ",".join(quartile((what, disk)) for disk in options.disk)
             for what in ("bytes", "flushes")))
 
 

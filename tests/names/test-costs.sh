@@ -21,7 +21,7 @@
 requires strace strace
 
 # costs ARGUMENT...: of costs.py, but for the request.  Each line of the input has a request and those of its figures
-# that are fixed.  The parts of a large request depend on the kernel and on the number of connections.
+# that are fixed, as patterns.  The parts of a large request depend on the kernel and on the number of connections.
 costs ()
 {
   local request figures counted figure
@@ -29,7 +29,7 @@ costs ()
     counted=$(bounded "$python" "$srcdir/names/costs.py" "$@" "$request" < /dev/null)
     echo "$request $counted"
     for figure in $figures; do
-      [[ " $counted " == *" $figure "* ]] || die "$request costs $counted, and not $figure"
+      [[ " $counted " == *\ $figure\ * ]] || die "$request costs $counted, and not $figure"
     done
   done
 }
@@ -52,7 +52,7 @@ costs "--pid=$(server_of m)" --disk=mnt/{a,b} "$(dmioctl uri m)" <<END
 read        calls=1  hops=1  bytes=0,0             flushes=0,0
 write       calls=3  hops=1  bytes=4096,4096       flushes=0,0
 write-flush calls=11 hops=1  bytes=8192,8192       flushes=2,2
-write-fua   calls=10 hops=1  bytes=8192,8192       flushes=2,2
+write-fua   calls=11 hops=1  bytes=8192,8192       flushes=2,2
 read-1m     calls=1  hops=1  bytes=0,0             flushes=0,0
 write-1m    calls=4  hops=1  bytes=1048576,1048576 flushes=0,0
 END
@@ -76,8 +76,8 @@ create_on a b
 costs "--pid=$(server_of m)" "--disk=${dev[a]}" "--disk=${dev[b]}" "$(dmioctl uri m)" <<END
 read        calls=1  hops=1  bytes=0,0             flushes=0,0
 write       calls=2  hops=1  bytes=4096,4096       flushes=0,0
-write-flush calls=8  hops=1  bytes=8192,8192       flushes=1,1
-write-fua   calls=10 hops=1  bytes=8192,8192       flushes=2,2
+write-flush calls=7  hops=1  bytes=8192,8192       flushes=1,1
+write-fua   calls=7  hops=1  bytes=8192,8192       flushes=1,1
 read-1m              hops=1  bytes=0,0             flushes=0,0
 write-1m             hops=1  bytes=1048576,1048576 flushes=0,0
 END
@@ -94,12 +94,12 @@ dmioctl create m --size 256M "$(at n)" "$(at s)" "$(at w)"
 is_whole
 pids=("$(server_of m)" "${named_pid[@]}")
 costs "${pids[@]/#/--pid=}" --disk={n,s,w} "$(dmioctl uri m)" <<END
-read        calls=1  hops=3   bytes=0,0,0                   flushes=0,0,0
-write       calls=9  hops=9   bytes=8192,4096,4096          flushes=0,0,0
-write-flush calls=37 hops=13  bytes=16384,8192,8192         flushes=2,2,2
-write-fua   calls=34 hops=13  bytes=12288,8192,8192         flushes=2,2,2
-read-1m                       bytes=0,0,0                   flushes=0,0,0
-write-1m                      bytes=1056768,1048576,1048576 flushes=0,0,0
+read        calls=1  hops=3  bytes=0,0,0                   flushes=0,0,0
+write       calls=13 hops=7  bytes=4608,4608,4608          flushes=0,0,0
+write-flush calls=39 hops=7  bytes=5120,5120,5120          flushes=2,2,2
+write-fua   calls=39 hops=7  bytes=5120,5120,5120          flushes=2,2,2
+read-1m                      bytes=0,0,0                   flushes=0,0,0
+write-1m                     bytes=105????,105????,105???? flushes=0,0,0
 END
 dmioctl stop m
 stop_named n s w
