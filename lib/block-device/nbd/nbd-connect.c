@@ -63,6 +63,9 @@
 #define OTHERS_NSEC NSEC_PER_SEC
 #define OTHERS_TIMES 4
 
+/* How long libnbd may wait for a server within one call, see notify_patiently. */
+#define PATIENCE_USEC 50000
+
 /* How often an attempt without a thread is to be driven. */
 #define DRIVE_NSEC (NSEC_PER_SEC / 100)
 
@@ -219,6 +222,26 @@ watch_tcp (int fd, unsigned int timeout)
                 sizeof options[i].value);
 }
 
+/* libnbd does not return during a TLS handshake, but reads the socket again and again.  That
+ * would take the processor from the other handshakes, so the socket blocks meanwhile.
+ */
+static bool
+notify_patiently (struct nbdev_attempt *a, const struct pollfd *fd)
+{
+  const struct timeval patience = { .tv_usec = PATIENCE_USEC }, none = { 0 };
+  const int flags = g_str_has_prefix (a->uri, "nbds") ? fcntl (a->fd, F_GETFL) : -1;
+  const bool blocks = flags != -1 &&
+    setsockopt (a->fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) == 0 &&
+    fcntl (a->fd, F_SETFL, flags & ~O_NONBLOCK) == 0;
+  const bool ok = nbdev_notify (a->pending, fd);
+
+  if (blocks) {
+    fcntl (a->fd, F_SETFL, flags);
+    setsockopt (a->fd, SOL_SOCKET, SO_RCVTIMEO, &none, sizeof none);
+  }
+  return ok;
+}
+
 /* Wait until a->pending is ready for commands, but not beyond PAUSE_AT: then false.  It
  * is not ready if it has failed, with a->err set, or if the attempt was called off.
  */
@@ -246,7 +269,8 @@ wait_ready (struct nbdev_attempt *a, uint64_t pause_at)
     }
     if (fds[0].revents == 0 && clock_now () >= pause_at)
       return false;
-    if (fds[0].revents != 0 && !nbdev_notify (nbd, &fds[0])) {
+    if (fds[0].revents != 0 &&
+        !(pause_at == UINT64_MAX ? notify_patiently (a, &fds[0]) : nbdev_notify (nbd, &fds[0]))) {
       failed_in_libnbd (a);
       break;
     }

@@ -53,11 +53,13 @@ struct nbdev_connections {
   uint64_t made_at;             /* clock_now when the first was ready */
 };
 
-/* A leg server has many volumes, and threads for each connection.  With two, a flush holds up no write. */
+/* A leg server has many volumes, and threads for each connection.  With two, a flush holds up no write.
+ * A client without a term can do neither.
+ */
 static inline unsigned int
 nbdev_first_connections (const struct nbdev_export *export)
 {
-  return export->is_leg_server ? 2 : 4;
+  return !export->is_leg_server ? 4 : export->read_only ? 1 : 2;
 }
 
 /* Tell the server that the client disconnects, and close the connections.  No
