@@ -52,6 +52,8 @@ libdmio_core_la_SOURCES = \
 	block-device/block-device-extents.c \
 	block-device/block-device.c \
 	block-device/block-device.h \
+	block-device/fan-out.c \
+	block-device/fan-out.h \
 	block-device/flush.c \
 	block-device/hangs.c \
 	block-device/hangs.h \
