@@ -46,6 +46,16 @@ log_layout_of_find (const struct log_finds *f, const struct log_find *find)
   return layout;
 }
 
+unsigned long
+log_current_finds (const struct log_finds *f)
+{
+  unsigned long current = 0;
+
+  for (unsigned int i = 0; i < f->n; i++)
+    current |= f->find[i].current ? 1UL << i : 0;
+  return current;
+}
+
 /* There is a valid copy, so others that are not valid only get a warning. */
 static bool
 judge_invalid (struct log_finds *f)
@@ -358,13 +368,8 @@ log_has_not_seen_all (const struct log_finds *f)
 static bool
 look (struct log_finds *f)
 {
-  unsigned int i;
-
-  memset (f->find, 0, f->n * sizeof f->find[0]);
   f->ruling = NULL;
-  for (i = 0; i < f->n; i++)
-    log_find_copy (&f->copies[i].region, f->writer.buffer, f->writer.checksum,
-                   &f->find[i]);
+  log_find_copies (f->n, f->copies, &f->writer, f->find);
   return judge (f);
 }
 

@@ -30,6 +30,9 @@ extern const char *log_name_of_find (const struct log_finds *f,
  */
 extern bool log_look_when_sure (struct log_finds *f);
 
+/* The set of the copies that are current. */
+extern unsigned long log_current_finds (const struct log_finds *f);
+
 /* Where a valid copy has its blocks. */
 extern struct log_geometry log_layout_of_find (const struct log_finds *f, const struct log_find *find);
 

@@ -13,6 +13,7 @@
 #include <glib.h>
 
 #include "base/clock.h"
+#include "base/memory.h"
 #include "dm-log/log-choose.h"
 #include "dm-log/log-exact.h"
 
@@ -42,6 +43,17 @@ mask_map (struct dm_log *log, struct log_map *map)
       log_bits (i * UINT64_C (64), chunks);
 }
 
+/* The start writes such a block again: its bits may have to be cleared, or be only in a cache. */
+static bool
+has_bits (struct dm_log *log, unsigned int block)
+{
+  unsigned int word;
+  const struct log_map *map = log_map_at (log, block, &word);
+
+  return !memory_is_zero (map->disk + word, LOG_BLOCK_WORDS * sizeof (uint64_t)) ||
+    !memory_is_zero (map->wanted + word, LOG_BLOCK_WORDS * sizeof (uint64_t));
+}
+
 /* The copies' bitmaps are in disk: set the other images from them. */
 static void
 want (struct dm_log *log, void *buffer)
@@ -61,7 +73,7 @@ want (struct dm_log *log, void *buffer)
   memcpy (log->unreconciled, log->dirty.wanted, bytes);
   n = log_used_blocks (&log->g, log->num_legs);
   for (i = LOG_DIRTY_AT; i < n; i++) {
-    if (log_place (&log->g, i).type == LOG_OUT_OF_SYNC)
+    if (log_place (&log->g, i).type == LOG_OUT_OF_SYNC && has_bits (log, i))
       log_flag_block (log->clears, i);
   }
 }
@@ -218,25 +230,54 @@ lacks_place_of_voter (const struct dm_log *log)
   return false;
 }
 
+/* The places that each copy records. */
+struct recorded_places {
+  const struct log_finds *finds;
+  char *(*of_copy)[LOG_MAX_COPIES];
+};
+
+static void
+read_places (void *recorded_places, unsigned int copy, const struct log_writer *writer)
+{
+  const struct recorded_places *r = recorded_places;
+  const struct log_finds *f = r->finds;
+  const struct log_geometry layout = log_layout_of_find (f, &f->find[copy]);
+
+  log_read_where (&layout, f->ruling->super.uuid, &f->copies[copy].region, writer, r->of_copy[copy], LOG_MAX_COPIES);
+}
+
+/* Move PLACES to the log, as far as that has none yet, and free the others. */
+static void
+take_places (struct dm_log *log, char *places[LOG_MAX_COPIES])
+{
+  for (unsigned int i = 0; i < LOG_MAX_COPIES; i++)
+    if (log->places[i] == NULL)
+      log->places[i] = g_steal_pointer (&places[i]);
+    else
+      g_clear_pointer (&places[i], g_free);
+}
+
 /* Load the places of the copies: first from the ruling copy, then from other current ones.  If a change of the voters
  * was interrupted, only an outdated one may know where the new voter is.
  */
 static void
 load_where (struct log_finds *f, struct dm_log *log)
 {
-  struct log_geometry layout = log_layout_of_find (f, f->ruling);
+  const unsigned int ruling = f->ruling - f->find;
+  const unsigned long first = log_current_finds (f) | 1UL << ruling;
+  struct recorded_places r = { f, g_malloc0_n (f->n, sizeof *r.of_copy) };
   unsigned int i;
 
-  log_read_where (&layout, log->uuid,
-                  &f->copies[f->ruling - f->find].region, &f->writer,
-                  log->places, LOG_MAX_COPIES);
-  for (unsigned int pass = 0; pass < 2; pass++)
-    for (i = 0; i < f->n; i++)
-      if (pass == 0 ? f->find[i].current : f->find[i].what == LOG_FIND_VALID && lacks_place_of_voter (log)) {
-        layout = log_layout_of_find (f, &f->find[i]);
-        log_read_where (&layout, log->uuid, &f->copies[i].region, &f->writer,
-                        log->places, LOG_MAX_COPIES);
-      }
+  log_fan_out_given (f->copies, first, &f->writer, read_places, &r);
+  take_places (log, r.of_copy[ruling]);
+  for (i = 0; i < f->n; i++)
+    take_places (log, r.of_copy[i]);
+  for (i = 0; i < f->n; i++)
+    if (f->find[i].what == LOG_FIND_VALID && lacks_place_of_voter (log)) {
+      read_places (&r, i, &f->writer);
+      take_places (log, r.of_copy[i]);
+    }
+  g_free (r.of_copy);
   for (i = 0; i < log->num_copies; i++)
     log_trade_places (log->places, log->seats, log->copies[i].number, log->copies[i].place);
 }

@@ -12,6 +12,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <glib.h>
@@ -21,18 +23,22 @@
 #include "dm-log/log-choose.h"
 #include "dm-log/log-duplicates.h"
 
+/* So many blocks are read at a time: all bitmaps of a few legs, with chunks of the default size. */
+#define RUN_BLOCKS 512
+
 /* What was found in the copies so far. */
 struct merge {
   struct dm_log *log;
-  uint64_t *seen;               /* blocks that were valid on some copy */
+  const struct log_finds *finds;
+  pthread_mutex_t lock;         /* owns the rest, and the log, while copies are read at once; a leaf */
+  void **seen;                  /* by block: what the first copy had on which it was valid, or NULL */
   uint64_t *differs;            /* blocks invalid on a copy, or not equal on all */
   uint64_t newest;              /* highest sequence of a block */
-  GChecksum *checksum;
-  bool first;                   /* reading the first copy */
 };
 
+/* Most blocks are the same on all copies, and their checksums are computed only once. */
 static void
-merge_block (struct merge *m, struct log_place place, const void *data)
+merge_block (struct merge *m, struct log_place place, const void *data, GChecksum *checksum)
 {
   const unsigned int block = log_block_at (&m->log->g, place);
   uint64_t words[LOG_BLOCK_WORDS], sequence;
@@ -40,44 +46,54 @@ merge_block (struct merge *m, struct log_place place, const void *data)
   unsigned int word;
 
   map = log_map_at (m->log, block, &word);
-  if (map == NULL)
+  if (map == NULL || (m->seen[block] != NULL && memcmp (m->seen[block], data, LOG_BLOCK) == 0))
     return;
   if (log_decode_map (data, m->log->uuid, place, words, &sequence,
-                      m->checksum) != LOG_VALID) {
+                      checksum) != LOG_VALID) {
     log_flag_block (m->differs, block);
     return;
   }
   m->newest = MAX (m->newest, sequence);
-  if (!m->first && memcmp (map->disk + word, words, sizeof words) != 0)
+  if (m->seen[block] == NULL)
+    m->seen[block] = memcpy (g_malloc (LOG_BLOCK), data, LOG_BLOCK);
+  else if (memcmp (map->disk + word, words, sizeof words) != 0)
     log_flag_block (m->differs, block);
   for (unsigned int i = 0; i < LOG_BLOCK_WORDS; i++)
     map->disk[word + i] |= words[i];
-  log_flag_block (m->seen, block);
 }
 
+/* The buffer of WRITER does if the part is short, or there is no memory for a larger one. */
 static void
 merge_part (struct merge *m, const struct log_geometry *layout, const struct io_region *region,
-            unsigned int first, unsigned int n, unsigned char *buffer)
+            unsigned int first, unsigned int n, const struct log_writer *writer)
 {
+  const unsigned int wanted = MIN (n - first, RUN_BLOCKS);
+  void *large = NULL;
+  const bool is_large = wanted > LOG_BUFFER_BLOCKS && posix_memalign (&large, LOG_BLOCK, wanted * LOG_BLOCK) == 0;
+  unsigned char *buffer = is_large ? large : writer->buffer;
   unsigned int block, i, run;
 
   for (block = first; block < n; block += run) {
-    run = MIN (n - block, LOG_BUFFER_BLOCKS);
+    run = MIN (n - block, is_large ? wanted : LOG_BUFFER_BLOCKS);
     log_read_blocks (region, block, run, buffer);
+    pthread_mutex_lock (&m->lock);
     for (i = 0; i < run; i++)
-      merge_block (m, log_place (layout, block + i), buffer + i * LOG_BLOCK);
+      merge_block (m, log_place (layout, block + i), buffer + i * LOG_BLOCK, writer->checksum);
+    pthread_mutex_unlock (&m->lock);
   }
+  if (is_large)
+    free (large);
 }
 
 static void
-merge_copy (struct merge *m, const struct log_geometry layout, const struct io_region *region,
-            unsigned char *buffer)
+merge_copy (void *merge, unsigned int copy, const struct log_writer *writer)
 {
+  struct merge *m = merge;
+  const struct log_geometry layout = log_layout_of_find (m->finds, &m->finds->find[copy]);
   unsigned int first, end;
 
   for (unsigned int i = 0; log_used_part (&layout, m->log->num_legs, i, &first, &end); i++)
-    merge_part (m, &layout, region, first, end, buffer);
-  m->first = false;
+    merge_part (m, &layout, &m->finds->copies[copy].region, first, end, writer);
 }
 
 /* Where no copy has a valid block, all chunks are dirty, or out of sync on the leg (S3). */
@@ -91,7 +107,7 @@ set_unseen (struct merge *m)
 
   for (block = LOG_DIRTY_AT; block < n; block++) {
     map = log_map_at (m->log, block, &word);
-    if (map == NULL || log_test_bit (m->seen, block))
+    if (map == NULL || m->seen[block] != NULL)
       continue;
     log_flag_block (m->differs, block);
     end = MIN ((uint64_t) word * 64 + LOG_BLOCK_BITS, m->log->g.chunks);
@@ -100,32 +116,45 @@ set_unseen (struct merge *m)
   }
 }
 
+struct wanted_names {
+  struct merge *merge;
+  unsigned int leg;
+};
+
 /* Read the description of a leg from this copy.  If the copy has none that is valid, it has to be
  * written there.
  */
 static void
-read_names (struct merge *m, unsigned int leg, const struct log_geometry layout,
-            const struct io_region *region, void *buffer)
+read_names (void *wanted_names, unsigned int copy, const struct log_writer *writer)
 {
-  struct log_leg *l = &m->log->legs[leg];
+  const struct wanted_names *w = wanted_names;
+  struct merge *m = w->merge;
+  const struct log_geometry layout = log_layout_of_find (m->finds, &m->finds->find[copy]);
+  struct log_leg *l = &m->log->legs[w->leg];
   unsigned int block = log_leg_at (&m->log->g, l->info.described);
   struct log_names names;
+  const bool is_valid = log_read_names (&m->finds->copies[copy].region, &layout, &m->log->super, w->leg,
+                                        writer->buffer, writer->checksum, &names);
 
-  if (!log_read_names (region, &layout, &m->log->super, leg, buffer, m->checksum, &names))
+  pthread_mutex_lock (&m->lock);
+  if (!is_valid)
     log_flag_block (m->differs, block);
   if (l->names.id == NULL)
     l->names = names;
   else
     log_names_clear (&names);
+  pthread_mutex_unlock (&m->lock);
 }
 
 static bool
 find_names (struct log_finds *f, struct merge *m, unsigned int leg)
 {
+  struct wanted_names wanted = { m, leg };
+
+  log_fan_out_given (f->copies, log_current_finds (f), &f->writer, read_names, &wanted);
   for (unsigned int i = 0; i < f->n; i++)
-    if (f->find[i].current ||
-        (f->find[i].what == LOG_FIND_VALID && m->log->legs[leg].names.id == NULL))
-      read_names (m, leg, log_layout_of_find (f, &f->find[i]), &f->copies[i].region, f->writer.buffer);
+    if (!f->find[i].current && f->find[i].what == LOG_FIND_VALID && m->log->legs[leg].names.id == NULL)
+      read_names (&wanted, i, &f->writer);
   return m->log->legs[leg].names.id != NULL;
 }
 
@@ -232,27 +261,34 @@ read_all_names (struct log_finds *f, struct merge *m)
   return true;
 }
 
-bool
-log_merge_copies (struct log_finds *f, struct dm_log *log)
+static bool
+merge_all (struct log_finds *f, struct merge *m)
 {
-  struct merge m = { .log = log, .first = true,
-                     .checksum = f->writer.checksum, .differs = log->sets };
-  g_autofree uint64_t *seen = g_new0 (uint64_t, log->block_words);
-  unsigned int i;
-
-  m.seen = seen;
-  for (i = 0; i < f->n; i++)
-    if (f->find[i].current)
-      merge_copy (&m, log_layout_of_find (f, &f->find[i]), &f->copies[i].region, f->writer.buffer);
-  set_unseen (&m);
-  if (m.newest > f->ruling->super.sequence) {
+  log_fan_out_given (f->copies, log_current_finds (f), &f->writer, merge_copy, m);
+  set_unseen (m);
+  if (m->newest > f->ruling->super.sequence) {
     log_refuse (f->error, "log copy %s: its newest superblock is damaged: number "
                 "%" PRIu64 " has been there, but %" PRIu64 " is the newest that "
                 "is valid; name a copy that has it or, if there is none, "
                 "make a new mirror: " DM_LOG_SET_ASIDE ", find out which region is "
                 "right, name it first and use init=sync",
-                log_name_of_find (f, f->ruling), m.newest, f->ruling->super.sequence);
+                log_name_of_find (f, f->ruling), m->newest, f->ruling->super.sequence);
     return false;
   }
-  return read_all_names (f, &m);
+  return read_all_names (f, m);
+}
+
+bool
+log_merge_copies (struct log_finds *f, struct dm_log *log)
+{
+  struct merge m = { .log = log, .finds = f, .seen = g_new0 (void *, log->g.blocks), .differs = log->sets };
+  bool ok;
+
+  pthread_mutex_init (&m.lock, NULL);
+  ok = merge_all (f, &m);
+  pthread_mutex_destroy (&m.lock);
+  for (unsigned int i = 0; i < log->g.blocks; i++)
+    g_free (m.seen[i]);
+  g_free (m.seen);
+  return ok;
 }

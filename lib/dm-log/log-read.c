@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "block-device/fan-out.h"
 #include "dm-io/salvage.h"
 #include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
@@ -368,6 +369,83 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
       ((find->labelled && label == LOG_LABEL_NEW) || find->removed ||
        is_blank (region, buffer)))
     find->what = LOG_FIND_BLANK;
+}
+
+struct tasks {
+  log_task *run;
+  void *context;
+  const struct log_writer *shared;
+  unsigned long remote;                 /* the copies that have one of the next */
+  struct log_writer writers[LOG_MAX_COPIES];
+};
+
+static void
+run_task (void *tasks, unsigned int i)
+{
+  const struct tasks *t = tasks;
+
+  t->run (t->context, i, t->remote & 1UL << i ? &t->writers[i] : t->shared);
+}
+
+/* A copy for which there is no memory waits for its turn. */
+static void
+run_tasks (unsigned long all, unsigned long served, const struct log_writer *writer, log_task *run, void *context)
+{
+  struct tasks t = { run, context, .shared = writer };
+
+  served &= ~(all & -all);
+  for (unsigned long left = served; left != 0; left &= left - 1)
+    t.remote |= log_writer_init (&t.writers[__builtin_ctzl (left)]) ? left & -left : 0;
+  fan_out (all, t.remote, run_task, &t);
+  for (; served != 0; served &= served - 1)
+    log_writer_fini (&t.writers[__builtin_ctzl (served)]);
+}
+
+void
+log_fan_out_given (const struct dm_log_copy *copies, unsigned long all, const struct log_writer *writer,
+                   log_task *run, void *context)
+{
+  unsigned long served = 0;
+
+  for (unsigned long left = all; left != 0; left &= left - 1)
+    served |= bdev_is_on_server (copies[__builtin_ctzl (left)].region.bdev) ? left & -left : 0;
+  run_tasks (all, served, writer, run, context);
+}
+
+unsigned long
+log_on_servers (const struct dm_log *log, unsigned long copies)
+{
+  unsigned long served = 0;
+
+  for (; copies != 0; copies &= copies - 1)
+    served |= bdev_is_on_server (log->copies[__builtin_ctzl (copies)].region.bdev) ? copies & -copies : 0;
+  return served;
+}
+
+void
+log_fan_out (const struct dm_log *log, unsigned long all, const struct log_writer *writer, log_task *run, void *context)
+{
+  run_tasks (all, log_on_servers (log, all), writer, run, context);
+}
+
+struct search {
+  const struct dm_log_copy *copies;
+  struct log_find *finds;
+};
+
+static void
+find_one (void *search, unsigned int i, const struct log_writer *writer)
+{
+  const struct search *s = search;
+
+  log_find_copy (&s->copies[i].region, writer->buffer, writer->checksum, &s->finds[i]);
+}
+
+void
+log_find_copies (unsigned int n, const struct dm_log_copy *copies, const struct log_writer *writer,
+                 struct log_find *finds)
+{
+  log_fan_out_given (copies, fan_out_first (n), writer, find_one, &(struct search) { copies, finds });
 }
 
 bool

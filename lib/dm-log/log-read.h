@@ -58,6 +58,24 @@ extern void log_find_copy (const struct io_region *region,
                            unsigned char *buffer, GChecksum *checksum,
                            struct log_find *find);
 
+struct log_writer;
+
+/* The same for N COPIES at once. */
+extern void log_find_copies (unsigned int n, const struct dm_log_copy *copies, const struct log_writer *writer,
+                             struct log_find *finds);
+
+/* Those of COPIES that are on NBD servers. */
+extern unsigned long log_on_servers (const struct dm_log *log, unsigned long copies);
+
+/* Call RUN for each copy in the set ALL, as fan_out does.  It gets WRITER in the calling thread, and else one of its own.
+ * The numbers are those in COPIES, or in the log.
+ */
+typedef void log_task (void *context, unsigned int i, const struct log_writer *writer);
+extern void log_fan_out_given (const struct dm_log_copy *copies, unsigned long all, const struct log_writer *writer,
+                               log_task *run, void *context);
+extern void log_fan_out (const struct dm_log *log, unsigned long all, const struct log_writer *writer,
+                         log_task *run, void *context);
+
 /* True if this is a copy of the log with this UUID that was just coming into use when the server died: it is
  * labelled, but one of its superblocks is still blank.  So it knows nothing that other copies do not.
  */

@@ -11,9 +11,11 @@
 
 #include <config.h>
 
+#include "block-device/fan-out.h"
 #include "dm-io/reserve.h"
 #include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
+#include "dm-log/log-read.h"
 
 /* Room is kept for this many slots and locations beyond those in use.  Two slots hold the
  * descriptions of the volume's record and of its successor.
@@ -67,34 +69,54 @@ reserve_locations (const struct log_copy *copy, unsigned int locations)
                   log_where_at (&copy->layout, MIN (locations + SPARE, LOG_MAX_COPIES)));
 }
 
-/* What is needed most comes first. */
+/* The exact record has the bitmap of the last slot.  Its blocks are adjacent up to the extension.
+ */
 static void
-reserve_ahead (const struct log_copy *copy, unsigned int slots, unsigned int locations, bool twice)
+reserve_exact_record (const struct log_copy *copy)
 {
   const struct log_geometry *g = &copy->layout;
+  const unsigned int blocks = log_least_blocks (g->volume, g->chunk);
   bool ok = true;
 
-  for (unsigned int i = twice ? 0 : slots; ok && i < MIN (slots + SPARE, LOG_MAX_LEGS); i++)
-    ok = reserve_description (copy, i, twice);
-  ok = ok && reserve_slots (copy, slots + (g->map_blocks <= SMALL_MAP)) &&
-       reserve_locations (copy, locations);
-  for (unsigned int i = 0; ok && i < log_least_blocks (g->volume, g->chunk); i++) {
+  for (unsigned int i = 0, n = MIN (blocks, g->map_blocks); ok && i < blocks; i += n, n = 1) {
     const unsigned int at =
       log_block_at (g, (struct log_place){ LOG_OUT_OF_SYNC, LOG_MAX_LEGS - 1, i });
 
-    ok = reserve (copy, at, at + 1);
+    ok = reserve (copy, at, at + n);
   }
+}
+
+/* What the log has in use. */
+struct usage {
+  const struct log_copy *copies;
+  unsigned int slots, locations;
+  bool twice;
+};
+
+/* What is needed most comes first. */
+static void
+reserve_ahead (void *usage, unsigned int number)
+{
+  const struct usage *u = usage;
+  const struct log_copy *copy = &u->copies[number];
+  bool ok = true;
+
+  for (unsigned int i = u->twice ? 0 : u->slots; ok && i < MIN (u->slots + SPARE, LOG_MAX_LEGS);
+       i++)
+    ok = reserve_description (copy, i, u->twice);
+  if (ok && reserve_slots (copy, u->slots + (copy->layout.map_blocks <= SMALL_MAP)) &&
+      reserve_locations (copy, u->locations))
+    reserve_exact_record (copy);
 }
 
 void
 log_reserve (struct dm_log *log, unsigned long copies)
 {
-  const unsigned int slots = log->num_legs, locations = count_locations (log);
-  const bool twice = log_has_duplicates (log->features, slots);
+  struct usage u = { log->copies, log->num_legs, count_locations (log),
+                     log_has_duplicates (log->features, log->num_legs) };
 
   pthread_mutex_unlock (&log->lock);
-  for (; copies != 0; copies &= copies - 1)
-    reserve_ahead (&log->copies[__builtin_ctzl (copies)], slots, locations, twice);
+  fan_out (copies, log_on_servers (log, copies), reserve_ahead, &u);
   pthread_mutex_lock (&log->lock);
 }
 

@@ -87,8 +87,8 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
   unsigned int i;
   int chosen;
 
-  for (i = 0; ok && i < n; i++)
-    log_find_copy (&copies[i].region, writer.buffer, writer.checksum, &finds[i]);
+  if (ok)
+    log_find_copies (n, copies, &writer, finds);
   log_writer_fini (&writer);
   chosen = ok ? choose_mirror (finds, n) : -1;
   if (chosen >= 0) {
@@ -294,8 +294,7 @@ log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies, unsign
   return ok && g.voters != 0 ? g.seated : 0;
 }
 
-/* Of two servers that start at the same time with the same names, the one that loses the first leg server leaves the
- * others to the winner.  A leg server whose disk has failed cannot record a term, and must not keep a mirror from
+/* A leg server whose disk has failed cannot record a term, and must not keep a mirror from
  * starting that could do without it; nor must one that has something else (L4).
  */
 bool

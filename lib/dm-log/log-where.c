@@ -123,19 +123,29 @@ log_records_places (const struct log_copy *copy)
   return has_room (&copy->layout, &copy->region);
 }
 
+struct placing {
+  struct dm_log *log;
+  unsigned long written;        /* atomic */
+};
+
+static void
+write_places (void *placing, unsigned int i, const struct log_writer *writer)
+{
+  struct placing *p = placing;
+  const struct log_copy *copy = &p->log->copies[i];
+
+  if (log_records_places (copy) && write_all (p->log, copy, writer))
+    __atomic_or_fetch (&p->written, 1UL << i, __ATOMIC_RELAXED);
+}
+
 unsigned long
 log_write_where (struct dm_log *log, const struct log_writer *writer,
                  unsigned long copies)
 {
-  const struct log_copy *copy;
-  unsigned long written = 0;
+  struct placing p = { log, 0 };
 
-  for (; copies != 0; copies &= copies - 1) {
-    copy = &log->copies[__builtin_ctzl (copies)];
-    if (log_records_places (copy) && write_all (log, copy, writer))
-      written |= copies & -copies;
-  }
-  return written;
+  log_fan_out (log, copies, writer, write_places, &p);
+  return p.written;
 }
 
 char *
