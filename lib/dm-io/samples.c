@@ -12,12 +12,16 @@
 #include <glib.h>
 
 #include "base/memory.h"
+#include "block-device/fan-out.h"
 #include "dm-io/samples.h"
 
 /* The regions are cut into this many parts.  In each, the first data of either region is
  * compared.
  */
 #define PARTS 64
+
+/* If both regions are on servers, so many threads share the parts. */
+#define SHARES 16
 
 #define BLOCK_SECTORS 8
 #define MAX_EXTENTS 16
@@ -207,6 +211,63 @@ compare_part (struct look *look, sector_t from, sector_t end,
   return r;
 }
 
+/* Adjacent parts that one thread compares. */
+struct share {
+  struct look look;
+  struct samples_tally tally;
+  sector_t from, end, part;
+  sector_t at;
+  int result;
+};
+
+static void
+compare_share (void *shares, unsigned int i)
+{
+  struct share *s = (struct share *) shares + i;
+
+  for (sector_t from = s->from; s->result == 0 && from < s->end; from += s->part)
+    s->result = compare_part (&s->look, from, MIN (from + s->part, s->end), &s->at);
+}
+
+/* Add what a share has found to LOOK.  Returns its result. */
+static int
+take_share (struct look *look, const struct share *s, sector_t *at)
+{
+  look->bad_a |= s->look.bad_a;
+  look->bad_b |= s->look.bad_b;
+  look->any |= s->look.any;
+  if (look->tally != NULL) {
+    look->tally->with_data += s->tally.with_data;
+    look->tally->equal += s->tally.equal;
+    look->tally->different += s->tally.different;
+    look->tally->excused += s->tally.excused;
+  }
+  if (s->result > 0)
+    *at = s->at;
+  return s->result;
+}
+
+/* Compare all parts, in N shares.  LOOK has a buffer for each. */
+static int
+compare_parts (struct look *look, sector_t part, unsigned int n, sector_t *at)
+{
+  const sector_t parts = (look->count + part - 1) / part;
+  struct share shares[SHARES];
+  int r = 0;
+
+  for (unsigned int i = 0; i < n; i++) {
+    shares[i] = (struct share) {
+      .look = *look, .from = parts * i / n * part, .end = MIN (parts * (i + 1) / n * part, look->count), .part = part,
+    };
+    shares[i].look.buffer += i * 2 * RUN * DM_IO_SECTOR_SIZE;
+    shares[i].look.tally = look->tally != NULL ? &shares[i].tally : NULL;
+  }
+  fan_out (fan_out_first (n), ULONG_MAX, compare_share, shares);
+  for (unsigned int i = 0; r == 0 && i < n; i++)
+    r = take_share (look, &shares[i], at);
+  return r;
+}
+
 static int
 compare (const struct io_region *a, const struct io_region *b, sector_t count,
          const struct samples_filter *filter, struct samples_tally *tally, sector_t *at)
@@ -217,16 +278,16 @@ compare (const struct io_region *a, const struct io_region *b, sector_t count,
     .a = a, .b = b, .filter = filter, .count = count, .tally = tally,
     .block = MAX (BLOCK_SECTORS, block / DM_IO_SECTOR_SIZE),
   };
+  const unsigned int shares = bdev_is_on_server (a->bdev) && bdev_is_on_server (b->bdev) ? SHARES : 1;
   sector_t part, from;
-  int r = 0;
+  int r;
 
   part = MAX (count / PARTS, look.block);
   part = (part + look.block - 1) / look.block * look.block;
-  look.buffer = g_try_malloc0 (2 * RUN * DM_IO_SECTOR_SIZE);
+  look.buffer = g_try_malloc0 (shares * 2 * RUN * DM_IO_SECTOR_SIZE);
   if (look.buffer == NULL)
     return -ENOMEM;
-  for (from = 0; r == 0 && from < count; from += part)
-    r = compare_part (&look, from, MIN (from + part, count), at);
+  r = compare_parts (&look, part, shares, at);
   /* The only blocks with data may have bad sectors: then any others have to do. */
   for (from = 0; r == 0 && !look.any && (look.bad_a || look.bad_b) && from < count; from += part)
     r = compare_block (&look, from, at);

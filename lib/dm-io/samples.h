@@ -13,7 +13,8 @@
 #include "block-device/block-device.h"
 
 /* For regions that are in use meanwhile: is_quiet returns true if these sectors should be equal
- * in both regions and nobody is writing them.  Only such sectors are compared.
+ * in both regions and nobody is writing them.  Only such sectors are compared.  For regions on
+ * servers, several threads call it at once.
  */
 struct samples_filter {
   bool (*is_quiet) (void *context, sector_t sector, sector_t count);
