@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "block-device/fan-out.h"
 #include "cluster/claim.h"
 #include "cluster/predecessor.h"
 #include "dm-log/log-rivals.h"
@@ -426,27 +427,73 @@ claim_if_dead (struct claim *c, const struct predecessor_rule *rule, const struc
   return ok;
 }
 
-static bool
-take (struct claim *c, const struct term_claim *claim, struct block_device *bdev, char **error)
+/* Members of one kind that are to take the term. */
+struct taking {
+  const struct dm_log_outlook *outlook;
+  const struct term_claim *claim;
+  struct block_device *const *bdevs;
+  char *refusals[DM_IO_MAX_REGIONS];
+};
+
+static void
+take_one (void *taking, unsigned int i)
 {
-  if (bdev->leg_server != NULL)
-    bdev_welcome (bdev, c->outlook.copy == NULL);
-  return dm_log_claim (&c->outlook, claim, bdev, error);
+  struct taking *t = taking;
+
+  bdev_welcome (t->bdevs[i], t->outlook->copy == NULL);
+  dm_log_claim (t->outlook, t->claim, t->bdevs[i], &t->refusals[i]);
+}
+
+/* Those of the N BDEVS that are on leg servers take the term at once. */
+static bool
+take (const struct claim *c, const struct term_claim *claim, unsigned int n,
+      struct block_device *const *bdevs, char **error)
+{
+  struct taking t = { &c->outlook, claim, .bdevs = bdevs };
+  unsigned long served = 0;
+  bool ok = true;
+
+  for (unsigned int i = 0; i < n; i++)
+    served |= bdevs[i]->leg_server != NULL ? 1UL << i : 0;
+  fan_out (served, served, take_one, &t);
+  for (unsigned int i = 0; i < n; i++) {
+    ok = ok && (t.refusals[i] == NULL || refuse (error, "%s", t.refusals[i]));
+    g_free (t.refusals[i]);
+  }
+  return ok;
+}
+
+/* Of two servers that start at the same time, the one that loses the first leg server has to leave
+ * the others to the winner.  So they are claimed one by one until one *HAS_TAKEN the term.
+ */
+static bool
+take_after_first (const struct claim *c, const struct term_claim *claim, unsigned int n,
+                  struct block_device *const *bdevs, bool *has_taken, char **error)
+{
+  unsigned int i = 0;
+
+  for (; i < n && !*has_taken; i++) {
+    if (!take (c, claim, 1, &bdevs[i], error))
+      return false;
+    *has_taken = bdevs[i]->leg_server != NULL && !bdev_is_unclaimed (bdevs[i]);
+  }
+  return take (c, claim, n - i, &bdevs[i], error);
 }
 
 bool
 claim_take (struct claim *c, const struct claim_devices *d, char **error)
 {
+  struct block_device *copies[DM_IO_MAX_REGIONS];
   unsigned int unfenced = 0;
+  bool has_taken = false;
 
   for (unsigned int i = 0; i < d->num_copies; i++)
-    if (!take (c, &c->of_copies, d->copies[i].region.bdev, error))
-      return false;
-  for (unsigned int i = 0; i < d->num_legs; i++) {
-    if (!take (c, &c->of_legs, d->legs[i], error))
-      return false;
+    copies[i] = d->copies[i].region.bdev;
+  if (!take_after_first (c, &c->of_copies, d->num_copies, copies, &has_taken, error) ||
+      !take_after_first (c, &c->of_legs, d->num_legs, d->legs, &has_taken, error))
+    return false;
+  for (unsigned int i = 0; i < d->num_legs; i++)
     unfenced += d->legs[i]->late > 0;
-  }
   if (unfenced > 0)
     owner_message (c->owner,
                    "nothing keeps a second server away from %u of the regions, whose NBD servers "

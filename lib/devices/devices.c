@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "block-device/fan-out.h"
 #include "block-device/file/open-file.h"
 #include "block-device/nbd/nbd-connect.h"
 #include "devices/devices.h"
@@ -632,6 +633,24 @@ device_begin (struct devices *all, struct device *d, unsigned int flags)
     return;
   d->opening =
     write_gate_begin (flags & OPEN_AS_GIVEN ? d->spec->device : d->spec->absolute, &options);
+}
+
+static void
+await_server (void *openings, unsigned int i)
+{
+  bdev_open_wait (((struct bdev_opening **)openings)[i]);
+}
+
+void
+devices_await_servers (struct devices *all)
+{
+  struct bdev_opening *openings[DM_IO_MAX_REGIONS];
+  unsigned int n = 0;
+
+  EACH (d, all)
+    if (d->opening != NULL && d->spec->is_uri && n < G_N_ELEMENTS (openings))
+      openings[n++] = d->opening;
+  fan_out (fan_out_first (n), ULONG_MAX, await_server, (void *)openings);
 }
 
 /* The write gate has failed with ERR and the message WHY, which may be NULL. */

@@ -164,6 +164,9 @@ extern void device_begin (struct devices *all, struct device *d, unsigned int fl
 extern int device_end (struct devices *all, struct device *d, unsigned int flags,
                        const struct block_device *instead, char **error);
 
+/* Between these two steps, at a start: wait for all NBD servers at once. */
+extern void devices_await_servers (struct devices *all);
+
 /* Close D if it is open, and give back its sectors.  A copy of the log must not be held.  For a
  * leg, this waits until all holds have ended.
  */

@@ -34,7 +34,7 @@ valid_flags (unsigned int flags)
 struct bdev_opening {
   char *name;
   struct dm_bdev_options options;
-  bool is_nbd;
+  bool is_connecting;           /* bdev is an export, and needs nbdev_end or nbdev_cancel */
   struct block_device *bdev;    /* NULL: opening it has failed */
   int err;                      /* errno of that */
   char *error;                  /* message of that, or NULL */
@@ -44,22 +44,23 @@ struct bdev_opening *
 bdev_open_begin (const char *name, const struct dm_bdev_options *options)
 {
   struct bdev_opening *o = g_new0 (struct bdev_opening, 1);
+  const bool is_nbd = nbdev_is_uri (name);
 
   o->name = g_strdup (name);
   if (options != NULL)
     o->options = *options;
-  o->is_nbd = nbdev_is_uri (name);
   if (!valid_flags (o->options.flags))
     bdev_open_failed (EINVAL, &o->error, "%s: flags that are unknown or "
                       "exclude each other: %#x", name, o->options.flags);
-  else if (o->is_nbd)
+  else if (is_nbd)
     o->bdev = nbdev_begin (name, &o->options, &o->error);
   else if (timeout_path_hangs (name, NULL))
     bdev_open_failed (ETIMEDOUT, &o->error, "%s: " BDEV_HANGS, name);
   else
     o->bdev = file_bdev_open (name, &o->options, &o->error);
   o->err = errno;
-  if (o->bdev != NULL && !o->is_nbd && o->options.flags & BDEV_GUARDED)
+  o->is_connecting = is_nbd && o->bdev != NULL;
+  if (o->bdev != NULL && !is_nbd && o->options.flags & BDEV_GUARDED)
     timeout_attach (o->bdev, o->options.flags & BDEV_OWN_TIMEOUT ? o->options.timeout : 0);
   return o;
 }
@@ -72,16 +73,24 @@ free_opening (struct bdev_opening *o)
   g_free (o);
 }
 
+void
+bdev_open_wait (struct bdev_opening *o)
+{
+  if (!o->is_connecting)
+    return;
+  o->bdev = nbdev_end (o->bdev, o->name, &o->options, &o->error);
+  o->err = errno;
+  o->is_connecting = false;
+}
+
 struct block_device *
 bdev_open_end (struct bdev_opening *o, char **error)
 {
-  struct block_device *bdev = o->bdev;
-  int err = o->err;
+  bdev_open_wait (o);
 
-  if (bdev != NULL && o->is_nbd) {
-    bdev = nbdev_end (bdev, o->name, &o->options, &o->error);
-    err = errno;
-  }
+  struct block_device *bdev = o->bdev;
+  const int err = o->err;
+
   if (error != NULL)
     *error = g_steal_pointer (&o->error);
   free_opening (o);
@@ -92,7 +101,7 @@ bdev_open_end (struct bdev_opening *o, char **error)
 void
 bdev_open_cancel (struct bdev_opening *o)
 {
-  if (o->bdev != NULL && o->is_nbd)
+  if (o->is_connecting)
     nbdev_cancel (o->bdev);
   else
     dm_bdev_close (o->bdev);

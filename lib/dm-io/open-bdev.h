@@ -22,4 +22,9 @@ extern struct block_device *bdev_open_end (struct bdev_opening *opening,
                                            char **error);
 extern void bdev_open_cancel (struct bdev_opening *opening);
 
+/* Do all the waiting of bdev_open_end ahead of it, in any thread.  A leg server is connected to a
+ * second time, which only this begins.
+ */
+extern void bdev_open_wait (struct bdev_opening *opening);
+
 #endif /* DMIO_OPEN_BDEV_H */

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/path.h"
+#include "block-device/fan-out.h"
 #include "block-device/file/open-file.h"
 #include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
@@ -183,28 +184,33 @@ inspect_open (const char *path, char **error)
 }
 
 static struct known_log *
-add_log (struct known_medium *m, sector_t sector, struct membership *membership)
+new_log (sector_t sector, struct membership *membership)
 {
   struct known_log *log = g_new (struct known_log, 1);
 
   *log = (struct known_log){ sector, .membership = membership };
   if (membership != NULL)
     g_strlcpy (log->uuid, membership->log.uuid, sizeof log->uuid);
+  return log;
+}
+
+static struct known_log *
+add_log (struct known_medium *m, struct known_log *log)
+{
   m->logs = g_slist_prepend (m->logs, log);
   return log;
 }
 
 /* BDEV may be NULL. */
-static const struct known_log *
-read_log (struct known_medium *m, struct block_device *bdev, sector_t sector)
+static struct known_log *
+read_log (struct block_device *bdev, sector_t sector)
 {
   const sector_t size = bdev != NULL ? dm_bdev_sectors (bdev) : 0;
   const struct io_region region = { bdev, MIN (sector, size), size - MIN (sector, size) };
   struct log_description d = { .is_unreadable = false };
   g_autofree char *why = NULL;
-  struct known_log *log =
-    add_log (m, sector,
-             bdev != NULL && log_describe_members (&region, &d, &why) ? membership_new (&d) : NULL);
+  struct known_log *log = new_log (
+    sector, bdev != NULL && log_describe_members (&region, &d, &why) ? membership_new (&d) : NULL);
 
   log->is_unreadable = d.is_unreadable;
   if (bdev != NULL && log->membership == NULL)
@@ -317,7 +323,8 @@ read_disk (void *medium)
 
   m->medium.hardware = identity_of_path (m->medium.path, &m->medium.st, 0);
   if (disk.bdev != NULL && read_label (disk.bdev, &m->medium)) {
-    const struct membership *log = read_log (m, disk.bdev, DISK_LABEL_LOG_SECTOR)->membership;
+    const struct membership *log =
+      add_log (m, read_log (disk.bdev, DISK_LABEL_LOG_SECTOR))->membership;
 
     m->medium.sectors = dm_bdev_sectors (disk.bdev);
     m->medium.overlay = find_overlay (&disk, &m->medium, log != NULL && !log->log.has_one_super);
@@ -332,7 +339,7 @@ read_wanted_log (void *medium)
   struct known_medium *m = medium;
   struct block_device *bdev = inspect_open (m->medium.path, NULL).bdev;
 
-  read_log (m, bdev, m->log_sector);
+  add_log (m, read_log (bdev, m->log_sector));
   dm_bdev_close (bdev);
 }
 
@@ -427,7 +434,7 @@ look_at_log (struct known_medium *m, struct inspection *seen)
     }
   m->log_sector = seen->sector;
   if (!read_in_time (m, read_wanted_log))
-    add_log (m, seen->sector, NULL)->is_unreadable = true;
+    add_log (m, new_log (seen->sector, NULL))->is_unreadable = true;
   take_log (seen, m->logs->data);
 }
 
@@ -515,23 +522,60 @@ inspect (struct inspections *all, const struct spec *spec)
   return seen != NULL ? seen : add_location (all, spec);
 }
 
-void
-inspect_export (struct inspections *all, const struct spec *spec, const struct io_region *region)
+static struct inspection *
+add_export (struct inspections *all, const struct open_export *export)
 {
+  const struct spec *spec = export->spec;
   struct inspection *seen = add_location (all, spec);
-  struct block_device *bdev = region->bdev;
+  struct block_device *bdev = export->bdev;
 
   seen->export = (struct export_report){ .is_tried = true, .is_connected = bdev != NULL };
   if (bdev == NULL)
-    return;
+    return seen;
   seen->identity = identity_of_export (spec->absolute, spec->sector, bdev_replica (bdev));
   seen->export.mark = bdev_mark (bdev);
   if (bdev->leg_server != NULL) {
     seen->export.is_leg_server = true;
     seen->export.replica = bdev->leg_server->replica;
   }
-  if (spec->is_log)
-    take_log (seen, read_log ((struct known_medium *)seen->medium, bdev, spec->sector));
+  return seen;
+}
+
+struct served_log {
+  struct inspection *seen;
+  struct block_device *bdev;
+  struct known_log *log;
+};
+
+static void
+read_served_log (void *logs, unsigned int i)
+{
+  struct served_log *l = (struct served_log *)logs + i;
+
+  l->log = read_log (l->bdev, l->seen->sector);
+}
+
+void
+inspect_exports (struct inspections *all, unsigned int n, const struct open_export *exports)
+{
+  struct served_log logs[DM_IO_MAX_REGIONS];
+  unsigned int num_logs = 0;
+
+  for (const struct open_export *e = exports; e < exports + n; e++) {
+    struct inspection *seen = add_export (all, e);
+
+    if (e->bdev != NULL && e->spec->is_log)
+      logs[num_logs++] = (struct served_log){ seen, .bdev = e->bdev };
+  }
+  fan_out (fan_out_first (num_logs), ULONG_MAX, read_served_log, logs);
+  for (const struct served_log *l = logs; l < logs + num_logs; l++)
+    take_log (l->seen, add_log ((struct known_medium *)l->seen->medium, l->log));
+}
+
+void
+inspect_export (struct inspections *all, const struct spec *spec, const struct io_region *region)
+{
+  inspect_exports (all, 1, &(struct open_export){ spec, region->bdev });
 }
 
 static GPtrArray *
@@ -611,7 +655,7 @@ inspections_assume (struct inspections *all, const struct medium *medium,
   m->medium.path = path;
   m->medium.overlay = g_strdup (medium->overlay);
   m->assumed = *identity;
-  add_log (m, sector, log);
+  add_log (m, new_log (sector, log));
   begin_disks (all);
   if (medium->kind == LOCATION_DISK)
     g_ptr_array_add (all->disks, spec_of_path (path, false));

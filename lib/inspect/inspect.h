@@ -85,6 +85,14 @@ extern const GPtrArray *inspect_disks (struct inspections *all);
 extern void inspect_export (struct inspections *all, const struct spec *spec,
                             const struct io_region *region);
 
+/* The same for N exports, of which at most DM_IO_MAX_REGIONS are logs.  Those are read at once. */
+struct open_export {
+  const struct spec *spec;
+  struct block_device *bdev;
+};
+extern void inspect_exports (struct inspections *all, unsigned int n,
+                             const struct open_export *exports);
+
 /* Files and disks are looked at again from now on.  What was returned stays valid. */
 extern void inspections_renew (struct inspections *all);
 

@@ -3,8 +3,8 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* All NBD servers are connected to at the same time, and are then waited for in the order of the
- * command line.
+/* All NBD servers are connected to at the same time, and their answers are then taken in the order
+ * of the command line.
  */
 
 #include <config.h>
@@ -72,13 +72,16 @@ prefer_recorded_address (const struct application *a, struct volume *v, struct d
 static bool
 ask_exports (const struct application *a, struct volume *v)
 {
-  bool is_news = false;
+  struct open_export exports[2 * DM_IO_MAX_REGIONS];
+  unsigned int n = 0;
 
   FOR_EACH_MEMBER (d, v)
-    if (d->spec->is_uri && !inspect (a->seen, d->spec)->export.is_tried) {
-      inspect_export (a->seen, d->spec, &d->region);
-      is_news = true;
-    }
+    if (d->spec->is_uri && !inspect (a->seen, d->spec)->export.is_tried)
+      exports[n++] = (struct open_export){ d->spec, d->region.bdev };
+  inspect_exports (a->seen, n, exports);
+
+  bool is_news = n > 0;
+
   FOR_EACH_MEMBER (d, v)
     is_news = is_news || (d->alias != NULL && prefer_recorded_address (a, v, d));
   return is_news;
@@ -143,6 +146,9 @@ open_planned (struct application *a, struct volume *v, char **error)
   legs_begin (v->legs, a->plan, a->seen);
   if (v->files != NULL)
     log_files_begin (v->files, a->plan, a->seen);
+  /* Other starts may be refused for the first server that fails, and then wait for no other. */
+  if (v->params.log_quorum == LOG_QUORUM_MAJORITY && v->params.init == INIT_NOT_SAID)
+    devices_await_servers (v->devices);
   return legs_open (v->legs, a->plan, error) &&
          (v->files == NULL || log_files_open (v->files, a->plan, error));
 }

@@ -9,7 +9,8 @@
  * since an old server could change the log until then.  But all checks that can use an unlocked
  * read of the log come before that (Q5).
  *
- * The start has one thread.  Its last steps are in start-mirror.c.
+ * The start has one thread, but a step may ask several servers at once (fan-out.h).  Its last
+ * steps are in start-mirror.c.
  */
 
 #include <config.h>

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/block-list.h"
+#include "block-device/fan-out.h"
 #include "dm-mirror/io/leg-io.h"
 #include "dm-mirror/members/members.h"
 #include "dm-mirror/repair/recent-set.h"
@@ -52,25 +53,31 @@ recent_free (struct recent *r)
   g_free (r);
 }
 
-/* Read the whole export of the recent set, and set *SIZE to its bytes.  NULL if it is not valid. */
-static void *
-read_list (struct dm_mirror *m, unsigned int leg, uint64_t *size)
+/* The export of the recent set of a leg. */
+struct recent_list {
+  struct block_device *leg;
+  void *bytes; /* NULL if it is not valid */
+  uint64_t size;
+};
+
+static void
+read_list (void *lists, unsigned int leg)
 {
   const uint64_t most = REPLICA_MOST_RECENT * sizeof (struct replica_recent_entry) + DM_SUM_BYTES;
-  struct block_device *bdev = bdev_open_beside (members_bdev (m, leg), REPLICA_RECENT);
+  struct recent_list *list = (struct recent_list *)lists + leg;
+  struct block_device *bdev = bdev_open_beside (list->leg, REPLICA_RECENT);
 
   if (bdev == NULL)
-    return NULL;
-  *size = bdev_size (bdev);
+    return;
+  list->size = bdev_size (bdev);
 
-  struct io_region all = { bdev, 0, *size / DM_IO_SECTOR_SIZE };
-  void *list =
-    bdev->leg_server == NULL && all.count > 0 && *size <= most ? g_try_malloc (*size) : NULL;
+  struct io_region all = { bdev, 0, list->size / DM_IO_SECTOR_SIZE };
 
-  if (list != NULL && dm_io_sync_vm (1, &all, READ, list, NULL) != 0)
-    g_clear_pointer (&list, g_free);
+  if (bdev->leg_server == NULL && all.count > 0 && list->size <= most)
+    list->bytes = g_try_malloc (list->size);
+  if (list->bytes != NULL && dm_io_sync_vm (1, &all, READ, list->bytes, NULL) != 0)
+    g_clear_pointer (&list->bytes, g_free);
   dm_bdev_close (bdev);
-  return list;
 }
 
 /* Add the blocks from FIRST to END of the leg's export, as far as they are in the volume. */
@@ -99,11 +106,10 @@ add_entry (const struct dm_mirror *m, unsigned int leg, GArray *blocks,
 
 /* False if the leg's server has no set. */
 static bool
-add_leg (struct dm_mirror *m, unsigned int leg, GArray *blocks)
+add_leg (struct dm_mirror *m, unsigned int leg, const struct recent_list *list, GArray *blocks)
 {
-  struct block_device *bdev = members_bdev (m, leg);
-  uint64_t size = 0;
-  g_autofree struct replica_recent_header *header = read_list (m, leg, &size);
+  struct block_device *bdev = list->leg;
+  const struct replica_recent_header *header = list->bytes;
 
   if (header == NULL || memcmp (header->magic, REPLICA_RECENT_MAGIC, sizeof header->magic) != 0 ||
       GUINT64_FROM_LE (header->replica) != bdev_replica (bdev) ||
@@ -113,7 +119,7 @@ add_leg (struct dm_mirror *m, unsigned int leg, GArray *blocks)
   const struct replica_recent_entry *entries = (const void *)(header + 1);
   const uint64_t n = GUINT64_FROM_LE (header->entries);
 
-  if (n > (size - sizeof *header) / sizeof *entries)
+  if (n > (list->size - sizeof *header) / sizeof *entries)
     return false;
   for (uint64_t i = 0; i < n; i++)
     add_entry (m, leg, blocks, &entries[i]);
@@ -126,13 +132,19 @@ unsigned long
 recent_load (struct dm_mirror *m, unsigned long legs)
 {
   g_autoptr (GArray) blocks = block_list_new ();
+  struct recent_list lists[DM_IO_MAX_REGIONS];
 
   /* The volume may grow. */
   block_list_add (blocks, mirror_sectors (m) / DM_SUM_SECTORS, UINT64_MAX / DM_SUM_SECTORS);
   legs = remote_compare_legs (m, legs);
   FOR_EACH_LEG (i, legs)
-    if (!add_leg (m, i, blocks))
+    lists[i] = (struct recent_list){ .leg = members_bdev (m, i) };
+  fan_out (legs, legs, read_list, lists);
+  FOR_EACH_LEG (i, legs) {
+    if (!add_leg (m, i, &lists[i], blocks))
       legs &= ~(1UL << i);
+    g_free (lists[i].bytes);
+  }
   m->recent->blocks = legs != 0 ? g_steal_pointer (&blocks) : NULL;
   m->recent->losses = members_losses (m);
   return legs;
@@ -240,6 +252,40 @@ is_worthwhile (struct dm_mirror *m, unsigned long legs, bool thorough)
   return legs != 0 && r->is_due && (thorough || (!is_dirty && members_recovering (m) == 0));
 }
 
+/* That a checkpoint begins, or has ended for a volume of so many sectors. */
+struct checkpoint_news {
+  struct dm_mirror *mirror;
+  sector_t sectors;   /* 0: it begins */
+  unsigned long told; /* atomic: the legs whose servers have heard it */
+};
+
+static void
+tell_leg (void *checkpoint_news, unsigned int leg)
+{
+  struct checkpoint_news *news = checkpoint_news;
+  struct recent *r = news->mirror->recent;
+  const struct io_region *region = &members_leg (news->mirror, leg)->region;
+  const uint64_t cache = bdev_cache_id (region->bdev);
+  const bool has_ended = news->sectors != 0;
+
+  if (bdev_tell_checkpoint (region->bdev, r->checkpoint,
+                            has_ended ? region->sector + news->sectors : 0) != 0)
+    return;
+  __atomic_or_fetch (&news->told, 1UL << leg, __ATOMIC_RELAXED);
+  if (has_ended)
+    r->caches[leg] = cache;
+}
+
+/* Returns those of LEGS whose servers have heard it. */
+static unsigned long
+tell_legs (struct dm_mirror *m, unsigned long legs, sector_t sectors)
+{
+  struct checkpoint_news news = { m, .sectors = sectors };
+
+  fan_out (legs, legs, tell_leg, &news);
+  return news.told;
+}
+
 /* A leg server that misses one of the two messages only keeps a larger set. */
 void
 recent_checkpoint (struct dm_mirror *m, bool thorough)
@@ -252,17 +298,9 @@ recent_checkpoint (struct dm_mirror *m, bool thorough)
   if (!is_worthwhile (m, legs, thorough) || !are_legs_equal (m))
     return;
   r->checkpoint++;
-  FOR_EACH_LEG (i, legs)
-    if (bdev_tell_checkpoint (members_bdev (m, i), r->checkpoint, 0) < 0)
-      legs &= ~(1UL << i);
+  legs = tell_legs (m, legs, 0);
   if (legs == 0 || !flush_writes (m) || !are_legs_equal (m) || losses != members_losses (m))
     return;
   r->is_due = dm_log_is_dirty (m->log);
-  FOR_EACH_LEG (i, legs & members_written (m)) {
-    const struct io_region *region = &members_leg (m, i)->region;
-    const uint64_t cache = bdev_cache_id (region->bdev);
-
-    if (bdev_tell_checkpoint (region->bdev, r->checkpoint, region->sector + sectors) == 0)
-      r->caches[i] = cache;
-  }
+  tell_legs (m, legs & members_written (m), sectors);
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/small-file.h"
+#include "block-device/fan-out.h"
 #include "cluster/inventory.h"
 #include "cluster/tombstone.h"
 #include "volume/members/cluster.h"
@@ -158,26 +159,49 @@ check_tombstone (const struct volume *v, const struct device *d, const char *uui
                  other, address, uuid);
 }
 
+/* The question to the machines of the log copies whether the volume was rescued. */
+struct rescue_check {
+  const struct volume *v;
+  const char *uuid;
+  const GPtrArray *copies;
+  char *refusals[DM_IO_MAX_REGIONS];
+};
+
+static void
+check_rescue_note (void *rescue_check, unsigned int i)
+{
+  struct rescue_check *c = rescue_check;
+  const struct device *d = c->copies->pdata[i];
+  g_autofree char *name = d->region.bdev != NULL && d->region.bdev->leg_server != NULL ?
+                            machine_volume_of (d->id, REPLICA_LOG) :
+                            NULL;
+  g_autofree char *note =
+    name != NULL ? machine_read_note (d->id, NOTE_RESCUED, c->v->params.timeout) : NULL;
+  g_autofree char *other = rescue_name (note, c->uuid);
+
+  if (other != NULL)
+    refuse (&c->refusals[i],
+            "the volume was rescued as '%s' while most of its machines were away, says "
+            "%s; use that one, or serve both with 'dmioctl start %s --ignore-rescue'",
+            other, d->id, name);
+  else if (is_gone (d, c->uuid))
+    check_tombstone (c->v, d, c->uuid, &c->refusals[i]);
+}
+
 bool
 cluster_check_rescue (struct volume *v, const char *uuid, char **error)
 {
   if (v->params.readonly && !v->owner.is_dry_run)
     return true;
-  FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_COPY) {
-    g_autofree char *name = d->region.bdev != NULL && d->region.bdev->leg_server != NULL ?
-                              machine_volume_of (d->id, REPLICA_LOG) :
-                              NULL;
-    g_autofree char *note =
-      name != NULL ? machine_read_note (d->id, NOTE_RESCUED, v->params.timeout) : NULL;
-    g_autofree char *other = rescue_name (note, uuid);
 
-    if (other != NULL)
-      return refuse (error,
-                     "the volume was rescued as '%s' while most of its machines were away, says "
-                     "%s; use that one, or serve both with 'dmioctl start %s --ignore-rescue'",
-                     other, d->id, name);
-    if (is_gone (d, uuid) && !check_tombstone (v, d, uuid, error))
-      return false;
+  g_autoptr (GPtrArray) copies = devices_list (v->devices, DEVICE_COPY);
+  struct rescue_check c = { v, uuid, .copies = copies };
+  bool ok = true;
+
+  fan_out (fan_out_first (copies->len), ULONG_MAX, check_rescue_note, &c);
+  for (guint i = 0; i < copies->len; i++) {
+    ok = ok && (c.refusals[i] == NULL || refuse (error, "%s", c.refusals[i]));
+    g_free (c.refusals[i]);
   }
-  return true;
+  return ok;
 }
