@@ -21,6 +21,7 @@
 #include "logs.h"
 #include "oracle.h"
 #include "series.h"
+#include "takeover-steps.h"
 #include "volume/events.h"
 #include "volume/run.h"
 
@@ -3315,7 +3316,7 @@ newest_copy_is_left_alone (void)
   history_finish ();
 }
 
-#define CASE(name) { #name, name }
+#define CASE(name) { #name, .run = (name) }
 
 const struct scripted_case scripted_cases[] = {
   CASE (late_disk_serves_no_rot),
@@ -3343,6 +3344,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (steps_in_series_on_files),
   CASE (steps_in_series_on_disks),
   CASE (steps_in_series_on_machines),
+  { "steps_in_series_of_a_takeover", steps_in_series_of_a_takeover, .schedules = 3 },
   CASE (fragmented_leg_takes_few_round_trips),
   CASE (scattered_resync_shares_its_third),
   CASE (writes_cost_a_resync_no_flushes),

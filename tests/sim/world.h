@@ -585,6 +585,7 @@ extern void ending_finish (void);
 struct scripted_case {
   const char *name;
   void (*run) (void);
+  unsigned int schedules; /* 0: the default */
 };
 extern const struct scripted_case scripted_cases[];
 

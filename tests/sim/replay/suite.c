@@ -41,7 +41,7 @@ static bool
 test_case (int number)
 {
   const struct play how = { PLAY_CASE, MAX (suite->schedule, 0), .scripted = number };
-  const uint64_t n = suite->schedules != 0 ? suite->schedules : CASE_SCHEDULES;
+  const uint64_t n = suite->schedules ?: scripted_cases[number].schedules ?: CASE_SCHEDULES;
 
   return tell (has_passed (runs_play (NULL, how, n), NULL), scripted_cases[number].name);
 }
