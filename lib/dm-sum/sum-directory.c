@@ -13,6 +13,7 @@
 
 #include <string.h>
 
+#include "block-device/fan-out.h"
 #include "dm-sum/sum-private.h"
 
 #define GROUP_WORDS (SUM_RECORDS * SUM_WORDS)
@@ -131,20 +132,18 @@ is_bad_on_all (struct dm_sum *s, unsigned long copies, uint64_t group)
   return copies != 0;
 }
 
-/* Where no copy has a record, any page may be stored: reading it shows that. */
+/* IMAGES has the page of each of the COPIES, and ANY says that one of them could be read.  Where no
+ * copy has a record, any page may be stored: reading it shows that.
+ */
 static bool
-load_group (struct dm_sum *s, uint64_t group, GArray *missed)
+load_group (struct dm_sum *s, uint64_t group, unsigned long copies, const unsigned char *images,
+            bool any, GArray *missed)
 {
-  const unsigned long copies = s->current;
-  unsigned char *images = g_malloc_n (__builtin_popcountl (copies), SUM_PAGE);
-  unsigned char *data = images;
+  const unsigned char *data = images;
   uint64_t best[SUM_RECORDS] = { 0 };
-  bool any = false;
 
   s->group_changed[group] = false;
   FOR_EACH_COPY (i, copies) {
-    if (sum_io (s, i, DM_IO_READ, sum_directory_at (group), 1, data) == 0)
-      any = true;
     merge_copy (s, i, group, data, best);
     data += SUM_PAGE;
   }
@@ -158,17 +157,34 @@ load_group (struct dm_sum *s, uint64_t group, GArray *missed)
     }
   if (any && s->group_changed[group])
     find_missed (s, group, copies, images, missed);
-  g_free (images);
   return any;
 }
 
 bool
 sum_directory_load (struct dm_sum *s, uint64_t blocks, GArray *missed)
 {
-  blocks = MIN (blocks, s->blocks);
-  for (uint64_t group = 0; group < sum_groups (blocks); group++)
-    if (!load_group (s, group, missed))
+  const uint64_t groups = sum_groups (MIN (blocks, s->blocks));
+  g_autofree unsigned char *images = g_malloc_n (SUM_MOST_SOURCES, SUM_PAGE);
+  struct sum_source sources[SUM_MOST_SOURCES];
+
+  for (uint64_t group = 0; group < groups;) {
+    const unsigned long copies = s->current;
+    const unsigned int each = __builtin_popcountl (copies);
+    unsigned int n = 0;
+
+    if (copies == 0)
       return false;
+    for (uint64_t next = group; next < groups && n + each <= SUM_MOST_SOURCES; next++)
+      FOR_EACH_COPY (i, copies)
+        sources[n++] = (struct sum_source){ i, sum_directory_at (next) };
+
+    const unsigned long done = sum_read_pages (s, sources, n, images);
+
+    for (unsigned int at = 0; at < n; at += each, group++)
+      if (!load_group (s, group, copies, images + at * SUM_PAGE,
+                       (done >> at & fan_out_first (each)) != 0, missed))
+        return false;
+  }
   return true;
 }
 

@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/notice.h"
+#include "block-device/fan-out.h"
 #include "block-device/hangs.h"
 #include "dm-io/salvage.h"
 #include "dm-io/window.h"
@@ -311,6 +312,47 @@ sum_write_windows (struct dm_sum *s, unsigned long copies, uint64_t at, uint64_t
       sum_fail_copy (s, i, why_failed (where[k].bdev, results[k].error));
     k++;
   }
+}
+
+struct page_read {
+  struct io_region where;
+  unsigned char *data;
+  int error;
+};
+
+static void
+read_page (void *reads, unsigned int i)
+{
+  struct page_read *r = (struct page_read *)reads + i;
+
+  r->error = salvage_read (&r->where, r->data);
+}
+
+unsigned long
+sum_read_pages (struct dm_sum *s, const struct sum_source *sources, unsigned int n,
+                unsigned char *data)
+{
+  struct page_read reads[SUM_MOST_SOURCES];
+  unsigned long remote = 0, done = 0;
+
+  for (unsigned int i = 0; i < n; i++) {
+    struct sum_copy *c = &s->copies[sources[i].copy];
+
+    reads[i].where = sum_locate (c, sources[i].at, 1);
+    reads[i].data = data + i * SUM_PAGE;
+    remote |= bdev_is_on_server (c->region.bdev) ? 1UL << i : 0;
+    c->users++;
+  }
+  pthread_mutex_unlock (&s->lock);
+  fan_out (fan_out_first (n), remote, read_page, reads);
+  pthread_mutex_lock (&s->lock);
+  for (unsigned int i = 0; i < n; i++) {
+    end_request (&s->copies[sources[i].copy], DM_IO_READ, 0);
+    done |= reads[i].error == 0 ? 1UL << i : 0;
+    if (fails_copy (reads[i].where.bdev, DM_IO_READ, reads[i].error))
+      sum_fail_copy (s, sources[i].copy, why_failed (reads[i].where.bdev, reads[i].error));
+  }
+  return done;
 }
 
 /* The other page is one that is stored: a hole could be read without the medium. */

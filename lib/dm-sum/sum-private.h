@@ -344,6 +344,17 @@ extern int sum_io (struct dm_sum *s, unsigned int copy, enum dm_io_op op, uint64
 extern void sum_write_windows (struct dm_sum *s, unsigned long copies, uint64_t at, uint64_t n,
                                void *data);
 
+/* I/O.  Read N pages into DATA as sum_io does, and those on servers at the same time.  Returns a
+ * bit for each page that was read.
+ */
+#define SUM_MOST_SOURCES SUM_MAX_COPIES
+struct sum_source {
+  unsigned int copy;
+  uint64_t at;
+};
+extern unsigned long sum_read_pages (struct dm_sum *s, const struct sum_source *sources,
+                                     unsigned int n, unsigned char *data);
+
 /* I/O.  Set PAGE to the header that the duplicate on the medium has.  False if there is none. */
 extern bool sum_read_duplicate (struct dm_sum *s, unsigned int copy, unsigned char *page);
 

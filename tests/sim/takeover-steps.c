@@ -9,8 +9,7 @@
  * the machines, and each server reads back what the last one has written.
  *
  * A connection counts as one step, whatever its handshake takes.  Simulated servers allow only one
- * connection to an export at a time, so the second ones of real servers are not counted.  Nor are
- * the requests for the checksums.
+ * connection to an export at a time, so the second ones of real servers are not counted.
  */
 
 #include <config.h>
@@ -191,20 +190,13 @@ make_exports (void *shared_volume)
  * Counting
  */
 
-static bool
-is_for_checksums (const struct connection *c, const struct command *command)
-{
-  return command != NULL && strstr (c->export, REPLICA_LOG) != NULL &&
-         command->offset >= SIDECAR_AREA_SUMS * SECTOR;
-}
-
 static void
 hold_up (const struct connection *to, const struct command *command)
 {
   struct contender *c = latest;
   const unsigned int depth = c->depth + 1;
 
-  if (to->client != c->process || c->serves || is_for_checksums (to, command) ||
+  if (to->client != c->process || c->serves ||
       c->slow != (command == NULL ? STEP_CONNECTION : STEP_REQUEST))
     return;
   if (command == NULL)
@@ -230,10 +222,10 @@ expect_counts (struct shared_volume *volume, struct counts expected)
 
   network_gate = NULL;
   if (connecting->steps != expected.connections ||
-      connecting->depth != expected.connections_in_series || asking->depth != expected.round_trips)
+      connecting->depth != expected.connections_in_series || asking->depth > expected.round_trips)
     sim_fail (
       "steps: a takeover of the %s %s volume makes %u connections, and waits for %u of them "
-      "and for %u round trips; not %u, %u and %u",
+      "and for %u round trips; not %u, %u and at most %u",
       volume->is_busy ? "busy" : "idle", volume->name, connecting->steps, connecting->depth,
       asking->depth, expected.connections, expected.connections_in_series, expected.round_trips);
 }
@@ -245,14 +237,14 @@ take_over (const char *name, uint64_t size, unsigned int more_round_trips)
 
   *volume = (struct shared_volume){ name, .size = size };
   sim_join (sim_spawn (sim_process_new ("dmioctl", world.host), make_exports, volume, "main"));
-  expect_counts (volume, (struct counts){ 27, 8, 69 + more_round_trips });
+  expect_counts (volume, (struct counts){ 21, 6, 102 + more_round_trips });
   volume->is_busy = true;
-  expect_counts (volume, (struct counts){ 24, 7, 68 + more_round_trips });
+  expect_counts (volume, (struct counts){ 24, 7, 103 + more_round_trips });
   sim_kill (latest->process);
 }
 
-/* The bitmaps of a large volume are more than a new connection has in flight at a time.  They grow
- * no further, since the chunks of larger volumes do.
+/* The bitmaps of a large volume are more than a new connection has in flight at a time, and so is
+ * the directory of its checksums.  How their requests queue depends on the schedule.
  */
 void
 steps_in_series_of_a_takeover (void)
@@ -260,6 +252,6 @@ steps_in_series_of_a_takeover (void)
   world_create (
     &(struct plan){ SETUP_MACHINES, .legs = MACHINES, .blocks = 64, .chunk_blocks = 16 });
   take_over ("small", 256 * MIB, 0);
-  take_over ("large", TIB, 1);
+  take_over ("large", TIB, 3);
   history_finish ();
 }
