@@ -88,8 +88,6 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/export.c \
 	leg/fence.c \
 	leg/fence.h \
-	leg/journal.c \
-	leg/journal.h \
 	leg/label-file.c \
 	leg/leg-private.h \
 	leg/leg.c \
@@ -106,12 +104,14 @@ nbdkit_dmio_leg_plugin_la_SOURCES = \
 	leg/points.h \
 	leg/questions.c \
 	leg/questions.h \
-	leg/recent-writes.c \
-	leg/recent-writes.h \
 	leg/surveyor.c \
 	leg/surveyor.h \
-	leg/written-sums.c \
-	leg/written-sums.h \
+	leg/writes/journal.c \
+	leg/writes/journal.h \
+	leg/writes/recent-writes.c \
+	leg/writes/recent-writes.h \
+	leg/writes/written-sums.c \
+	leg/writes/written-sums.h \
 	text/exporter.c \
 	text/exporter.h
 nbdkit_dmio_leg_plugin_la_LIBADD = ../lib/libdmio-util.la ../lib/libdmio-core.la $(GLIB_LIBS) \

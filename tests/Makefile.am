@@ -489,8 +489,8 @@ unit_test_control_SOURCES = \
 unit_test_control_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
 unit_test_control_LDADD = ../lib/libdmio-util.la $(GLIB_LIBS) $(JSON_GLIB_LIBS)
 unit_test_escape_LDADD = ../lib/libdmio-util.la $(LDADD)
-unit_test_recent_writes_SOURCES = unit/test-recent-writes.c ../plugin/leg/recent-writes.c
-unit_test_written_sums_SOURCES = unit/test-written-sums.c ../plugin/leg/written-sums.c
+unit_test_recent_writes_SOURCES = unit/test-recent-writes.c ../plugin/leg/writes/recent-writes.c
+unit_test_written_sums_SOURCES = unit/test-written-sums.c ../plugin/leg/writes/written-sums.c
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 unit_test_socket_client_SOURCES = unit/test-socket-client.c ../plugin/tool/attach/socket-client.c \
 	../plugin/tool/die.c

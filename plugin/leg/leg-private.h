@@ -14,10 +14,10 @@
 #include "block-device/block-device.h"
 #include "inspect/identity.h"
 #include "leg/fence.h"
-#include "leg/journal.h"
+#include "leg/writes/journal.h"
 #include "leg/mailbox.h"
-#include "leg/recent-writes.h"
-#include "leg/written-sums.h"
+#include "leg/writes/recent-writes.h"
+#include "leg/writes/written-sums.h"
 
 /* label-file.c: Keeps the replica label (replica.h) in a file next to that of the term.  A label is
  * valid only for the file or disk that it was given to, and only if nobody has changed that while

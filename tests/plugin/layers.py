@@ -44,7 +44,7 @@ FOLDERS = {
     "lib/dm-mirror": "members io repair monitor",
     "lib/host": "commands",
     "lib/volume": "machines members scrub snapshots",
-    "plugin/leg": "connections",
+    "plugin/leg": "connections writes",
     "plugin/tool": "attach backup create disks machines service status",
 }
 MOST_FILES = 30  # in a directory, beside those of tests/lint/exempt

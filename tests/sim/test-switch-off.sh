@@ -31,8 +31,8 @@ E10 dm-mirror/io/undo.c undo_write full_files_keep_their_data return true;
 E10 dm-mirror/io/write.c find_needed_full full_machines_keep_their_data return 0;
 E11 ../plugin/leg/connections/connection-batches.c store_beside entry_comes_before_its_data return 0;
 E11 ../plugin/leg/fence.c fence_enter_as fence_of_log_covers_a_batch s/if (.*/if (true)/
-E11 ../plugin/leg/journal.c has_newer overtaken_batch_replaces_no_record return false;
-E11 ../plugin/leg/journal.c journal_set_flushed servers_remember_a_flush return;
+E11 ../plugin/leg/writes/journal.c has_newer overtaken_batch_replaces_no_record return false;
+E11 ../plugin/leg/writes/journal.c journal_set_flushed servers_remember_a_flush return;
 E11 ../plugin/leg/connections/connection-batches.c flush_with_log flush_covers_the_journal s/G_N_ELEMENTS (where),$/(results[1].error = 0) + 1,/
 E11 ../plugin/leg/connections/connection-batches.c is_log_flushed lost_flush_of_log_is_reported bdev_flush_again (export_bdev (log)); return true;
 E11 block-device/nbd/nbd-commands.c has_to_repeat failing_log_costs_no_leg return false;

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "dm-sum/dm-sum.h"
-#include "leg/recent-writes.h"
+#include "leg/writes/recent-writes.h"
 
 #define BLOCK UINT64_C (4096)
 #define BLOCKS 640

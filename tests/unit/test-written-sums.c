@@ -9,7 +9,7 @@
 
 #include <glib.h>
 
-#include "leg/written-sums.h"
+#include "leg/writes/written-sums.h"
 
 #define BLOCKS 200
 #define FAR (UINT64_C (1) << 19)

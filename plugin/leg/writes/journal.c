@@ -9,7 +9,7 @@
 
 #include <glib.h>
 
-#include "leg/journal.h"
+#include "leg/writes/journal.h"
 
 struct journal {
   pthread_mutex_t storing; /* owns the next two; a leaf, held while records are written */

@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "dm-sum/dm-sum.h"
-#include "leg/recent-writes.h"
+#include "leg/writes/recent-writes.h"
 
 #define WORD_BLOCKS 64
 #define MOST_WORDS (REPLICA_MOST_RECENT / 2) /* in one set */

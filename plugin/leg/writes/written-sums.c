@@ -15,7 +15,7 @@
 
 #include <glib.h>
 
-#include "leg/written-sums.h"
+#include "leg/writes/written-sums.h"
 
 /* A list ends when it has so many words: for 2 GiB of large writes, or 170,000 small ones. */
 #define MOST_WORDS (1U << 19)
