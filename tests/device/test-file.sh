@@ -155,10 +155,12 @@ serve
 wait_for is_gone
 cmp -n $(( 3 * MIB )) -i 0:$(( 32 * MIB )) data a.img
 
-echo "A stopped relay is ended by force, and a killed one leaves no mount"
+echo "A stopped relay holds up no command and is ended by force, and a killed one leaves no mount"
 attach
 connection=$(as_user stat -L -c %Ld "$file")
+write_at 0 data conv=fsync
 kill -STOP "$relay"
+[ "$(ctl attach x)" = "$file" ]
 fails_with 'not connected|connection abort' dd "if=$file" count=1 &
 reader=$!
 wait_for has_request "$connection"

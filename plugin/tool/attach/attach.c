@@ -150,14 +150,16 @@ attach_follow_size (const char *control, GVariant *status)
   g_autofree char *directory = g_path_get_dirname (control);
   g_autofree char *name = g_path_get_basename (directory);
   const uint64_t size = value_get_number (status, "size");
-  struct stat st;
+  struct statx st;
   AUTO_ATTACHMENT a;
 
   attachment_read (control, &a);
-  if (a.device == NULL || a.failure != NULL || stat (a.device, &st) == -1)
+  /* A relay that hangs is not asked: the size of its file is fixed, and the kernel has it. */
+  if (a.device == NULL || a.failure != NULL ||
+      statx (AT_FDCWD, a.device, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_SIZE, &st) == -1)
     return false;
-  if (!S_ISBLK (st.st_mode)) {
-    if ((uint64_t)st.st_size < size)
+  if (!S_ISBLK (st.stx_mode)) {
+    if (st.stx_size < size)
       note ("a file cannot grow while it is attached; use 'dmioctl detach %s' and 'attach'", name);
     return false;
   }
