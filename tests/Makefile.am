@@ -266,6 +266,7 @@ plugin_tests = \
 	names/test-hung-kill.sh \
 	names/test-hung-kill-state.sh \
 	names/test-hung-log-disk.sh \
+	names/test-hung-machine-log.sh \
 	names/test-owner.sh \
 	names/test-terminal.sh \
 	names/test-device-takeover.sh \

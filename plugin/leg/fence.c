@@ -122,7 +122,7 @@ obey (struct fence *fence, const struct term *term)
     g_message ("host %s has term %" PRIu64 " now", term_host (term), term->number);
   }
   fence->highest = *term;
-  fence->pass++;
+  __atomic_add_fetch (&fence->pass, 1, __ATOMIC_SEQ_CST);
   fence->connections = 0;
   note_heard (fence);
   return true;
@@ -187,6 +187,12 @@ fence_enter_as (struct fence *fence, const char *owner, uint64_t count)
     return true;
   pthread_rwlock_unlock (&fence->lock);
   return false;
+}
+
+bool
+fence_is_valid (const struct fence *fence, fence_pass pass)
+{
+  return pass == __atomic_load_n (&fence->pass, __ATOMIC_SEQ_CST);
 }
 
 void

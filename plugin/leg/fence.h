@@ -45,6 +45,8 @@ extern bool fence_enter (struct fence *fence, fence_pass pass);
 /* The same for a request that another export's connection has brought, for those of this OWNER and COUNT. */
 extern bool fence_enter_as (struct fence *fence, const char *owner, uint64_t count);
 extern void fence_leave (struct fence *fence);
+/* False once fence_enter refuses PASS, as it then does for good.  This never waits. */
+extern bool fence_is_valid (const struct fence *fence, fence_pass pass);
 
 /* For how long (nsec) the owner of the highest term has not been heard, at least: since fence_open, unless
  * fence_listen_since has said at once that no request came since an earlier TIME (clock_now).

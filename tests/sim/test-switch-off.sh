@@ -33,7 +33,7 @@ E11 ../plugin/leg/connections/connection-batches.c store_beside entry_comes_befo
 E11 ../plugin/leg/fence.c fence_enter_as fence_of_log_covers_a_batch s/if (.*/if (true)/
 E11 ../plugin/leg/writes/journal.c has_newer overtaken_batch_replaces_no_record return false;
 E11 ../plugin/leg/writes/journal.c journal_set_flushed servers_remember_a_flush return;
-E11 ../plugin/leg/connections/connection-batches.c flush_with_log flush_covers_the_journal s/G_N_ELEMENTS (where),$/(results[1].error = 0) + 1,/
+E11 ../plugin/leg/connections/connection-batches.c begin_log_flush flush_covers_the_journal sem_post (&f->ended); return;
 E11 ../plugin/leg/connections/connection-batches.c is_log_flushed lost_flush_of_log_is_reported bdev_flush_again (export_bdev (log)); return true;
 E11 block-device/nbd/nbd-commands.c has_to_repeat failing_log_costs_no_leg return false;
 E11 dm-sum/sum-load.c take_copies takeover_merges_the_journals s/kept |= /kept = /

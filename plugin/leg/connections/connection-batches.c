@@ -7,11 +7,14 @@
  *
  * The answer EINVAL asks the client to repeat the parts of a batch one by one.  That is all it
  * hears if the log fails under a batch for the leg: the log's own connections report that (W6).
+ * Nothing waits for the log inside the fence of the leg.  So while only the log hangs, the client
+ * can connect to the leg again, and use it without the log.
  */
 
 #include <config.h>
 
 #include <inttypes.h>
+#include <semaphore.h>
 
 #include "base/clock.h"
 #include "leg/connections/connection-private.h"
@@ -56,7 +59,7 @@ is_within (const struct leg_connection *c, uint64_t count, uint64_t offset)
 }
 
 /*----------------------------------------------------------------------
- * The steps of a batch, within the fence.  They return 0, or the errno for the client.
+ * The steps of a batch.  They return 0, or the errno for the client.
  */
 
 static int
@@ -67,10 +70,11 @@ store_records (const struct leg_connection *c, struct export *log, const struct 
   if (export_cache (log) != r->cache)
     return REPEAT;
 
-  const int error = journal_store (export_journal (log), export_bdev (log), r, &failed);
+  const int error = journal_store (export_journal (log), export_bdev (log), r,
+                                   export_fence (c->export), c->pass, &failed);
 
-  return error == 0 ?
-           0 :
+  return error == 0 || error == ESHUTDOWN ?
+           error :
            connection_report_failure (c, &(struct failure){ .name = export_bdev (log)->name,
                                                             .op = DM_IO_WRITE,
                                                             .offset = failed.offset,
@@ -83,13 +87,15 @@ store_records (const struct leg_connection *c, struct export *log, const struct 
 static int
 store_beside (const struct leg_connection *c, struct export *log, const struct batch_records *r)
 {
+  if (!fence_is_valid (export_fence (c->export), c->pass))
+    return ESHUTDOWN;
   if (log == NULL || !fence_enter_as (export_fence (log), c->owner, r->count))
     return REPEAT;
 
   const int error = store_records (c, log, r);
 
   fence_leave (export_fence (log));
-  return error != 0 ? REPEAT : 0;
+  return error == 0 || error == ESHUTDOWN ? error : REPEAT;
 }
 
 static int
@@ -130,34 +136,83 @@ is_log_flushed (const struct leg_connection *c, struct export *log, int error, u
   return export_cache (log) == cache && bdev_place (export_bdev (log)) == BDEV_IN_PLACE;
 }
 
+struct log_flush {
+  struct dm_io_result result;
+  sem_t ended;
+};
+
+static void
+log_flush_ended (unsigned long error_bits, void *ended)
+{
+  sem_post (ended);
+}
+
+static void
+begin_log_flush (struct log_flush *f, struct export *log)
+{
+  const struct dm_io_request request = {
+    .op = DM_IO_FLUSH, .fn = log_flush_ended, .context = &f->ended, .results = &f->result
+  };
+  const int r = dm_io (&request, 1, &(struct io_region){ .bdev = export_bdev (log) }, NULL);
+
+  g_assert (r == 0);
+}
+
+static int
+end_log_flush (struct log_flush *f)
+{
+  while (sem_wait (&f->ended) == -1)
+    g_assert (errno == EINTR);
+  sem_destroy (&f->ended);
+  return f->result.error;
+}
+
+/* The steps of M for the connection's own export, inside its fence. */
+static int
+run_on_own_export (const struct leg_connection *c, const struct batch_message *m, bool flushes)
+{
+  if (!connection_begin (c, "batch", 0, 0))
+    return ESHUTDOWN;
+
+  int error =
+    c->is_log && m->batch.records.n > 0 ? store_records (c, c->export, &m->batch.records) : 0;
+
+  if (error == 0)
+    error = write_parts (c, m);
+  if (error == 0 && flushes)
+    error = connection_carry_out (c, DM_IO_FLUSH, 0, NULL, 0, 0);
+  connection_end (c);
+  return error;
+}
+
+static int
+remember_flush (const struct leg_connection *c, const struct bdev_batch *b)
+{
+  if (!connection_begin (c, "batch", 0, 0))
+    return ESHUTDOWN;
+  if (b->flushed != 0 && export_cache (c->export) == b->mark.cache)
+    journal_set_flushed (export_journal (c->export),
+                         (struct journal_position){ b->records.run, b->flushed });
+  connection_end (c);
+  return 0;
+}
+
 /* Both files are flushed at the same time. */
 static int
 flush_with_log (const struct leg_connection *c, struct export *log, const struct bdev_batch *b)
 {
-  const struct io_region where[] = { { .bdev = c->bdev }, { .bdev = export_bdev (log) } };
-  struct dm_io_result results[G_N_ELEMENTS (where)];
+  static const struct batch_message no_parts;
+  struct log_flush flush = { .result.error = 0 };
 
-  dm_io (&(struct dm_io_request){ .op = DM_IO_FLUSH, .results = results }, G_N_ELEMENTS (where),
-         where, NULL);
+  sem_init (&flush.ended, 0, 0);
+  begin_log_flush (&flush, log);
 
-  const bool has_log = is_log_flushed (c, log, results[1].error, b->records.cache);
+  const int error = run_on_own_export (c, &no_parts, true);
+  const bool has_log = is_log_flushed (c, log, end_log_flush (&flush), b->records.cache);
 
-  if (results[0].error != 0)
-    return connection_report_loss (c, results[0].error);
-  if (has_log && b->flushed != 0 && export_cache (c->export) == b->mark.cache)
-    journal_set_flushed (export_journal (c->export),
-                         (struct journal_position){ b->records.run, b->flushed });
-  return has_log ? 0 : REPEAT;
-}
-
-static int
-run_on_own_export (const struct leg_connection *c, const struct batch_message *m)
-{
-  int error = m->batch.records.n > 0 ? store_records (c, c->export, &m->batch.records) : 0;
-
-  if (error == 0)
-    error = write_parts (c, m);
-  return error == 0 && m->flushes ? connection_carry_out (c, DM_IO_FLUSH, 0, NULL, 0, 0) : error;
+  if (error != 0)
+    return error;
+  return has_log ? remember_flush (c, b) : REPEAT;
 }
 
 /* The records come first (E4).  While the writes run, the log may be closed. */
@@ -168,7 +223,7 @@ run_on_both_exports (const struct leg_connection *c, const struct batch_message 
 
   directory_leave_log (c->replica);
   if (error == 0)
-    error = write_parts (c, m);
+    error = run_on_own_export (c, m, false);
   if (error != 0 || !m->flushes)
     return error;
 
@@ -209,14 +264,9 @@ run_batch (const struct leg_connection *c, const void *data, uint32_t count)
     return -1;
   if (batch_has_mark (&m.batch) && !export_set_mark (c->export, c->pass, &m.batch.mark))
     return connection_reply (REPEAT);
-  if (!connection_begin (c, "batch", 0, 0))
-    return -1;
-
-  const int error =
-    c->is_log || m.batch.records.n == 0 ? run_on_own_export (c, &m) : run_on_both_exports (c, &m);
-
-  connection_end (c);
-  return connection_reply (error);
+  return connection_reply (c->is_log || m.batch.records.n == 0 ?
+                             run_on_own_export (c, &m, m.flushes) :
+                             run_on_both_exports (c, &m));
 }
 
 static int

@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <errno.h>
 #include <pthread.h>
 
 #include <glib.h>
@@ -60,11 +61,10 @@ has_newer (const struct journal *j, const struct batch_records *records)
 
 int
 journal_store (struct journal *j, struct block_device *bdev, const struct batch_records *records,
-               struct batch_part *failed)
+               const struct fence *fence, fence_pass pass, struct batch_part *failed)
 {
-  int error = 0;
-
   pthread_mutex_lock (&j->storing);
+  int error = fence_is_valid (fence, pass) ? 0 : ESHUTDOWN;
   const bool is_new = !has_newer (j, records);
   for (unsigned int i = 0; is_new && error == 0 && i < records->n; i++) {
     *failed = records->parts[i];
