@@ -286,6 +286,7 @@ struct dm_sum_flush {
   unsigned long sharing; /* copies that share a disk, and its flush, with a leg */
   uint64_t disk_tickets[DM_IO_MAX_REGIONS]; /* of those: see bdev_flush_ticket */
   struct dm_sum_legs *legs;
+  uint64_t begun;
   unsigned long batched; /* copies that are flushed by the batch of a leg */
   unsigned long told; /* of those, the ones whose legs are told the position; or 0 if not all legs
                          in sync are */

@@ -13,6 +13,7 @@
 
 #include <errno.h>
 
+#include "base/clock.h"
 #include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
@@ -59,6 +60,7 @@ give_to_legs (struct dm_sum *s, struct dm_sum_flush *f, unsigned long copies)
   const unsigned long in_sync = sum_journal_is_certain (s) ? legs->in_sync : 0;
 
   legs->stored = 0;
+  f->begun = clock_now ();
   FOR_EACH_COPY (leg, legs->set) {
     const int copy = sum_lead_of (s, legs->bdevs[leg]);
     struct sum_batch *b =
@@ -104,6 +106,7 @@ end_flush (struct dm_sum *s, struct dm_sum_flush *f)
 {
   unsigned long left = f->batched != 0 ? f->batched & ~f->legs->stored : 0;
 
+  sum_transfer_compare (f->transfer, f->batched & ~left, clock_now () - f->begun); /* P3 */
   sum_transfer_end (s, f->transfer);
   if (f->told & left)
     f->told = 0;

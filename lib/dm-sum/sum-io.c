@@ -413,7 +413,9 @@ struct sum_transfer {
   unsigned int flags;
   unsigned char *buffer;
   GArray *parts;
-  unsigned long *full;       /* see sum_transfer_excuse; or NULL */
+  unsigned long *full;    /* see sum_transfer_excuse; or NULL */
+  unsigned long compared; /* see sum_transfer_compare */
+  uint64_t compared_nsec;
   sem_t ended;               /* posted by each part */
   unsigned int unfinished;   /* posts that are still to come */
   struct sum_transfer *next; /* in the list of abandoned transfers */
@@ -469,6 +471,13 @@ sum_transfer_add_batch (struct dm_sum *s, struct sum_transfer *t, struct sum_bat
 {
   sum_transfer_add (s, t, 1UL << batch->copy, 0, 0, 0);
   g_array_index (t->parts, struct part, t->parts->len - 1).batch = batch;
+}
+
+void
+sum_transfer_compare (struct sum_transfer *t, unsigned long copies, uint64_t nsec)
+{
+  t->compared = copies;
+  t->compared_nsec = nsec;
 }
 
 void
@@ -600,6 +609,11 @@ note_times (const struct dm_sum *s, const struct sum_transfer *t)
     done |= 1UL << part->copy;
     locations[part->copy] = s->copies[part->copy].location;
     nsec[part->copy] = part->result.nsec;
+  }
+  FOR_EACH_COPY (i, done != 0 ? t->compared & ~done : 0) {
+    done |= 1UL << i;
+    locations[i] = s->copies[i].location;
+    nsec[i] = t->compared_nsec;
   }
   dm_log_note_times (s->log, done, locations, nsec);
 }

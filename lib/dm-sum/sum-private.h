@@ -374,6 +374,9 @@ extern void sum_transfer_add (struct dm_sum *s, struct sum_transfer *t, unsigned
 /* Add a request without data for the copy of BATCH, which takes that along.  T frees it. */
 extern void sum_transfer_add_batch (struct dm_sum *s, struct sum_transfer *t,
                                     struct sum_batch *batch);
+/* The copies of T are also compared with COPIES, which have done the same by other means in NSEC.
+ */
+extern void sum_transfer_compare (struct sum_transfer *t, unsigned long copies, uint64_t nsec);
 /* Copies whose file system is full do not fail, but are added to *FULL by sum_transfer_end. */
 extern void sum_transfer_excuse (struct sum_transfer *t, unsigned long *full);
 /* I/O.  Wait for a flush that has begun, and free T.  Each request has then succeeded, or its copy
