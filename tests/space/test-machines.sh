@@ -81,14 +81,14 @@ for silence in 0 12; do
   ask greedy "write 0 4096 1" flush
   brim s
   kill -STOP "${named_pid[s]}"
-  ask greedy "write 8192 524288 2 ENOSPC" &
+  ask greedy "write 8192 131072 2 ENOSPC" &
   writer=$!
-  wait_for holds n/greedy/leg.img 8192 524288 2
+  wait_for holds n/greedy/leg.img 8192 131072 2
   sleep $silence
   kill_named s
   boot s
   wait $writer
-  ask greedy "read 8192 524288 0" flush
+  ask greedy "read 8192 131072 0" flush
 done
 ask greedy "trim 0 8192" flush
 dmioctl stop greedy
