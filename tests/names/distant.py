@@ -8,17 +8,32 @@ import asyncio
 import contextlib
 import os
 import sys
+import time
 
 own, server, flag = sys.argv[1:]
 
 
-async def carry(reader, writer, is_delayed):
+async def deliver(on_the_way, writer):
     with contextlib.suppress(OSError), contextlib.closing(writer):
-        while data := await reader.read(1 << 22):
-            if is_delayed and os.path.exists(flag):
-                await asyncio.sleep(0.1)
+        while item := await on_the_way.get():
+            due, data = item
+            await asyncio.sleep(max(due - time.monotonic(), 0))
             writer.write(data)
             await writer.drain()
+
+
+async def receive(reader, on_the_way, is_delayed):
+    with contextlib.suppress(OSError):
+        while data := await reader.read(1 << 22):
+            delay = 0.1 if is_delayed and os.path.exists(flag) else 0
+            on_the_way.put_nowait((time.monotonic() + delay, data))
+    on_the_way.put_nowait(None)
+
+
+async def carry(reader, writer, is_delayed):
+    """As on a long cable, the delays of several pieces do not add up."""
+    on_the_way = asyncio.Queue()
+    await asyncio.gather(receive(reader, on_the_way, is_delayed), deliver(on_the_way, writer))
 
 
 async def relay(reader, writer):
