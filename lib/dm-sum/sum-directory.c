@@ -160,11 +160,9 @@ load_group (struct dm_sum *s, uint64_t group, unsigned long copies, const unsign
   return any;
 }
 
-bool
-sum_directory_load (struct dm_sum *s, uint64_t blocks, GArray *missed)
+static bool
+load_groups (struct dm_sum *s, uint64_t groups, unsigned char *images, GArray *missed)
 {
-  const uint64_t groups = sum_groups (MIN (blocks, s->blocks));
-  g_autofree unsigned char *images = g_malloc_n (SUM_MOST_SOURCES, SUM_PAGE);
   struct sum_source sources[SUM_MOST_SOURCES];
 
   for (uint64_t group = 0; group < groups;) {
@@ -186,6 +184,16 @@ sum_directory_load (struct dm_sum *s, uint64_t blocks, GArray *missed)
         return false;
   }
   return true;
+}
+
+bool
+sum_directory_load (struct dm_sum *s, uint64_t blocks, GArray *missed)
+{
+  unsigned char *images = g_malloc_n (SUM_MOST_SOURCES, SUM_PAGE);
+  const bool ok = load_groups (s, sum_groups (MIN (blocks, s->blocks)), images, missed);
+
+  g_free (images);
+  return ok;
 }
 
 void

@@ -26,7 +26,7 @@ back_and_forth ()
   local release
   for release in $earlier today today; do
     crash_under_load
-    go_on_with $release
+    go_on_with "$release"
     is_sound
   done
 }
