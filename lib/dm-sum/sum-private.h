@@ -112,6 +112,7 @@ struct sum_journal {
   GQueue writes;                     /* that are in flight, the oldest first */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one for each volume */
 struct dm_sum {
   struct dm_log *log;
   struct dm_sum_store store;

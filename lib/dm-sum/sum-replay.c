@@ -98,7 +98,7 @@ static bool
 merge_copy (struct dm_sum *s, struct sum_replay *r, unsigned int copy)
 {
   const uint64_t pages = r->header->journal_pages, first = r->header->tail / STRIDE / SUM_RECORDS;
-  g_autofree unsigned char *ring = g_malloc0 (pages * SUM_PAGE);
+  unsigned char *ring = g_malloc0 (pages * SUM_PAGE);
   bool is_read = true, is_in_order = false;
   uint64_t end = 0;
   struct record last;
@@ -115,6 +115,7 @@ merge_copy (struct dm_sum *s, struct sum_replay *r, unsigned int copy)
     if (is_in_order && at + n > (end - 1) / SUM_RECORDS + EMPTY_PAGES)
       break;
   }
+  g_free (ring);
   r->is_read = r->is_read || is_read;
   return is_in_order;
 }

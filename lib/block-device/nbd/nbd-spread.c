@@ -92,6 +92,7 @@ nbdev_spread_choose (struct nbdev *nbd, uint64_t now, bool flushes)
 static bool
 waits_for_disk (const struct nbdev_command *c)
 {
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): an operation of our own */
   return c->flush || c->fua || c->io->op == NBD_OP_MARK;
 }
 
