@@ -23,8 +23,10 @@
 #define DISTANCE_NSEC 250000
 /* Writes do not join the wait for a batch that is older than this. */
 #define WAIT_NSEC 2000000
-/* For so long no writes share a batch after one was given back. */
-#define PAUSE_NSEC NSEC_PER_SEC
+/* For so long no writes share a batch after one was given back.  It doubles while that recurs. */
+#define LEAST_PAUSE_NSEC (NSEC_PER_SEC / 8)
+#define MOST_PAUSE_NSEC (8 * NSEC_PER_SEC)
+#define RECURS_NSEC NSEC_PER_SEC
 /* The writes of a batch have at most so many bytes together. */
 #define MOST_BYTES (2 * BATCH_MOST_WRITE)
 
@@ -99,11 +101,22 @@ send_gathered (struct nbdev *nbd, struct gathering *g)
   clear (g);
 }
 
-static bool
-may_share (const struct nbdev *nbd, uint64_t now)
+bool
+nbdev_shares_batches (const struct nbdev *nbd, uint64_t now)
 {
-  return nbd->export.can.batch_writes > 1 && !nbd->spread.is_on &&
-         (nbd->batches.refused_at == 0 || now >= nbd->batches.refused_at + PAUSE_NSEC);
+  return nbd->export.can.batch_writes > 1 && now >= nbd->batches.paused_until;
+}
+
+void
+nbdev_pause_sharing (struct nbdev *nbd, uint64_t now)
+{
+  struct nbdev_batches *b = &nbd->batches;
+
+  if (now < b->paused_until)
+    return;
+  b->pause =
+    CLAMP (now < b->paused_until + RECURS_NSEC ? 2 * b->pause : 0, LEAST_PAUSE_NSEC, MOST_PAUSE_NSEC);
+  b->paused_until = now + b->pause;
 }
 
 static bool
@@ -128,7 +141,7 @@ gather (struct nbdev *nbd, struct gathering *shared, struct bdev_io *io, uint64_
 
   if (nbd->export.can.batch_writes == 0 || io->length > nbdev_flow_piece (&nbd->flow))
     do_without (nbd, io);
-  else if (io->length > 0 && !io->is_alone && may_share (nbd, now)) {
+  else if (io->length > 0 && !io->is_alone && nbdev_shares_batches (nbd, now)) {
     if (!has_room (nbd, shared, io))
       send_gathered (nbd, shared);
     add (shared, io);

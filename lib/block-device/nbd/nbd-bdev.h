@@ -119,7 +119,7 @@ struct nbdev_spread {
 struct nbdev_batches {
   unsigned int in_flight;
   uint64_t sent_at;             /* of the last */
-  uint64_t refused_at;          /* when the server has last given back one that was shared; or 0 */
+  uint64_t pause, paused_until; /* after the server has given back one that was shared */
 };
 
 /* Of nbd-lend-connection.c. */
@@ -272,6 +272,8 @@ extern bool nbdev_send_batch (struct nbdev *nbd, struct bdev_io *first, const st
 
 /* nbd-batches.c: send what may go of the operations that wait for a batch. */
 extern void nbdev_send_batches (struct nbdev *nbd);
+extern bool nbdev_shares_batches (const struct nbdev *nbd, uint64_t now);
+extern void nbdev_pause_sharing (struct nbdev *nbd, uint64_t now);
 
 /* With TLS, libnbd sends the header and the data of a write as a packet each, and each wakes the server.  So between
  * calls of these functions, a connection that gets a write is corked.

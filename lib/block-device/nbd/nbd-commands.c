@@ -458,7 +458,7 @@ end_batch (struct nbdev *nbd, struct bdev_io *io, int error)
   const bool repeats = error == BDEV_REPEAT && io->next != NULL;
 
   if (repeats)
-    nbd->batches.refused_at = clock_now ();
+    nbdev_pause_sharing (nbd, clock_now ());
   for (struct bdev_io *next; io != NULL; io = next) {
     next = io->next;
     io->pending = 0;

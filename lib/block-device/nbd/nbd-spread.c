@@ -115,6 +115,15 @@ note_gap (struct nbdev_spread *s, uint64_t gap, uint64_t excused)
   s->is_on = s->is_on ? s->score > 0 : s->score == MOST_SCORE;
 }
 
+/* A server gives a shared batch back if it waits for the disk (nbd-batches.c).  That is surer than
+ * a gap, which also grows when processors are busy.
+ */
+static bool
+is_timed_by_server (const struct nbdev *nbd, const struct nbdev_command *c)
+{
+  return c->message != NULL && nbdev_shares_batches (nbd, c->ended_at);
+}
+
 void
 nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c)
 {
@@ -125,7 +134,7 @@ nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c)
     return;
   if (waits_for_disk (c))
     s->flushing[c->connection]--;
-  else if (c->sent_at < previous && c->error == 0)
+  else if (c->sent_at < previous && c->error == 0 && !is_timed_by_server (nbd, c))
     note_gap (s, c->ended_at - previous, BYTE_NSEC * c->length + s->lag[c->connection]);
   s->answered_at[c->connection] = MAX (previous, c->ended_at);
 }
