@@ -104,7 +104,7 @@ notify (struct nbdev *nbd, unsigned int i, struct pollfd *fd)
 {
   unsigned int left = nbd->in_flight[i];
 
-  while (nbdev_notify (nbd->connections.nbd[i], fd)) {
+  while (fd->revents == POLLOUT ? nbdev_send_records (nbd, i, fd) : nbdev_notify (nbd->connections.nbd[i], fd)) {
     fd->events = nbdev_poll_events (nbd->connections.nbd[i]);
     if (left-- <= 1 || nbd->broken || poll (fd, 1, 0) <= 0)
       return;

@@ -281,6 +281,11 @@ extern void nbdev_pause_sharing (struct nbdev *nbd, uint64_t now);
 extern void nbdev_cork (struct nbdev *nbd);
 extern void nbdev_uncork (struct nbdev *nbd);
 
+/* As nbdev_notify, for a connection that is only writable.  With TLS, libnbd sends one record of 16 KiB for each
+ * notification.  So this goes on while the socket takes more, and corks it meanwhile.
+ */
+extern bool nbdev_send_records (struct nbdev *nbd, unsigned int i, const struct pollfd *fd);
+
 /* Go on with the operations in nbd->waiting. */
 extern void nbdev_run_waiting (struct nbdev *nbd);
 

@@ -32,6 +32,9 @@
 /* How soon to try again when there is no memory for a command. */
 #define NO_MEMORY_DELAY (NSEC_PER_SEC / 1000)
 
+/* So many TLS records are sent before the answers get their turn. */
+#define MOST_RECORDS 32
+
 /* Written to a server that has no command to zero. */
 static const unsigned char zeroes[256 * 1024];
 
@@ -415,6 +418,23 @@ nbdev_uncork (struct nbdev *nbd)
   nbd->gathers = false;
   while (nbd->corked != 0)
     set_cork (nbd, __builtin_ctz (nbd->corked), false);
+}
+
+bool
+nbdev_send_records (struct nbdev *nbd, unsigned int i, const struct pollfd *fd)
+{
+  struct nbd_handle *h = nbd->connections.nbd[i];
+  unsigned int left = MOST_RECORDS;
+  bool ok;
+
+  nbdev_cork (nbd);
+  set_cork (nbd, i, nbd->gathers);
+  do {
+    errno = 0;
+    ok = nbdev_notify (h, fd);
+  } while (ok && errno != EAGAIN && --left > 0 && nbdev_poll_events (h) & POLLOUT);
+  nbdev_uncork (nbd);
+  return ok;
 }
 
 /* Send one command for the next part of the operation's data.  False if it has to
