@@ -34,13 +34,11 @@ struct log_wide {
 };
 
 struct log_exact {
-  uint64_t token; /* for the next superblock; 0: no record is kept */
-  uint64_t seed;  /* of the checksums */
-  uint64_t
-    journal; /* the seed of the journal that has what the record lacks; 0: it lacks nothing */
+  uint64_t token;        /* for the next superblock; 0: no record is kept */
+  uint64_t seed;         /* of the checksums */
+  uint64_t journal;      /* the seed of the journal that has what the record lacks; or 0 */
   uint64_t next_journal; /* that of the next record */
-  uint64_t
-    found_seed; /* at a start: the seed without the journal's, if the record needs that; else 0 */
+  uint64_t found_seed;   /* at a start: the seed of a record, but for its journal's part; or 0 */
   uint64_t ended_at;     /* log->super_wanted, when the token last became 0 */
   uint64_t *noted;       /* chunks that each valid block has */
   uint64_t *writing;     /* blocks that a thread is writing, by their numbers in the bitmap */
