@@ -32,6 +32,8 @@ static struct gate {
   unsigned int left;                        /* but only so many */
   unsigned int claims_held;                 /* later servers cannot connect to these legs */
   unsigned int marks, batches, most_writes; /* that have arrived; the first as connections */
+  unsigned int connections;                 /* that have arrived for batches to a leg */
+  uint64_t delay;                           /* of each batch */
 } gate;
 
 static bool
@@ -66,6 +68,7 @@ pass_gate (const struct connection *c, const struct command *command)
   struct batch_message m;
 
   gate.marks += command == NULL && strstr (c->export, REPLICA_MARK) != NULL;
+  gate.connections += command == NULL && is_for_leg && strstr (c->export, BATCH_WORD) != NULL;
   while (command == NULL && is_for_leg && !is_old && strstr (c->export, BATCH_WORD) != NULL &&
          gate.claims_held & bit_of (c))
     sim_sleep (MSEC);
@@ -73,6 +76,8 @@ pass_gate (const struct connection *c, const struct command *command)
     return;
   gate.batches++;
   gate.most_writes = MAX (gate.most_writes, m.n);
+  if (gate.delay != 0)
+    sim_sleep (gate.delay);
   if (gate.left == 0 || !(gate.held & bit_of (c)))
     return;
   for (gate.left--; gate.held & bit_of (c);)
@@ -427,6 +432,36 @@ waiting_writes_share_a_batch (void)
   if (gate.batches > 3 * CHUNK_BLOCKS / 2)
     sim_fail ("bytes: %u writes to 3 machines take %u batches", CHUNK_BLOCKS, gate.batches);
   take_over ();
+  finish ();
+}
+
+#define ROUNDS 40
+
+static void
+write_in_rounds (struct server *s, void *wish)
+{
+  for (unsigned int i = 0; i < ROUNDS; i++)
+    client_write (s, wish);
+}
+
+/* The servers wait for a processor, and not for their disks.  More connections would not help. */
+void
+busy_servers_keep_their_batches (void)
+{
+  begin (3);
+  gate.delay = 3 * MSEC;
+  gate.connections = 0;
+  for (uint32_t i = 0; i < CHUNK_BLOCKS; i++) {
+    const struct client_order wish = { i, .count = 1 };
+
+    server_spawn (server, write_in_rounds, g_memdup2 (&wish, sizeof wish), "client");
+    sim_sleep (700 * USEC);
+  }
+  server_await_idle (server);
+  gate.delay = 0;
+  if (gate.batches > ROUNDS * CHUNK_BLOCKS || gate.connections != 0)
+    sim_fail ("bytes: %u writes to 3 machines take %u batches and %u more connections",
+              ROUNDS * CHUNK_BLOCKS, gate.batches, gate.connections);
   finish ();
 }
 
