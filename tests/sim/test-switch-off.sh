@@ -8,9 +8,9 @@
 #   bash tests/sim/test-switch-off.sh [RULE... | histories]
 #
 # In a copy of the source, one function at a time is spoilt.  A scripted case or stored history has
-# to pass before.  Then a case has to find wrong data, a lost copy, too many bytes or a broken
-# promise; a hang does not count.  A history has to show its own finding, and to do so again after
-# an unrelated lock has been added to the write path.
+# to pass before.  Then a case has to find wrong data, a lost copy, a false alarm, too many bytes or
+# a broken promise; a hang does not count.  A history has to show its own finding, and to do so again
+# after an unrelated lock has been added to the write path.
 
 set -e -u -o pipefail
 
@@ -33,7 +33,7 @@ E11 ../plugin/leg/connections/connection-batches.c store_beside entry_comes_befo
 E11 ../plugin/leg/fence.c fence_enter_as fence_of_log_covers_a_batch s/if (.*/if (true)/
 E11 ../plugin/leg/writes/journal.c has_newer overtaken_batch_replaces_no_record return false;
 E11 ../plugin/leg/writes/journal.c journal_set_flushed servers_remember_a_flush return;
-E11 ../plugin/leg/connections/connection-batches.c begin_log_flush flush_covers_the_journal sem_post (&f->ended); return;
+E11 ../plugin/leg/connections/connection-batches.c begin_log_flush flush_covers_the_journal sem_post (\&f->ended); return;
 E11 ../plugin/leg/connections/connection-batches.c is_log_flushed lost_flush_of_log_is_reported bdev_flush_again (export_bdev (log)); return true;
 E11 block-device/nbd/nbd-commands.c has_to_repeat failing_log_costs_no_leg return false;
 E11 dm-sum/sum-load.c take_copies takeover_merges_the_journals s/kept |= /kept = /
@@ -90,7 +90,7 @@ build ()
 # notices TEST: prints the finding, and succeeds if that is the right one.
 notices ()
 {
-  local right='^# --case [^:]*: (wrong data|lost copy|bytes|promise)'
+  local right='^# --case [^:]*: (wrong data|lost copy|false alarm|bytes|promise)'
 
   if [[ $1 == *.history ]]; then
     right='# TODO open'
