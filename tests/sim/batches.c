@@ -34,6 +34,7 @@ static struct gate {
   unsigned int marks, batches, most_writes; /* that have arrived; the first as connections */
   unsigned int connections;                 /* that have arrived for batches to a leg */
   uint64_t delay;                           /* of each batch */
+  uint64_t busy_until[SIM_MAX_MACHINES];
 } gate;
 
 static bool
@@ -60,6 +61,16 @@ bit_of (const struct connection *c)
   return 0;
 }
 
+/* A machine has one, so batches wait for each other. */
+static void
+await_processor (const struct sim_machine *machine)
+{
+  uint64_t *busy_until = &gate.busy_until[machine->number];
+
+  *busy_until = MAX (*busy_until, sim_now) + gate.delay;
+  sim_sleep (*busy_until - sim_now);
+}
+
 static void
 pass_gate (const struct connection *c, const struct command *command)
 {
@@ -77,7 +88,7 @@ pass_gate (const struct connection *c, const struct command *command)
   gate.batches++;
   gate.most_writes = MAX (gate.most_writes, m.n);
   if (gate.delay != 0)
-    sim_sleep (gate.delay);
+    await_processor (c->machine);
   if (gate.left == 0 || !(gate.held & bit_of (c)))
     return;
   for (gate.left--; gate.held & bit_of (c);)
