@@ -12,6 +12,8 @@ plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
 volume_libs = ../lib/libdmio-volume.la ../lib/libdmio-core.la $(GLIB_LIBS)
 
 in_both_plugins = \
+	request/arrivals.c \
+	request/arrivals.h \
 	request/listener.c \
 	request/listener.h \
 	request/reply.c \

@@ -42,6 +42,7 @@
 #include "host/commands/rebuilds.h"
 #include "host/machines.h"
 #include "plugin-private.h"
+#include "request/arrivals.h"
 #include "request/listener.h"
 #include "request/reply.h"
 #include "request/request.h"
@@ -222,6 +223,7 @@ end_volume (void)
 static void
 dmio_cleanup (void)
 {
+  arrivals_end ();
   shutdown_cancel ();
   end_volume ();
 }
@@ -370,6 +372,12 @@ dmio_after_fork (void)
       const __auto_type answer = question (dmio.mirror);    \
       shutdown_leave (true);                                \
       answer; })
+
+static int
+dmio_preconnect (int readonly)
+{
+  return arrivals_admit () ? 0 : -1;
+}
 
 static const char *
 dmio_export_description (void *handle)
@@ -725,6 +733,7 @@ static struct nbdkit_plugin plugin = {
   .get_ready          = dmio_get_ready,
   .after_fork         = dmio_after_fork,
   .cleanup            = dmio_cleanup,
+  .preconnect         = dmio_preconnect,
   .list_exports       = dmio_list_exports,
   .default_export     = dmio_default_export,
   .open               = dmio_open,

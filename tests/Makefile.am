@@ -287,6 +287,7 @@ plugin_tests = \
 	names/test-user.sh \
 	plugin/test-device-names.sh \
 	plugin/test-dmioctl.sh \
+	plugin/test-late-client.sh \
 	plugin/test-legs-change.sh \
 	plugin/test-legs-refused.sh \
 	plugin/test-dmioctl-log.sh \

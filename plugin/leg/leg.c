@@ -22,6 +22,7 @@
 #include "block-device/nbd/key-file.h"
 #include "leg/connections/connection.h"
 #include "leg/metrics.h"
+#include "request/arrivals.h"
 #include "request/listener.h"
 #include "text/log.h"
 
@@ -58,6 +59,7 @@ leg_load (void)
 static void
 leg_cleanup (void)
 {
+  arrivals_end ();
   if (leg.server.export != NULL)
     export_seal (leg.server.export);
   g_clear_pointer (&leg.exporter, exporter_free);
@@ -145,6 +147,8 @@ leg_preconnect (int readonly)
 {
   g_autofree char *why = NULL;
 
+  if (!arrivals_admit ())
+    return -1;
   if (leg.server.options.key_file != NULL && !key_file_tidy (leg.server.options.key_file, &why) &&
       ratelimit_pass (leg.server.failures,
                       &(struct ratelimit_message) { "keys", .text = why, .level = G_LOG_LEVEL_WARNING }, clock_now ()))

@@ -12,6 +12,7 @@
 #include <stdarg.h>
 
 #include "network.h"
+#include "request/arrivals.h"
 #include "request/listener.h"
 #include "request/request.h"
 #include "text/log.h"
@@ -106,6 +107,18 @@ listener_key_file (void)
 
 void
 listener_keep_alive (void)
+{
+}
+
+/* network.c ends a server only when it has no connections. */
+bool
+arrivals_admit (void)
+{
+  return true;
+}
+
+void
+arrivals_end (void)
 {
 }
 
