@@ -273,6 +273,8 @@ lost_journal_leaves_a_doubt (void)
   MEMBER (1)->has_had_errors = true;
   status_doubt (MEMBER (1), sim_now + SECOND);
   take_over ();
+  if (knowledge ().has_kept_journal)
+    sim_fail ("promise: the journal counts although that of a leg in sync is lost (E4)");
   finish ();
 }
 
