@@ -7,8 +7,9 @@
  *
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
  * table gets its room just before the first write of data to its blocks: so a thin volume has a
- * thin table, and its data cannot take the room of its checksums.  The other pages of its batch get
- * their room then, too.  For a fully allocated volume all pages are reserved, in the background.
+ * thin table, and its data cannot take the room of its checksums.  Once a few pages of a batch are
+ * needed, the rest get their room at once.  One page is too few, since mkfs writes a little to each
+ * batch.  For a fully allocated volume all pages are reserved, in the background.
  *
  * A page that still finds no room is unstored.  It stays in memory, and the directory on the copies
  * claims only what it can without the page.  If the server ends meanwhile, the next server takes
@@ -26,8 +27,9 @@
 
 /* At most this part of the cache is kept for unstored pages. */
 #define UNSTORED_PART 4
-/* So many pages are reserved at once: in the background, or when one of them is needed. */
+/* So many pages are reserved at once: in the background, or when ENOUGH of them are needed. */
 #define BATCH 256
+#define ENOUGH 8
 G_STATIC_ASSERT (SUM_GROUP % BATCH == 0);
 /* The journal keeps this many pages for the next start. */
 #define KEPT_PAGES 4
@@ -200,7 +202,7 @@ reserve_in_batch (struct dm_sum *s, uint64_t at, uint64_t end)
   if (count_stored (s, at, end) == end - at || find_sparse (s) == 0 ||
       g_hash_table_contains (s->batches, GSIZE_TO_POINTER (batch)))
     return;
-  if (reserve_pages (s, find_sparse (s), at, end) &&
+  if (reserve_pages (s, find_sparse (s), at, end) && count_stored (s, first, limit) + 1 >= ENOUGH &&
       reserve_pages (s, find_sparse (s), first, limit))
     g_hash_table_add (s->batches, GSIZE_TO_POINTER (batch));
 }

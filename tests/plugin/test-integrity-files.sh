@@ -213,4 +213,4 @@ start_mirror g.img h.img init=clean integrity=on
 wait_in_sync
 client "write $(( 1 << 39 )) 4096 1" "trim 0 $(( 1 << 31 ))" "zero $(( 1 << 32 )) $(( 1 << 31 ))"
 stop_server
-[ "$(allocated g.img.dmsum)" -le $(( 32768 + (36 + 255) * 4096 )) ] # a page of directory for each 29 GiB; a batch of table
+[ "$(allocated g.img.dmsum)" -le $(( 32768 + 36 * 4096 )) ] # a page of directory for each 29 GiB

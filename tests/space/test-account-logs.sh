@@ -20,7 +20,7 @@ done
 boot e --filter=log "logfile=$tmp/requests"
 on one
 
-# The journal of the checksums takes 4 MiB and the first pages of their table 1 MiB, also on a witness.
+# The journal of the checksums takes 4 MiB, also on a witness.
 dmioctl create a --size 2G "$(at n)" "$(at s)" "$(at w),witness"
 ask a "write 0 $(( 4 << 20 )) 1" flush
 exits 1 'too little free space' machine drain "$(at s)" --to "$(at e)"
@@ -31,7 +31,7 @@ dmioctl machine add "$(at n)" "$(at s)" "$(at w)" "$(at e)"
 exits 1 'too little free space' create b --size 2G --copies 4
 rm e/.other
 dmioctl machine drain "$(at w)" --to "$(at e)"
-grep -E '@reserve=5[0-9]{6}\.0\.0\.0\.a' requests
+grep -E '@reserve=4[0-9]{6}\.0\.0\.0\.a' requests
 dmioctl destroy --data --yes a
 stop_named e
 boot e --filter=log "logfile=$tmp/requests"

@@ -329,8 +329,8 @@ test_scattered (void)
 
     g_assert_cmpint (dm_sum_begin_write (f->sums, &w), ==, 0);
     g_assert_cmpint (dm_sum_end_write (f->sums, &w, DM_SUM_DONE), ==, 0);
-    if (i < 7) /* these are all in the first batch */
-      g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, 256 * SUM_PAGE);
+    if (i < 7)
+      g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, (i + 1) * SUM_PAGE);
   }
   g_assert_cmpuint (mock_allocated (f->devices[0]) - before, ==, pages * SUM_PAGE);
   /* One write of each is for the journal. */
