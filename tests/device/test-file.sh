@@ -115,6 +115,10 @@ random_file data $(( 3 * MIB ))
 as_user cp --sparse=never data "$file"
 can_be_looked_at
 as_user cmp -n $(( 3 * MIB )) data "$file"
+as_user tar --sparse -C "${file%/*}" -chf sparse.tar "${file##*/}"
+tar -xOf sparse.tar > archived
+cmp -n $(( 3 * MIB )) data archived
+rm sparse.tar archived
 fails_with 'No space left' dd if=data "of=$file" bs=1M seek=$(( size - 1000 )) oflag=seek_bytes conv=notrunc
 as_user tail -c +$(( size - 999 )) "$file" | cmp - <(head -c 1000 data)
 fails_with 'Invalid argument' fallocate --zero-range --offset $(( size - 512 )) --length 1024 "$file"

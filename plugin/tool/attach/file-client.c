@@ -21,6 +21,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <fuse_lowlevel.h>
@@ -64,7 +65,9 @@ on_init (void *context, struct fuse_conn_info *connection)
   connection->max_write = MIN (connection->max_write, MAX_BYTES);
 }
 
-/* Whatever the mode says, FUSE admits only the user who has mounted. */
+/* Whatever the mode says, FUSE admits only the user who has mounted.  The file has all its blocks,
+ * as 'tar --sparse' does not even read one that has none.
+ */
 static struct stat
 attributes (const struct file_client *f, fuse_ino_t inode)
 {
@@ -77,6 +80,7 @@ attributes (const struct file_client *f, fuse_ino_t inode)
                         .st_uid = geteuid (),
                         .st_gid = getegid (),
                         .st_size = is_file ? (off_t)f->size : 0,
+                        .st_blocks = is_file ? (blkcnt_t)(f->size / S_BLKSIZE) : 0,
                         .st_atim = f->mounted_at,
                         .st_mtim = f->mounted_at,
                         .st_ctim = f->mounted_at };
