@@ -23,10 +23,6 @@
 #define DISTANCE_NSEC 250000
 /* Writes do not join the wait for a batch that is older than this. */
 #define WAIT_NSEC 2000000
-/* For so long no writes share a batch after one was given back.  It doubles while that recurs. */
-#define LEAST_PAUSE_NSEC (NSEC_PER_SEC / 8)
-#define MOST_PAUSE_NSEC (8 * NSEC_PER_SEC)
-#define RECURS_NSEC NSEC_PER_SEC
 /* The writes of a batch have at most so many bytes together. */
 #define MOST_BYTES (2 * BATCH_MOST_WRITE)
 
@@ -99,24 +95,6 @@ send_gathered (struct nbdev *nbd, struct gathering *g)
            !nbdev_send_batch (nbd, io, &g->message))
     put_back (nbd, g);
   clear (g);
-}
-
-bool
-nbdev_shares_batches (const struct nbdev *nbd, uint64_t now)
-{
-  return nbd->export.can.batch_writes > 1 && now >= nbd->batches.paused_until;
-}
-
-void
-nbdev_pause_sharing (struct nbdev *nbd, uint64_t now)
-{
-  struct nbdev_batches *b = &nbd->batches;
-
-  if (now < b->paused_until)
-    return;
-  b->pause =
-    CLAMP (now < b->paused_until + RECURS_NSEC ? 2 * b->pause : 0, LEAST_PAUSE_NSEC, MOST_PAUSE_NSEC);
-  b->paused_until = now + b->pause;
 }
 
 static bool

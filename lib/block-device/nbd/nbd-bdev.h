@@ -113,13 +113,13 @@ struct nbdev_spread {
   struct nbdev_attempt *attempt; /* for more connections; or NULL */
   uint64_t retry_at;
   struct nbdev_connections *larger; /* see nbdev_spread_renew; or NULL */
+  uint64_t pause, paused_until; /* of shared batches */
 };
 
 /* The batches of a device that have writes.  Times are clock_now. */
 struct nbdev_batches {
   unsigned int in_flight;
   uint64_t sent_at;             /* of the last */
-  uint64_t pause, paused_until; /* after the server has given back one that was shared */
 };
 
 /* Of nbd-lend-connection.c. */
@@ -272,8 +272,6 @@ extern bool nbdev_send_batch (struct nbdev *nbd, struct bdev_io *first, const st
 
 /* nbd-batches.c: send what may go of the operations that wait for a batch. */
 extern void nbdev_send_batches (struct nbdev *nbd);
-extern bool nbdev_shares_batches (const struct nbdev *nbd, uint64_t now);
-extern void nbdev_pause_sharing (struct nbdev *nbd, uint64_t now);
 
 /* With TLS, libnbd sends the header and the data of a write as a packet each, and each wakes the server.  So between
  * calls of these functions, a connection that gets a write is corked.
@@ -365,6 +363,9 @@ extern void nbdev_come_back (struct nbdev *nbd, const struct nbdev_connections *
 extern unsigned int nbdev_spread_choose (struct nbdev *nbd, uint64_t now, bool flushes);
 extern void nbdev_spread_sent (struct nbdev *nbd, const struct nbdev_command *c);
 extern void nbdev_spread_ended (struct nbdev *nbd, const struct nbdev_command *c);
+/* Whether writes may share a batch.  Call the second when the server has given a shared one back. */
+extern bool nbdev_shares_batches (const struct nbdev *nbd, uint64_t now);
+extern void nbdev_pause_sharing (struct nbdev *nbd, uint64_t now);
 /* Their parts of nbdev_keep_time and nbdev_next_event. */
 extern void nbdev_spread_keep_time (struct nbdev *nbd, uint64_t now);
 extern uint64_t nbdev_spread_next_event (const struct nbdev *nbd);

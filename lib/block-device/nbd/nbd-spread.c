@@ -37,6 +37,11 @@
 /* While commands are spread, one in so many is queued behind the last, to measure the gap. */
 #define SAMPLE_EVERY 64
 
+/* For so long no writes share a batch after one was given back.  It doubles while that recurs. */
+#define LEAST_PAUSE_NSEC (NSEC_PER_SEC / 8)
+#define MOST_PAUSE_NSEC (8 * NSEC_PER_SEC)
+#define RECURS_NSEC NSEC_PER_SEC
+
 /* Extra connections are closed when unused for so long.  It is also the pause after a failure. */
 #define KEEP_NSEC (5 * NSEC_PER_SEC)
 
@@ -113,6 +118,24 @@ note_gap (struct nbdev_spread *s, uint64_t gap, uint64_t excused)
   else
     s->score -= MIN (s->score, QUICK_WEIGHT);
   s->is_on = s->is_on ? s->score > 0 : s->score == MOST_SCORE;
+}
+
+bool
+nbdev_shares_batches (const struct nbdev *nbd, uint64_t now)
+{
+  return nbd->export.can.batch_writes > 1 && now >= nbd->spread.paused_until;
+}
+
+void
+nbdev_pause_sharing (struct nbdev *nbd, uint64_t now)
+{
+  struct nbdev_spread *s = &nbd->spread;
+
+  if (now < s->paused_until)
+    return;
+  s->pause = CLAMP (now < s->paused_until + RECURS_NSEC ? 2 * s->pause : 0, LEAST_PAUSE_NSEC,
+                    MOST_PAUSE_NSEC);
+  s->paused_until = now + s->pause;
 }
 
 /* A server gives a shared batch back if it waits for the disk (nbd-batches.c).  That is surer than
