@@ -92,6 +92,7 @@ unit_tests = \
 	nbd/test-nbd-leaving \
 	nbd/test-nbd-losses \
 	nbd/test-nbd-silence \
+	unit/test-nbd-flow \
 	unit/test-ordering \
 	unit/test-path \
 	unit/test-range-lock \

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "block-device/nbd/nbd-flow.h"
 
-#define LEAST_LIMIT (UINT64_C (64) << 10)
+#define LEAST_LIMIT (UINT64_C (16) << 10)
 #define FIRST_LIMIT (UINT64_C (512) << 10)
 #define MOST_LIMIT (UINT64_C (32) << 20)
 
