@@ -4,8 +4,9 @@
  */
 
 /* Old connections outlive a change of the key or of a firewall, but a host that takes over needs
- * new ones (H4).  A job tries one to each member on a leg server, every few minutes.  While one is
- * known to fail and the mirror is not idle, it tries more often.
+ * new ones (H4).  A job tries one to each member on a leg server, every few minutes, or each minute
+ * while the volume is written.  While one is known to fail and the mirror is not idle, it tries
+ * more often.
  */
 
 #include <config.h>
@@ -14,11 +15,13 @@
 #include "volume/volume-private.h"
 
 #define ROUND_NSEC (300 * NSEC_PER_SEC)
+#define WRITTEN_NSEC (60 * NSEC_PER_SEC)
 #define RETRY_NSEC (5 * NSEC_PER_SEC)
 
 struct reach {
   struct volume *v;
   struct job *job;
+  uint64_t started_at;
   uint64_t tried_at; /* atomic; 0: never; JOB_NEVER: the job is running */
   bool stopping;     /* atomic */
 };
@@ -66,8 +69,8 @@ reach_new (struct volume *v)
 
   struct reach *r = g_new (struct reach, 1);
 
-  *r = (struct reach){ v, .job = job_new (v->scheduler, try_all, r) };
-  job_schedule (r->job, clock_now () + ROUND_NSEC);
+  *r = (struct reach){ v, .job = job_new (v->scheduler, try_all, r), .started_at = clock_now () };
+  job_schedule (r->job, r->started_at + ROUND_NSEC);
   return r;
 }
 
@@ -85,6 +88,8 @@ reach_review (struct reach *r, const struct dm_mirror_status *status)
     is_closed |= status->copies[i].reach == BDEV_CLOSED && status->copies[i].reachable;
   if (is_closed && tried_at != JOB_NEVER)
     job_schedule (r->job, tried_at + RETRY_NSEC);
+  else if (tried_at != JOB_NEVER && dm_log_is_dirty (r->v->log))
+    job_schedule (r->job, MAX (tried_at, r->started_at) + WRITTEN_NSEC);
 }
 
 void

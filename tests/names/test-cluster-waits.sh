@@ -48,7 +48,8 @@ for m in n s w; do
   mv $m.sock $m.away
 done
 client "write 0 4096 1"
-wait_for grep 'chunks stay dirty' one/var/lib/dmio/vol.messages
+wait_for eval "dmioctl log n/vol/log.img | grep '^0 bytes dirty:'"
+wait_for grep 'no new connection can be made' one/var/lib/dmio/vol.messages
 client "write 0 4096 1" flush
 has vol 3 3
 for m in n s w; do

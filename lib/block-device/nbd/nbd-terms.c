@@ -105,7 +105,8 @@ static void
 note_connection (struct block_device *bdev, const char *error)
 {
   if (!__atomic_exchange_n (&bdev->cannot_connect, error != NULL, __ATOMIC_RELAXED) && error != NULL)
-    g_warning ("%s: no new connection can be made (%s), so chunks stay dirty until one can", bdev->name, error);
+    g_warning ("%s: no new connection can be made (%s)%s", bdev->name, error,
+               bdev_takes_batches (bdev) ? "" : ", so chunks stay dirty until one can");
 }
 
 void
