@@ -129,6 +129,7 @@ libdmio_core_la_SOURCES = \
 	block-device/nbd/nbd-flow.h \
 	block-device/nbd/nbd-lend-connection.c \
 	block-device/nbd/nbd-losses.c \
+	block-device/nbd/nbd-probes.c \
 	block-device/nbd/nbd-reconnect.c \
 	block-device/nbd/nbd-release.c \
 	block-device/nbd/nbd-replica.c \

@@ -18,6 +18,7 @@
  * nbd-lend-connection.c            lets a thread that waits alone read its answer itself
  * nbd-commands.c        turns operations into commands
  * nbd-batches.c         gathers operations into batches
+ * nbd-probes.c          probes idle connections
  * nbd-waited.c          block status and prefetch, whose callers wait
  * nbd-reconnect.c       gives up connections, and connects again
  * nbd-release.c         ends all connections until the caller wants them again
@@ -253,7 +254,7 @@ nbdev_list_take_first (struct nbdev_command_list *list)
 }
 
 /*----------------------------------------------------------------------
- * nbd-commands.c and nbd-reconnect.c: called with nbd->lock held; may call io->done
+ * nbd-commands.c, nbd-probes.c and nbd-reconnect.c: called with nbd->lock held; may call io->done
  */
 
 extern void nbdev_commands_init (struct nbdev *nbd);
@@ -304,6 +305,15 @@ extern void nbdev_set_broken (struct nbdev *nbd, int error);
  * on with their operations.  Those in nbd->waiting get the same error.
  */
 extern void nbdev_abandon_commands (struct nbdev *nbd, int error);
+
+/* If the operation is a probe, the connection for which it is; else -1. */
+static inline int
+nbdev_probed_by (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  uintptr_t offset = (uintptr_t) io - (uintptr_t) nbd->probes;
+
+  return offset < sizeof nbd->probes ? (int) (offset / sizeof nbd->probes[0]) : -1;
+}
 
 /* Find out on an idle connection that the server has gone, hangs or is shutting down: on a busy one
  * the commands show that.  This also keeps a proxy or firewall from ending the connection.

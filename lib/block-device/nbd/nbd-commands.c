@@ -124,22 +124,13 @@ nbdev_silent_since (const struct nbdev *nbd)
   return MAX (nbd->flying.first->sent_at, nbd->advanced_at);
 }
 
-/* If the operation is a probe, the connection for which it is; else -1. */
-static int
-probed_by (const struct nbdev *nbd, const struct bdev_io *io)
-{
-  uintptr_t offset = (uintptr_t) io - (uintptr_t) nbd->probes;
-
-  return offset < sizeof nbd->probes ? (int) (offset / sizeof nbd->probes[0]) : -1;
-}
-
 /* Take a free command for the operation, to be sent at once.  NULL if there is
  * none.
  */
 static struct nbdev_command *
 new_command (struct nbdev *nbd, struct bdev_io *io)
 {
-  int probed = probed_by (nbd, io);
+  int probed = nbdev_probed_by (nbd, io);
   struct nbdev_command *c = nbd->spread.larger == NULL || probed >= 0 ? nbdev_list_take_first (&nbd->free) : NULL;
 
   if (c == NULL)
@@ -444,7 +435,7 @@ static bool
 send_data (struct nbdev *nbd, struct bdev_io *io)
 {
   bool transfer = io->op == DM_IO_READ || io->op == DM_IO_WRITE;
-  bool too_much = has_data (nbd, io) && nbdev_flow_is_full (&nbd->flow) && probed_by (nbd, io) < 0;
+  bool too_much = has_data (nbd, io) && nbdev_flow_is_full (&nbd->flow) && nbdev_probed_by (nbd, io) < 0;
   struct nbdev_command *c = too_much ? NULL : new_command (nbd, io);
   size_t length;
 
@@ -595,7 +586,7 @@ may_send (const struct nbdev *nbd, const struct bdev_io *io)
 {
   if (nbd->connections.n == 0)
     return false;
-  return (!nbd->failed && (!nbd->common.returned || io->examines)) || probed_by (nbd, io) >= 0;
+  return (!nbd->failed && (!nbd->common.returned || io->examines)) || nbdev_probed_by (nbd, io) >= 0;
 }
 
 bool
@@ -733,93 +724,6 @@ nbdev_abandon_commands (struct nbdev *nbd, int error)
   }
   for (struct bdev_io *io = nbd->waiting; io != NULL; io = io->next)
     nbdev_drop_rest (io, error);
-}
-
-/*----------------------------------------------------------------------
- * Probes
- */
-
-static bool
-hears_calls (const struct nbdev *nbd)
-{
-  return nbd->claim != NULL && nbd->claim->called != NULL;
-}
-
-/* When the connection is to be probed (clock_now); UINT64_MAX: not now. */
-static uint64_t
-probe_at (const struct nbdev *nbd, unsigned int i)
-{
-  if (nbd->stop || nbd->probing & 1U << i || nbd->in_flight[i] > 0 ||
-      nbd->export.size < nbd->export.block_size)
-    return UINT64_MAX;
-  if (hears_calls (nbd))        /* also while it is busy */
-    return MIN (nbd->sent_at[i], nbd->probed_at + NBD_PROBE_NSEC) + NBD_PROBE_NSEC;
-  return nbd->sent_at[i] + NBD_PROBE_NSEC;
-}
-
-uint64_t
-nbdev_probe_at (const struct nbdev *nbd)
-{
-  uint64_t at = UINT64_MAX;
-  unsigned int i;
-
-  for (i = 0; i < nbd->connections.n; i++)
-    at = MIN (at, probe_at (nbd, i));
-  return at;
-}
-
-static void
-probe_done (struct bdev_io *io, int error)
-{
-  struct nbdev *nbd = (struct nbdev *) io->bdev;
-
-  nbd->probing &= ~(1U << probed_by (nbd, io));
-  if (nbd->probe_extent.hole && !nbd->probe_extent.zero && hears_calls (nbd))
-    nbd->claim->called (nbd->claim->context, nbd->uri);
-  nbd->probe_extent.hole = false;
-}
-
-static void
-probe (struct nbdev *nbd, unsigned int i)
-{
-  nbd->probing |= 1U << i;
-  nbd->probed_at = clock_now ();
-  nbd->probes[i] = (struct nbdev_waited) {
-    .io = {
-      .bdev = &nbd->common, .op = nbd->export.can.block_status ? NBD_OP_EXTENTS : DM_IO_READ,
-      .length = nbd->export.block_size, .done = probe_done,
-      .data = { .type = DM_IO_VM, .at.vm = nbd->probe_block },
-    },
-    .extents = &nbd->probe_extent, .max = 1,
-  };
-  nbdev_run_io (nbd, &nbd->probes[i].io);
-}
-
-/* Those that are nearly due come along, so that an idle device wakes once for all. */
-void
-nbdev_probe (struct nbdev *nbd, uint64_t now)
-{
-  unsigned int i;
-
-  for (i = 0; i < nbd->connections.n; i++)
-    if (probe_at (nbd, i) <= now + NBD_PROBE_NSEC / 2)
-      probe (nbd, i);
-}
-
-static bool
-are_probes (const struct nbdev *nbd, const struct nbdev_command_list *list)
-{
-  for (const struct nbdev_command *c = list->first; c != NULL; c = c->next)
-    if (probed_by (nbd, c->io) < 0)
-      return false;
-  return true;
-}
-
-bool
-nbdev_only_probes (const struct nbdev *nbd)
-{
-  return nbd->waiting == NULL && nbd->held.first == NULL && are_probes (nbd, &nbd->flying) &&
-    are_probes (nbd, &nbd->ended);
 }
 
 void
