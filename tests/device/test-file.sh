@@ -48,15 +48,21 @@ fails_with ()
   grep -E "$1" error
 }
 
-# serve PARAMETER...: the cache keeps what is not flushed, and loses it when the server is killed.
-serve ()
+# serve_with ARGUMENT...: of nbdkit.
+serve_with ()
 {
   rm -f run/dmio/x.sock run/dmio/x/*
-  "${user[@]}" "${nbdkit[@]}" -f -U "$tmp/run/dmio/x.sock" -P run/dmio/x/pid --filter=noextents --filter=cache \
-    ./plugin.so a.img b.img "$@" control="$tmp/run/dmio/x/control" cache=writeback < /dev/null >> server.log 2>&1 &
+  "${user[@]}" "${nbdkit[@]}" -f -U "$tmp/run/dmio/x.sock" -P run/dmio/x/pid "$@" \
+    control="$tmp/run/dmio/x/control" < /dev/null >> server.log 2>&1 &
   server_pid=$!
   servers+=("$server_pid")
   wait_for [ -s run/dmio/x/pid ]
+}
+
+# serve PARAMETER...: the cache keeps what is not flushed, and loses it when the server is killed.
+serve ()
+{
+  serve_with --filter=noextents --filter=cache ./plugin.so a.img b.img "$@" cache=writeback
 }
 
 # holder lock|state: the supervisor, or the relay.
@@ -118,7 +124,10 @@ as_user cmp -n $(( 3 * MIB )) data "$file"
 as_user tar --sparse -C "${file%/*}" -chf sparse.tar "${file##*/}"
 tar -xOf sparse.tar > archived
 cmp -n $(( 3 * MIB )) data archived
-rm sparse.tar archived
+as_user cp "$file" copy
+cmp copy archived
+[ "$(du -k copy sparse.tar | awk '{ sum += $1 } END { print sum }')" -lt 16384 ]
+rm sparse.tar archived copy
 fails_with 'No space left' dd if=data "of=$file" bs=1M seek=$(( size - 1000 )) oflag=seek_bytes conv=notrunc
 as_user tail -c +$(( size - 999 )) "$file" | cmp - <(head -c 1000 data)
 fails_with 'Invalid argument' fallocate --zero-range --offset $(( size - 512 )) --length 1024 "$file"
@@ -174,6 +183,24 @@ wait_for is_gone
 attach
 kill -KILL "$relay"
 wait_for is_gone
+stop_server
+
+echo "One call frees more than a command of NBD can"
+make_regions 9G c.img d.img
+chown nobody c.img d.img
+serve_with ./plugin.so c.img d.img init=clean
+attach
+head -c 4096 data > block
+for mib in 0 2048 4096 8192; do
+  write_at $(( mib * MIB )) block
+done
+as_user fallocate --punch-hole --offset 100 --length 8G "$file"
+as_user cmp -n 100 block "$file"
+for byte in 100 $(( 2048 * MIB )) $(( 4096 * MIB )) $(( 8192 * MIB - 3996 )); do
+  as_user cmp -n 4096 -i 0:$byte /dev/zero "$file"
+done
+as_user cmp -n 3996 -i 100:$(( 8192 * MIB + 100 )) block "$file"
+ctl detach x
 stop_server
 
 echo "That of a read-only volume cannot be opened for writing"

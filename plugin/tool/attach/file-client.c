@@ -38,6 +38,8 @@
 #define MAX_BYTES (1U << 20)
 /* A write of this size keeps the buffer in which it has arrived.  A smaller one is copied. */
 #define LARGE_BYTES ((size_t)128 << 10)
+/* The count of a request has 32 bits, so a call of fallocate is split at multiples of this. */
+#define ZERO_BYTES (UINT64_C (1) << 31)
 
 struct file_client {
   struct client client;
@@ -50,6 +52,13 @@ struct file_client {
   uint64_t size;
   bool is_read_only;
   struct timespec mounted_at;
+};
+
+/* The handle of the requests for one call of fallocate. */
+struct zeroing {
+  fuse_req_t call;
+  uint64_t pending;
+  int error;
 };
 
 /*----------------------------------------------------------------------
@@ -65,8 +74,8 @@ on_init (void *context, struct fuse_conn_info *connection)
   connection->max_write = MIN (connection->max_write, MAX_BYTES);
 }
 
-/* Whatever the mode says, FUSE admits only the user who has mounted.  The file has all its blocks,
- * as 'tar --sparse' does not even read one that has none.
+/* Whatever the mode says, FUSE admits only the user who has mounted.  The file has one block:
+ * 'tar --sparse' does not even read one that has none, and cp seeks no zeroes in one that has all.
  */
 static struct stat
 attributes (const struct file_client *f, fuse_ino_t inode)
@@ -80,7 +89,7 @@ attributes (const struct file_client *f, fuse_ino_t inode)
                         .st_uid = geteuid (),
                         .st_gid = getegid (),
                         .st_size = is_file ? (off_t)f->size : 0,
-                        .st_blocks = is_file ? (blkcnt_t)(f->size / S_BLKSIZE) : 0,
+                        .st_blocks = is_file ? 1 : 0,
                         .st_atim = f->mounted_at,
                         .st_mtim = f->mounted_at,
                         .st_ctim = f->mounted_at };
@@ -207,17 +216,42 @@ on_fsync (fuse_req_t call, fuse_ino_t inode, int only_data, struct fuse_file_inf
   add_request (call, NBD_CMD_FLUSH, 0, 0);
 }
 
+static void
+add_zeroing (fuse_req_t call, uint64_t offset, uint64_t end)
+{
+  struct zeroing *z = g_new (struct zeroing, 1);
+
+  *z = (struct zeroing){ .call = call };
+  do {
+    const uint32_t count = MIN (end - offset, ZERO_BYTES - offset % ZERO_BYTES);
+
+    add_request (call, CMD_WRITE_ZEROES, offset, count)->handle.pointer = z;
+    z->pending++;
+    offset += count;
+  } while (offset < end);
+}
+
+static void
+end_zeroing (struct zeroing *z, int error)
+{
+  z->error = z->error ?: error;
+  if (--z->pending > 0)
+    return;
+  fuse_reply_err (z->call, z->error);
+  g_free (z);
+}
+
 /* A hole has to read as zeroes, which a trim does not promise.  A loop device relies on that. */
 static void
 on_fallocate (fuse_req_t call, fuse_ino_t inode, int mode, off_t offset, off_t length,
               struct fuse_file_info *info)
 {
-  if (!(mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) || length > UINT32_MAX)
+  if (!(mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)))
     fuse_reply_err (call, EOPNOTSUPP);
   else if (clamp (fuse_req_userdata (call), offset, length) < (uint64_t)length)
     fuse_reply_err (call, EINVAL);
   else
-    add_request (call, CMD_WRITE_ZEROES, offset, length);
+    add_zeroing (call, offset, offset + length);
 }
 
 /*----------------------------------------------------------------------
@@ -254,7 +288,9 @@ receive (struct client *client)
 static void
 answer (struct client *client, const struct client_reply *reply)
 {
-  if (reply->error == 0 && reply->type == NBD_CMD_READ)
+  if (reply->type == CMD_WRITE_ZEROES)
+    end_zeroing (reply->handle.pointer, reply->error);
+  else if (reply->error == 0 && reply->type == NBD_CMD_READ)
     fuse_reply_buf (reply->handle.pointer, reply->data, reply->count);
   else if (reply->error == 0 && reply->type == NBD_CMD_WRITE)
     fuse_reply_write (reply->handle.pointer, reply->count);
