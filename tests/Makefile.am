@@ -201,6 +201,7 @@ plugin_tests = \
 	space/test-file-systems.sh \
 	space/test-xfs.sh \
 	space/test-files.sh \
+	space/test-last-room.sh \
 	space/test-machines.sh \
 	space/test-sizes.sh \
 	space/test-thick.sh \

@@ -312,6 +312,8 @@ extern void dm_sum_give_back (struct dm_sum *sums);
  */
 extern bool dm_sum_may_reserve (struct dm_sum *sums);
 extern void dm_sum_reserve_some (struct dm_sum *sums, bool is_wanted);
+/* While IS_SHORT, a write reserves only the pages that it needs.  Does not wait. */
+extern void dm_sum_set_short_of_space (struct dm_sum *sums, bool is_short);
 /* Make the checksums durable, and then call dm_log_clean_end (I1).  Use this in its place. */
 extern void dm_sum_clean_end (struct dm_sum *sums);
 

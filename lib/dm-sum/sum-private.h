@@ -209,6 +209,7 @@ struct dm_sum {
   uint64_t unstored_from; /* no block before it has been unstored since all had room */
   unsigned int num_unstored;
   bool lacks_room;            /* a page that is needed has twice found no room */
+  bool is_short_of_space;     /* atomic: see dm_sum_set_short_of_space */
   bool has_dropped;           /* some unstored pages were forgotten */
   uint64_t unstored_retry_at; /* clock_now */
 };

@@ -8,8 +8,9 @@
  * The journal and the directory get their room when a copy is made, or at a start.  A page of the
  * table gets its room just before the first write of data to its blocks: so a thin volume has a
  * thin table, and its data cannot take the room of its checksums.  Once a few pages of a batch are
- * needed, the rest get their room at once.  One page is too few, since mkfs writes a little to each
- * batch.  For a fully allocated volume all pages are reserved, in the background.
+ * needed, the rest get their room at once, unless space is short.  One page is too few, since mkfs
+ * writes a little to each batch.  For a fully allocated volume all pages are reserved, in the
+ * background.
  *
  * A page that still finds no room is unstored.  It stays in memory, and the directory on the copies
  * claims only what it can without the page.  If the server ends meanwhile, the next server takes
@@ -202,7 +203,9 @@ reserve_in_batch (struct dm_sum *s, uint64_t at, uint64_t end)
   if (count_stored (s, at, end) == end - at || find_sparse (s) == 0 ||
       g_hash_table_contains (s->batches, GSIZE_TO_POINTER (batch)))
     return;
-  if (reserve_pages (s, find_sparse (s), at, end) && count_stored (s, first, limit) + 1 >= ENOUGH &&
+  if (reserve_pages (s, find_sparse (s), at, end) &&
+      !__atomic_load_n (&s->is_short_of_space, __ATOMIC_RELAXED) &&
+      count_stored (s, first, limit) + 1 >= ENOUGH &&
       reserve_pages (s, find_sparse (s), first, limit))
     g_hash_table_add (s->batches, GSIZE_TO_POINTER (batch));
 }
@@ -214,6 +217,13 @@ sum_reserve_run (struct dm_sum *s, const struct dm_sum_run *run)
 
   for (uint64_t at = run->first / SUM_PER_PAGE; at < end; at += BATCH - at % BATCH)
     reserve_in_batch (s, at, MIN (end, at + BATCH - at % BATCH));
+}
+
+void
+dm_sum_set_short_of_space (struct dm_sum *s, bool is_short)
+{
+  if (s != NULL)
+    __atomic_store_n (&s->is_short_of_space, is_short, __ATOMIC_RELAXED);
 }
 
 void

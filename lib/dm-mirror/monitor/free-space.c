@@ -84,6 +84,19 @@ measure (struct dm_mirror *m, unsigned int leg)
   pthread_mutex_unlock (&m->space->lock);
 }
 
+static bool
+is_any_low (struct dm_mirror *m)
+{
+  const unsigned long legs = members_all (m);
+  bool is_low = false;
+
+  pthread_mutex_lock (&m->space->lock);
+  FOR_EACH_LEG (i, legs)
+    is_low = is_low || m->space->legs[i].is_low;
+  pthread_mutex_unlock (&m->space->lock);
+  return is_low;
+}
+
 uint64_t
 space_job (struct dm_mirror *m)
 {
@@ -91,6 +104,7 @@ space_job (struct dm_mirror *m)
     FOR_EACH_LEG (i, members_all (m))
       if (!jobs_are_stopping (m))
         measure (m, i);
+    dm_sum_set_short_of_space (m->sums, is_any_low (m));
     pthread_mutex_unlock (&m->space->measuring);
   }
   return clock_now () + ROUND_NSEC;
