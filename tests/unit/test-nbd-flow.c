@@ -62,11 +62,39 @@ test_quick_link (void)
   g_assert_cmpuint (longest_wait (WRITE * UINT64_C (1000)), ==, DEPTH * NSEC_PER_SEC / 1000);
 }
 
+/* The link takes any amount of data.  Returns how many writes one round trip carries. */
+static unsigned int
+round_trip (struct nbdev_flow *flow, uint64_t latency)
+{
+  uint64_t ticket = 0;
+  unsigned int n = 0;
+
+  for (; n < DEPTH && !nbdev_flow_is_full (flow); n++)
+    ticket = nbdev_flow_sent (flow, WRITE);
+  for (unsigned int i = 0; i < n; i++)
+    nbdev_flow_ended (flow, WRITE, ticket, latency);
+  return n;
+}
+
+static void
+test_longer_route (void)
+{
+  const uint64_t far = NSEC_PER_SEC * 6 / 10;
+  struct nbdev_flow flow = { 0 };
+
+  nbdev_flow_restart (&flow, TIMEOUT);
+  round_trip (&flow, NSEC_PER_SEC / 1000);
+  for (unsigned int i = 0; i < 12; i++)
+    round_trip (&flow, far);
+  g_assert_cmpuint (round_trip (&flow, far), ==, DEPTH);
+}
+
 int
 main (int argc, char **argv)
 {
   g_test_init (&argc, &argv, NULL);
   g_test_add_func ("/nbd-flow/slow-links-have-short-queues", test_slow_links);
   g_test_add_func ("/nbd-flow/quick-link-takes-all-writes", test_quick_link);
+  g_test_add_func ("/nbd-flow/longer-route-takes-all-writes", test_longer_route);
   return g_test_run ();
 }

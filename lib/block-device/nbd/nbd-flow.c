@@ -71,6 +71,8 @@ nbdev_flow_ended (struct nbdev_flow *flow, size_t bytes, uint64_t ticket, uint64
   flow->least_latency = MIN (flow->least_latency, latency);
   if (bytes == 0)
     return;
+  if (flow->limit == LEAST_LIMIT && latency > target_latency (flow)) /* the distance has grown */
+    flow->least_latency = latency;
 
   const uint64_t target = target_latency (flow);
   const double factor = 2 * latency <= target ? 2 : (double)target / (double)latency;
