@@ -33,7 +33,8 @@ static struct gate {
   unsigned int claims_held;                 /* later servers cannot connect to these legs */
   unsigned int marks, batches, most_writes; /* that have arrived; the first as connections */
   unsigned int connections;                 /* that have arrived for batches to a leg */
-  uint64_t delay;                           /* of each batch */
+  uint64_t delay;                           /* of each batch, */
+  bool delays_others;                       /* or else of each other write */
   uint64_t busy_until[SIM_MAX_MACHINES];
 } gate;
 
@@ -83,11 +84,14 @@ pass_gate (const struct connection *c, const struct command *command)
   while (command == NULL && is_for_leg && !is_old && strstr (c->export, BATCH_WORD) != NULL &&
          gate.claims_held & bit_of (c))
     sim_sleep (MSEC);
+  if (is_for_leg && gate.delays_others && command != NULL && command->type == COMMAND_WRITE &&
+      command->offset != BATCH_OFFSET)
+    await_processor (c->machine);
   if (!is_for_leg || !is_old || !decode (command, &m) || m.batch.records.n == 0)
     return;
   gate.batches++;
   gate.most_writes = MAX (gate.most_writes, m.n);
-  if (gate.delay != 0)
+  if (gate.delay != 0 && !gate.delays_others)
     await_processor (c->machine);
   if (gate.left == 0 || !(gate.held & bit_of (c)))
     return;
@@ -475,6 +479,33 @@ busy_servers_keep_their_batches (void)
   if (gate.batches > ROUNDS * CHUNK_BLOCKS || gate.connections != 0)
     sim_fail ("bytes: %u writes to 3 machines take %u batches and %u more connections",
               ROUNDS * CHUNK_BLOCKS, gate.batches, gate.connections);
+  finish ();
+}
+
+/* There are always more large writes than flow control lets pass (P1). */
+void
+batch_takes_its_turn (void)
+{
+  const uint32_t clients = 12, large = 3 * CHUNK_BLOCKS;
+
+  begin_with ((struct plan){ SETUP_MACHINES, .legs = 3, .blocks = CHUNK_BLOCKS + clients * large });
+  gate.delay = 100 * MSEC;
+  gate.delays_others = true;
+  for (uint32_t i = 0; i < clients; i++) {
+    const struct client_order wish = { CHUNK_BLOCKS + i * large, .count = large };
+
+    server_spawn (server, write_in_rounds, g_memdup2 (&wish, sizeof wish), "client");
+  }
+  sim_sleep (3 * SECOND);
+
+  const uint64_t begun = sim_now;
+
+  order ((struct client_order){ ONE, .count = 1 });
+  if (sim_now > begun + 10 * SECOND)
+    sim_fail ("promise: a small write waits %u s for later large ones",
+              (unsigned int)((sim_now - begun) / SECOND));
+  gate.delay = 0;
+  server_await_idle (server);
   finish ();
 }
 

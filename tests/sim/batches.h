@@ -28,6 +28,7 @@ extern void fence_of_log_covers_a_batch (void);
 extern void checkpoints_make_no_connections (void);
 extern void waiting_writes_share_a_batch (void);
 extern void busy_servers_keep_their_batches (void);
+extern void batch_takes_its_turn (void);
 extern void slow_writes_share_no_batch (void);
 extern void earlier_server_takes_its_writes (void);
 extern void journal_is_the_exact_record (void);

@@ -3494,6 +3494,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (checkpoints_make_no_connections),
   CASE (waiting_writes_share_a_batch),
   CASE (busy_servers_keep_their_batches),
+  { "batch_takes_its_turn", batch_takes_its_turn, .schedules = 5 },
   CASE (slow_writes_share_no_batch),
   CASE (earlier_server_takes_its_writes),
   CASE (journal_is_the_exact_record),

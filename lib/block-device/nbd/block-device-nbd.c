@@ -246,9 +246,8 @@ do_round (struct nbdev *nbd)
   if (nbd->spread.larger != NULL)
     nbdev_spread_renew (nbd);
   if (nbd->waiting != NULL) {
-    nbdev_run_waiting (nbd);
     nbdev_cork (nbd);
-    nbdev_send_batches (nbd);
+    nbdev_run_waiting (nbd);
     nbdev_uncork (nbd);
   }
   nbdev_keep_time (nbd);
@@ -437,7 +436,7 @@ nbdev_start (struct bdev_io *io)
       nbdev_loan_ask (nbd, io == own ? own : NULL);
       begin (nbd, io, err);
     }
-    nbdev_send_batches (nbd);
+    nbdev_run_waiting (nbd);
     nbdev_uncork (nbd);
   }
   if (own != NULL && nbd->loan.borrower == own && nbdev_loan_go_on (nbd, &own->attendance->fds[2 * own->attendance->n]))

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* Gathers the operations that wait for a batch (batch.h).
+/* Gives the operations that wait their turns, and gathers those that wait for a batch (batch.h).
  *
  * A command costs both sides far more than a small write in it.  So while enough batches are in
  * flight to keep the server busy, writes wait for an answer, and then share the next batch.  The
@@ -111,15 +111,28 @@ is_server_busy (const struct nbdev *nbd, uint64_t now)
          now < nbd->batches.sent_at + WAIT_NSEC;
 }
 
+static bool
+fits_batch (const struct nbdev *nbd, const struct bdev_io *io)
+{
+  return nbd->export.can.batch_writes != 0 && io->length <= nbdev_flow_piece (&nbd->flow);
+}
+
+static bool
+may_share (struct nbdev *nbd, const struct bdev_io *io, uint64_t now)
+{
+  return nbdev_waits_for_batch (io) && fits_batch (nbd, io) && io->length > 0 && !io->is_alone &&
+         nbdev_shares_batches (nbd, now);
+}
+
 /* Add IO to the SHARED batch, or send it alone. */
 static void
 gather (struct nbdev *nbd, struct gathering *shared, struct bdev_io *io, uint64_t now)
 {
   struct gathering alone;
 
-  if (nbd->export.can.batch_writes == 0 || io->length > nbdev_flow_piece (&nbd->flow))
+  if (!fits_batch (nbd, io))
     do_without (nbd, io);
-  else if (io->length > 0 && !io->is_alone && nbdev_shares_batches (nbd, now)) {
+  else if (may_share (nbd, io, now)) {
     if (!has_room (nbd, shared, io))
       send_gathered (nbd, shared);
     add (shared, io);
@@ -131,12 +144,17 @@ gather (struct nbdev *nbd, struct gathering *shared, struct bdev_io *io, uint64_
   }
 }
 
+/* No operation overtakes the shared batch, or else it might always find the flow full.  One that
+ * has sent something and still waits goes behind the others, so that a small operation does not
+ * wait for the end of a large one.
+ */
 void
-nbdev_send_batches (struct nbdev *nbd)
+nbdev_run_waiting (struct nbdev *nbd)
 {
-  struct bdev_io *io = g_steal_pointer (&nbd->waiting);
+  struct bdev_io *io = g_steal_pointer (&nbd->waiting), *served = NULL;
   struct gathering shared;
 
+  nbd->retry_at = 0;
   if (io == NULL)
     return;
 
@@ -145,10 +163,18 @@ nbdev_send_batches (struct nbdev *nbd)
   nbd->waiting_end = &nbd->waiting;
   clear (&shared);
   for (struct bdev_io *next; io != NULL; io = next) {
+    const uint64_t length = io->length;
+
     next = io->next;
     io->waiting = false;
+    if (!may_share (nbd, io, now))
+      send_gathered (nbd, &shared);
+    if (nbdev_go_on_with (nbd, io))
+      continue;
     if (nbdev_waits_for_batch (io))
       gather (nbd, &shared, io, now);
+    else if (served == NULL && io->length < length)
+      served = io;
     else
       nbdev_wait (nbd, io);
   }
@@ -156,4 +182,6 @@ nbdev_send_batches (struct nbdev *nbd)
     put_back (nbd, &shared);
   else
     send_gathered (nbd, &shared);
+  if (served != NULL)
+    nbdev_wait (nbd, served);
 }

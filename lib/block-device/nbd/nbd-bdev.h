@@ -17,7 +17,7 @@
  * nbd-spread.c          chooses the connection for a command; makes more for a slow disk
  * nbd-lend-connection.c            lets a thread that waits alone read its answer itself
  * nbd-commands.c        turns operations into commands
- * nbd-batches.c         gathers operations into batches
+ * nbd-batches.c         gives waiting operations their turns, and gathers them into batches
  * nbd-probes.c          probes idle connections
  * nbd-waited.c          block status and prefetch, whose callers wait
  * nbd-reconnect.c       gives up connections, and connects again
@@ -263,16 +263,18 @@ extern void nbdev_commands_init (struct nbdev *nbd);
  * end it.
  */
 extern void nbdev_run_io (struct nbdev *nbd, struct bdev_io *io);
+/* Likewise, but it returns false instead if the operation has to wait. */
+extern bool nbdev_go_on_with (struct nbdev *nbd, struct bdev_io *io);
 
-/* Put the operation at the end of nbd->waiting.  One with a batch stays there until nbdev_send_batches. */
+/* Put the operation at the end of nbd->waiting.  One with a batch stays there until nbdev_run_waiting. */
 extern void nbdev_wait (struct nbdev *nbd, struct bdev_io *io);
 extern bool nbdev_waits_for_batch (const struct bdev_io *io);
 
 /* Send M for the list of operations from FIRST on.  False if they have to wait until that can be done. */
 extern bool nbdev_send_batch (struct nbdev *nbd, struct bdev_io *first, const struct batch_message *m);
 
-/* nbd-batches.c: send what may go of the operations that wait for a batch. */
-extern void nbdev_send_batches (struct nbdev *nbd);
+/* nbd-batches.c: go on with the operations in nbd->waiting. */
+extern void nbdev_run_waiting (struct nbdev *nbd);
 
 /* With TLS, libnbd sends the header and the data of a write as a packet each, and each wakes the server.  So between
  * calls of these functions, a connection that gets a write is corked.
@@ -284,9 +286,6 @@ extern void nbdev_uncork (struct nbdev *nbd);
  * notification.  So this goes on while the socket takes more, and corks it meanwhile.
  */
 extern bool nbdev_send_records (struct nbdev *nbd, unsigned int i, const struct pollfd *fd);
-
-/* Go on with the operations in nbd->waiting. */
-extern void nbdev_run_waiting (struct nbdev *nbd);
 
 /* Go on with the operations whose commands are in nbd->ended. */
 extern void nbdev_end_commands (struct nbdev *nbd);

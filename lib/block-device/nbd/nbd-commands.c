@@ -595,9 +595,8 @@ nbdev_waits_for_batch (const struct bdev_io *io)
   return io->stage == DATA && io->batch != NULL;
 }
 
-/* False if the operation has to wait for a command or memory. */
-static bool
-go_on_with (struct nbdev *nbd, struct bdev_io *io)
+bool
+nbdev_go_on_with (struct nbdev *nbd, struct bdev_io *io)
 {
   bool go_on = true;
 
@@ -623,35 +622,8 @@ go_on_with (struct nbdev *nbd, struct bdev_io *io)
 void
 nbdev_run_io (struct nbdev *nbd, struct bdev_io *io)
 {
-  if (!go_on_with (nbd, io))
+  if (!nbdev_go_on_with (nbd, io))
     nbdev_wait (nbd, io);
-}
-
-/* They take turns, so that a small operation does not wait for the end of a large one: one that has
- * sent something and still waits goes behind the others.
- */
-void
-nbdev_run_waiting (struct nbdev *nbd)
-{
-  struct bdev_io *io = nbd->waiting, *next, *served = NULL;
-
-  nbd->waiting = NULL;
-  nbd->waiting_end = &nbd->waiting;
-  nbd->retry_at = 0;
-  for (; io != NULL; io = next) {
-    const uint64_t length = io->length;
-
-    next = io->next;
-    io->waiting = false;
-    if (go_on_with (nbd, io))
-      continue;
-    if (served == NULL && io->length < length)
-      served = io;
-    else
-      nbdev_wait (nbd, io);
-  }
-  if (served != NULL)
-    nbdev_wait (nbd, served);
 }
 
 /* Let libnbd free a command that it has kept.  For a read libnbd checks here that
