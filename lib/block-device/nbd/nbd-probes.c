@@ -47,7 +47,7 @@ probe_done (struct bdev_io *io, int error)
 {
   struct nbdev *nbd = (struct nbdev *)io->bdev;
 
-  nbd->probing &= ~(1U << nbdev_probed_by (nbd, io));
+  nbd->probing &= ~(1U << ((struct nbdev_waited *)io - nbd->probes));
   if (nbd->probe_extent.hole && !nbd->probe_extent.zero && hears_calls (nbd))
     nbd->claim->called (nbd->claim->context, nbd->uri);
   nbd->probe_extent.hole = false;
@@ -56,11 +56,14 @@ probe_done (struct bdev_io *io, int error)
 static void
 probe (struct nbdev *nbd, unsigned int i)
 {
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): an operation of our own */
+  const enum dm_io_op op = nbd->export.can.block_status ? NBD_OP_EXTENTS : DM_IO_READ;
+
   nbd->probing |= 1U << i;
   nbd->probed_at = clock_now ();
   nbd->probes[i] = (struct nbdev_waited) {
     .io = {
-      .bdev = &nbd->common, .op = nbd->export.can.block_status ? NBD_OP_EXTENTS : DM_IO_READ,
+      .bdev = &nbd->common, .op = op,
       .length = nbd->export.block_size, .done = probe_done,
       .data = { .type = DM_IO_VM, .at.vm = nbd->probe_block },
     },
