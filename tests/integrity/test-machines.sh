@@ -18,15 +18,21 @@
 . "$srcdir/names/cluster.sh"
 set -x
 
-# crash_after REQUEST...: the server dies while these writes are recent.  A checkpoint would end that, but it needs
-# new connections to the leg servers.
+is_clean ()
+{
+  [[ $(dmioctl log s/vol/log.img) == *$'\n0 bytes dirty:'* ]]
+}
+
+# crash_after REQUEST...: the server dies while these writes are recent.  Its first checkpoint would end that at any
+# time, so that comes before them.  The next ones wait until no chunk is dirty.
 crash_after ()
 {
-  mkdir -p hidden
-  mv n.sock s.sock hidden
-  use "$@"
-  crash_server
-  mv hidden/{n,s}.sock .
+  local pid
+  pid=$(< "$DMIO_ROOT/run/dmio/vol/pid")
+  use "write 65536 4096 0x11" flush
+  wait_for is_clean
+  use "$@" "kill $pid"
+  wait_for has_ended "$pid"
 }
 
 for m in n s w; do
