@@ -257,8 +257,9 @@ struct dm_sum_write {
 
   GList link;
   uint64_t ticket, position;
-  bool is_on_lead; /* and not only in memory */
-  bool announced;  /* the journal has all its checksums */
+  uint64_t version; /* of the journal with its entry, if each leg has its own lead; else 0 */
+  bool is_on_lead;  /* and not only in memory */
+  bool announced;   /* the journal has all its checksums */
 };
 
 enum dm_sum_outcome {
@@ -276,6 +277,10 @@ extern int dm_sum_end_write (struct dm_sum *sums, struct dm_sum_write *write,
                              enum dm_sum_outcome outcome);
 /* In between, and after dm_sum_end_batches: afterwards its legs may be written without batches. */
 extern int dm_sum_write_leads (struct dm_sum *sums, struct dm_sum_write *write);
+/* Call this before data goes from one leg to another, with its blocks locked.  It may be of a write
+ * that the lead of the target has missed (E11).  If this fails, the target must not be written.
+ */
+extern int dm_sum_before_copy (struct dm_sum *sums);
 
 /* Call these around a flush of the legs, so that all devices work at once.  FLUSHED: it has
  * succeeded on all legs in sync.  LEGS may be NULL; else it stays until the end.

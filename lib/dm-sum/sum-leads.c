@@ -8,13 +8,16 @@
  *
  * Either one copy leads for all legs, or sum-memory.c does in its place.  Or, on machines, each
  * copy is paired with the leg beside it, and gets the journal in the batch of that leg's write.  A
- * leg without such a copy is written only after all the leads.
+ * leg without such a copy is written only after all the leads.  A leg that has missed a write, as
+ * has its lead, can still get the data from another leg.  So that waits for the leads, too.
  *
  * Only a sync changes the leads.  Until it has written the headers, writes enter both the old and
  * the new leads.
  */
 
 #include <config.h>
+
+#include <errno.h>
 
 #include "dm-sum/sum-private.h"
 
@@ -164,4 +167,35 @@ sum_leads_batch (struct dm_sum *s, struct dm_sum_legs *legs)
     }
   }
   return true;
+}
+
+/* A lead that has failed counts for a start until a sync has outdated it. */
+void
+sum_leads_note_end (struct dm_sum *s, uint64_t version)
+{
+  bool is_missed = !sum_is_ready (s);
+
+  FOR_EACH_COPY (i, (s->lead | s->former_leads) & sum_usable (s))
+    is_missed = is_missed || s->copies[i].journal_version < version;
+  if (is_missed)
+    s->journal.missed = MAX (s->journal.missed, version);
+}
+
+int
+dm_sum_before_copy (struct dm_sum *s)
+{
+  struct sum_journal *j = &s->journal;
+  bool ok = true;
+
+  pthread_mutex_lock (&s->lock);
+  if (j->made_up < j->missed) {
+    const uint64_t version = j->version;
+
+    sum_leads_write (s, NULL, true);
+    ok = sum_await_ready (s);
+    if (ok)
+      j->made_up = MAX (j->made_up, version);
+  }
+  pthread_mutex_unlock (&s->lock);
+  return ok ? 0 : -EIO;
 }

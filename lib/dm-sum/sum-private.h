@@ -100,6 +100,8 @@ struct sum_journal {
   uint64_t open[SUM_WORDS]; /* the record of head */
   uint64_t tail, head;
   uint64_t version; /* counts changes of what is to be stored */
+  uint64_t missed;  /* the latest version with a write that has ended, and that a lead has missed */
+  uint64_t made_up; /* all leads have this version, or are durably outdated */
   uint64_t batches; /* counts those that were made: it is their version */
   bool live;        /* the headers are of this run, so it may be stored */
   bool overflowed;  /* a change has found no room */
@@ -571,6 +573,8 @@ extern int sum_lead_of (const struct dm_sum *s, const struct block_device *bdev)
 extern void sum_leads_write (struct dm_sum *s, const struct dm_sum_legs *legs, bool here);
 /* In its place, give each of LEGS a batch.  False if that is not possible for all. */
 extern bool sum_leads_batch (struct dm_sum *s, struct dm_sum_legs *legs);
+/* A write has ended whose entry is in this VERSION of the journal. */
+extern void sum_leads_note_end (struct dm_sum *s, uint64_t version);
 
 /*----------------------------------------------------------------------
  * sum-replay.c

@@ -105,11 +105,13 @@ dm_sum_begin_write (struct dm_sum *s, struct dm_sum_write *w)
   }
   w->ticket = s->ticket;
   w->position = j->head;
+  w->version = 0;
   w->announced = w->is_on_lead = false;
   w->link = (GList){ .data = w };
   g_queue_push_tail_link (&j->writes, &w->link);
   if (s->current != 0) {
     announce (s, w);
+    w->version = s->has_pairs ? j->version : 0;
     r = write_leads (s, w, true);
   }
   pthread_mutex_unlock (&s->lock);
@@ -159,6 +161,7 @@ dm_sum_end_write (struct dm_sum *s, struct dm_sum_write *w, enum dm_sum_outcome 
   if (outcome == DM_SUM_DONE &&
       (!w->announced || w->position < j->forced_at || (w->is_missed && !w->is_on_lead)))
     r = write_leads (s, w, false);
+  sum_leads_note_end (s, w->version);
   if (!sum_is_ready (s) || sum_is_crowded (s))
     __atomic_store_n (&s->crowded, true, __ATOMIC_RELAXED);
   pthread_mutex_unlock (&s->lock);

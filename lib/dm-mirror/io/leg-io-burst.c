@@ -136,7 +136,7 @@ leg_io_end_burst (struct dm_mirror *m, struct burst **burst)
 
   if (b == NULL)
     return 0;
-  return dm_log_keep_lease (m->log) < 0 ? -EIO : send_burst (m, b);
+  return leg_io_prepare_copy (m) ? send_burst (m, b) : -EIO;
 }
 
 /* NULL if it does not fit. */

@@ -510,6 +510,13 @@ leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long
   return (failed & members_in_sync (m)) == 0 ? 0 : -EIO;
 }
 
+/* Reading may have outlasted the mtime window, and no job extends that during a shutdown. */
+bool
+leg_io_prepare_copy (struct dm_mirror *m)
+{
+  return (m->sums == NULL || dm_sum_before_copy (m->sums) == 0) && dm_log_keep_lease (m->log) == 0;
+}
+
 static int
 write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source, unsigned int flags,
             const void *data, sector_t sector, sector_t count, bool is_counted)
@@ -523,8 +530,7 @@ write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source, un
   targets &= members_written (m);
   if (targets == 0)
     return 0;
-  /* Reading may have outlasted the mtime window, and no job extends that during a shutdown. */
-  if (dm_log_keep_lease (m->log) < 0)
+  if (!leg_io_prepare_copy (m))
     return -EIO;
   return leg_io_end_copy (m, &failure, leg_io_run (m, &req, targets, sector, count, results),
                           results, is_counted);

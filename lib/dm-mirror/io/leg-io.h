@@ -86,9 +86,13 @@ extern bool leg_io_stamp_all (struct dm_mirror *m, unsigned long legs, struct bd
  * the warning if that is not possible.
  */
 extern void leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *advice);
+/* With the range locked, before data of one leg is written to another: false if the log or the
+ * checksums cannot be written as that needs.
+ */
+extern bool leg_io_prepare_copy (struct dm_mirror *m);
 /* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those
  * TARGETS that are still written.  SOURCE: see struct leg_failure.  Returns 0; or -EIO if a target
- * that has failed stays in sync (W4), or the log cannot be written.
+ * that has failed stays in sync (W4), or leg_io_prepare_copy fails.
  */
 extern int leg_io_write_copy (struct dm_mirror *m, unsigned long targets, unsigned long source,
                               unsigned int flags, const void *data, sector_t sector,

@@ -266,7 +266,7 @@ undo_write (struct dm_mirror *m, const void *data, sector_t sector, sector_t cou
     if (u.count > 0)
       continue;
     u.count = MIN (PIECE_SECTORS, sector + count - u.sector);
-    ok = dm_log_keep_lease (m->log) == 0 && undo_piece (&u);
+    ok = leg_io_prepare_copy (m) && undo_piece (&u);
   }
   g_free (u.wanted);
   return ok && (members_in_sync (m) & ~u.legs) == 0;
@@ -355,7 +355,7 @@ undo_finding (struct dm_mirror *m, const struct finding *f, unsigned long sparse
   struct dm_io_result results[DM_IO_MAX_REGIONS];
   unsigned long absent, full = 0;
 
-  if (dm_log_keep_lease (m->log) < 0 || dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
+  if (!leg_io_prepare_copy (m) || dm_log_begin (m->log, f->sector, f->count, &absent) < 0)
     return false;
   repair_io_touch_others (m, sparse);
   const unsigned long failed = leg_io_run (m, &write, sparse, f->sector, f->count, results);
