@@ -17,8 +17,6 @@
 
 #include <config.h>
 
-#include <errno.h>
-
 #include "dm-sum/sum-private.h"
 
 /* Set LEGS for the copies that can be paired, and return those.  A local copy is a better lead:
@@ -179,23 +177,4 @@ sum_leads_note_end (struct dm_sum *s, uint64_t version)
     is_missed = is_missed || s->copies[i].journal_version < version;
   if (is_missed)
     s->journal.missed = MAX (s->journal.missed, version);
-}
-
-int
-dm_sum_before_copy (struct dm_sum *s)
-{
-  struct sum_journal *j = &s->journal;
-  bool ok = true;
-
-  pthread_mutex_lock (&s->lock);
-  if (j->made_up < j->missed) {
-    const uint64_t version = j->version;
-
-    sum_leads_write (s, NULL, true);
-    ok = sum_await_ready (s);
-    if (ok)
-      j->made_up = MAX (j->made_up, version);
-  }
-  pthread_mutex_unlock (&s->lock);
-  return ok ? 0 : -EIO;
 }

@@ -49,6 +49,25 @@ dm_sum_write_leads (struct dm_sum *s, struct dm_sum_write *w)
   return r;
 }
 
+int
+dm_sum_before_copy (struct dm_sum *s)
+{
+  struct sum_journal *j = &s->journal;
+  bool ok = true;
+
+  pthread_mutex_lock (&s->lock);
+  if (j->made_up < j->missed) {
+    const uint64_t version = j->version;
+
+    sum_leads_write (s, NULL, true);
+    ok = sum_await_ready (s);
+    if (ok)
+      j->made_up = MAX (j->made_up, version);
+  }
+  pthread_mutex_unlock (&s->lock);
+  return ok ? 0 : -EIO;
+}
+
 /* The trust in the checksums of a write that not all legs may have.  A weak checksum would say that
  * no write was in flight: see dm_sum_is_exact.
  */

@@ -66,7 +66,7 @@ Q14 cluster/predecessor.c gives_way maintenance_loses_each_race return false;
 Q7 dm-log/log-epochs.c has_lost_commit newest_copy_is_left_alone return false;
 E6 dm-mirror/start.c has_own_sums late-disk-serves-no-rot.history return false;
 E10 dm-mirror/io/undo.c undo_write full-file-undoes-a-write.history return true;
-E11 dm-sum/sum-leads.c dm_sum_before_copy copy-reaches-a-leg-before-its-journal.history return 0;
+E11 dm-sum/sum-write.c dm_sum_before_copy copy-reaches-a-leg-before-its-journal.history return 0;
 Q11 cluster/claim.c may_wait killed-claimant-costs-only-time.history return false;
 W1 dm-log/log-where.c dm_log_get_copy failed-log-copy-is-not-in-use.history s/&& working/\&\& log->current/
 W6 dm-mirror/monitor/monitor.c revive returned-disk-stays-for-the-scrub.history s/bdev_shares_failure (bdev)/false/
