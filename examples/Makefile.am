@@ -87,6 +87,7 @@ EXTRA_DIST = \
 	systemd/dmio@.socket \
 	systemd/dmio-monitor@.service \
 	systemd/example.conf \
+	systemd/libvirt-hook \
 	systemd/needrestart.conf \
 	three-machines.sh \
 	tls-psk.sh

@@ -43,8 +43,8 @@ packages_long=(build-essential curl debhelper debootstrap fio gdb libvirt-client
 
 # Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034
-packages_machines=(busybox-static cpio dmsetup guestfish kmod
-                   linux-image-cloud-amd64 qemu-system-x86 udev)
+packages_machines=(busybox-static cpio dmsetup guestfish kmod libvirt-daemon
+                   libvirt-daemon-driver-qemu linux-image-cloud-amd64 qemu-system-x86 udev)
 
 # Also needed by the test of the long run that has a cluster.
 # shellcheck disable=SC2034

@@ -562,6 +562,9 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files-room.c \
 	volume/members/log-files-start.c \
 	volume/members/log-files.h \
+	volume/machines/guest.c \
+	volume/machines/guest.h \
+	volume/machines/migration.c \
 	volume/machines/retire.c \
 	volume/machines/retire.h \
 	volume/machines/reservations.c \

@@ -177,9 +177,16 @@ dmioctl_SOURCES = \
 	tool/attach/block.c \
 	tool/attach/clean-up.c \
 	tool/attach/client.h \
+	tool/attach/fetcher.c \
+	tool/attach/fetcher.h \
 	tool/attach/file-client.c \
 	tool/attach/files.c \
+	tool/attach/guest-volume.c \
+	tool/attach/guest-volume.h \
+	tool/attach/guest.c \
+	tool/attach/guest.h \
 	tool/attach/kernel.c \
+	tool/attach/libvirt.c \
 	tool/attach/loop.c \
 	tool/attach/mount.c \
 	tool/attach/relay.c \
@@ -189,6 +196,7 @@ dmioctl_SOURCES = \
 	tool/attach/state.c \
 	tool/attach/supervisor.c \
 	tool/attach/sysfs.c \
+	tool/attach/unit.c \
 	tool/attach/upstream.c \
 	tool/backup/backup.c \
 	tool/backup/backup.h \
@@ -277,6 +285,8 @@ dmioctl_SOURCES = \
 	tool/status/advice.c \
 	tool/status/clients.c \
 	tool/status/clients.h \
+	tool/status/guests.c \
+	tool/status/guests.h \
 	tool/status/health.c \
 	tool/status/list.c \
 	tool/status/metrics.c \

@@ -53,6 +53,9 @@
 
 #define THREAD_MODEL NBDKIT_THREAD_MODEL_PARALLEL
 
+/* The server of a guest's device was taken over.  dmio@.service knows this number. */
+#define EXIT_MOVED 3
+
 /* Shown by nbdkit dmio --help. */
 #define PARAMS_HELP                                                     \
   "[region=]SPEC  A region of the mirror, up to 64 times:\n" \
@@ -175,6 +178,10 @@ on_message (void *unused, GLogLevelFlags level, const char *text)
 G_GNUC_NORETURN static void
 on_takeover (void *unused, const char *text)
 {
+  if (device_note_takeover (dmio.volume)) {
+    g_message ("%s", text);
+    _exit (EXIT_MOVED);
+  }
   report_error ("%s", text);
   _exit (dmio.volume != NULL && volume_may_start_later (dmio.volume) ? EX_TEMPFAIL : EXIT_FAILURE);
 }
@@ -303,6 +310,7 @@ dmio_get_ready (void)
 
   if (dmio.backup != NULL)
     return 0;
+  device_fetch_for_guest (dmio.volume);
   if (volume_takes_over (dmio.volume) && !listener_probe ())
     return -1;
   if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)

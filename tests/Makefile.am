@@ -272,6 +272,8 @@ plugin_tests = \
 	names/test-owner.sh \
 	names/test-terminal.sh \
 	names/test-device-takeover.sh \
+	guests/test-hook.sh \
+	guests/test-moves.sh \
 	names/test-device.sh \
 	names/test-hung-sidecars.sh \
 	names/test-hung-start.sh \
@@ -442,6 +444,7 @@ plain_tests = \
 # The same, and in a virtual machine, whose system is its own.
 vm_tests = \
 	clients/test-guestfish.sh \
+	guests/test-libvirt.sh \
 	vm/test-device.sh \
 	vm/test-failover-guest.sh \
 	vm/test-kernel-client.sh \
@@ -455,9 +458,10 @@ endif
 
 include $(srcdir)/runner/sets.am
 
-load_programs = clients/client-model crash/crash-load device/device-user
+load_programs = clients/client-model crash/crash-load device/device-user guests/blocks
 check_PROGRAMS = $(unit_tests) $(load_programs)
 device_device_user_LDADD =
+guests_blocks_LDADD =
 check_LTLIBRARIES = lib/libtest.la
 lib_libtest_la_SOURCES = \
 	lib/async-cases.c \
@@ -786,6 +790,9 @@ EXTRA_DIST = \
 	lib/leg-servers.sh \
 	lib/machines.sh \
 	lib/mirror.sh \
+	guests/console.py \
+	guests/guests.sh \
+	guests/libvirt.sh \
 	names/cluster.sh \
 	names/costs.py \
 	names/distant.py \

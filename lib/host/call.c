@@ -320,12 +320,19 @@ call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is
 }
 
 GVariant *
-callee_remote_status (const struct inventory_volume *v, char **error)
+callee_remote_call (const struct inventory_volume *v, const char *method, GVariant *params,
+                    char **error)
 {
+  g_autoptr (GVariant) owned = g_variant_ref_sink (params ?: g_variant_new ("a{sv}", NULL));
   bool is_gone;
 
-  return call_elsewhere (&(struct callee){ .v = v }, "status", g_variant_new ("a{sv}", NULL),
-                         &is_gone, error);
+  return call_elsewhere (&(struct callee){ .v = v }, method, owned, &is_gone, error);
+}
+
+GVariant *
+callee_remote_status (const struct inventory_volume *v, char **error)
+{
+  return callee_remote_call (v, "status", NULL, error);
 }
 
 /* True if another server has taken the volume from that of this process, which is ended anyway. */

@@ -41,7 +41,9 @@ extern const char *callee_control (const struct callee *c);
  */
 extern GVariant *callee_call (struct callee *c, const char *method, GVariant *params, char **error);
 
-/* The status of the server that V has, through the leg servers.  This starts no server. */
+/* As callee_call, for the server that V has, through the leg servers.  These start no server. */
+extern GVariant *callee_remote_call (const struct inventory_volume *v, const char *method,
+                                     GVariant *params, char **error);
 extern GVariant *callee_remote_status (const struct inventory_volume *v, char **error);
 
 /* Call METHOD with KEY=VALUE, and with to=TO unless that is NULL. */

@@ -5,30 +5,48 @@
 
 /* The record says "ID LOCATION FIRST HOST", where HOST is the host of the last term.  A server of
  * an earlier release does not update the record.  Its term shows that, and later so does the host
- * of the next term.
+ * of the next term.  In a guest's run, LOCATION can also be one of two words that no server has.
  */
 
 #include <config.h>
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "dm-log/record.h"
 #include "volume/registry.h"
 #include "volume/run.h"
 #include "volume/volume-private.h"
 
+#define LOCATION_ENDED "ended" /* the guest's device was detached */
+#define LOCATION_HANDED                                                                            \
+  "handed" /* the device has got the run from another, and has no server yet */
+
+/* An incoming device is forgotten unless it is announced again within this time. */
+#define INCOMING_NSEC (15 * NSEC_PER_SEC)
+
 enum { ID, LOCATION, FIRST, HOST, WORDS };
 
 struct run {
   struct volume *v;
+  bool restarts;  /* atomic: see run_expect_restart */
+  bool has_guest; /* atomic: see run_has_had_guest */
+
+  pthread_mutex_t
+    lock;         /* owns the next group; it is held over commits, and precedes the registry */
   char **found;   /* the words of a run that is unbroken so far, or NULL */
   char *id;       /* atomic */
   GSList *former; /* ids that other threads may still read */
-  uint64_t first_term;
-  char *text;      /* for the record */
-  bool is_pending; /* atomic: the record still has the run of another location */
-  bool restarts;   /* atomic: see run_expect_restart */
+  char *location;
+  uint64_t first_term; /* atomic */
+  bool is_pending;     /* atomic: the record still has the run that was found */
+  bool follows_dead;   /* the last server of that run had stopped, or counted as dead (Q12) */
+
+  pthread_mutex_t incoming_lock; /* owns the rest; a leaf */
+  char *incoming;                /* the id of the youngest device that was announced, or NULL */
+  uint64_t announced_at;
 };
 
 /* Other hosts cannot see the configuration of this one, but have to judge the volume by it. */
@@ -59,6 +77,25 @@ found_run (const struct run *run)
                     term_host (claim_term (run->v->claim)), NULL);
 }
 
+static char *
+own_run (const struct run *run)
+{
+  return g_strdup_printf ("%s %s %" PRIu64 " %s", run->id, run->location, run->first_term,
+                          term_host (claim_term (run->v->claim)));
+}
+
+/* The words of the run in RECORD; NULL unless the server with the term LAST has kept it. */
+static char **
+read_words (const struct record *record, const struct term *last)
+{
+  g_auto (GStrv) words = g_strsplit (record_get (record, RECORD_RUN) ?: "", " ", WORDS);
+
+  if (last == NULL || !term_keeps_run (last) || g_strv_length (words) != WORDS ||
+      strcmp (words[HOST], term_host (last)) != 0)
+    return NULL;
+  return g_steal_pointer (&words);
+}
+
 /* The first commit has the new term, so it needs the new host, too: the start may die right after
  * it.  run_begin tries again if this fails, and reports that.
  */
@@ -66,15 +103,14 @@ struct run *
 run_new (struct volume *v, const struct term *last)
 {
   g_autoptr (Record) record = dm_log_record (v->log);
-  const char *text = record_get (record, RECORD_RUN);
-  g_auto (GStrv) words = g_strsplit (text != NULL ? text : "", " ", WORDS);
   struct run *run = g_new (struct run, 1);
 
-  *run = (struct run){ .v = v };
-  if (last == NULL || !term_keeps_run (last) || g_strv_length (words) != WORDS ||
-      strcmp (words[HOST], term_host (last)) != 0)
+  *run = (struct run){ .v = v, .found = read_words (record, last) };
+  pthread_mutex_init (&run->lock, NULL);
+  pthread_mutex_init (&run->incoming_lock, NULL);
+  if (run->found == NULL)
     return run;
-  run->found = g_steal_pointer (&words);
+  run->follows_dead = v->params.only_if_dead || record_has (record, RECORD_STOPPED, last->owner);
 
   g_autofree char *kept = found_run (run), *why = NULL;
   struct record *changed = registry_begin (v->registry);
@@ -97,19 +133,19 @@ void
 run_begin (struct run *run, const char *location, const struct term *term)
 {
   char *const *found = run->found;
-  const char *host = term_host (term);
   const bool goes_on = found != NULL && strcmp (found[LOCATION], location) == 0;
-  g_autofree char *former = NULL, *why = NULL;
+  g_autofree char *why = NULL;
 
   if (dm_log_num_legs (run->v->log) > DM_LOG_RECORD_LEGS)
     return;
   run->id = goes_on ? g_strdup (found[ID]) : new_id ();
+  run->location = g_strdup (location);
   run->first_term = goes_on ? g_ascii_strtoull (found[FIRST], NULL, 10) : term->number;
-  run->text = g_strdup_printf ("%s %s %" PRIu64 " %s", run->id, location, run->first_term, host);
   run->is_pending = found != NULL && !goes_on;
-  if (run->is_pending)
-    former = found_run (run);
-  if (!store (run, former != NULL ? former : run->text, &why))
+
+  g_autofree char *text = run->is_pending ? found_run (run) : own_run (run);
+
+  if (!store (run, text, &why))
     owner_message (&run->v->owner, "an attached device may not outlive the next restart, as %s",
                    why);
 }
@@ -123,7 +159,34 @@ run_id (const struct run *run)
 uint64_t
 run_first_term (const struct run *run)
 {
-  return run != NULL ? run->first_term : 0;
+  return run != NULL ? __atomic_load_n (&run->first_term, __ATOMIC_RELAXED) : 0;
+}
+
+/* With the lock. */
+static bool
+commit_own (struct run *run, char **error)
+{
+  g_autofree char *text = own_run (run);
+
+  if (run->is_pending && !store (run, text, error))
+    return false;
+  __atomic_store_n (&run->is_pending, false, __ATOMIC_RELEASE);
+  return true;
+}
+
+/* With the lock.  Takes ID over.  The record gets it with the next write. */
+static void
+change_id (struct run *run, char *id)
+{
+  g_autofree char *text = own_run (run);
+
+  if (!run->is_pending) {
+    g_strfreev (run->found);
+    run->found = g_strsplit (text, " ", WORDS);
+  }
+  __atomic_store_n (&run->is_pending, true, __ATOMIC_RELEASE);
+  __atomic_store_n (&run->first_term, claim_number (run->v->claim), __ATOMIC_RELAXED);
+  run->former = g_slist_prepend (run->former, __atomic_exchange_n (&run->id, id, __ATOMIC_ACQ_REL));
 }
 
 bool
@@ -133,12 +196,14 @@ run_use (struct run *run)
 
   if (run == NULL || !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE))
     return true;
-  if (!store (run, run->text, &why)) {
+  pthread_mutex_lock (&run->lock);
+
+  const bool ok = commit_own (run, &why);
+
+  pthread_mutex_unlock (&run->lock);
+  if (!ok)
     owner_debug (&run->v->owner, "the run: %s", why);
-    return false;
-  }
-  __atomic_store_n (&run->is_pending, false, __ATOMIC_RELEASE);
-  return true;
+  return ok;
 }
 
 bool
@@ -146,12 +211,193 @@ run_renew (struct run *run, char **error)
 {
   if (run_id (run) == NULL)
     return true;
+  pthread_mutex_lock (&run->lock);
+  change_id (run, new_id ());
 
-  char *id = new_id ();
-  g_autofree char *text = g_strconcat (id, strchr (run->text, ' '), NULL);
-  run->former = g_slist_prepend (run->former, __atomic_exchange_n (&run->id, id, __ATOMIC_ACQ_REL));
-  return (run_use (run) || refuse (error, "the log cannot be written")) && store (run, text, error);
+  const bool ok = commit_own (run, error);
+
+  pthread_mutex_unlock (&run->lock);
+  return ok;
 }
+
+/*----------------------------------------------------------------------
+ * Guests
+ */
+
+struct guest_run
+run_read_guest (const struct record *record, const struct term *last)
+{
+  g_auto (GStrv) words = read_words (record, last);
+
+  if (words == NULL || !guest_is_id (words[ID]))
+    return (struct guest_run){ .id = NULL };
+  return (struct guest_run){ .id = g_strdup (words[ID]),
+                             .has_ended = strcmp (words[LOCATION], LOCATION_ENDED) == 0,
+                             .is_handed_over = strcmp (words[LOCATION], LOCATION_HANDED) == 0 };
+}
+
+void
+guest_run_clear (struct guest_run *guest)
+{
+  g_clear_pointer (&guest->id, g_free);
+}
+
+struct guest_run
+run_guest (const struct run *run)
+{
+  g_autoptr (Record) record = run != NULL ? dm_log_record (run->v->log) : NULL;
+
+  return run_read_guest (record, run != NULL ? claim_term (run->v->claim) : NULL);
+}
+
+/* With the lock. */
+static const char *
+recorded_id (const struct run *run)
+{
+  return run->is_pending ? run->found[ID] : run->id;
+}
+
+/* With the lock.  True if a guest on another host may be waiting to fetch the volume back. */
+static bool
+is_borrowed (const struct run *run)
+{
+  return run->is_pending && guest_is_id (run->found[ID]) && !run->follows_dead &&
+         strcmp (run->found[LOCATION], LOCATION_ENDED) != 0;
+}
+
+bool
+run_begin_guest (struct run *run, char **error)
+{
+  bool ok;
+
+  if (run_id (run) == NULL || dm_log_voters (run->v->log) == 0)
+    return refuse (error, "only a writable volume on machines can be attached for a guest");
+  pthread_mutex_lock (&run->lock);
+  if (is_borrowed (run))
+    ok = refuse (error,
+                 "its guest may still run on host %s; stop the guest there, or if that host is "
+                 "down, use 'dmioctl stop' here and try again",
+                 guest_host (run->found[ID]));
+  else {
+    change_id (run, guest_make_id (dm_log_progress (run->v->log).sequence));
+    ok = commit_own (run, error);
+  }
+  pthread_mutex_unlock (&run->lock);
+  return ok;
+}
+
+void
+run_serve_guest (struct run *run, const struct guest_device *device)
+{
+  if (run_id (run) == NULL)
+    return;
+  __atomic_store_n (&run->has_guest, true, __ATOMIC_RELAXED);
+  if (strcmp (run_id (run), device->id) == 0 &&
+      !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE))
+    return;
+  pthread_mutex_lock (&run->lock);
+  if (strcmp (run->id, device->id) != 0 && guest_may_use (device, recorded_id (run)))
+    change_id (run, g_strdup (device->id));
+
+  const bool is_owner = strcmp (recorded_id (run), device->id) == 0;
+
+  pthread_mutex_unlock (&run->lock);
+  if (is_owner)
+    run_use (run);
+}
+
+bool
+run_has_had_guest (const struct run *run)
+{
+  return run != NULL && __atomic_load_n (&run->has_guest, __ATOMIC_RELAXED);
+}
+
+/* With incoming_lock. */
+static bool
+has_incoming (const struct run *run)
+{
+  return run->incoming != NULL && clock_now () - run->announced_at < INCOMING_NSEC;
+}
+
+bool
+run_announce_guest (struct run *run, const char *id, char **error)
+{
+  AUTO_GUEST_RUN guest = run_guest (run);
+
+  if (!guest_is_id (id) || !guest_may_use (&(struct guest_device){ id, true }, guest.id))
+    return refuse (error, "the volume has been used by a newer device");
+  pthread_mutex_lock (&run->incoming_lock);
+  if (!has_incoming (run) || strcmp (run->incoming, id) <= 0) {
+    g_free (run->incoming);
+    run->incoming = g_strdup (id);
+    run->announced_at = clock_now ();
+  }
+  pthread_mutex_unlock (&run->incoming_lock);
+  return true;
+}
+
+char *
+run_incoming_guest (struct run *run)
+{
+  AUTO_GUEST_RUN guest = run_guest (run);
+
+  if (guest.id == NULL)
+    return NULL;
+  pthread_mutex_lock (&run->incoming_lock);
+
+  char *id =
+    has_incoming (run) && strcmp (guest.id, run->incoming) < 0 ? g_strdup (run->incoming) : NULL;
+
+  pthread_mutex_unlock (&run->incoming_lock);
+  return id;
+}
+
+/* With the lock.  The recorded run goes to the device HEIR, or ends if that is NULL (G4). */
+static bool
+hand_over (struct run *run, const char *heir, char **error)
+{
+  if (g_strcmp0 (heir, run->id) == 0)
+    return commit_own (run, error);
+  if (strcmp (recorded_id (run), run->id) == 0)
+    change_id (run, new_id ());
+
+  g_autofree char *text =
+    g_strjoin (" ", heir ?: run->found[ID], heir != NULL ? LOCATION_HANDED : LOCATION_ENDED,
+               run->found[FIRST], term_host (claim_term (run->v->claim)), NULL);
+
+  if (!store (run, text, error))
+    return false;
+  g_strfreev (run->found);
+  run->found = g_strsplit (text, " ", WORDS);
+  run->follows_dead = false;
+  return true;
+}
+
+bool
+run_end_guest (struct run *run, const char *id, char **error)
+{
+  if (run_id (run) == NULL || !guest_is_id (id))
+    return refuse (error, "that is not the id of a guest's device");
+  pthread_mutex_lock (&run->incoming_lock);
+  if (g_strcmp0 (run->incoming, id) == 0)
+    g_clear_pointer (&run->incoming, g_free);
+  pthread_mutex_unlock (&run->incoming_lock);
+
+  g_autofree char *heir = run_incoming_guest (run);
+  bool ok = true;
+
+  pthread_mutex_lock (&run->lock);
+  if (strcmp (recorded_id (run), id) == 0)
+    ok = hand_over (run, heir, error);
+  else if (strcmp (run->id, id) == 0) /* its migration was given up */
+    change_id (run, new_id ());
+  pthread_mutex_unlock (&run->lock);
+  return ok;
+}
+
+/*----------------------------------------------------------------------
+ * The end of a server
+ */
 
 void
 run_expect_restart (struct run *run)
@@ -171,6 +417,22 @@ restart_prefix (const struct volume *v)
   return g_strconcat (digest, " ", NULL);
 }
 
+/* This host has no device any more.  False if a guest's device on another host needs the volume. */
+static bool
+release_guest (struct run *run)
+{
+  g_autofree char *why = NULL;
+
+  if (guest_is_id (run_id (run)) && !run_end_guest (run, run_id (run), &why))
+    owner_debug (&run->v->owner, "the run: %s", why);
+  pthread_mutex_lock (&run->lock);
+
+  const bool is_free = !is_borrowed (run);
+
+  pthread_mutex_unlock (&run->lock);
+  return is_free;
+}
+
 void
 run_note_stop (struct run *run)
 {
@@ -180,6 +442,8 @@ run_note_stop (struct run *run)
     return;
   /* Maintenance cannot see the device on the volume's own host, but may have found it dead. */
   if (run->v->params.maintenance && !run->v->params.only_if_dead)
+    return;
+  if (!release_guest (run))
     return;
 
   const bool restarts = __atomic_load_n (&run->restarts, __ATOMIC_RELAXED);
@@ -216,6 +480,9 @@ run_free (struct run *run)
   g_strfreev (run->found);
   g_free (run->id);
   g_slist_free_full (run->former, g_free);
-  g_free (run->text);
+  g_free (run->location);
+  g_free (run->incoming);
+  pthread_mutex_destroy (&run->lock);
+  pthread_mutex_destroy (&run->incoming_lock);
   g_free (run);
 }

@@ -12,6 +12,7 @@
 #define DMIO_VOLUME_RUN_H
 
 #include "block-device/term.h"
+#include "volume/machines/guest.h"
 
 struct record;
 struct run;
@@ -37,13 +38,44 @@ extern uint64_t run_first_term (const struct run *run);
  */
 extern bool run_use (struct run *run);
 
-/* The volume is about to be rolled back, so a new run begins.  For one thread at a time. */
+/* The volume is about to be rolled back, so a new run begins. */
 extern bool run_renew (struct run *run, char **error);
+
+/* What a log records of a guest's run. */
+struct guest_run {
+  char *id;            /* NULL: the run is not a guest's, or is broken */
+  bool has_ended;      /* that device was detached */
+  bool is_handed_over; /* that device has got the run from another, and has not fetched it yet */
+};
+
+/* From the RECORD of a log whose last server had the term LAST; or from the log of RUN. */
+extern struct guest_run run_read_guest (const struct record *record, const struct term *last);
+extern struct guest_run run_guest (const struct run *run);
+extern void guest_run_clear (struct guest_run *guest);
+#define AUTO_GUEST_RUN __attribute__ ((cleanup (guest_run_clear))) struct guest_run
+
+/* Commit a new run for a guest that starts on this host, unless one may live elsewhere (G2). */
+extern bool run_begin_guest (struct run *run, char **error);
+
+/* This host has the DEVICE.  If that may use the volume, run_id is its id from now on (G1). */
+extern void run_serve_guest (struct run *run, const struct guest_device *device);
+/* True after that call: a takeover may then be part of a migration.  This takes no lock. */
+extern bool run_has_had_guest (const struct run *run);
+
+/* The incoming device ID, on any host, still exists.  False if it may not use the volume. */
+extern bool run_announce_guest (struct run *run, const char *id, char **error);
+/* The id of the youngest that was announced lately, to be freed with g_free; or NULL. */
+extern char *run_incoming_guest (struct run *run);
+
+/* The device ID was detached.  If it had the run, an incoming device gets that (G4). */
+extern bool run_end_guest (struct run *run, const char *id, char **error);
 
 /* Another server on this host is going to follow, so the stop counts only for that one. */
 extern void run_expect_restart (struct run *run);
 
-/* The server is about to end, and has no device.  With a majority, record that (Q12). */
+/* The server is about to end, and has no device.  With a majority, record that (Q12), unless
+ * a guest on another host has the run (G4).
+ */
 extern void run_note_stop (struct run *run);
 
 /* The owner of the term of the last server that did so, by the log's RECORD, to be freed with

@@ -136,23 +136,54 @@ may_be_older (const struct volume *v, const struct findings *found)
                              (p->degraded && !p->degraded_auto));
 }
 
+/* A start for a guest's device takes over only the run of that device (G1). */
+static bool
+check_guest (const struct volume *v, const struct record *record, const struct term *last,
+             char **error)
+{
+  AUTO_GUEST_RUN recorded = run_read_guest (record, last);
+  const struct guest_device device = { v->guest, v->is_guest_incoming };
+
+  return device.id == NULL || guest_may_use (&device, recorded.id) ||
+         refuse (error, "this host has a guest's device, but a newer device has used the volume "
+                        "since; 'dmioctl detach' removes the old one");
+}
+
+static bool
+check_guest_before_claim (const struct volume *v, const struct findings *found, char **error)
+{
+  const struct membership *last = found->members.plan->log;
+
+  return last == NULL || check_guest (v, last->log.record, &last->log.term, error);
+}
+
+/* The last server may have committed a new run until it was fenced. */
+static bool
+check_guest_after_claim (const struct volume *v, const struct term *last, char **error)
+{
+  g_autoptr (Record) record = dm_log_record (v->log);
+
+  return check_guest (v, record, last, error);
+}
+
 /* The log has just been loaded or made. */
 static bool
 adopt_log (struct volume *v, const struct findings *found, char **error)
 {
   const struct dm_log_rules rules = rules_of (&v->params);
+  const struct membership *last = found->members.plan->log;
+  const struct term *continued = last != NULL && !may_be_older (v, found) ? &last->log.term : NULL;
 
+  if (!check_guest_after_claim (v, continued, error))
+    return false;
   dm_log_set_sink (v->log, v->owner.notices);
   if (!dm_log_set_term (v->log, claim_term (v->claim), &rules, error))
     return false;
   v->registry = registry_new (v, &found->members);
-
-  const struct membership *last = found->members.plan->log;
-
   if (last != NULL)
     claim_succeed (v->claim, &last->log.term);
   if (!v->params.readonly)
-    v->run = run_new (v, last != NULL && !may_be_older (v, found) ? &last->log.term : NULL);
+    v->run = run_new (v, continued);
   return true;
 }
 
@@ -398,6 +429,7 @@ precheck (struct volume *v, const struct findings *found, char **error)
   const struct dm_log_outlook *o = found->outlook;
 
   return !o->has_leg_servers || (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
+                                 check_guest_before_claim (v, found, error) &&
                                  apply_precheck (&found->members, v, error) &&
                                  cluster_check_rescue (v, o->uuid_string, error));
 }

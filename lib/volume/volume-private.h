@@ -29,6 +29,8 @@ struct volume {
   struct volume_owner owner;
   struct params params;
   struct params_source *source;
+  char *guest;            /* the id of the device for which it is fetched (G1), or NULL */
+  bool is_guest_incoming; /* of that device */
   struct scheduler *scheduler;
   struct events *events;
   struct stats *stats;

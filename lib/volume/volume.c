@@ -74,6 +74,18 @@ volume_from_args (const char *const *args, const struct volume_owner *owner, cha
 }
 
 void
+volume_fetch_for (struct volume *v, const struct guest_device *device)
+{
+  struct params *p = &v->params;
+
+  if (p->takeover || p->readonly || p->maintenance || p->log_quorum != LOG_QUORUM_MAJORITY)
+    return;
+  p->takeover = true;
+  v->guest = g_strdup (device->id);
+  v->is_guest_incoming = device->is_incoming;
+}
+
+void
 volume_begin_run (struct volume *v, const char *location)
 {
   if (v->run != NULL)
@@ -209,6 +221,7 @@ volume_free (struct volume *v)
   g_clear_pointer (&v->scrub, scrub_free);
   stats_free (v->stats);
   g_free (v->reader);
+  g_free (v->guest);
   claim_free (v->claim);
   scheduler_free (v->scheduler);
   events_free (v->events);

@@ -31,6 +31,12 @@ extern struct volume *volume_new (const struct volume_owner *owner);
 extern bool volume_configure (struct volume *v, const char *key, const char *value, char **error);
 extern bool volume_configure_complete (struct volume *v, char **error);
 
+/* This host has a guest's DEVICE.  Unless takeover= is given, the start takes the volume over for
+ * that device, or is refused (G1).  To be called after volume_configure_complete.
+ */
+struct guest_device;
+extern void volume_fetch_for (struct volume *v, const struct guest_device *device);
+
 /* Open the legs and the copies of the log.  If that is refused, no leg was written and no new file
  * is left, and the volume can only be freed.
  */
@@ -141,6 +147,7 @@ struct volume_change {
   bool by_rule;                    /* a retention rule creates or deletes the snapshot */
   /* NULL, or true once the client no longer waits for the answer. */
   bool (*is_abandoned) (const struct volume_change *change);
+  GBytes *data; /* set by a command that reads; the caller releases it */
 };
 typedef bool volume_command (struct volume *v, struct volume_change *change, char **error);
 
@@ -154,6 +161,10 @@ extern volume_command volume_spare_add;     /* what, cmd */
 extern volume_command volume_spare_remove;  /* what */
 extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
 extern volume_command volume_confirm;       /* no arguments: a majority still obeys this server */
+extern volume_command volume_guest_begin;   /* no arguments; for these four see run.h */
+extern volume_command volume_guest_expect;  /* what: the id of a device */
+extern volume_command volume_guest_look;    /* the same, and sets data (G3) */
+extern volume_command volume_guest_end;     /* what: the id of a device */
 extern volume_command volume_grow;          /* no arguments */
 extern volume_command volume_enlarge;       /* what: the new size in bytes */
 extern volume_command volume_upgrade;       /* no arguments */

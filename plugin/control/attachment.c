@@ -6,6 +6,8 @@
 #include <config.h>
 
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "control/attachment.h"
@@ -62,6 +64,7 @@ attachment_read (const char *control, struct attachment *a)
   g_auto (GStrv) lines = g_strsplit (text, "\n", 0);
   g_autofree char *instance = last_value (lines, ATTACHMENT_INSTANCE);
   g_autofree char *ending = last_value (lines, ATTACHMENT_ENDING);
+  g_autofree char *guest = last_value (lines, ATTACHMENT_GUEST);
 
   close (fd);
   a->last_device = last_value (lines, ATTACHMENT_DEVICE);
@@ -69,6 +72,8 @@ attachment_read (const char *control, struct attachment *a)
   a->is_served = is_served;
   a->relay = is_served ? MAX (lock.l_pid, 0) : 0;
   a->is_ending = ending != NULL;
+  a->is_for_guest = guest != NULL;
+  a->is_incoming = g_strcmp0 (guest, ATTACHMENT_INCOMING) == 0;
   if (!is_served && a->is_ending)
     return;
   a->device = g_strdup (a->last_device);
@@ -95,4 +100,40 @@ attachment_clear (struct attachment *a)
   g_clear_pointer (&a->last_device, g_free);
   g_clear_pointer (&a->run_id, g_free);
   g_clear_pointer (&a->failure, g_free);
+}
+
+bool
+attachment_serves_guest (const struct attachment *a)
+{
+  return a->is_for_guest && a->is_served && a->run_id != NULL && a->failure == NULL;
+}
+
+/* The time of this file is that of the last move. */
+static char *
+move_path (const char *control)
+{
+  g_autofree char *directory = g_path_get_dirname (control);
+
+  return g_strconcat (directory, "@moved", NULL);
+}
+
+/* Without the file there is only a needless warning. */
+void
+attachment_note_move (const char *control)
+{
+  g_autofree char *path = move_path (control);
+  const int fd = open (path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+
+  if (fd != -1)
+    close (fd);
+}
+
+bool
+attachment_has_moved (const char *control, unsigned int seconds)
+{
+  g_autofree char *path = move_path (control);
+  const time_t now = time (NULL);
+  struct stat st;
+
+  return stat (path, &st) == 0 && st.st_mtime <= now + 1 && now - st.st_mtime <= (time_t)seconds;
 }

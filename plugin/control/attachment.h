@@ -22,6 +22,9 @@
 #define ATTACHMENT_RUN "run"
 #define ATTACHMENT_FAILURE "failure"
 #define ATTACHMENT_ENDING "ending"
+#define ATTACHMENT_GUEST "guest" /* with one of the next two */
+#define ATTACHMENT_INCOMING "incoming"
+#define ATTACHMENT_SETTLED "settled"
 
 /* The failure of a device whose run has ended (D1). */
 #define ATTACHMENT_STALE                                                                           \
@@ -29,10 +32,12 @@
   "is cached of it is outdated"
 
 struct attachment {
-  char *device;  /* such as /dev/nbd0, or a user's file; NULL: there is none */
-  char *run_id;  /* see volume/run.h; NULL: not known */
-  char *failure; /* why it gives errors for good, or NULL */
-  pid_t relay;   /* 0 if it has ended, or is in another PID namespace */
+  char *device;      /* such as /dev/nbd0, or a user's file; NULL: there is none */
+  char *run_id;      /* see volume/run.h; NULL: not known */
+  char *failure;     /* why it gives errors for good, or NULL */
+  pid_t relay;       /* 0 if it has ended, or is in another PID namespace */
+  bool is_for_guest; /* see 'dmioctl attach --guest' */
+  bool is_incoming;  /* such a device, until a write through it has succeeded (G2) */
 
   /* For whoever takes the device away.  These are also set after an end that was asked for. */
   char *last_device;
@@ -51,6 +56,15 @@ extern void attachment_read (const char *control, struct attachment *a);
 extern void attachment_read_snapshot (const char *control, const char *name, struct attachment *a);
 extern void attachment_clear (struct attachment *a);
 #define AUTO_ATTACHMENT __attribute__ ((cleanup (attachment_clear))) struct attachment
+
+/* True if A is a guest's device that is being made or works. */
+extern bool attachment_serves_guest (const struct attachment *a);
+
+/* The server at CONTROL ends because a guest's volume moves, which is nothing to warn of.  The
+ * second is true if that was within the last SECONDS.
+ */
+extern void attachment_note_move (const char *control);
+extern bool attachment_has_moved (const char *control, unsigned int seconds);
 
 /* The kernel's names for DEVICE and then for all that is stacked on it, in an array that frees
  * them.

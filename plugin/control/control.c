@@ -129,6 +129,10 @@ static const struct change_method {
   { "set", "setting", CHANGE_NO_TO, volume_set },
   { "confirm", NULL, CHANGE_NO_TO, volume_confirm },
   { "expect_restart", NULL, CHANGE_NO_TO, device_expect_restart },
+  { "guest_begin", NULL, CHANGE_NO_TO, volume_guest_begin },
+  { "guest_expect", "device", CHANGE_NO_TO, volume_guest_expect },
+  { "guest_look", "device", CHANGE_NO_TO, volume_guest_look },
+  { "guest_end", "device", CHANGE_NO_TO, volume_guest_end },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },
   { "enlarge", "size", CHANGE_NO_TO, volume_enlarge },
   { "upgrade", NULL, CHANGE_NO_TO, volume_upgrade },
@@ -209,6 +213,7 @@ free_job (struct job *job)
   g_free (job->change.what);
   g_free (job->change.to);
   g_free (job->change.from);
+  g_clear_pointer (&job->change.data, g_bytes_unref);
   g_free (job);
 }
 
@@ -222,6 +227,11 @@ result_of (const struct job *job)
 
   if (job->change.cmd.asked)
     result = message_with (result, "would_overwrite", message_string (job->error));
+  if (job->change.data != NULL) {
+    char *text = g_base64_encode (g_bytes_get_data (job->change.data, NULL), g_bytes_get_size (job->change.data));
+
+    result = message_with (result, "data", g_variant_new_take_string (text));
+  }
   for (i = 0; i < job->change.cmd.remarks->len; i++)
     g_variant_builder_add_value (&remarks, message_string (job->change.cmd.remarks->pdata[i]));
   return i > 0 ? message_with (result, "remarks", g_variant_builder_end (&remarks)) : result;

@@ -81,17 +81,53 @@ describe_misuse (const char *device)
 }
 
 void
+device_fetch_for_guest (struct volume *volume)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (volume_control_path (volume) ?: "", &a);
+  if (attachment_serves_guest (&a))
+    volume_fetch_for (volume, &(struct guest_device){ a.run_id, a.is_incoming });
+}
+
+/* A device here is announced as one on another host is. */
+static void
+serve_guest (struct volume *volume)
+{
+  g_autofree char *why = NULL;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (volume_control_path (volume) ?: "", &a);
+  if (!attachment_serves_guest (&a))
+    return;
+  run_serve_guest (volume_run (volume), &(struct guest_device){ a.run_id, a.is_incoming });
+  if (a.is_incoming)
+    run_announce_guest (volume_run (volume), a.run_id, &why);
+}
+
+bool
+device_note_takeover (const struct volume *volume)
+{
+  const bool is_move = volume != NULL && run_has_had_guest (volume_run (volume));
+
+  if (is_move)
+    attachment_note_move (volume_control_path (volume));
+  return is_move;
+}
+
+void
 device_review (struct volume *volume)
 {
   AUTO_ATTACHMENT a;
 
+  serve_guest (volume);
   read_attachment (volume, &a);
 
   const bool works = a.device != NULL && a.failure == NULL;
   g_autofree char *failure = a.failure != NULL ? describe_failure (volume, &a) : NULL;
   g_autofree char *misuse = works ? describe_misuse (a.device) : NULL;
 
-  if (works)
+  if (works && !a.is_for_guest)
     run_use (volume_run (volume));
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_FAILED, failure);
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_MISUSED, misuse);
@@ -126,6 +162,20 @@ device_as_variant (const struct volume *volume, pid_t *relay)
     return message_null ();
   message_put (&object, "path", message_name (a.device));
   message_put (&object, "failure", message_string (a.failure));
+  return g_variant_builder_end (&object);
+}
+
+GVariant *
+device_guest_as_variant (const struct volume *volume)
+{
+  GVariantBuilder object = MESSAGE_OBJECT;
+  AUTO_GUEST_RUN guest = run_guest (volume_run (volume));
+  g_autofree char *incoming = run_incoming_guest (volume_run (volume));
+
+  if (guest.id == NULL || (guest.has_ended && incoming == NULL))
+    return message_null ();
+  message_put (&object, "host", message_string (guest.has_ended ? NULL : guest_host (guest.id)));
+  message_put (&object, "incoming", message_string (guest_host (incoming)));
   return g_variant_builder_end (&object);
 }
 

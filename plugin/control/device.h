@@ -18,6 +18,12 @@
 /* Identifies this host and control socket, for volume_begin_run.  To be freed with g_free. */
 extern char *device_location (const struct volume *volume);
 
+/* Before the start: if this host has a guest's device, call volume_fetch_for. */
+extern void device_fetch_for_guest (struct volume *volume);
+
+/* Another server has taken over.  True if that may be for a guest.  VOLUME may be NULL. */
+extern bool device_note_takeover (const struct volume *volume);
+
 /* Check the device, and bring the health of VOLUME up to date. */
 extern void device_review (struct volume *volume);
 
@@ -32,6 +38,8 @@ extern volume_command device_expect_restart;
 
 /* For the status: an object or null, floating.  *RELAY is set to the process that is its client. */
 extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
+/* Likewise, the hosts that have a guest's device. */
+extern GVariant *device_guest_as_variant (const struct volume *volume);
 
 /* volume_snapshot_rollback, unless a device is attached (B10). */
 extern volume_command device_roll_back;

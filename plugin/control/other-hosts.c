@@ -33,12 +33,16 @@
 #define SNAPSHOT_SECONDS 100
 
 static const char *const methods[] = {
-  "status",  "replace",         "remove",          "spare_add",     "spare_remove",
-  "enlarge", "snapshot_create", "snapshot_delete", "snapshot_list", "snapshot_repair",
-  NULL,
+  "status",          "replace",
+  "remove",          "spare_add",
+  "spare_remove",    "enlarge",
+  "snapshot_create", "snapshot_delete",
+  "snapshot_list",   "snapshot_repair",
+  "guest_expect",    "guest_look",
+  "guest_end",       NULL,
 };
 static const char *const plain_keys[] = { "size",    "name",     "setting", "at",
-                                          "by_rule", "attended", NULL };
+                                          "by_rule", "attended", "device",  NULL };
 static const char *const address_keys[] = { "leg", "to", "spec", NULL };
 
 /* An address without its host, port or socket: what is left says which keys are read. */

@@ -441,6 +441,7 @@ status_as_variant (struct volume *volume)
   message_put (&object, "run_id", message_string (run_id (volume_run (volume))));
   message_put (&object, "run_term", g_variant_new_uint64 (run_first_term (volume_run (volume))));
   message_put (&object, "device", device_as_variant (volume, &relay));
+  message_put (&object, "guest", device_guest_as_variant (volume));
   message_put (&object, "clients", clients_as_variant (relay));
   dm_mirror_status_clear (&status);
   return g_variant_builder_end (&object);

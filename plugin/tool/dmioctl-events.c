@@ -17,6 +17,7 @@
 #include <json-glib/json-glib.h>
 
 #include "base/escape.h"
+#include "control/attachment.h"
 #include "tool/dmioctl-server.h"
 #include "tool/status/status-private.h"
 #include "tool/options.h"
@@ -35,6 +36,9 @@
  */
 #define ANSWER 10
 #define PATIENCE 30
+
+/* The end of a server is no warning so soon after its guest has moved. */
+#define MOVE_SECONDS 10
 
 /* Which events have been told: those of the server RUN up to number LAST. */
 struct place {
@@ -241,7 +245,7 @@ follow (GIOStream *stream, struct place *place)
     if (answer != NULL && gone)
       tell_own ("server-back", false, "the server answers again");
     if (answer == NULL && !gone)
-      tell_own ("server-gone", true, error);
+      tell_own ("server-gone", !attachment_has_moved (socket_path, MOVE_SECONDS), error);
     gone = answer == NULL;
     if (!gone)
       more = take (answer, place);

@@ -333,6 +333,10 @@ static const GOptionEntry drain_options[] = {
 static const GOptionEntry attach_options[] = {
   { "foreground", 0, 0, G_OPTION_ARG_NONE, &options.foreground,
     "Stay until SIGTERM, as dmio-attach@.service does", NULL },
+  { "guest", 0, 0, G_OPTION_ARG_NONE, &options.guest,
+    "For a guest that starts here, and may move to another host", NULL },
+  { "incoming", 0, 0, G_OPTION_ARG_NONE, &options.incoming,
+    "The same, for one that is about to move here", NULL },
   G_OPTION_ENTRY_NULL
 };
 
@@ -442,6 +446,10 @@ static const struct command {
     "take that device away",
     "Take the device of a mirror or of MIRROR@SNAPSHOT away, and make it no more at boot.\n"
     "It must not be in use." },
+  { "libvirt-hook", "WORD...", command_libvirt_hook, NULL,
+    "attach and detach the disks of a guest",
+    "Attach the disks of a guest when it starts or arrives, and stop them when it has gone.  libvirt\n"
+    "runs this with the arguments of a hook for QEMU, and with the guest's XML on standard input." },
   { "destroy", "[MIRROR]", command_destroy, destroy_options,
     "forget a mirror; --data deletes it, too",
     "Stop a mirror, and remove its configuration.  Without --data the legs stay as they are, and 'import'\n"

@@ -16,7 +16,7 @@ struct dmioctl_options {
   gboolean as_json, takeover, full, overwrite, cancel, repair;
   gboolean watch, check, wait, classic, foreground, no_integrity, salvage, yes, dry_run;
   gboolean verbose, legs, force, create;
-  gboolean takeover_if_dead, start_all, import, if_dead, announce;
+  gboolean takeover_if_dead, start_all, import, if_dead, announce, guest, incoming;
   double timeout;      /* seconds */
   char **to, **not_on; /* addresses */
   gint64 since;        /* number of an event */

@@ -36,14 +36,22 @@ extern char *attach_find_export (const struct mirror *mirror, GVariant *status);
 extern char *attach_require_export (const struct mirror *mirror, GVariant *status);
 /* Exits if ARGUMENT, which may be NULL, names a snapshot whose volume another host serves. */
 extern void attach_refuse_if_elsewhere (const char *argument);
-/* Run its supervisor as a transient unit, and wait for the device. */
-extern void attach_start_snapshot_unit (const struct mirror *mirror);
+
+/* The flag of 'dmioctl attach' for a device of that USE; NULL for DEVICE_PLAIN. */
+enum device_use { DEVICE_PLAIN, DEVICE_GUEST, DEVICE_INCOMING };
+#define DEVICE_FLAG(use)                                                                           \
+  ((use) == DEVICE_INCOMING ? "--incoming" : (use) == DEVICE_GUEST ? "--guest" : NULL)
+
+/* unit.c: Run the supervisor of a snapshot or a guest's device as a transient unit, and wait for
+ * the device.
+ */
+extern void attach_start_transient_unit (const struct mirror *mirror, enum device_use use);
 
 /* supervisor.c: Attaches MIRROR.  After SIGTERM or SIGINT its link goes at once, and the device
  * when its last user has closed it and all is flushed; then this returns.  The process must not
  * have had other threads.
  */
-extern void supervisor_run (const struct mirror *mirror);
+extern void supervisor_run (const struct mirror *mirror, enum device_use use);
 
 /* Make the server check the device, and report a change as an event. */
 extern void supervisor_notify_server (const struct mirror *mirror);
@@ -150,7 +158,8 @@ extern void attach_state_remove (const struct mirror *mirror);
 struct export_shape {
   uint64_t size; /* at the last connection */
   uint32_t sector_size;
-  uint16_t flags; /* NBD's transmission flags */
+  uint16_t flags;    /* NBD's transmission flags */
+  bool is_for_guest; /* so its partitions are not this host's (G3) */
 };
 
 /* Other files only read it. */
@@ -164,12 +173,28 @@ struct upstream {
   uint64_t term;       /* of the last server */
   struct stat checked; /* the control socket of the last server that had this UUID */
   bool is_new;         /* that server has not shown yet that it has the samples */
-  bool is_refused;     /* at the last attempt the server had no copy of the snapshot */
+  bool is_refused;     /* after the last attempt, the requests that wait have to fail */
   char *problem;       /* the last one that was printed; NULL while the server answers */
+
+  /* For a guest's device. */
+  int fetcher;       /* a socket to that process; -1 if there is none */
+  bool is_incoming;  /* no write has succeeded yet (G2) */
+  bool has_asked;    /* the fetcher has yet to answer */
+  bool is_published; /* until then, requests fail */
+  bool has_fetched;  /* there has been a connection */
 };
 
-/* Asks the server about the volume.  UPSTREAM is all zero, and lives until the process ends. */
-extern void upstream_init (struct upstream *upstream, const struct mirror *mirror);
+/* Asks the server about the volume, or for DEVICE_INCOMING the machines.  UPSTREAM is all zero, and
+ * lives until the process ends.
+ */
+extern void upstream_init (struct upstream *upstream, const struct mirror *mirror,
+                           enum device_use use, int fetcher);
+
+/* True if that range could be read into DATA without fetching the server (G3). */
+extern bool upstream_look (struct upstream *upstream, void *data, uint32_t count, uint64_t offset);
+
+/* To be called before the client hears that a write has succeeded. */
+extern void upstream_note_write (struct upstream *upstream);
 
 /* Returns a new connection; or, after a pause, NULL.  It prints when the server goes and returns,
  * and ends the process if the run of the volume has ended, or a new server lacks the SAMPLES (D1).
@@ -233,6 +258,9 @@ extern const struct block_driver kernel_driver, loop_driver;
 
 /* The driver of the last device in A; NULL if that is a file, or has gone. */
 extern const struct block_driver *block_find (const char *name, const struct attachment *a);
+
+/* The bytes of that device, by sysfs; UINT64_MAX if block_find finds none. */
+extern uint64_t block_size_of (const char *name, const struct attachment *a);
 
 /* Enlarges that device to SIZE.  Returns an error number; or 0, also if the device has gone. */
 extern int block_grow (const char *name, const struct attachment *a, uint64_t size);

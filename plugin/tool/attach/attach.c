@@ -24,6 +24,7 @@
 #include "control/attachment.h"
 #include "tool/attach/attach-private.h"
 #include "tool/attach/attach.h"
+#include "tool/attach/guest.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/options.h"
@@ -38,6 +39,7 @@
 
 static void refuse_if_in_use (const struct mirror *mirror);
 static void stop_supervisor (const struct mirror *mirror, bool by_force);
+static void disable_at_boot (const struct mirror *mirror);
 
 static int64_t
 in_seconds (unsigned int seconds)
@@ -67,6 +69,15 @@ char *
 attach_find_device (const struct mirror *mirror)
 {
   return is_attached (mirror) ? attach_link (mirror) : NULL;
+}
+
+bool
+attach_is_for_guest (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (mirror, &a);
+  return a.is_for_guest;
 }
 
 /*----------------------------------------------------------------------
@@ -215,10 +226,11 @@ open_messages (const struct mirror *mirror)
 }
 
 static void
-start_in_background (const struct mirror *mirror)
+start_in_background (const struct mirror *mirror, enum device_use use)
 {
   g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
-  const char *const argv[] = { self ?: "dmioctl", "attach", "--foreground", mirror->name, NULL };
+  const char *const argv[] = { self ?: "dmioctl", "attach",          "--foreground",
+                               mirror->name,      DEVICE_FLAG (use), NULL };
   /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
   const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
   const int messages = open_messages (mirror);
@@ -258,8 +270,26 @@ check_snapshot (const struct mirror *mirror)
     g_free (attach_require_export (mirror, status));
 }
 
+/* Neither a guest's device nor its server starts at a boot (G5). */
 static void
-start_supervisor (const struct mirror *mirror)
+prepare_volume (const struct mirror *mirror, enum device_use use)
+{
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  if (use == DEVICE_INCOMING)
+    guest_check_incoming (&g, mirror);
+  else
+    (use == DEVICE_GUEST ? guest_start : start_server) (mirror);
+  if (use != DEVICE_PLAIN) {
+    disable_at_boot (mirror);
+    service_follow_guest (mirror);
+  }
+  if (attach_snapshot_name (mirror) != NULL)
+    check_snapshot (mirror);
+}
+
+static void
+start_supervisor (const struct mirror *mirror, enum device_use use)
 {
   if (attach_has_processes (mirror))
     die ("the device of %s is being made, or it ends when it is no longer in use; try again then",
@@ -267,17 +297,15 @@ start_supervisor (const struct mirror *mirror)
   attach_clean_up (mirror);
   attach_refuse_if_failed_in_use (mirror);
   await_end_of_unit (mirror);
-  start_server (mirror);
-  if (attach_snapshot_name (mirror) != NULL)
-    check_snapshot (mirror);
-  if (has_unit (mirror)) {
+  prepare_volume (mirror, use);
+  if (has_unit (mirror) && use == DEVICE_PLAIN) {
     systemctl_succeeds ("reset-failed", mirror); /* fails unless it is loaded */
     systemctl ("start", mirror);
   }
   else if (mirrors_use_systemd ())
-    attach_start_snapshot_unit (mirror);
+    attach_start_transient_unit (mirror, use);
   else
-    start_in_background (mirror);
+    start_in_background (mirror, use);
 }
 
 /* The server knows of a failure before an idle device does. */
@@ -359,26 +387,71 @@ remove_scheduler (const struct mirror *mirror)
     kernel_remove_scheduler (a.device);
 }
 
+/* True if the guest's device here has the run of the volume, and so has the server here. */
+static bool
+is_current_guest (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (mirror, &a);
+  return status != NULL && attachment_serves_guest (&a) && !a.is_incoming &&
+         g_strcmp0 (value_get_string (status, "run_id"), a.run_id) == 0;
+}
+
+/* A device that an earlier guest or migration has left is replaced.  It would let a guest start
+ * here while that runs elsewhere.
+ */
+static void
+review_for_guest (const struct mirror *mirror, enum device_use use)
+{
+  if (is_attached (mirror) && !attach_is_for_guest (mirror))
+    die ("%s is attached, but not for a guest; use 'dmioctl detach %s' first", mirror->name,
+         mirror->name);
+  if (!attach_is_for_guest (mirror) || (use == DEVICE_GUEST && is_current_guest (mirror)))
+    return;
+  refuse_if_in_use (mirror);
+  stop_supervisor (mirror, false);
+  if (use == DEVICE_GUEST)
+    service_stop (mirror);
+}
+
+static enum device_use
+wanted_use (void)
+{
+  return options.incoming ? DEVICE_INCOMING : options.guest ? DEVICE_GUEST : DEVICE_PLAIN;
+}
+
 void
 command_attach (char **arguments)
 {
-  attach_refuse_if_elsewhere (arguments[0]);
+  const enum device_use use = wanted_use ();
 
-  g_autoptr (Mirror) mirror = attach_choose (arguments[0]);
+  if (use == DEVICE_PLAIN)
+    attach_refuse_if_elsewhere (arguments[0]);
+
+  g_autoptr (Mirror) mirror = (use == DEVICE_PLAIN ? attach_choose : guest_choose) (arguments[0]);
   g_autofree char *link = attach_link (mirror);
 
   if (options.foreground) {
-    supervisor_run (mirror);
+    supervisor_run (mirror, use);
     return;
   }
+  if (use != DEVICE_PLAIN)
+    review_for_guest (mirror, use);
   if (is_returning (mirror))
     await_return (mirror);
-  if (is_attached (mirror))
+  if (is_attached (mirror) && !attach_is_for_guest (mirror))
     review_device (mirror);
   if (!is_attached (mirror))
-    start_supervisor (mirror);
+    start_supervisor (mirror, use);
   remove_scheduler (mirror);
-  if (has_unit (mirror))
+  if (attach_is_for_guest (mirror)) {
+    if (use == DEVICE_PLAIN)
+      note ("it is a guest's device; use 'dmioctl detach %s' first to get one for this host",
+            mirror->name);
+  }
+  else if (has_unit (mirror))
     systemctl ("enable", mirror);
   else if (geteuid () == 0 && attach_snapshot_name (mirror) != NULL)
     note ("it is read-only; mount ext4 with '-o ro,norecovery', and XFS with ',nouuid' too");
@@ -526,7 +599,9 @@ stop_supervisor (const struct mirror *mirror, bool by_force)
   g_autofree char *link = attach_link (mirror), *device = realpath (link, NULL);
   const int64_t end = in_seconds (SUPERVISOR_SECONDS);
   const pid_t pid = attach_find_supervisor (mirror, NULL);
+  AUTO_ATTACHMENT a;
 
+  attach_state_read (mirror, &a);
   send_signal (pid, SIGTERM);
   send_signal (pid, SIGCONT);
   if (by_force)
@@ -546,6 +621,8 @@ stop_supervisor (const struct mirror *mirror, bool by_force)
            "goes away after that, or with 'dmioctl detach --force %s'",
            mirror->name, mirror->name, mirror->name);
   forget_device (mirror);
+  if (a.is_for_guest && a.run_id != NULL)
+    guest_end (mirror, a.run_id);
   await_end_of_unit (mirror);
 }
 

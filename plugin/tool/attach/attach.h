@@ -12,9 +12,14 @@
 
 extern void command_attach (char **arguments);
 extern void command_detach (char **arguments);
+/* libvirt.c */
+extern void command_libvirt_hook (char **arguments);
 
 /* Returns /dev/dmio/NAME, or a user's file, to be freed with g_free; NULL if it is not attached. */
 extern char *attach_find_device (const struct mirror *mirror);
+
+/* Whether it was attached with --guest, and has not been detached; it may have failed. */
+extern bool attach_is_for_guest (const struct mirror *mirror);
 
 /* Whether the device exists, or is being made or ended. */
 extern bool attach_has_processes (const struct mirror *mirror);

@@ -113,6 +113,17 @@ open_own_device (const char *name, const struct attachment *a)
   return is_own ? fd : -1;
 }
 
+uint64_t
+block_size_of (const char *name, const struct attachment *a)
+{
+  g_autofree char *path = block_find (name, a) != NULL ? sysfs_path (a->last_device, "size") : NULL;
+  g_autofree char *text = NULL;
+
+  if (path == NULL || !g_file_get_contents (path, &text, NULL, NULL))
+    return UINT64_MAX;
+  return g_ascii_strtoull (text, NULL, 10) * 512;
+}
+
 int
 block_grow (const char *name, const struct attachment *a, uint64_t size)
 {

@@ -99,7 +99,8 @@ loop_make_device (const struct mirror *mirror, int file, const char *former,
     .fd = backing,
     .block_size = shape->sector_size,
     .info.lo_sizelimit = shape->size,
-    .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_PARTSCAN | LO_FLAGS_DIRECT_IO,
+    .info.lo_flags =
+      LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO | (shape->is_for_guest ? 0 : LO_FLAGS_PARTSCAN),
   };
   char *path = g_strdup (former);
   int fd = former != NULL ? configure_device (&config, former) : -1;

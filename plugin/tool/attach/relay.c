@@ -251,6 +251,8 @@ end_request (struct relay *relay, struct request *request, int error)
     end_flush (relay, request, error);
     return;
   }
+  if (error == 0 && request->type != NBD_CMD_READ)
+    upstream_note_write (relay->upstream);
   answer (relay, request, error);
   if (error != 0 && request->type != NBD_CMD_READ) {
     forget_samples_of (request, relay);
@@ -436,6 +438,24 @@ is_superseded (const GList *link)
     }
   } while (from > before && from < write->offset + write->count);
   return from >= write->offset + write->count;
+}
+
+/* True if the first request that waits could be answered without a server here. */
+static bool
+look (struct relay *relay)
+{
+  struct request *read = g_queue_peek_head (&relay->waiting);
+
+  if (read == NULL || read->type != NBD_CMD_READ)
+    return false;
+  begin_wait (relay);
+
+  const bool is_read = upstream_look (relay->upstream, read->data, read->count, read->offset);
+
+  end_wait (relay);
+  if (is_read)
+    end_request (relay, g_queue_pop_head (&relay->waiting), 0);
+  return is_read;
 }
 
 static void
@@ -627,7 +647,8 @@ step (struct relay *relay)
   if (relay->client->has_gone)
     fail_waiting (relay);
   meet_deadline (relay);
-  if (relay->nbd == NULL && (relay->waiting.length > 0 || relay->unflushed.length > 0))
+  if (relay->nbd == NULL && (relay->waiting.length > 0 || relay->unflushed.length > 0) &&
+      !look (relay))
     connect_and_rewrite (relay);
   while (is_usable (relay) && relay->waiting.length > 0 && send_next (relay))
     continue;

@@ -9,7 +9,6 @@
 #include <config.h>
 
 #include <string.h>
-#include <unistd.h>
 
 #include "backup/catalog.h"
 #include "tool/attach/attach-private.h"
@@ -143,43 +142,4 @@ attach_require_export (const struct mirror *mirror, GVariant *status)
   if (export == NULL)
     die ("there is no complete snapshot %s; see 'dmioctl snapshot list'", mirror->name);
   return export;
-}
-
-/* A template cannot order itself after the server, whose name is only a part of its instance.
- * Without default dependencies, the unit ends while its file system is unmounted, and not before.
- */
-void
-attach_start_snapshot_unit (const struct mirror *mirror)
-{
-  g_autoptr (Mirror) origin = attach_origin (mirror);
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
-  g_autofree char *unit = g_strdup_printf ("dmio-attach-snapshot-%d.service", (int)getpid ());
-  g_autofree char *after = g_strdup_printf ("-pAfter=dmio@%s.service", origin->name);
-  g_autofree char *end =
-    g_strdup_printf ("-pExecStopPost=-%s detach --if-dead %s", self ?: "dmioctl", mirror->name);
-  const char *const argv[] = { "systemd-run",
-                               "--quiet",
-                               "--collect",
-                               "--unit",
-                               unit,
-                               after,
-                               end,
-                               "-pType=notify",
-                               "-pDefaultDependencies=no",
-                               "-pConflicts=umount.target",
-                               "-pBefore=umount.target",
-                               "-pKillMode=mixed",
-                               self ?: "dmioctl",
-                               "attach",
-                               "--foreground",
-                               mirror->name,
-                               NULL };
-  g_autoptr (GError) error = NULL;
-  int status;
-
-  if (!g_spawn_sync (NULL, (char **)argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, NULL,
-                     &status, &error))
-    die ("%s", error->message);
-  if (status != 0)
-    die ("%s is not attached; see 'journalctl -u %s'", mirror->name, unit);
 }

@@ -6,9 +6,9 @@
 /* The processes behind an attached device.
  *
  * The supervisor makes the device, and takes it away.  Its child, the relay, serves it.  A guard
- * takes the place of a supervisor that was killed (clean-up.c).
- * None of them keeps the device open: only its last close writes back and drops its cache (D3).
- * So 'umount -d' can end a loop device, and the supervisor then sets it up again.
+ * takes the place of a supervisor that was killed (clean-up.c).  A guest's device also has a
+ * fetcher. None of them keeps the device open: only its last close writes back and drops its cache
+ * (D3). So 'umount -d' can end a loop device, and the supervisor then sets it up again.
  */
 
 #include <config.h>
@@ -29,6 +29,7 @@
 
 #include "control/attachment.h"
 #include "tool/attach/attach-private.h"
+#include "tool/attach/fetcher.h"
 #include "tool/service/daemon.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
@@ -44,6 +45,7 @@ enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 struct supervisor {
   const struct mirror *mirror;
   enum way way;
+  enum device_use use;
   char *path;         /* of the device or file */
   pid_t relay, guard; /* 0: there is none */
   int socket;         /* to the relay, also for the kernel's client; it hangs up with the device */
@@ -55,6 +57,10 @@ struct supervisor {
   /* For a loop device; else -1. */
   int file;   /* see mount_hold_file */
   int events; /* see sysfs_listen */
+
+  /* For a guest's device; else 0 and -1. */
+  pid_t fetcher;
+  int relay_end, fetcher_end; /* of the socket between these two, until they are handed on */
 };
 
 /*----------------------------------------------------------------------
@@ -129,12 +135,14 @@ mount_file (const struct upstream *upstream, enum way way, int socket)
 
 /* The supervisor reads the shape of the volume from the socket before the device gets that. */
 static bool
-serve (const struct mirror *mirror, enum way way, int socket)
+serve (const struct supervisor *s, int socket)
 {
   static struct upstream upstream;
+  const struct mirror *mirror = s->mirror;
+  const enum way way = s->way;
 
   attach_state_begin (mirror);
-  upstream_init (&upstream, mirror);
+  upstream_init (&upstream, mirror, s->use, s->relay_end);
   send_all (socket, &upstream.shape, sizeof upstream.shape);
 
   struct client *client =
@@ -148,8 +156,15 @@ serve (const struct mirror *mirror, enum way way, int socket)
   return is_flushed;
 }
 
-static pid_t
-start_relay (const struct mirror *mirror, enum way way, int *socket)
+static void
+close_if_open (int *fd)
+{
+  if (*fd != -1)
+    close (g_steal_fd (fd));
+}
+
+static void
+start_relay (struct supervisor *s)
 {
   int pair[2];
   pid_t pid;
@@ -159,11 +174,13 @@ start_relay (const struct mirror *mirror, enum way way, int *socket)
   attach_widen_socket (pair[pid == 0]);
   if (pid == 0) {
     close (pair[0]);
-    exit (serve (mirror, way, pair[1]) ? EXIT_SUCCESS : EXIT_FAILURE);
+    close_if_open (&s->fetcher_end);
+    exit (serve (s, pair[1]) ? EXIT_SUCCESS : EXIT_FAILURE);
   }
   close (pair[1]);
-  *socket = pair[0];
-  return pid;
+  close_if_open (&s->relay_end);
+  s->socket = pair[0];
+  s->relay = pid;
 }
 
 /*----------------------------------------------------------------------
@@ -256,6 +273,9 @@ notify_udev (const struct supervisor *s, const char *action)
 static void
 publish_device (struct supervisor *s)
 {
+  if (s->fetcher_end != -1)
+    send_all (s->fetcher_end, &(char){ FETCH_PUBLISHED }, 1);
+  close_if_open (&s->fetcher_end);
   attachment_clear (&s->made);
   attach_state_read (s->mirror, &s->made);
   attach_make_link (s->mirror, s->path);
@@ -325,6 +345,15 @@ await_signal (struct supervisor *s)
   }
 }
 
+static void
+end_child (pid_t child)
+{
+  if (child != 0) {
+    kill (child, SIGKILL);
+    waitpid (child, NULL, 0);
+  }
+}
+
 /* Returns the status of the relay. */
 static int
 end_device (struct supervisor *s, bool is_asked)
@@ -332,17 +361,14 @@ end_device (struct supervisor *s, bool is_asked)
   const struct attachment *a = &s->made;
   int status = 0;
 
-  if (s->file != -1)
-    close (g_steal_fd (&s->file));
+  close_if_open (&s->file);
   attach_remove_files (s->mirror);
   (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
   waitpid (s->relay, &status, 0);
   block_disconnect (s->mirror->name, a);
   notify_udev (s, "change");
-  if (s->guard != 0) {
-    kill (s->guard, SIGKILL);
-    waitpid (s->guard, NULL, 0);
-  }
+  end_child (s->fetcher);
+  end_child (s->guard);
   return status;
 }
 
@@ -379,18 +405,26 @@ protect_processes (struct supervisor *s)
 }
 
 void
-supervisor_run (const struct mirror *mirror)
+supervisor_run (const struct mirror *mirror, enum device_use use)
 {
   static struct supervisor s;
 
-  s = (struct supervisor){ .mirror = mirror, .way = choose_way (), .file = -1, .events = -1 };
+  s = (struct supervisor){ .mirror = mirror,
+                           .way = choose_way (),
+                           .use = use,
+                           .file = -1,
+                           .events = -1,
+                           .relay_end = -1,
+                           .fetcher_end = -1 };
   attach_clean_up_all ();
   attach_lock (mirror);
   attach_refuse_if_failed_in_use (mirror);
   attach_remove_files (mirror);
   attach_forget (mirror);
   protect_processes (&s);
-  s.relay = start_relay (mirror, s.way, &s.socket);
+  if (use != DEVICE_PLAIN)
+    s.fetcher = fetcher_start (mirror, &s.relay_end, &s.fetcher_end);
+  start_relay (&s);
   make_device (&s);
   publish_device (&s);
   notify_systemd ("READY=1");

@@ -11,16 +11,24 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <linux/nbd.h>
 
 #include "control/attachment.h"
+#include "dm-log/record.h"
 #include "tool/attach/attach-private.h"
+#include "tool/attach/fetcher.h"
+#include "tool/attach/guest.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "tool/rpc-client.h"
 
 #define RETRY_USEC (G_USEC_PER_SEC / 5)
-#define FLAG_SEND_WRITE_ZEROES (1 << 6) /* only in the headers of Linux 6.12 and later */
+#define FETCH_RETRY_USEC (G_USEC_PER_SEC / 200) /* a guest is waiting */
+#define FLAG_SEND_WRITE_ZEROES (1 << 6)         /* only in the headers of Linux 6.12 and later */
+#define WRITE_FLAGS                                                                                \
+  (NBD_FLAG_SEND_FLUSH | NBD_FLAG_SEND_FUA | NBD_FLAG_SEND_TRIM | FLAG_SEND_WRITE_ZEROES)
 
 void
 upstream_say (const struct upstream *upstream, const char *message)
@@ -71,29 +79,24 @@ open_export (const struct upstream *upstream, struct export_shape *shape, char *
     .sector_size = MAX (nbd_get_block_size (nbd, LIBNBD_SIZE_MINIMUM), 512),
     .flags = NBD_FLAG_HAS_FLAGS,
   };
-  if (nbd_is_read_only (nbd) == 1)
-    shape->flags |= NBD_FLAG_READ_ONLY;
-  else
-    shape->flags |=
-      NBD_FLAG_SEND_FLUSH | NBD_FLAG_SEND_FUA | NBD_FLAG_SEND_TRIM | FLAG_SEND_WRITE_ZEROES;
+  shape->flags |= nbd_is_read_only (nbd) == 1 ? NBD_FLAG_READ_ONLY : WRITE_FLAGS;
   return nbd;
 }
 
-void
-upstream_init (struct upstream *upstream, const struct mirror *mirror)
+static void
+init_by_server (struct upstream *upstream)
 {
+  const struct mirror *mirror = upstream->mirror;
   g_autoptr (GVariant) status = NULL;
   g_autofree char *error = NULL;
   g_autoptr (Mirror) origin = attach_origin (mirror);
   struct nbd_handle *nbd;
 
-  upstream->mirror = mirror;
   /* The status comes first: a connection to the NBD socket makes systemd retry a refused start. */
   stat (mirror->control, &upstream->checked);
   status = try_to_call_mirror (mirror, "status", no_params (), &error);
   if (status == NULL)
     die ("%s does not run; see 'dmioctl start %s' (%s)", origin->name, origin->name, error);
-  upstream->is_shared = mirror_is_shared (mirror);
   upstream->uuid = g_strdup (value_get_string (status, "uuid") ?: "");
   if (attach_snapshot_name (mirror) != NULL)
     upstream->export = attach_require_export (mirror, status);
@@ -103,6 +106,44 @@ upstream_init (struct upstream *upstream, const struct mirror *mirror)
     die ("%s", error);
   nbd_shutdown (nbd, 0);
   nbd_close (nbd);
+}
+
+static void
+init_by_machines (struct upstream *upstream)
+{
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  guest_check_incoming (&g, upstream->mirror);
+
+  const struct log_description *log = g.v->log;
+
+  upstream->uuid = g_strdup (log->uuid);
+  upstream->term = log->term.number;
+  upstream->run_id = guest_make_id (log->sequence);
+  attach_state_add (upstream->mirror, ATTACHMENT_RUN, upstream->run_id);
+  upstream->shape = (struct export_shape){
+    .size = log->volume * DM_IO_SECTOR_SIZE,
+    .sector_size = record_number (log->record, RECORD_SECTOR_SIZE, DM_IO_SECTOR_SIZE),
+    .flags = NBD_FLAG_HAS_FLAGS | WRITE_FLAGS,
+  };
+}
+
+void
+upstream_init (struct upstream *upstream, const struct mirror *mirror, enum device_use use,
+               int fetcher)
+{
+  upstream->mirror = mirror;
+  upstream->is_shared = mirror_is_shared (mirror);
+  upstream->fetcher = fetcher;
+  upstream->is_incoming = use == DEVICE_INCOMING;
+  upstream->is_published = use == DEVICE_PLAIN;
+  if (use != DEVICE_PLAIN)
+    attach_state_add (mirror, ATTACHMENT_GUEST,
+                      upstream->is_incoming ? ATTACHMENT_INCOMING : ATTACHMENT_SETTLED);
+  if (use == DEVICE_GUEST)
+    guest_begin_run (mirror);
+  (upstream->is_incoming ? init_by_machines : init_by_server) (upstream);
+  upstream->shape.is_for_guest = use != DEVICE_PLAIN;
 }
 
 static bool
@@ -237,8 +278,81 @@ report_problem (struct upstream *upstream, const char *problem)
   upstream->problem = g_strdup (problem);
 }
 
-struct nbd_handle *
-upstream_connect (struct upstream *upstream, const struct samples *samples)
+/*----------------------------------------------------------------------
+ * A guest's device
+ */
+
+static void
+hear_fetcher (struct upstream *upstream)
+{
+  ssize_t count = -1;
+  char message;
+
+  while (upstream->fetcher != -1 &&
+         (count = recv (upstream->fetcher, &message, sizeof message, MSG_DONTWAIT)) > 0)
+    if (message == FETCH_REFUSED)
+      fail_for_good (upstream);
+    else if (message == FETCH_PUBLISHED)
+      upstream->is_published = true;
+    else
+      upstream->has_asked = false;
+  if (count == 0 || (upstream->fetcher != -1 && errno == ECONNRESET)) {
+    close (g_steal_fd (&upstream->fetcher));
+    upstream_say (upstream,
+                  "a process of it has ended, so only 'dmioctl start' fetches its server");
+  }
+}
+
+/* False while this host has no server.  A connection would then make systemd start one out of turn.
+ */
+static bool
+has_fetched_server (struct upstream *upstream)
+{
+  const char message = FETCH_WANTED;
+
+  if (upstream->fetcher == -1 || !rpc_client_is_stopped (upstream->mirror))
+    return true;
+  if (!upstream->has_asked)
+    upstream->has_asked = send (upstream->fetcher, &message, sizeof message, MSG_NOSIGNAL) > 0;
+  return false;
+}
+
+bool
+upstream_look (struct upstream *upstream, void *data, uint32_t count, uint64_t offset)
+{
+  g_autofree char *error = NULL;
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+  size_t length = 0;
+
+  hear_fetcher (upstream);
+  if (!upstream->is_incoming || upstream->has_fetched || upstream->has_asked ||
+      !upstream->is_published || offset + count > GUEST_LOOK_BYTES ||
+      !rpc_client_is_stopped (upstream->mirror) || !guest_volume_ask (&g, upstream->mirror, &error))
+    return false;
+
+  g_autoptr (GVariant) answer = guest_volume_call (&g, "guest_look", upstream->run_id, &error);
+  g_autofree guchar *block = g_base64_decode (value_get_string (answer, "data") ?: "", &length);
+
+  if (offset + count > length)
+    return false;
+  memcpy (data, block + offset, count);
+  return true;
+}
+
+void
+upstream_note_write (struct upstream *upstream)
+{
+  if (upstream->is_incoming)
+    attach_state_add (upstream->mirror, ATTACHMENT_GUEST, ATTACHMENT_SETTLED);
+  upstream->is_incoming = false;
+}
+
+/*----------------------------------------------------------------------
+ * Connections
+ */
+
+static struct nbd_handle *
+connect_and_check (struct upstream *upstream, const struct samples *samples)
 {
   g_autofree char *error = NULL;
   g_autofree char *unanswered = NULL;
@@ -257,9 +371,25 @@ upstream_connect (struct upstream *upstream, const struct samples *samples)
     g_clear_pointer (&nbd, nbd_close);
   }
   if (nbd != NULL)
-    upstream->shape.size = shape.size; /* the device may follow at any moment */
-  report_problem (upstream, error);
-  if (nbd == NULL)
-    g_usleep (RETRY_USEC);
+    upstream->shape.size = shape.size;       /* the device may follow at any moment */
+  if (error == NULL || !upstream->has_asked) /* the fetcher reports a start that fails */
+    report_problem (upstream, error);
+  return nbd;
+}
+
+struct nbd_handle *
+upstream_connect (struct upstream *upstream, const struct samples *samples)
+{
+  hear_fetcher (upstream);
+  upstream->is_refused = !upstream->is_published; /* the kernel looks for partitions (G3) */
+  if (upstream->is_refused)
+    return NULL;
+
+  struct nbd_handle *nbd =
+    has_fetched_server (upstream) ? connect_and_check (upstream, samples) : NULL;
+
+  upstream->has_fetched |= nbd != NULL;
+  if (nbd == NULL && !upstream->is_refused)
+    g_usleep (upstream->has_asked ? FETCH_RETRY_USEC : RETRY_USEC);
   return nbd;
 }

@@ -12,11 +12,13 @@
 
 #include "block-device/nbd/nbd-uri.h"
 #include "config/tag.h"
+#include "tool/attach/attach.h"
 #include "tool/backup/schedule-file.h"
 #include "tool/backup/tell.h"
 #include "tool/die.h"
 #include "tool/names.h"
 #include "tool/options.h"
+#include "tool/rpc-client.h"
 #include "tool/tool-private.h"
 
 struct kind {
@@ -186,11 +188,22 @@ run (const struct kind *kind, const struct mirror *mirror)
   die ("dmioctl cannot be run: %m");
 }
 
+/* The timer of the host that has the server does the work. */
+static bool
+has_guest_elsewhere (const struct mirror *mirror)
+{
+  return attach_is_for_guest (mirror) && rpc_client_is_stopped (mirror);
+}
+
 static void
 run_or_report (const struct kind *kind, const char *name)
 {
   g_autoptr (Mirror) mirror = mirror_new (name);
 
+  if (has_guest_elsewhere (mirror)) {
+    note ("the guest of mirror '%s' is moving, and this host has no server; nothing is done", name);
+    return;
+  }
   if (options.result == NULL)
     run (kind, mirror);
   if (strcmp (options.result, "success") != 0 && strcmp (options.result, "exec-condition") != 0 &&

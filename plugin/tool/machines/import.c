@@ -6,8 +6,10 @@
 #include <config.h>
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
@@ -18,6 +20,8 @@
 #include "host/former.h"
 #include "host/parameters.h"
 #include "host/unseen.h"
+#include "offline/offline.h"
+#include "tool/die.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/import.h"
@@ -26,7 +30,6 @@
 #include "tool/options.h"
 #include "tool/rpc-client.h"
 #include "tool/service/service.h"
-#include "tool/task.h"
 
 static bool
 is_backup (const struct survey_replica *r)
@@ -126,6 +129,19 @@ import_volume (const struct inventory *all, const struct inventory_volume *v)
   parameters_add_specs (all, v, r.legs, r.logs);
   register_write (mirror, &r);
   return "is known here now";
+}
+
+void
+machines_import_volume (const struct inventory *all, const struct inventory_volume *v)
+{
+  const int lock = known_lock ();
+
+  if (record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN))
+    die ("'%s' is incomplete, as 'dmioctl create' has not finished; run that command again",
+         v->name);
+  if (import_volume (all, v) == NULL)
+    exit (EXIT_FAILURE);
+  close (lock);
 }
 
 /* Adds the names to LIST. */

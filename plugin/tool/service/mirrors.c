@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "control/attachment.h"
 #include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "offline/offline.h"
@@ -100,7 +101,8 @@ serve (const struct mirror *mirror, enum takeover takeover)
 
   const bool has_started = service_start_or_follow (mirror, takeover, follow_machines);
 
-  if (mirror_is_shared (mirror) && mirrors_use_systemd ()) /* its host is where it was started */
+  /* Its host is where it was started, or where its guest is. */
+  if (mirror_is_shared (mirror) && mirrors_use_systemd () && !attach_is_for_guest (mirror))
     service_enable (mirror);
 
   g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
@@ -185,10 +187,26 @@ command_restart (char **arguments)
   owner_keep (mirror, owner); /* a server of an earlier release could not */
 }
 
+/* A guest's device goes before the lock is taken, since its last writes may need a start. */
+static struct mirror *
+choose_and_lock_to_end (const char *argument)
+{
+  g_autoptr (Mirror) mirror = mirror_choose (argument);
+
+  if (attach_is_for_guest (mirror)) {
+    attach_refuse_if_in_use (mirror);
+    clients_confirm_cut (mirror);
+    options.yes = TRUE;
+    attach_suspend (mirror);
+    attachment_note_move (mirror->control);
+  }
+  return choose_and_lock (argument);
+}
+
 void
 command_stop (char **arguments)
 {
-  g_autoptr (Mirror) mirror = choose_and_lock (arguments[0]);
+  g_autoptr (Mirror) mirror = choose_and_lock_to_end (arguments[0]);
 
   attach_refuse_if_in_use (mirror);
   clients_confirm_cut (mirror);
@@ -212,7 +230,7 @@ command_destroy (char **arguments)
     delete_volume (mirror);
     return;
   }
-  mirror = choose_and_lock (arguments[0]);
+  mirror = choose_and_lock_to_end (arguments[0]);
   const bool is_shared = mirror_is_shared (mirror);
   attach_refuse_if_in_use (mirror);
   clients_confirm_cut (mirror);

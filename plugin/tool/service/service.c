@@ -415,6 +415,20 @@ service_disable (const struct mirror *mirror)
   systemctl ("reset-failed", mirror, SOCKET | SERVICE, NULL);
 }
 
+/* The timer runs without being enabled, and does nothing while this host has no server. */
+void
+service_follow_guest (const struct mirror *mirror)
+{
+  g_autofree char *error = NULL;
+
+  if (!mirrors_use_systemd ())
+    return;
+  if (systemctl ("is-enabled", mirror, SOCKET | SERVICE, NULL))
+    service_disable (mirror);
+  if (!systemctl ("start", mirror, TIMER, &error))
+    note ("%s", error);
+}
+
 static void
 end_timer (const struct mirror *mirror, enum unit timer)
 {

@@ -34,7 +34,9 @@ extern bool service_stop (const struct mirror *mirror);
  */
 extern void service_enable (const struct mirror *mirror);
 extern void service_disable (const struct mirror *mirror);
-/* The same for the timer of its backup, which the user has enabled. */
+/* For a guest's device: have the mirror scrubbed, but not started at a boot. */
+extern void service_follow_guest (const struct mirror *mirror);
+/* As service_disable, for the timer of its backup, which the user has enabled. */
 extern void service_end_backups (const struct mirror *mirror);
 
 /* Returns to whom the socket has been given, as a value of owner=, to be freed with g_free; NULL if

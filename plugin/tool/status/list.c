@@ -19,6 +19,7 @@
 #include "tool/machines/known.h"
 #include "tool/machines/this-host.h"
 #include "tool/options.h"
+#include "tool/status/guests.h"
 #include "tool/status/overview.h"
 #include "tool/status/status-private.h"
 #include "tool/tool-private.h"
@@ -50,19 +51,31 @@ uri_of (const struct overview_row *row)
   return row->answer != NULL ? mirror_uri (row->answer->mirror) : g_strdup ("-");
 }
 
+static char *
+guest_of (const struct overview_row *row)
+{
+  AUTO_GUEST_HOSTS hosts = guest_hosts_of_row (row);
+
+  return guest_hosts_describe (&hosts);
+}
+
 static void
 print_machine_columns (const struct overview_row *row)
 {
   const bool is_known = row->volume != NULL;
+  g_autofree char *guest = guest_of (row);
 
-  printf ("  %-9s  %-7s  %s", row->is_on_machines ? overview_served_name (row->served) : "-",
+  printf ("  %-9s  %-7s  %-*s", row->is_on_machines ? overview_served_name (row->served) : "-",
           !is_known                            ? "-" :
           !row->is_whole                       ? "lacking" :
           resync_has_lost_blocks (row->volume) ? "damaged" :
                                                  "whole",
+          guest != NULL ? (int)strlen ("TAKEOVER") : 0,
           !is_known          ? "-" :
           row->can_take_over ? "yes" :
                                "no");
+  if (guest != NULL)
+    printf ("  %s", guest);
 }
 
 /* Without machines, URI_WIDTH is 0. */
@@ -94,15 +107,18 @@ static void
 print_table (const struct overview *o)
 {
   size_t width = strlen ("NAME"), uri_width = o->all != NULL ? strlen ("URI") : 0;
+  bool has_guests = false;
 
   for (unsigned int i = 0; i < o->rows->len; i++) {
-    g_autofree char *uri = uri_of (OVERVIEW_ROW (o, i));
+    g_autofree char *uri = uri_of (OVERVIEW_ROW (o, i)), *guest = guest_of (OVERVIEW_ROW (o, i));
 
+    has_guests |= o->all != NULL && guest != NULL;
     width = MAX (width, strlen (OVERVIEW_ROW (o, i)->name));
     uri_width = o->all != NULL ? MAX (uri_width, strlen (uri)) : 0;
   }
-  printf ("%-*s  STATE    HEALTH        SIZE  IN SYNC  %-*s%s\n", (int)width, "NAME",
-          (int)uri_width, "URI", o->all != NULL ? "  SERVED     COPIES   TAKEOVER" : "");
+  printf ("%-*s  STATE    HEALTH        SIZE  IN SYNC  %-*s%s%s\n", (int)width, "NAME",
+          (int)uri_width, "URI", o->all != NULL ? "  SERVED     COPIES   TAKEOVER" : "",
+          has_guests ? "  GUEST" : "");
   for (unsigned int i = 0; i < o->rows->len; i++)
     print_row (OVERVIEW_ROW (o, i), (int)width, (int)uri_width);
 }
@@ -130,6 +146,7 @@ static GVariant *
 describe (const struct overview_row *row)
 {
   GVariantBuilder object = MESSAGE_OBJECT;
+  AUTO_GUEST_HOSTS guest = guest_hosts_of_row (row);
 
   message_put (&object, "name", message_string (row->name));
   message_put (&object, "state", message_string (state_of (row->answer)));
@@ -149,6 +166,10 @@ describe (const struct overview_row *row)
       message_put (&object, "damaged", g_variant_new_boolean (true));
     message_put (&object, "takeover", g_variant_new_boolean (row->can_take_over));
   }
+  if (guest.host != NULL)
+    message_put (&object, "guest", message_string (guest.host));
+  if (guest.incoming != NULL)
+    message_put (&object, "incoming", message_string (guest.incoming));
   return g_variant_builder_end (&object);
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/escape.h"
 #include "control/attachment.h"
+#include "tool/status/guests.h"
 #include "tool/status/status-private.h"
 #include "tool/status/clients.h"
 #include "tool/status/snapshots.h"
@@ -295,6 +296,15 @@ print_device (const struct report *r)
     print_mount (mounts->pdata[i]);
 }
 
+static void
+print_guest (const struct report *r)
+{
+  g_autofree char *text = status_describe_guest (r->status);
+
+  if (text != NULL)
+    print_field ("guest", COLOUR_NONE, "%s", text);
+}
+
 static char *
 describe_findings (GVariant *result)
 {
@@ -405,6 +415,7 @@ report_status (const char *name, GVariant *status)
   print_rebuild (status);
   print_spares (status);
   print_device (&r);
+  print_guest (&r);
   if (clients != NULL)
     print_field ("clients", COLOUR_NONE, "%s", clients);
   print_scrub (status);

@@ -25,6 +25,7 @@
 #include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/status/clients.h"
+#include "tool/status/guests.h"
 #include "tool/status/snapshots.h"
 #include "tool/status/overview.h"
 #include "tool/status/status-private.h"
@@ -55,6 +56,7 @@ print_status (GVariant *status)
   g_autoptr (GVariant) device = value_get_object (status, "device");
   g_autofree char *path = device != NULL ? value_get_line (device, "path") : NULL;
   g_autofree char *clients = clients_describe (status);
+  g_autofree char *guest = status_describe_guest (status);
   g_autofree char *snapshots = status_describe_snapshots (status);
 
   text_print_status (status);
@@ -64,6 +66,8 @@ print_status (GVariant *status)
     printf ("points: %s\n", snapshots);
   if (path != NULL)
     printf ("device: %s\n", path);
+  if (guest != NULL)
+    printf ("guest: %s\n", guest);
   if (clients != NULL)
     printf ("clients: %s\n", clients);
   status_print_health (status);
@@ -105,6 +109,13 @@ note_rebuild (const struct mirror *mirror, struct inventory **all)
     note ("rebuild of '%s': %s", mirror->name, text);
 }
 
+/* A guest's device fetches its server when it needs one. */
+static bool
+waits_for_server (const struct mirror *mirror)
+{
+  return attach_has_processes (mirror) && !attach_is_for_guest (mirror);
+}
+
 static void
 print_answer (const struct answer *answer)
 {
@@ -123,7 +134,7 @@ print_answer (const struct answer *answer)
     printf ("mirror %s\n", name);
     print_status (answer->result);
   }
-  if (!terminal_is_there () && answer->result == NULL && attach_has_processes (answer->mirror))
+  if (!terminal_is_there () && answer->result == NULL && waits_for_server (answer->mirror))
     printf ("requests to its device wait; 'dmioctl detach --force %s' lets them fail\n", name);
 }
 
@@ -276,7 +287,7 @@ check_row (struct findings *f, const struct overview_row *row)
     add_rescue (f, row);
   }
   else if (answer == NULL || (answer->is_stopped && row->served == SERVED_ELSEWHERE &&
-                              !attach_has_processes (answer->mirror)))
+                              !waits_for_server (answer->mirror)))
     check_volume (f, row);
   else
     add_finding (f, HEALTH_CRITICAL, "%s %s%s", row->name, answer->error,

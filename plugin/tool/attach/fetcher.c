@@ -1,0 +1,286 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* One thread answers the relay, and one watches the volume while this host has no server.  Either
+ * runs 'dmioctl start', which takes turns with other commands.  The main thread only waits for the
+ * relay's end, so no start delays a detach.
+ */
+
+#include <config.h>
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/io-thread.h"
+#include "tool/attach/attach-private.h"
+#include "tool/attach/fetcher.h"
+#include "tool/attach/guest-volume.h"
+#include "tool/die.h"
+#include "tool/dmioctl-value.h"
+#include "tool/rpc-client.h"
+
+#define WATCH_USEC G_USEC_PER_SEC
+/* The wait after a takeover is between this and twice as long (G5).  It doubles while fetches come
+ * in a row, so that two devices cannot keep each other from serving.
+ */
+#define TURN_USEC (G_USEC_PER_SEC / 10)
+#define MOST_DOUBLINGS 4
+#define ROW_USEC (INT64_C (5) * G_USEC_PER_SEC)
+
+struct fetcher {
+  const struct mirror *mirror;
+  char *program;
+  int socket;
+  uint64_t refused_size; /* that the device has not taken; only for the thread that watches */
+  int64_t served_at;     /* atomic: when this host was last seen to have a server; or 0 */
+  bool has_new_server;   /* atomic: nobody has looked yet for what the last fetch has interrupted */
+};
+
+static void
+prepare_child (void *unused)
+{
+  sigset_t none;
+
+  sigemptyset (&none);
+  sigprocmask (SIG_SETMASK, &none, NULL);
+  prctl (PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
+}
+
+/* The program says why it fails. */
+static bool
+run_program (const struct fetcher *f, const char *const *argv)
+{
+  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
+  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_STDOUT_TO_DEV_NULL;
+  g_autoptr (GError) error = NULL;
+  int status = -1;
+
+  if (!g_spawn_sync (NULL, (char **)argv, NULL, flags, prepare_child, NULL, NULL, NULL, &status,
+                     &error))
+    note ("device of %s: %s", f->mirror->name, error->message);
+  return status == 0;
+}
+
+/* The server finds the device by its state file. */
+static bool
+fetch (struct fetcher *f)
+{
+  if (!run_program (f, (const char *const[]){ f->program, "start", "--", f->mirror->name, NULL }))
+    return false;
+  __atomic_store_n (&f->served_at, g_get_monotonic_time (), __ATOMIC_RELAXED);
+  __atomic_store_n (&f->has_new_server, true, __ATOMIC_RELAXED);
+  return true;
+}
+
+static struct guest_device
+device_of (const struct attachment *a)
+{
+  return (struct guest_device){ a->run_id, a->is_incoming };
+}
+
+/*----------------------------------------------------------------------
+ * Requests of the relay
+ */
+
+/* The state is read first: a device that has settled since must not be judged by an older log. */
+static bool
+is_superseded (const struct fetcher *f)
+{
+  g_autofree char *error = NULL;
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (f->mirror, &a);
+
+  const struct guest_device device = device_of (&a);
+
+  return attachment_serves_guest (&a) && guest_volume_ask (&g, f->mirror, &error) &&
+         !guest_may_use (&device, g.run.id);
+}
+
+/* The time since this host has lost its server counts, as far as it is known. */
+static void
+await_turn (const struct fetcher *f, unsigned int doublings, bool has_failed)
+{
+  const int64_t now = g_get_monotonic_time ();
+  const int64_t served_at = __atomic_load_n (&f->served_at, __ATOMIC_RELAXED);
+  const int32_t least = TURN_USEC << doublings;
+
+  if (has_failed || (served_at != 0 && now - served_at < 2 * (int64_t)WATCH_USEC))
+    g_usleep (g_random_int_range (least, 2 * least));
+}
+
+static void *
+answer_relay (void *fetcher)
+{
+  struct fetcher *f = fetcher;
+  unsigned int doublings = 0;
+  int64_t ended_at = 0;
+  bool has_failed = false;
+  char message;
+
+  while (TEMP_FAILURE_RETRY (recv (f->socket, &message, sizeof message, 0)) > 0) {
+    const bool is_in_row = ended_at != 0 && g_get_monotonic_time () - ended_at < ROW_USEC;
+
+    doublings = is_in_row ? MIN (doublings + 1, MOST_DOUBLINGS) : 0;
+    await_turn (f, doublings, has_failed && is_in_row);
+    has_failed = !fetch (f);
+    message = has_failed && is_superseded (f) ? FETCH_REFUSED : FETCH_TRIED;
+    ended_at = g_get_monotonic_time ();
+    send (f->socket, &message, sizeof message, MSG_NOSIGNAL);
+  }
+  return NULL;
+}
+
+/*----------------------------------------------------------------------
+ * An idle device
+ */
+
+/* A volume without a server is not resynced or backed up, and would count as free (Q12).  But an
+ * incoming device leaves it to the source, as long as that may be alive.
+ */
+static bool
+should_have_server (const struct guest_volume *g, const char *id)
+{
+  if (strcmp (g->run.id, id) == 0)
+    return g->run.is_handed_over || !inventory_has_living_server (g->v);
+  return !inventory_has_living_server (g->v) && (g->run.has_ended || guest_volume_is_free (g));
+}
+
+/* A device that is superseded fails only with its next request: the source of a migration gets no
+ * more, and ends in order.
+ */
+static void
+follow_volume (struct fetcher *f, const struct attachment *a)
+{
+  const struct guest_device device = device_of (a);
+  g_autofree char *error = NULL;
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  if (!guest_volume_ask (&g, f->mirror, &error) || !guest_may_use (&device, g.run.id))
+    return;
+  if (should_have_server (&g, device.id))
+    fetch (f);
+  else if (strcmp (g.run.id, device.id) != 0) {
+    g_autoptr (GVariant) status = guest_volume_call (&g, "guest_expect", device.id, &error);
+  }
+}
+
+static bool
+has_interrupted_snapshot (GVariant *status)
+{
+  g_autoptr (GVariant) snapshots = value_get_object (status, "snapshots");
+  g_autoptr (GPtrArray) list = value_get_list (snapshots, "list");
+
+  return list->len > 0 &&
+         g_strcmp0 (value_get_string (list->pdata[list->len - 1], "state"), "incomplete") == 0;
+}
+
+/* The timer of backups comes back within minutes, but that of snapshots only after an hour. */
+static void
+repeat_snapshot (const struct fetcher *f)
+{
+  const char *name = f->mirror->name;
+  g_autofree char *directory = mirrors_directory ();
+  g_autofree char *schedule = g_strconcat (directory, "/", name, ".snapshot", NULL);
+  g_autofree char *unit = g_strconcat ("dmio-snapshot@", name, ".service", NULL);
+  const char *const by_unit[] = { "systemctl", "start", "--no-block", unit, NULL };
+  const char *const directly[] = { f->program, "snapshot", "scheduled", "--", name, NULL };
+
+  if (g_file_test (schedule, G_FILE_TEST_EXISTS))
+    run_program (f, mirrors_use_systemd () ? by_unit : directly);
+}
+
+/* Another host may have enlarged the volume. */
+static void
+follow_server (struct fetcher *f, const struct attachment *a)
+{
+  const char *name = f->mirror->name;
+  g_autoptr (GVariant) status = rpc_client_status (f->mirror, 1);
+  g_autoptr (GVariant) guest = value_get_object (status, "guest");
+
+  if (guest == NULL)
+    return;
+
+  const uint64_t size = value_get_number (status, "size");
+
+  if (size > MAX (block_size_of (name, a), f->refused_size) && block_grow (name, a, size) != 0) {
+    note ("device of %s: cannot grow; 'dmioctl grow %s' says why", name, name);
+    f->refused_size = size;
+  }
+  if (value_get_string (guest, "incoming") == NULL &&
+      __atomic_exchange_n (&f->has_new_server, false, __ATOMIC_RELAXED) &&
+      has_interrupted_snapshot (status))
+    repeat_snapshot (f);
+}
+
+static void *
+watch (void *fetcher)
+{
+  struct fetcher *f = fetcher;
+
+  for (;; g_usleep (WATCH_USEC)) {
+    AUTO_ATTACHMENT a;
+
+    attach_state_read (f->mirror, &a);
+    if (!attachment_serves_guest (&a) || a.is_ending)
+      continue;
+    if (rpc_client_is_stopped (f->mirror))
+      follow_volume (f, &a);
+    else {
+      __atomic_store_n (&f->served_at, g_get_monotonic_time (), __ATOMIC_RELAXED);
+      follow_server (f, &a);
+    }
+  }
+  return NULL;
+}
+
+/*----------------------------------------------------------------------
+ * The process
+ */
+
+/* The path of this program is read now, since an upgrade may replace the file. */
+static void __attribute__ ((__noreturn__))
+run (const struct mirror *mirror, int socket)
+{
+  static struct fetcher f;
+  pthread_t thread;
+
+  f =
+    (struct fetcher){ .mirror = mirror,
+                      .program = g_file_read_link ("/proc/self/exe", NULL) ?: g_strdup ("dmioctl"),
+                      .socket = socket };
+  g_unsetenv ("NOTIFY_SOCKET");
+
+  const int error = create_thread (&thread, answer_relay, &f) ?: create_thread (&thread, watch, &f);
+
+  if (error != 0)
+    die ("cannot start a thread: %s", g_strerror (error));
+  while (poll (&(struct pollfd){ .fd = socket }, 1, -1) <= 0)
+    continue;
+  _exit (EXIT_SUCCESS);
+}
+
+pid_t
+fetcher_start (const struct mirror *mirror, int *relay_end, int *own_end)
+{
+  int pair[2];
+  pid_t pid;
+
+  if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1 || (pid = fork ()) == -1)
+    die ("cannot start a process: %m");
+  if (pid == 0) {
+    close (pair[0]);
+    run (mirror, pair[1]);
+  }
+  *relay_end = pair[0];
+  *own_end = pair[1];
+  return pid;
+}

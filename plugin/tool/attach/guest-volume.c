@@ -1,0 +1,68 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include "cluster/predecessor.h"
+#include "config/refuse.h"
+#include "host/call.h"
+#include "host/machines.h"
+#include "tool/attach/guest-volume.h"
+
+/* A leg server takes a second to find that a replica hangs. */
+#define SURVEY_SECONDS 3
+
+bool
+guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **error)
+{
+  g_autoptr (Host) host = mirrors_new_host ();
+
+  *g = (struct guest_volume){ .all = host_inventory (host, NULL, SURVEY_SECONDS, error) };
+  if (g->all == NULL || !host_find_volume (g->all, mirror, &g->v, error))
+    return false;
+  if (g->v == NULL)
+    return refuse (error,
+                   "no machine that answers has a volume '%s'; see 'dmioctl machine list', and use "
+                   "'dmioctl machine add' for those that are missing",
+                   mirror->name);
+  if (!inventory_is_certain (g->v) || (g->v->log->lacks_names && g->v->log->record == NULL))
+    return refuse (error, "most machines of '%s' cannot be read; see 'dmioctl machine list'",
+                   mirror->name);
+  g->run = run_read_guest (g->v->log->record, &g->v->log->term);
+  return true;
+}
+
+void
+guest_volume_clear (struct guest_volume *g)
+{
+  guest_run_clear (&g->run);
+  g_clear_pointer (&g->all, inventory_free);
+  g->v = NULL;
+}
+
+bool
+guest_volume_is_free (const struct guest_volume *g)
+{
+  const struct log_description *log = g->v->log;
+  g_autofree char *stopped = run_stopped_owner (log->record);
+
+  return g_strcmp0 (stopped, log->term.owner) == 0 ||
+         inventory_is_silent (g->v, predecessor_dead_after_msec (log->record));
+}
+
+GVariant *
+guest_params (const char *id)
+{
+  return g_variant_new_parsed ("{'device': <%s>}", id);
+}
+
+GVariant *
+guest_volume_call (const struct guest_volume *g, const char *method, const char *id, char **error)
+{
+  if (inventory_has_living_server (g->v))
+    return callee_remote_call (g->v, method, guest_params (id), error);
+  refuse (error, "the volume has no server");
+  return NULL;
+}

@@ -1,0 +1,183 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "tool/attach/guest.h"
+#include "tool/die.h"
+#include "tool/dmioctl-server.h"
+#include "tool/machines/import.h"
+#include "tool/rpc-client.h"
+#include "tool/service/service.h"
+
+#define POLL_USEC (G_USEC_PER_SEC / 4)
+/* Twice the default of dead-after=. */
+#define DEAD_USEC (INT64_C (60) * G_USEC_PER_SEC)
+
+static void
+check_members (const struct inventory_volume *v, const GArray *members)
+{
+  for (guint i = 0; i < members->len; i++) {
+    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+
+    if (m->address == NULL)
+      die ("other hosts cannot reach %s of '%s', so a guest could not move; replace that member "
+           "with a machine, or leave out --guest",
+           m->spec ?: "a member", v->name);
+    if (m->is_found && m->place.machine->survey->version == NULL)
+      die ("the leg server at %s is too old for guests; upgrade and restart it", m->address);
+  }
+}
+
+static void
+ask (struct guest_volume *g, const struct mirror *mirror)
+{
+  g_autofree char *error = NULL;
+
+  guest_volume_clear (g);
+  if (!guest_volume_ask (g, mirror, &error))
+    die ("%s", error);
+  check_members (g->v, g->v->voters);
+  check_members (g->v, g->v->legs);
+}
+
+struct mirror *
+guest_choose (const char *argument)
+{
+  const char *name = argument ?: mirror_option;
+
+  if (name != NULL && strchr (name, '@') != NULL)
+    die (
+      "a snapshot cannot follow a guest; leave out --guest, or make a volume of it with 'dmioctl "
+      "create NEW --from %s'",
+      name);
+
+  g_autoptr (Mirror) named = name != NULL ? mirror_new (name) : NULL;
+
+  if (named != NULL && !mirror_is_known (named)) {
+    AUTO_GUEST_VOLUME g = { .all = NULL };
+
+    ask (&g, named);
+    machines_import_volume (g.all, g.v);
+  }
+
+  struct mirror *mirror = mirror_choose (argument);
+
+  if (!mirror_is_shared (mirror))
+    die ("mirror '%s' is not on machines, so it cannot follow a guest; leave out --guest, or copy "
+         "it to machines with 'dmioctl create NEW --from'",
+         mirror->name);
+  return mirror;
+}
+
+/*----------------------------------------------------------------------
+ * A guest that starts
+ */
+
+static void __attribute__ ((__noreturn__))
+refuse_as_in_use (const struct guest_volume *g)
+{
+  const char *host = term_host (g->v->server);
+
+  if (g->run.id != NULL && !g->run.has_ended)
+    die (
+      "'%s' is in use by a guest on host %s; migrate or stop that guest, or if it has ended, use "
+      "'dmioctl stop %s' there",
+      g->v->name, guest_host (g->run.id), g->v->name);
+  die ("'%s' is served on host %s; use 'dmioctl stop %s' there first", g->v->name, host,
+       g->v->name);
+}
+
+/* A host that has just died still has its connections.  It shows by its growing silence. */
+static void
+await_free_volume (struct guest_volume *g, const struct mirror *mirror)
+{
+  const int64_t begun = g_get_monotonic_time ();
+  bool has_told = false;
+
+  while (!guest_volume_is_free (g) && !term_is_maintenance (g->v->server ?: &g->v->log->term)) {
+    const int64_t waited = g_get_monotonic_time () - begun;
+
+    if (waited > DEAD_USEC)
+      die ("the last server of '%s' is not known to be dead (dead-after=); try again later",
+           mirror->name);
+    if (!has_told && waited > 8 * (int64_t)POLL_USEC) {
+      note ("waiting until the last server of '%s' returns, or counts as dead", mirror->name);
+      has_told = true;
+    }
+    g_usleep (POLL_USEC);
+    ask (g, mirror);
+    if (g->v->server != NULL && !inventory_is_silent (g->v, waited / 1000))
+      refuse_as_in_use (g);
+  }
+}
+
+void
+guest_begin_run (const struct mirror *mirror)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status = try_to_call_mirror (mirror, "guest_begin", no_params (), &error);
+
+  if (status == NULL)
+    die ("mirror '%s': %s", mirror->name, error);
+}
+
+void
+guest_start (const struct mirror *mirror)
+{
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  ask (&g, mirror);
+  if (rpc_client_is_stopped (mirror))
+    await_free_volume (&g, mirror);
+  service_start (mirror, TAKEOVER_IF_DEAD);
+  guest_begin_run (mirror);
+}
+
+/*----------------------------------------------------------------------
+ * A guest that moves or ends
+ */
+
+void
+guest_check_incoming (struct guest_volume *g, const struct mirror *mirror)
+{
+  ask (g, mirror);
+  if (g->run.id == NULL)
+    die ("no host has attached '%s' with --guest, so a failed migration could not give it back; "
+         "start the guest again with such a device, or leave out --incoming",
+         mirror->name);
+}
+
+/* The server has to hear of a device that has the run, or that it expects. */
+static GVariant *
+end_elsewhere (const struct mirror *mirror, const char *id, char **error)
+{
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  if (!guest_volume_ask (&g, mirror, error) ||
+      !guest_may_use (&(struct guest_device){ id, true }, g.run.id))
+    return NULL;
+  return guest_volume_call (&g, "guest_end", id, error);
+}
+
+void
+guest_end (const struct mirror *mirror, const char *id)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status = NULL;
+
+  if (!rpc_client_is_stopped (mirror))
+    status = try_to_call_mirror (mirror, "guest_end", guest_params (id), &error);
+  if (status == NULL && rpc_client_is_stopped (mirror)) {
+    g_clear_pointer (&error, g_free);
+    status = end_elsewhere (mirror, id, &error);
+  }
+  if (error != NULL)
+    note ("the end of the device of %s is not recorded, so the guest's next start may wait for "
+          "dead-after=: %s",
+          mirror->name, error);
+}

@@ -1,0 +1,72 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+#include <config.h>
+
+#include <string.h>
+
+#include "control/attachment.h"
+#include "tool/dmioctl-value.h"
+#include "tool/status/guests.h"
+#include "volume/run.h"
+
+static char *
+host_in (GVariant *guest, const char *key)
+{
+  return value_get_string (guest, key) != NULL ? value_get_line (guest, key) : NULL;
+}
+
+static struct guest_hosts
+hosts_of_status (GVariant *status)
+{
+  g_autoptr (GVariant) guest = value_get_object (status, "guest");
+
+  return (struct guest_hosts){ host_in (guest, "host"), host_in (guest, "incoming") };
+}
+
+struct guest_hosts
+guest_hosts_of_row (const struct overview_row *row)
+{
+  if (row->answer != NULL && row->answer->result != NULL)
+    return hosts_of_status (row->answer->result);
+  if (row->volume == NULL)
+    return (struct guest_hosts){ NULL, NULL };
+
+  AUTO_GUEST_RUN run = run_read_guest (row->volume->log->record, &row->volume->log->term);
+  AUTO_ATTACHMENT a;
+
+  attachment_read (row->answer != NULL ? row->answer->mirror->control : "", &a);
+
+  const bool arrives = run.id != NULL && attachment_serves_guest (&a) && a.is_incoming &&
+                       strcmp (run.id, a.run_id) < 0;
+
+  return (struct guest_hosts){ g_strdup (run.has_ended ? NULL : guest_host (run.id)),
+                               g_strdup (arrives ? guest_host (a.run_id) : NULL) };
+}
+
+void
+guest_hosts_clear (struct guest_hosts *hosts)
+{
+  g_clear_pointer (&hosts->host, g_free);
+  g_clear_pointer (&hosts->incoming, g_free);
+}
+
+char *
+guest_hosts_describe (const struct guest_hosts *hosts)
+{
+  if (hosts->host != NULL && hosts->incoming != NULL)
+    return g_strdup_printf ("moving from %s to %s", hosts->host, hosts->incoming);
+  if (hosts->incoming != NULL)
+    return g_strdup_printf ("moving to %s", hosts->incoming);
+  return hosts->host != NULL ? g_strdup_printf ("on %s", hosts->host) : NULL;
+}
+
+char *
+status_describe_guest (GVariant *status)
+{
+  AUTO_GUEST_HOSTS hosts = hosts_of_status (status);
+
+  return guest_hosts_describe (&hosts);
+}

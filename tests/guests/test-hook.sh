@@ -1,0 +1,109 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# The hook for libvirt, called as libvirt does: what it attaches, what it refuses, and what it leaves
+# alone.  test-libvirt.sh has the real one.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=guests/guests.sh
+. "$srcdir/guests/guests.sh"
+set -x
+
+# describe CACHE PATH...
+describe ()
+{
+  local path
+  echo "<domain type='qemu'><name>g</name><devices>"
+  for path in "${@:2}"; do
+    echo "<disk type='block'><source dev='$path'/><driver name='qemu' ${1:+cache=\"$1\"}/></disk>"
+  done
+  echo "</devices></domain>"
+}
+
+# hook OPERATION NAME...: it prints nothing, as that would replace the XML.
+hook ()
+{
+  local names=("${@:2}")
+  describe none "${names[@]/#/$DMIO_ROOT/dev/dmio/}" > guest.xml
+  dmioctl libvirt-hook g "$1" begin - < guest.xml > printed && [ ! -s printed ]
+}
+
+begin two one
+new_volume vol 4M
+new_volume idle 4M
+dmioctl create local --size 4M "$tmp/legs/a.img" "$tmp/legs/b.img"
+
+# Other guests, and mirrors that cannot move or that the administrator has attached.
+dmioctl libvirt-hook g prepare begin - <<< '<domain <<'
+describe writeback /dev/sda "$(disk one local)" "$(disk one vol@monday)" > other.xml
+dmioctl attach idle
+for operation in migrate prepare release; do
+  dmioctl libvirt-hook g $operation begin - < other.xml
+  describe writeback "$(disk one idle)" | dmioctl libvirt-hook g $operation begin -
+done
+has_server one local
+[[ -e $(disk one idle) && ! -e $(disk one local) ]]
+exits 1 'not for a guest' attach --guest idle
+exits 1 'not on machines' attach --guest local
+exits 1 'snapshot cannot follow' attach --guest vol@monday
+exits 1 "no machine that answers has a volume 'typo'" attach --guest typo
+dmioctl stop idle
+
+for cache in '' writeback writethrough unsafe; do
+  describe "$cache" "$(disk one)" | exits 1 "cache='none'" libvirt-hook g prepare begin -
+done
+has_no_server one
+
+hook prepare vol idle
+writes one 0 1
+hook started vol idle
+
+# A second start is refused, also after a migration that libvirt has given up long ago.
+host two
+hook migrate vol idle
+touch -d '1 minute ago' "$DMIO_ROOT"/run/dmio/*@migrate
+! hook prepare vol idle || die "the guest starts twice"
+hook release vol idle
+dmioctl attach --incoming vol
+! hook prepare vol idle || die "the guest starts on a device that was left"
+hook release vol idle
+writes one 0 2
+
+# Nobody is warned of a migration.
+host one
+"$DMIOCTL" events vol --since 0 --timeout 180 > source.events &
+listener=$!
+dmioctl snapshot create vol@first
+wait_for test -s source.events
+host two
+hook migrate vol idle
+hook prepare vol idle
+reads two 0 2
+writes two 0 3
+wait_for grep server-gone source.events
+kill $listener
+host one
+hook release vol idle
+[[ ! -e $(disk one) && ! -e $(disk one idle) ]]
+host two
+wait_for has_server two idle
+dmioctl wait vol
+dmioctl events vol --since 0 --timeout 0 > target.events
+! grep '"warning":true' source.events target.events || die "a migration causes a warning"
+
+# The failed start of another guest with this disk leaves it alone.
+exec 7< "$(disk two)"
+! hook release vol || die "a device in use is stopped"
+exec 7<&-
+reads two 0 3
+hook release vol idle
+has_no_server two
+has_no_server two idle
+host one
+dmioctl stop local
+stop_named n s w
