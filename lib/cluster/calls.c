@@ -19,7 +19,9 @@
 #define REPLY_SECONDS 120
 #define ALONE_SECONDS 15
 
-#define POLL_USEC 200000
+/* The pause between two questions about a call grows from the first to the longest. */
+#define FIRST_POLL_USEC 15000
+#define LONGEST_POLL_USEC 200000
 
 static void
 append_hex (GString *to, const char *text, size_t length)
@@ -70,7 +72,7 @@ await_reply (const char *uri, const char *id, unsigned int timeout, char **text)
   uint64_t attended_at = sent_at;
   bool is_alone = false, is_taken = false;
 
-  for (;;) {
+  for (gulong pause = FIRST_POLL_USEC;; pause = MIN (pause + pause / 2, LONGEST_POLL_USEC)) {
     const bool cancels = !is_taken && (is_alone || has_passed (sent_at, TAKE_SECONDS));
     g_autofree char *state = ask (uri, cancels ? REPLICA_CANCEL : REPLICA_AWAIT, id, timeout, text);
 
@@ -92,7 +94,7 @@ await_reply (const char *uri, const char *id, unsigned int timeout, char **text)
       refuse (text, "its server has taken the call, but has not replied");
       return CALL_FAILED;
     }
-    g_usleep (POLL_USEC);
+    g_usleep (pause);
   }
 }
 

@@ -217,11 +217,11 @@ free_job (struct job *job)
   g_free (job);
 }
 
-/* The status, and what else the client has to know. */
+/* The status or the data that was read, and what else the client has to know. */
 static GVariant *
 result_of (const struct job *job)
 {
-  GVariant *result = status_as_variant (job->control->volume);
+  GVariant *result = job->change.data != NULL ? g_variant_new ("a{sv}", NULL) : status_as_variant (job->control->volume);
   GVariantBuilder remarks = G_VARIANT_BUILDER_INIT (G_VARIANT_TYPE_STRING_ARRAY);
   guint i;
 

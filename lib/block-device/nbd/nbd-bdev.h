@@ -186,6 +186,7 @@ struct nbdev {
   uint64_t retry_at;            /* clock_now when to look for memory again; or 0 */
   uint64_t sent_at[NBD_CONNECTIONS]; /* clock_now when the last command was sent over each */
   uint64_t probed_at;           /* clock_now of the last probe */
+  uint64_t expects_calls_until; /* clock_now; until then it is probed more often */
   unsigned int probing;         /* bit set: these of the next field are under way */
   struct nbdev_waited probes[NBD_CONNECTIONS]; /* see nbdev_probe */
   struct bdev_extent probe_extent; /* the answer to the last probe */

@@ -14,6 +14,12 @@
 
 #include "block-device/nbd/nbd-bdev.h"
 
+/* Calls often come in a row, and a guest that moves waits for its own (G3).  So after each call,
+ * the first connection is probed at short intervals for some time.
+ */
+#define QUICK_PROBE_NSEC (NSEC_PER_SEC / 100)
+#define EXPECT_CALLS_NSEC (3 * NSEC_PER_SEC)
+
 static bool
 hears_calls (const struct nbdev *nbd)
 {
@@ -27,6 +33,8 @@ probe_at (const struct nbdev *nbd, unsigned int i)
   if (nbd->stop || nbd->probing & 1U << i || nbd->in_flight[i] > 0 ||
       nbd->export.size < nbd->export.block_size)
     return UINT64_MAX;
+  if (hears_calls (nbd) && i == 0 && nbd->probed_at < nbd->expects_calls_until)
+    return nbd->probed_at + QUICK_PROBE_NSEC;
   if (hears_calls (nbd)) /* also while it is busy */
     return MIN (nbd->sent_at[i], nbd->probed_at + NBD_PROBE_NSEC) + NBD_PROBE_NSEC;
   return nbd->sent_at[i] + NBD_PROBE_NSEC;
@@ -48,8 +56,10 @@ probe_done (struct bdev_io *io, int error)
   struct nbdev *nbd = (struct nbdev *)io->bdev;
 
   nbd->probing &= ~(1U << ((struct nbdev_waited *)io - nbd->probes));
-  if (nbd->probe_extent.hole && !nbd->probe_extent.zero && hears_calls (nbd))
+  if (nbd->probe_extent.hole && !nbd->probe_extent.zero && hears_calls (nbd)) {
+    nbd->expects_calls_until = clock_now () + EXPECT_CALLS_NSEC;
     nbd->claim->called (nbd->claim->context, nbd->uri);
+  }
   nbd->probe_extent.hole = false;
 }
 
