@@ -15,6 +15,7 @@ EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .clang-tidy .flake8
 	docs/dmio-control.pod \
 	docs/dmio.pod \
 	docs/failover.md \
+	docs/guests.md \
 	docs/limits.md \
 	docs/operating.md \
 	docs/performance.md \

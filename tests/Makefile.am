@@ -444,6 +444,7 @@ plain_tests = \
 # The same, and in a virtual machine, whose system is its own.
 vm_tests = \
 	clients/test-guestfish.sh \
+	guests/test-libvirt-faults.sh \
 	guests/test-libvirt.sh \
 	vm/test-device.sh \
 	vm/test-failover-guest.sh \

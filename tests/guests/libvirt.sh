@@ -94,7 +94,10 @@ boot_host ()
     for n in $(seq 0 255); do
       if [ -b /dev/loop$n ]; then cp -a /dev/loop$n /run/dev; fi
     done
-    mkdir /run/dev/shm
+    mkdir /run/dev/shm /run/dev/pts
+    mount -t devpts -o newinstance devpts /run/dev/pts
+    ln -s pts/ptmx /proc/self/fd /run/dev
+    umount --lazy /dev
     mount --move /run/dev /dev
     libvirtd --listen &
     while :; do wait; sleep 60; done' "$1"
@@ -140,7 +143,7 @@ begin_cluster ()
     on left sh -ec "dmioctl start $volume; dmioctl -m $volume set $1; dmioctl stop $volume"
   done
   "$python" "$srcdir/guests/console.py" 192.0.2.100 4444 > console 2> console.log &
-  servers+=($!)
+  at_exit "kill $!"
   build_vm "$builddir/guests/blocks"
 }
 
@@ -249,7 +252,7 @@ is_copying ()
 # has_nothing HOST: no server, and no device.
 has_nothing ()
 {
-  on "$1" sh -c '! ls /dev/dmio/* 2> /dev/null && ! ls /run/dmio/*/control 2> /dev/null'
+  on "$1" sh -c '! ls /dev/dmio/* 2> /dev/null && ! grep -sxE "nbdkit|.*dmioctl" /proc/[0-9]*/comm | grep .'
 }
 
 other_than ()
