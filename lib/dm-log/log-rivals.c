@@ -12,6 +12,12 @@
 #include "dm-log/log-read.h"
 #include "dm-log/log-rivals.h"
 
+struct term
+dm_log_loaded_term (const struct dm_log *log)
+{
+  return log->super.term;
+}
+
 uint64_t
 dm_log_last_term (const struct dm_log *log)
 {

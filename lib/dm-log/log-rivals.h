@@ -104,6 +104,11 @@ extern bool log_rivals_yield (struct dm_log *log);
 /* That has returned true for OWNER.  If it is the last server, writes need not wait for it. */
 extern void log_rivals_inherit (struct dm_log *log, const char *owner);
 
+/* Before dm_log_set_term: the term of the loaded superblock.  A rival may have written that since
+ * the start has looked ahead.
+ */
+extern struct term dm_log_loaded_term (const struct dm_log *log);
+
 /* The number of this server's term, or the last that it has reserved. */
 extern uint64_t dm_log_last_term (const struct dm_log *log);
 

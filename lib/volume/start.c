@@ -145,8 +145,8 @@ check_guest (const struct volume *v, const struct record *record, const struct t
   const struct guest_device device = { v->guest, v->is_guest_incoming };
 
   return device.id == NULL || guest_may_use (&device, recorded.id) ||
-         refuse (error, "this host has a guest's device, but a newer device has used the volume "
-                        "since; 'dmioctl detach' removes the old one");
+         refuse (error, "this host has a guest's device, but " GUEST_OUTDATED
+                        " since; 'dmioctl detach' removes the old one");
 }
 
 static bool
@@ -172,7 +172,8 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
 {
   const struct dm_log_rules rules = rules_of (&v->params);
   const struct membership *last = found->members.plan->log;
-  const struct term *continued = last != NULL && !may_be_older (v, found) ? &last->log.term : NULL;
+  const struct term loaded = dm_log_loaded_term (v->log);
+  const struct term *continued = last != NULL && !may_be_older (v, found) ? &loaded : NULL;
 
   if (!check_guest_after_claim (v, continued, error))
     return false;

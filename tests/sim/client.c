@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "guests.h"
 #include "oracle.h"
 #include "request/reply.h"
 #include "snapshots/commands.h"
@@ -181,6 +182,7 @@ write_range (struct request r, enum dm_io_op op, unsigned int flags)
   sim_trace ("client: %s %u+%u = %u, flags %u", op == DM_IO_DISCARD ? "trim" : "write", r.sector,
              r.count, r.value, flags);
   oracle_write_begin (&r);
+  guests_note_write (r.server, false);
   begin (&waiting, &r);
   const bool ok = volume_io_write (r.server->volume, op, flags, data, r.sector, r.count, &outcome);
 

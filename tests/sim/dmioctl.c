@@ -108,6 +108,12 @@ device_as_variant (const struct volume *volume, pid_t *relay)
   return message_null ();
 }
 
+GVariant *
+device_guest_as_variant (const struct volume *volume)
+{
+  return message_null ();
+}
+
 static void
 run_call (struct server *s, void *arg)
 {

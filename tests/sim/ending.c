@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include "dmioctl.h"
+#include "guests.h"
 #include "oracle.h"
 
 static struct ending {
@@ -74,6 +75,7 @@ make_whole (void)
 {
   sim_trace ("---- nothing goes wrong any more");
   dmioctl_kill (NULL);
+  guests_kill (NULL);
   world.is_ending = true;
   faults_end ();
 

@@ -10,6 +10,7 @@
 #include <config.h>
 
 #include "dmioctl.h"
+#include "guests.h"
 #include "oracle.h"
 #include "snapshots/snapshot-oracle.h"
 
@@ -173,10 +174,35 @@ strike_during_a_rebuild (void)
   act (0);
 }
 
+/* Both ends use their devices, migrations are given up or left behind, and anything else strikes.
+ */
+static void
+migrate_a_guest (void)
+{
+  if (!guests_exist () || ROLL (chance (30))) {
+    perform ("stop background=no");
+    if (server_alive () != NULL || ROLL (chance (40)))
+      perform ("sleep for=%us", DEAD_AFTER + 1);
+    perform ("start-guest background=no");
+  }
+  perform ("attach-incoming background=no");
+  for (unsigned int n = ROLL (pick (2, 10)); n > 0 && !play_is_work_over (); n--) {
+    static const char *const steps[] = { "attach-incoming", "detach-guest", "start-guest" };
+    const uint32_t kind = ROLL (pick (0, 11));
+
+    if (kind == G_N_ELEMENTS (steps))
+      act (0);
+    else
+      perform ("%s", kind < G_N_ELEMENTS (steps) ? steps[kind] : "guest-request");
+    wait_for_events (400, 100);
+  }
+}
+
 static const struct act_kind sequences[] = {
   { NULL, die_during_a_drain, FAULTS_LASTING | FAULTS_CHANGES, { 0, 0, 5 } },
   { NULL, strike_during_a_rebuild, FAULTS_LASTING | FAULTS_CHANGES, { 0, 0, 8 } },
   { NULL, test_a_failed_leg, FAULTS_LASTING | FAULTS_CHANGES, { 4, 4, 2 } },
+  { NULL, migrate_a_guest, 0, { 0, 0, 8 } },
   { NULL, start_rival, FAULTS_NETWORK, { 0, 0, 10 } },
   { NULL, kill_a_claimant, FAULTS_NETWORK, { 0, 0, 5 } },
   { NULL, take_over_if_dead, FAULTS_NETWORK, { 0, 0, 10 } },

@@ -28,6 +28,7 @@
 #include "logs.h"
 #include "oracle.h"
 #include "cluster/predecessor.h"
+#include "volume/machines/guest.h"
 #include "snapshots/rollback-oracle.h"
 #include "snapshots/snapshot-oracle.h"
 
@@ -846,6 +847,8 @@ judge_refusal (const struct server *s, const char *error)
     return;
   if (strstr (error, PREDECESSOR_LIVES) != NULL && !are_others_dead (s))
     return;
+  if (s->start.guest != NULL && strstr (error, GUEST_OUTDATED) != NULL)
+    return; /* guests.c judges that */
   if (strangers_excuse_refusal (error))
     return;
   if (s->start.is_source && !oracle.logs[s->start.seed - world.members].is_valid)
@@ -976,7 +979,7 @@ oracle_started (struct server *s, const char *error)
   limits_started (s, error == NULL);
   if (error != NULL)
     return;
-  if (s->is_harmless)
+  if (s->is_harmless && s->start.if_dead)
     sim_fail ("takeover=if-dead displaces a server that all machines have kept hearing");
   if (s->start.if_dead)
     sim_count ("a start takes over from a dead server");

@@ -12,6 +12,7 @@
 #include "block-device/file/timeout/timeout.h"
 #include "cluster/machine.h"
 #include "dmioctl.h"
+#include "guests.h"
 #include "inside.h"
 #include "logs.h"
 #include "oracle.h"
@@ -238,7 +239,7 @@ say_settings (GPtrArray *line, const struct start *start)
   }
   if (start->degraded)
     SAY (line, "degraded=yes");
-  if (start->takeover)
+  if (start->takeover && start->guest == NULL)
     SAY (line, "takeover=%s", start->if_dead ? "if-dead" : "yes");
   if (start->if_dead)
     SAY (line, "dead-after=%u", DEAD_AFTER);
@@ -277,6 +278,29 @@ on_takeover (void *server, const char *text)
 
 const struct volume_owner quiet_owner = { .message = on_message };
 
+/* As the plugin does on a host that has a guest's DEVICE.  Each word of the LINE has a key. */
+static struct volume *
+fetch (const struct sim_device *device, char *const *line, const struct volume_owner *owner,
+       char **error)
+{
+  const struct guest_device described = guests_describe (device);
+  struct volume *v = volume_new (owner);
+
+  for (; *line != NULL; line++) {
+    g_auto (GStrv) parts = g_strsplit (*line, "=", 2);
+
+    if (!volume_configure (v, parts[0], parts[1], error))
+      sim_fail ("%s", *error);
+  }
+  if (volume_configure_complete (v, error)) {
+    volume_fetch_for (v, &described);
+    if (volume_assemble (v, error))
+      return v;
+  }
+  volume_free (v);
+  return NULL;
+}
+
 static struct volume *
 assemble (struct server *s, GPtrArray *line, char **error)
 {
@@ -287,6 +311,8 @@ assemble (struct server *s, GPtrArray *line, char **error)
 
   g_ptr_array_add (line, NULL);
   sim_trace ("$ nbdkit dmio %s", g_strjoinv (" ", (char **)line->pdata));
+  if (s->start.guest != NULL)
+    return fetch (s->start.guest, (char **)line->pdata, &owner, error);
   return volume_from_args ((const char *const *)line->pdata, &owner, error);
 }
 
@@ -341,6 +367,8 @@ run_start (void *server)
   say_settings (line, &s->start);
   struct volume *volume = assemble (s, line, &error);
 
+  if (volume != NULL && guests_exist ())
+    volume_begin_run (volume, s->start.host->name);
   sim_trace ("server %u %s", s->number, volume != NULL ? "serves" : error);
   s->term = volume != NULL ? volume_term (volume) : 0;
   if (volume != NULL && !strangers_end_start (s))
@@ -404,7 +432,8 @@ new_server (struct start start)
     (struct server){ world.num_servers, .start = start, .ended = UINT32_MAX, .begun_at = sim_now };
   s->act = act_current ();
   s->process = sim_process_new (g_strdup_printf ("server %u", s->number), start.host);
-  s->is_harmless = start.if_dead && is_heard_by_all (server_current ()) &&
+  s->is_harmless = (start.if_dead || (start.guest != NULL && guests_is_outdated (start.guest))) &&
+                   is_heard_by_all (server_current ()) &&
                    (start.is_maintenance || !server_current ()->start.is_maintenance);
   if (!s->is_harmless)
     server_doubt_hearing ();

@@ -44,6 +44,13 @@ P1 ../plugin/leg/connections/connection-batches.c write_parts slow_writes_share_
 P4 dm-log/log-exact.c add_chunks journal_is_the_exact_record return;
 P4 dm-log/log-exact.c log_exact_complete record_takes_over_from_the_journal return false;
 P4 dm-log/log-exact.c dm_log_take_journal journal_is_the_exact_record return;
+G1 volume/start.c check_guest_before_claim first-write-ends-the-source.history return true;
+G1 volume/start.c check_guest_after_claim first-write-overtakes-a-fetch.history return true;
+G1 volume/machines/guest.c guest_may_use first-write-ends-the-source.history return guest_is_id (recorded);
+G2 volume/volume.c use_run first-write-ends-the-source.history return true;
+G2 volume/run.c run_serve_guest failed-migration-needs-no-repair.history s/if (is_owner)/if (true)/
+G4 volume/run.c is_borrowed failed-migration-needs-no-repair.history return false;
+G4 volume/run.c run_incoming_guest idle-disk-follows-its-guest.history return NULL;
 H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return true;
 H4 cluster/inventory.c inventory_can_serve dead_server_is_taken_over return false;
 H4 cluster/inventory.c inventory_goes_on needed_machine_stays_on return true;

@@ -11,6 +11,7 @@
 
 #include "base/path.h"
 #include "dmioctl.h"
+#include "guests.h"
 #include "inspect/disk-label.h"
 #include "inspect/sidecar.h"
 #include "oracle.h"
@@ -348,6 +349,7 @@ machine_cut_power (struct sim_machine *machine)
   machine->memory = NULL;
   world.promise = NULL;
   dmioctl_kill (machine);
+  guests_kill (machine);
   FOR_EACH_MEMBER (m)
     if (m->machine == machine) {
       m->has_lost_cache = true;
@@ -625,6 +627,7 @@ world_create (const struct plan *plan)
   operator_reset ();
   strangers_reset ();
   machines_reset ();
+  guests_reset ();
   snapshot_reset ();
   make_members (plan);
   sim_sleep (MSEC);

@@ -130,8 +130,9 @@ struct start {
   bool is_source;        /* of 'create --from': it has no state file, whatever the configuration */
   bool is_maintenance;   /* dmioctl has started it, and it has no clients */
   const GPtrArray *line; /* NULL, or the members that it names instead of the configuration's */
-  const struct member *seed; /* NULL, or the only one that it names */
-  const char *copy;          /* NULL, or the only leg that it names, in a copy of the mirror */
+  const struct member *seed;      /* NULL, or the only one that it names */
+  const struct sim_device *guest; /* NULL, or the device for which it takes over (G1) */
+  const char *copy;               /* NULL, or the only leg that it names, in a copy of the mirror */
 };
 
 /* A process of nbdkit with the plugin. */
@@ -147,7 +148,7 @@ struct server {
   const char *refusal; /* of its start, or NULL */
   bool is_stopping;
   bool is_contested;      /* another may have claimed the volume */
-  bool is_harmless;       /* it starts with takeover=if-dead, and all machines hear the others */
+  bool is_harmless;       /* its start has to be refused, and all machines hear the others */
   bool is_waited_for;     /* its clients do not give up early */
   bool has_written;       /* for a client */
   unsigned int users;     /* fibers of clients and commands */

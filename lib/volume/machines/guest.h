@@ -16,6 +16,9 @@
 /* So many bytes at the start of a volume can be read without its server (G3). */
 #define GUEST_LOOK_BYTES 4096
 
+/* A part of the message that refuses a start for a device which may not use the volume. */
+#define GUEST_OUTDATED "a newer device has used the volume"
+
 struct guest_device {
   const char *id;
   bool is_incoming; /* it does not know yet that the log has its id */

@@ -11,12 +11,14 @@
 
 #include <string.h>
 
+#include "../guests.h"
 #include "../rebuilds.h"
 #include "../oracle.h"
 
 const struct act_kind *const all_acts[] = {
-  server_acts,   client_acts,  fault_acts,   lasting_acts,  user_acts,   operator_acts,
-  stranger_acts, machine_acts, rebuild_acts, snapshot_acts, ending_acts, NULL,
+  server_acts,   client_acts,   fault_acts,   lasting_acts, user_acts,
+  operator_acts, stranger_acts, machine_acts, rebuild_acts, snapshot_acts,
+  guest_acts,    ending_acts,   NULL,
 };
 
 static struct player {

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "../guests.h"
 #include "commands.h"
 #include "copies.h"
 #include "rollback-oracle.h"
@@ -272,6 +273,7 @@ static void
 roll_back (struct server *s, const struct sim_snapshot *p, struct snapshot_order *order)
 {
   rollback_oracle_begin (s, snapshot_oracle_values (p));
+  guests_note_write (s, true);
 
   g_autofree char *why =
     run (s, volume_snapshot_rollback, "rollback", p, (struct volume_change){ .what = NULL });
