@@ -839,6 +839,7 @@ EXTRA_DIST = \
 	vm/hotplug-guest.sh \
 	vm/hotplug.sh \
 	vm/init \
+	vm/guests-guest.sh \
 	vm/machines-guest.sh \
 	vm/reboots-guest.sh \
 	vm/reboots.sh \

@@ -9,8 +9,10 @@
 requires libvirtd libvirt-daemon
 requires virsh libvirt-clients
 [[ -w /dev/loop-control && -w /dev/fuse ]] || skip "it needs FUSE and loop devices"
+own_patience=$patience
 # shellcheck source=vm/functions.sh
 . "$srcdir/vm/functions.sh"
+patience=$own_patience
 
 # shellcheck disable=SC2034
 manual=$srcdir/../docs/guests.md
@@ -224,7 +226,16 @@ restart_guest ()
 # migrate FROM TO NAME [OPTION...]
 migrate ()
 {
-  virsh_on "$1" migrate --live "$3" "qemu+tcp://$2/system" "${@:4}"
+  # shellcheck disable=SC2016
+  on "$1" sh -c 'echo $$ > /run/migrate.pid && exec "$@"' - \
+    virsh --quiet --connect qemu:///system migrate --live "$3" "qemu+tcp://$2/system" "${@:4}"
+}
+
+# end_virsh HOST: the user no longer waits for the migration.
+end_virsh ()
+{
+  # shellcheck disable=SC2016
+  on "$1" sh -c 'kill "$(cat /run/migrate.pid)"'
 }
 
 # hold HOST OPERATION, await_hold, let_go

@@ -70,9 +70,10 @@ reconnect ()
   ip -n "$1" neighbour flush dev eth0 nud permanent
 }
 
+# has_guest HOST [OPTION]
 has_guest ()
 {
-  virsh_on "$1" list --name | grep -x web
+  virsh_on "$1" list --name "${@:2}" | grep -x web
 }
 
 end_guest ()
@@ -92,13 +93,18 @@ try ()
   reach "$1"
   if [ "$3" = dies ]; then power_off "$victim"; else cut_off "$victim"; fi
   let_go
-  [ "$1" != paused ] || [ "$2:$3" = target:dies ] || virsh_on "$target" resume web
-  if [ "$owner:$2:$3" = "$source:target:cut" ]; then
-    # libvirt goes on with the migration, unless the target cannot attach.
-    [ "$1" != copy ] || virsh_on "$source" migrate-setspeed web 10000
-    if wait $migration; then owner=$target; fi
+  if [[ $1 = paused && $2:$3 != target:dies ]]; then
+    virsh_on "$target" resume web &     # this waits for the disks
+    migration=$!
   fi
-  [ "$owner" = "$victim" ] || writes_on
+  case $1:$2:$3 in
+    started:target:cut | copy:target:cut) # the switchover waits for the target's disks
+      virsh_on "$source" migrate-setspeed web 10000
+      wait_for has_guest "$source" --state-paused
+      end_virsh "$source" ;;
+    *) [ "$owner" = "$victim" ] || writes_on ;;
+  esac
+  [ "$1:$2:$3" != start:target:cut ] || end_virsh "$source"
 
   end_guest "$survivor"
   restart_guest "$survivor" web

@@ -66,7 +66,7 @@ RELEASE = [
     Stage("kernels", 40, [Tests("plain", "vm/test-device.sh", 1, BOTH_KERNELS)]),
     Stage("kernels-fuse", 40, [Tests("plain", "vm/test-device.sh", 1, BOTH_KERNELS | BY_FUSE)]),
     Stage("day-two", 30, [Tests("plain", "day_two", 1)]),
-    Stage("guests", 40, [Tests("plain", "guests", 1, {"DMIO_ROUNDS": "50"})]),
+    Stage("guests", 50, [Tests("plain", "guests", 1, {"DMIO_ROUNDS": "50"}), packages("guests")]),
     Stage("kubernetes", 40, [Tests("plain", "kubernetes", 1)]),
     *[Stage(f"other-debian-{stage.name}", 55, checks=[Check(f"other_debian {stage.name}")])
       for stage in OTHER_DEBIAN],

@@ -257,6 +257,7 @@ make_request (struct sim_device *d)
   struct device_request *r = g_new (struct device_request, 1);
   const bool is_outdated = guests_is_outdated (d);
   const uint32_t begun = tick ();
+  const uint64_t begun_at = sim_now, within = choose_time ("within", 0, 0);
 
   *r = (struct device_request){ d,
                                 { choose_block (), 1,
@@ -272,6 +273,8 @@ make_request (struct sim_device *d)
   if (r->order.ok && r->is_write)
     note_success (d, begun);
   expect (r->order.ok, "a request of a guest");
+  if (within != 0 && sim_now - begun_at > within)
+    sim_fail ("promise: a request of a guest takes too long");
 }
 
 /* As 'dmioctl stop' does.  An incoming device may get the run (G4), which outdates older ones. */

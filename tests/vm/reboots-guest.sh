@@ -266,6 +266,8 @@ step_destroy ()
 
 # shellcheck source=vm/machines-guest.sh
 . /root/machines-guest.sh
+# shellcheck source=vm/guests-guest.sh
+. /root/guests-guest.sh
 # shellcheck source=vm/hotplug-guest.sh
 . /root/hotplug-guest.sh
 # shellcheck source=vm/stack-guest.sh

@@ -5,7 +5,7 @@
 #
 # The life of a mirror on two disks, which fstab mounts: the part of test-packages.sh that plugs disks into the
 # virtual machine and boots it.  What happens there is in reboots-guest.sh.  Then that of a volume on leg servers, with
-# machines-guest.sh.
+# machines-guest.sh and guests-guest.sh.
 
 more_devices=()
 
@@ -37,7 +37,7 @@ prepare_reboots ()
   # shellcheck disable=SC2154
   cp -r "$kernel_root/lib/modules/$version" "$1/usr/lib/modules"
   # shellcheck disable=SC2154
-  cp "$srcdir"/vm/{reboots,machines,hotplug,stack,database}-guest.sh "$1/root"
+  cp "$srcdir"/vm/{reboots,machines,guests,hotplug,stack,database}-guest.sh "$1/root"
   # It also runs if the boot fails.
   cat > "$1/etc/systemd/system/reboots.service" <<'UNIT'
 [Unit]
@@ -95,4 +95,18 @@ run_machines ()
   power_on machines_late
   wait_vm waiting
   end_vm
+}
+
+# With the kernel's client, and then with FUSE.
+run_guests ()
+{
+  local memory=1024 cores=1 more_parameters
+
+  for more_parameters in '' modprobe.blacklist=nbd; do
+    cp --sparse=always fresh.img disk.img
+    power_on guests
+    wait_vm moved
+    end_vm
+    boot guests_later
+  done
 }

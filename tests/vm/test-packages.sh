@@ -12,7 +12,7 @@
 # upgraded under ext4, LVM and LUKS, which then live through reboots: see vm/stack.sh.  PostgreSQL runs through
 # restarts and suspends: see vm/database.sh.
 # DMIO_WITHOUT_VM=yes leaves all that out.  DMIO_SCENARIOS chooses among what follows vm/systemd.sh: reboots (or only
-# the first two_reboots), machines, hotplug, stack and database.  With the last, all have the kernel of Debian 13.
+# the first two_reboots), machines, guests, hotplug, stack and database.  With the last, all have the kernel of Debian 13.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
