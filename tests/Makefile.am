@@ -274,6 +274,7 @@ plugin_tests = \
 	names/test-device-takeover.sh \
 	guests/test-hook.sh \
 	guests/test-moves.sh \
+	guests/test-schedules.sh \
 	names/test-device.sh \
 	names/test-hung-sidecars.sh \
 	names/test-hung-start.sh \
@@ -416,6 +417,7 @@ plain_tests = \
 	compat/test-batches.sh \
 	compat/test-device.sh \
 	compat/test-duplicates.sh \
+	compat/test-guests.sh \
 	compat/test-labels.sh \
 	compat/test-rebuilt.sh \
 	compat/test-backups.sh \

@@ -84,7 +84,8 @@ step_guests ()
   systemctl enable --now dmio-leg south west
   mkfs.ext4 -q -L inside /root/image 16M
   ctl create vol --from /root/image "${addresses[@]}"
-  ctl -m vol set timeout=60 dead-after=600       # one emulated machine does the work of five
+  ctl -m vol set timeout=60     # one emulated machine does the work of five
+  ctl -m vol set dead-after=600
   ctl stop vol
   mkdir -p /run/there/etc/dmio
   cp /etc/dmio/key.psk /run/there/etc/dmio

@@ -5,10 +5,15 @@
 
 #include <config.h>
 
+#include <limits.h>
 #include <string.h>
 
 #include "control/attachment.h"
+#include "host/machines.h"
+#include "tool/die.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/known.h"
+#include "tool/machines/this-host.h"
 #include "tool/status/guests.h"
 #include "volume/run.h"
 
@@ -26,24 +31,31 @@ hosts_of_status (GVariant *status)
   return (struct guest_hosts){ host_in (guest, "host"), host_in (guest, "incoming") };
 }
 
-struct guest_hosts
-guest_hosts_of_row (const struct overview_row *row)
+/* MIRROR is that of the volume V on this host.  Either may be NULL. */
+static struct guest_hosts
+hosts_of_volume (const struct inventory_volume *v, const struct mirror *mirror)
 {
-  if (row->answer != NULL && row->answer->result != NULL)
-    return hosts_of_status (row->answer->result);
-  if (row->volume == NULL)
+  if (v == NULL)
     return (struct guest_hosts){ NULL, NULL };
 
-  AUTO_GUEST_RUN run = run_read_guest (row->volume->log->record, &row->volume->log->term);
+  AUTO_GUEST_RUN run = run_read_guest (v->log->record, &v->log->term);
   AUTO_ATTACHMENT a;
 
-  attachment_read (row->answer != NULL ? row->answer->mirror->control : "", &a);
+  attachment_read (mirror != NULL ? mirror->control : "", &a);
 
   const bool arrives = run.id != NULL && attachment_serves_guest (&a) && a.is_incoming &&
                        strcmp (run.id, a.run_id) < 0;
 
   return (struct guest_hosts){ g_strdup (run.has_ended ? NULL : guest_host (run.id)),
                                g_strdup (arrives ? guest_host (a.run_id) : NULL) };
+}
+
+struct guest_hosts
+guest_hosts_of_row (const struct overview_row *row)
+{
+  if (row->answer != NULL && row->answer->result != NULL)
+    return hosts_of_status (row->answer->result);
+  return hosts_of_volume (row->volume, row->answer != NULL ? row->answer->mirror : NULL);
 }
 
 void
@@ -67,6 +79,26 @@ char *
 status_describe_guest (GVariant *status)
 {
   AUTO_GUEST_HOSTS hosts = hosts_of_status (status);
+
+  return guest_hosts_describe (&hosts);
+}
+
+char *
+status_find_guest (const struct mirror *mirror, struct inventory **all)
+{
+  const struct inventory_volume *v = NULL;
+  g_autofree char *error = NULL;
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  if (!a.is_for_guest && !attachment_has_moved (mirror->control, UINT_MAX))
+    return NULL;
+  if (*all == NULL)
+    *all = host_inventory (this_host (), NULL, known_timeout (), &error);
+  if (*all == NULL || !host_find_volume (*all, mirror, &v, &error))
+    note ("the guest of '%s' is not found: %s", mirror->name, error);
+
+  AUTO_GUEST_HOSTS hosts = hosts_of_volume (v, mirror);
 
   return guest_hosts_describe (&hosts);
 }

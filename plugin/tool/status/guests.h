@@ -25,4 +25,9 @@ extern void guest_hosts_clear (struct guest_hosts *hosts);
 extern char *guest_hosts_describe (const struct guest_hosts *hosts);
 extern char *status_describe_guest (GVariant *status);
 
+/* Of a MIRROR without a server here.  The machines are asked only if this host has had its guest
+ * since the boot.  *ALL is NULL or their inventory, which the caller frees.
+ */
+extern char *status_find_guest (const struct mirror *mirror, struct inventory **all);
+
 #endif /* DMIO_TOOL_STATUS_GUESTS_H */

@@ -447,3 +447,11 @@ report_no_answer (const struct answer *answer)
     print_command (name, "detach --force");
   }
 }
+
+void
+report_guest_elsewhere (const char *name, const char *guest)
+{
+  print_field ("mirror", COLOUR_BOLD, "%s", name);
+  print_field ("health", COLOUR_NONE, "not served on this host");
+  print_field ("guest", COLOUR_NONE, "%s", guest);
+}

@@ -35,6 +35,8 @@ extern void report_status (const char *name, GVariant *status);
 
 /* For a mirror that has given no status. */
 extern void report_no_answer (const struct answer *answer);
+/* The same, if its GUEST is on another host or is moving. */
+extern void report_guest_elsewhere (const char *name, const char *guest);
 
 /* health.c: The server's answer on health and its list of damage (H1, H3), read from a status. */
 extern enum health_level status_health_level (GVariant *status);

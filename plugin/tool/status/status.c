@@ -116,13 +116,19 @@ waits_for_server (const struct mirror *mirror)
   return attach_has_processes (mirror) && !attach_is_for_guest (mirror);
 }
 
+/* ALL is as for status_find_guest. */
 static void
-print_answer (const struct answer *answer)
+print_answer (const struct answer *answer, struct inventory **all)
 {
   const char *name = answer->mirror->name;
   g_autofree char *error = answer->error != NULL ? escape_line (answer->error) : NULL;
+  g_autofree char *guest = answer->is_stopped ? status_find_guest (answer->mirror, all) : NULL;
 
-  if (terminal_is_there () && answer->result != NULL)
+  if (guest != NULL && terminal_is_there ())
+    report_guest_elsewhere (name, guest);
+  else if (guest != NULL)
+    printf ("mirror %s is not served on this host\nguest: %s\n", name, guest);
+  else if (terminal_is_there () && answer->result != NULL)
     print_for_people (name, answer->result);
   else if (terminal_is_there ())
     report_no_answer (answer);
@@ -156,7 +162,10 @@ print_all_mirrors (void)
 
     if (i > 0 && !options.as_json)
       printf ("\n");
-    (options.as_json ? print_answer_as_json : print_answer) (answer);
+    if (options.as_json)
+      print_answer_as_json (answer);
+    else
+      print_answer (answer, &all);
     if (answer->is_stopped)
       note_rebuild (answer->mirror, &all);
     silent += answer->result == NULL;
@@ -174,8 +183,14 @@ print_one_server (void)
   g_autofree char *error = NULL;
   g_autoptr (GIOStream) stream = try_to_connect (0, &error);
 
-  if (stream == NULL && server_mirror () != NULL)
+  if (stream == NULL && server_mirror () != NULL) {
+    g_autofree char *guest = status_find_guest (server_mirror (), &all);
+
+    if (guest != NULL)
+      die ("mirror '%s' is not served on this host; its guest is %s", server_mirror ()->name,
+           guest);
     note_rebuild (server_mirror (), &all);
+  }
   if (stream == NULL)
     die ("%s", error);
 
