@@ -186,9 +186,12 @@ dmioctl_SOURCES = \
 	tool/attach/guest.c \
 	tool/attach/guest.h \
 	tool/attach/kernel.c \
+	tool/attach/libvirt-xml.c \
+	tool/attach/libvirt-xml.h \
 	tool/attach/libvirt.c \
 	tool/attach/loop.c \
 	tool/attach/mount.c \
+	tool/attach/openers.c \
 	tool/attach/relay.c \
 	tool/attach/samples.c \
 	tool/attach/snapshots.c \

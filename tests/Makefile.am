@@ -447,6 +447,7 @@ plain_tests = \
 vm_tests = \
 	clients/test-guestfish.sh \
 	guests/test-libvirt-faults.sh \
+	guests/test-libvirt-uses.sh \
 	guests/test-libvirt.sh \
 	vm/test-device.sh \
 	vm/test-failover-guest.sh \

@@ -72,6 +72,7 @@ attachment_read (const char *control, struct attachment *a)
   a->is_served = is_served;
   a->relay = is_served ? MAX (lock.l_pid, 0) : 0;
   a->is_ending = ending != NULL;
+  a->owner = last_value (lines, ATTACHMENT_OWNER);
   a->is_for_guest = guest != NULL;
   a->is_incoming = g_strcmp0 (guest, ATTACHMENT_INCOMING) == 0;
   if (!is_served && a->is_ending)
@@ -100,6 +101,7 @@ attachment_clear (struct attachment *a)
   g_clear_pointer (&a->last_device, g_free);
   g_clear_pointer (&a->run_id, g_free);
   g_clear_pointer (&a->failure, g_free);
+  g_clear_pointer (&a->owner, g_free);
 }
 
 bool

@@ -22,6 +22,7 @@
 #define ATTACHMENT_RUN "run"
 #define ATTACHMENT_FAILURE "failure"
 #define ATTACHMENT_ENDING "ending"
+#define ATTACHMENT_OWNER "owner"
 #define ATTACHMENT_GUEST "guest" /* with one of the next two */
 #define ATTACHMENT_INCOMING "incoming"
 #define ATTACHMENT_SETTLED "settled"
@@ -36,6 +37,7 @@ struct attachment {
   char *run_id;      /* see volume/run.h; NULL: not known */
   char *failure;     /* why it gives errors for good, or NULL */
   pid_t relay;       /* 0 if it has ended, or is in another PID namespace */
+  char *owner;       /* the guest for which libvirt's hook has attached it, or NULL */
   bool is_for_guest; /* see 'dmioctl attach --guest' */
   bool is_incoming;  /* such a device, until a write through it has succeeded (G2) */
 

@@ -33,6 +33,21 @@ hook ()
   dmioctl libvirt-hook g "$1" begin - < guest.xml > printed && [ ! -s printed ]
 }
 
+# run_qemu HOST [ARGUMENT]: a process that looks like the qemu of libvirt, and has both disks open.
+run_qemu ()
+{
+  "$python" -c 'import signal; signal.pause()' -name guest=g "${@:2}" 7< "$(disk "$1")" 8< "$(disk "$1" idle)" &
+  qemu=$!
+  wait_for grep -qa guest=g /proc/$qemu/cmdline
+}
+
+end_qemu ()
+{
+  kill $qemu
+  wait $qemu || true
+}
+at_exit 'end_qemu 2> /dev/null'
+
 begin two one
 new_volume vol 4M
 new_volume idle 4M
@@ -63,11 +78,24 @@ hook prepare vol idle
 writes one 0 1
 hook started vol idle
 
-# A second start is refused, also after a migration that libvirt has given up long ago.
+# Another guest on this host gets none of these disks, however it spells them, and ends none.
+describe none "$DMIO_ROOT/dev/./dmio//vol" > second.xml
+exits 1 'belongs to the guest g' libvirt-hook second prepare begin - < second.xml
+dmioctl libvirt-hook second release begin - < second.xml
+writes one 0 1
+
+# A second start is refused, also after a migration that libvirt has given up.
 host two
-hook migrate vol idle
-touch -d '1 minute ago' "$DMIO_ROOT"/run/dmio/*@migrate
 ! hook prepare vol idle || die "the guest starts twice"
+hook migrate vol idle
+hook restore vol idle
+! hook prepare vol idle || die "the guest is restored while it runs"
+hook migrate vol idle
+hook prepare vol idle
+run_qemu two
+! writes two 9 9 || die "a guest that has been booted writes to an incoming device"
+! hook started vol idle || die "the guest starts twice"
+end_qemu
 hook release vol idle
 dmioctl attach --incoming vol
 ! hook prepare vol idle || die "the guest starts on a device that was left"
@@ -83,6 +111,10 @@ wait_for test -s source.events
 host two
 hook migrate vol idle
 hook prepare vol idle
+listed vol .incoming ''
+run_qemu two -incoming
+hook started vol idle
+listed vol .incoming two
 reads two 0 2
 writes two 0 3
 wait_for grep server-gone source.events
@@ -96,14 +128,19 @@ dmioctl wait vol
 dmioctl events vol --since 0 --timeout 0 > target.events
 ! grep '"warning":true' source.events target.events || die "a migration causes a warning"
 
-# The failed start of another guest with this disk leaves it alone.
-exec 7< "$(disk two)"
+# A device in use stays.  One that has been unplugged from the guest goes with it.
 ! hook release vol || die "a device in use is stopped"
-exec 7<&-
 reads two 0 3
-hook release vol idle
+end_qemu
+hook release vol
 has_no_server two
 has_no_server two idle
+
+# What a migration has left does not hold up the start of a guest that runs nowhere.
+hook migrate vol idle
+hook prepare vol idle
+guest_is 'two null'
+hook release vol idle
 host one
 dmioctl stop local
 stop_named n s w

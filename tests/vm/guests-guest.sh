@@ -56,7 +56,7 @@ moves_away ()
   wait_for has_no_guest_units
 }
 
-# The server goes to and fro more often than systemd would start a unit by default.
+# The server goes to and fro until the first write here.
 moves_here ()
 {
   local term
@@ -66,7 +66,7 @@ moves_here ()
   is_left_unread
   timeout 300 dd if=/dev/dmio/vol of=/dev/null bs=512 count=1 iflag=direct
   [ "$(there -m vol status --json | grep '"term"')" = "$term" ]
-  for _ in 1 2 3 4 5 6; do
+  for _ in 1 2 3; do
     guest_reads /dev/dmio/vol
     guest_writes /run/there/dev/dmio/vol
   done

@@ -18,7 +18,7 @@
  * the first connection is probed at short intervals for some time.
  */
 #define QUICK_PROBE_NSEC (NSEC_PER_SEC / 100)
-#define EXPECT_CALLS_NSEC (3 * NSEC_PER_SEC)
+#define EXPECT_CALLS_NSEC (6 * NSEC_PER_SEC)
 
 static bool
 hears_calls (const struct nbdev *nbd)

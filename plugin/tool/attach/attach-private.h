@@ -17,6 +17,7 @@
 #include "control/attachment.h"
 #include "tool/attach/attach.h"
 #include "tool/attach/client.h"
+#include "tool/attach/guest-volume.h"
 #include "tool/names.h"
 
 /* snapshots.c: The device of a snapshot is that of a mirror called NAME@SNAPSHOT, which has the
@@ -82,6 +83,13 @@ extern void attach_remove_link (const struct mirror *mirror);
  * has ended.
  */
 extern void attach_kill_nbdfuse (const struct mirror *mirror);
+
+/* openers.c: Returns a process other than SUPERVISOR that has DEVICE open, or 0. */
+extern pid_t attach_find_opener (const char *device, pid_t supervisor);
+
+/* How libvirt has started the qemu that has the device open.  Of several, the last kind counts. */
+enum qemu_kind { QEMU_NONE, QEMU_INCOMING, QEMU_BOOTED };
+extern enum qemu_kind attach_find_qemu (const struct attachment *a);
 
 /* clean-up.c: Does what processes that were killed have left undone. */
 
@@ -177,11 +185,12 @@ struct upstream {
   char *problem;       /* the last one that was printed; NULL while the server answers */
 
   /* For a guest's device. */
-  int fetcher;       /* a socket to that process; -1 if there is none */
-  bool is_incoming;  /* no write has succeeded yet (G2) */
-  bool has_asked;    /* the fetcher has yet to answer */
-  bool is_published; /* until then, requests fail */
-  bool has_fetched;  /* there has been a connection */
+  int fetcher;                /* a socket to that process; -1 if there is none */
+  bool is_incoming;           /* no write has succeeded yet (G2) */
+  bool has_asked;             /* the fetcher has yet to answer */
+  bool is_published;          /* until then, requests fail */
+  bool has_fetched;           /* there has been a connection */
+  struct guest_volume volume; /* for looks: what the machines have last said */
 };
 
 /* Asks the server about the volume, or for DEVICE_INCOMING the machines.  UPSTREAM is all zero, and

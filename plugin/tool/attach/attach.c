@@ -466,51 +466,6 @@ command_attach (char **arguments)
  * detach
  */
 
-/* A partition is a part of its device: /dev/nbd0p1. */
-static bool
-is_part_of (const char *path, const char *device)
-{
-  return g_str_has_prefix (path, device) &&
-         (path[strlen (device)] == '\0' || path[strlen (device)] == 'p');
-}
-
-static bool
-has_open (const char *pid, const char *device)
-{
-  g_autofree char *directory = g_build_filename ("/proc", pid, "fd", NULL);
-  g_autoptr (GDir) fds = g_dir_open (directory, 0, NULL);
-  const char *fd;
-
-  while (fds != NULL && (fd = g_dir_read_name (fds)) != NULL) {
-    g_autofree char *link = g_build_filename (directory, fd, NULL);
-    g_autofree char *name = attachment_name_of_descriptor (link);
-    g_autofree char *path =
-      name != NULL ? g_strconcat ("/dev/", name, NULL) : g_file_read_link (link, NULL);
-
-    if (path != NULL && is_part_of (path, device))
-      return true;
-  }
-  return false;
-}
-
-/* Returns a process other than SUPERVISOR that has DEVICE open, or 0.  The supervisor of an earlier
- * release keeps it open.
- */
-static pid_t
-find_opener (const char *device, pid_t supervisor)
-{
-  g_autoptr (GDir) processes = g_dir_open ("/proc", 0, NULL);
-  const char *name;
-
-  while (processes != NULL && (name = g_dir_read_name (processes)) != NULL) {
-    const pid_t pid = g_ascii_strtoll (name, NULL, 10);
-
-    if (pid > 0 && pid != supervisor && has_open (name, device))
-      return pid;
-  }
-  return 0;
-}
-
 /* A device that has lost its link, and still serves its last users; or NULL. */
 static char *
 find_ending (const struct mirror *mirror)
@@ -537,7 +492,7 @@ refuse_if_in_use (const struct mirror *mirror)
     die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
          "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
          link, link, origin->name, mirror->name);
-  while ((pid = find_opener (device, attach_find_supervisor (mirror, NULL))) != 0)
+  while ((pid = attach_find_opener (device, attach_find_supervisor (mirror, NULL))) != 0)
     if (!pause_until (end))
       die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
            "use 'dmioctl detach --force %s'",

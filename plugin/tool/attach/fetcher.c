@@ -21,7 +21,7 @@
 #include "base/io-thread.h"
 #include "tool/attach/attach-private.h"
 #include "tool/attach/fetcher.h"
-#include "tool/attach/guest-volume.h"
+#include "tool/attach/guest.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
@@ -43,13 +43,22 @@ struct fetcher {
   bool has_new_server;   /* atomic: nobody has looked yet for what the last fetch has interrupted */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
+static const GSpawnFlags spawn_flags = G_SPAWN_SEARCH_PATH | G_SPAWN_STDOUT_TO_DEV_NULL;
+
 static void
-prepare_child (void *unused)
+clear_signal_mask (void *unused)
 {
   sigset_t none;
 
   sigemptyset (&none);
   sigprocmask (SIG_SETMASK, &none, NULL);
+}
+
+static void
+prepare_child (void *unused)
+{
+  clear_signal_mask (NULL);
   prctl (PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
 }
 
@@ -57,13 +66,11 @@ prepare_child (void *unused)
 static bool
 run_program (const struct fetcher *f, const char *const *argv)
 {
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
-  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_STDOUT_TO_DEV_NULL;
   g_autoptr (GError) error = NULL;
   int status = -1;
 
-  if (!g_spawn_sync (NULL, (char **)argv, NULL, flags, prepare_child, NULL, NULL, NULL, &status,
-                     &error))
+  if (!g_spawn_sync (NULL, (char **)argv, NULL, spawn_flags, prepare_child, NULL, NULL, NULL,
+                     &status, &error))
     note ("device of %s: %s", f->mirror->name, error->message);
   return status == 0;
 }
@@ -117,6 +124,47 @@ await_turn (const struct fetcher *f, unsigned int doublings, bool has_failed)
     g_usleep (g_random_int_range (least, 2 * least));
 }
 
+/* The guest has arrived, and is about to use its other disks, too.  A start can take seconds while
+ * a machine is away, so they are fetched at the same time.
+ */
+static void
+fetch_other_disks (const struct fetcher *f, const char *owner)
+{
+  g_autoptr (GPtrArray) disks = guest_list_disks (owner);
+
+  for (guint i = 0; i < disks->len; i++) {
+    const struct mirror *disk = disks->pdata[i];
+    const char *const argv[] = { f->program, "start", "--", disk->name, NULL };
+    g_autoptr (GError) error = NULL;
+
+    if (strcmp (disk->name, f->mirror->name) != 0 && rpc_client_is_stopped (disk) &&
+        !g_spawn_async (NULL, (char **)argv, NULL, spawn_flags, clear_signal_mask, NULL, NULL,
+                        &error))
+      note ("device of %s: %s", f->mirror->name, error->message);
+  }
+}
+
+/* For the first request of an incoming device.  False if libvirt is booting a guest on it, which
+ * may then be running twice.
+ */
+static bool
+welcome_guest (const struct fetcher *f)
+{
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (f->mirror, &a);
+  if (!a.is_incoming)
+    return true;
+  if (attach_find_qemu (&a) == QEMU_BOOTED) {
+    note ("device of %s: it is for a migration, but a guest has been booted on it",
+          f->mirror->name);
+    return false;
+  }
+  if (a.owner != NULL)
+    fetch_other_disks (f, a.owner);
+  return true;
+}
+
 static void *
 answer_relay (void *fetcher)
 {
@@ -131,8 +179,11 @@ answer_relay (void *fetcher)
 
     doublings = is_in_row ? MIN (doublings + 1, MOST_DOUBLINGS) : 0;
     await_turn (f, doublings, has_failed && is_in_row);
-    has_failed = !fetch (f);
-    message = has_failed && is_superseded (f) ? FETCH_REFUSED : FETCH_TRIED;
+
+    const bool is_welcome = ended_at != 0 || welcome_guest (f);
+
+    has_failed = !is_welcome || !fetch (f);
+    message = !is_welcome || (has_failed && is_superseded (f)) ? FETCH_REFUSED : FETCH_TRIED;
     ended_at = g_get_monotonic_time ();
     send (f->socket, &message, sizeof message, MSG_NOSIGNAL);
   }
@@ -232,12 +283,12 @@ watch (void *fetcher)
     attach_state_read (f->mirror, &a);
     if (!attachment_serves_guest (&a) || a.is_ending)
       continue;
-    if (rpc_client_is_stopped (f->mirror))
-      follow_volume (f, &a);
-    else {
+    if (!rpc_client_is_stopped (f->mirror)) {
       __atomic_store_n (&f->served_at, g_get_monotonic_time (), __ATOMIC_RELAXED);
       follow_server (f, &a);
     }
+    else if (!attach_is_abandoned (&a))
+      follow_volume (f, &a);
   }
   return NULL;
 }

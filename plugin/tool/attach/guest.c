@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "control/attachment.h"
 #include "tool/attach/guest.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
@@ -150,6 +151,26 @@ guest_check_incoming (struct guest_volume *g, const struct mirror *mirror)
     die ("no host has attached '%s' with --guest, so a failed migration could not give it back; "
          "start the guest again with such a device, or leave out --incoming",
          mirror->name);
+}
+
+GPtrArray *
+guest_list_disks (const char *owner)
+{
+  g_autofree char *error = NULL;
+  GPtrArray *disks = mirrors_try_to_list (&error);
+
+  if (disks == NULL) {
+    note ("%s", error);
+    return g_ptr_array_new ();
+  }
+  for (guint i = disks->len; i-- > 0;) {
+    AUTO_ATTACHMENT a;
+
+    attachment_read (((const struct mirror *)disks->pdata[i])->control, &a);
+    if (g_strcmp0 (a.owner, owner) != 0)
+      g_ptr_array_remove_index (disks, i);
+  }
+  return disks;
 }
 
 /* The server has to hear of a device that has the run, or that it expects. */

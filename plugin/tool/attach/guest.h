@@ -23,6 +23,10 @@ extern void guest_begin_run (const struct mirror *mirror);
 /* Ask the machines, and check that a guest can come from another host. */
 extern void guest_check_incoming (struct guest_volume *g, const struct mirror *mirror);
 
+/* The mirrors whose devices libvirt's hook has attached for the guest OWNER.  This does not exit.
+ */
+extern GPtrArray *guest_list_disks (const char *owner);
+
 /* The device ID has gone: tell the server, wherever it is (G4).  A failure is only a note. */
 extern void guest_end (const struct mirror *mirror, const char *id);
 

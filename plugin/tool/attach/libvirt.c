@@ -4,162 +4,64 @@
  */
 
 /* 'dmioctl libvirt-hook GUEST OPERATION ...', which libvirt runs with the guest's XML on its input.
+ * What this prints on stdout would replace the XML, and what it prints on stderr reaches the user
+ * of virsh.
  *
- * libvirt says "migrate" on the target just before "prepare", and "release" on any host that the
- * guest has left or has failed to start on.  Each disk gets a dmioctl of its own.  What this prints
- * on stdout would replace the XML, and what it prints on stderr reaches the user of virsh.
+ * libvirt says "prepare" before any start, and "release" on a host that the guest has left or has
+ * failed to start on.  On the target of a migration it says "migrate" first, which leaves a mark
+ * for "prepare".  But nothing follows if libvirt then refuses the guest, or only copies its
+ * definition. So the mark is only a hint, and the arguments of qemu decide: "started" fails if a
+ * guest was booted on an incoming device, and such a device fetches nothing.
  */
 
 #include <config.h>
 
-#include <stdio.h>
+#include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <sys/file.h>
 #include <sys/wait.h>
-#include <time.h>
+#include <unistd.h>
 
 #include "devices/write-gate.h"
 #include "host/files.h"
-#include "tool/attach/attach.h"
+#include "tool/attach/attach-private.h"
+#include "tool/attach/guest.h"
+#include "tool/attach/libvirt-xml.h"
 #include "tool/die.h"
 
-/* Nothing follows "migrate" if libvirt then refuses the guest, so its mark has to expire. */
-#define MARK_SECONDS 10
-
-struct disk {
-  char *name; /* of its mirror; NULL if it is not one */
-  char *cache;
-};
+#define MANAGED_SAVES "/var/lib/libvirt/qemu/save/"
 
 struct guest {
-  char *devices; /* the directory of the links */
-  GArray *disks; /* struct disk */
+  const char *name;
+  GPtrArray *disks; /* the mirrors in its XML that follow it, sorted by name */
+  GTree *caches;    /* see libvirt_read_disks */
+  GArray *children; /* GPid of the commands that were begun */
 };
 
-/*----------------------------------------------------------------------
- * The XML
- */
-
-static void
-clear_disk (void *disk)
-{
-  g_free (((struct disk *)disk)->name);
-  g_free (((struct disk *)disk)->cache);
-}
-
-static const char *
-attribute (const char **names, const char **values, const char *name)
-{
-  for (size_t i = 0; names[i] != NULL; i++)
-    if (strcmp (names[i], name) == 0)
-      return values[i];
-  return NULL;
-}
-
-/* ELEMENTS are those that are open, the innermost first.  PATH begins with the outermost. */
-static bool
-is_at (const GSList *elements, const char *path)
-{
-  g_autoptr (GString) open = g_string_new (NULL);
-
-  for (const GSList *l = elements; l != NULL; l = l->next)
-    g_string_prepend_c (g_string_prepend (open, l->data), '/');
-  return strcmp (open->str, path) == 0;
-}
-
-/* The name of a snapshot is no mirror's, so its device is left alone. */
-static char *
-mirror_at (const struct guest *guest, const char *path)
-{
-  g_autofree char *plain = g_canonicalize_filename (path, "/");
-  g_autofree char *directory = g_path_get_dirname (plain), *name = g_path_get_basename (plain);
-
-  if (strcmp (directory, guest->devices) != 0 || mirror_check_name (name) != NULL)
-    return NULL;
-  return g_steal_pointer (&name);
-}
-
-static void
-begin_element (GMarkupParseContext *context, const char *element, const char **names,
-               const char **values, void *data, GError **error)
-{
-  struct guest *guest = data;
-  const GSList *open = g_markup_parse_context_get_element_stack (context);
-  const char *path = attribute (names, values, "dev") ?: attribute (names, values, "file");
-
-  if (is_at (open, "/domain/devices/disk"))
-    g_array_set_size (guest->disks, guest->disks->len + 1);
-  if (guest->disks->len == 0)
-    return;
-
-  struct disk *disk = &g_array_index (guest->disks, struct disk, guest->disks->len - 1);
-
-  if (is_at (open, "/domain/devices/disk/driver") && disk->cache == NULL)
-    disk->cache = g_strdup (attribute (names, values, "cache"));
-  else if (is_at (open, "/domain/devices/disk/source") && disk->name == NULL && path != NULL)
-    disk->name = mirror_at (guest, path);
-}
-
-static GArray *
-read_disks (void)
-{
-  static const GMarkupParser parser = { .start_element = begin_element };
-  g_autoptr (Host) host = mirrors_new_host ();
-  g_autofree char *devices = g_canonicalize_filename (host->devices, "/");
-  struct guest guest = { devices, g_array_new (FALSE, TRUE, sizeof (struct disk)) };
-  g_autoptr (GMarkupParseContext) context =
-    g_markup_parse_context_new (&parser, G_MARKUP_DEFAULT_FLAGS, &guest, NULL);
-  g_autoptr (GString) text = g_string_new (NULL);
-  g_autoptr (GError) error = NULL;
-  char part[4096];
-
-  g_array_set_clear_func (guest.disks, clear_disk);
-  while (!feof (stdin) && !ferror (stdin))
-    g_string_append_len (text, part, (gssize)fread (part, 1, sizeof part, stdin));
-  if (strstr (text->str, devices) != NULL && /* no other guest depends on this parser */
-      !(g_markup_parse_context_parse (context, text->str, (gssize)text->len, &error) &&
-        g_markup_parse_context_end_parse (context, &error)))
-    die ("the XML of the guest cannot be read: %s", error->message);
-  return guest.disks;
-}
-
 /* The administrator looks after a mirror of this host alone, and after a device without --guest. */
-static bool
-follows_guest (const struct disk *disk)
+static gboolean
+add_if_it_follows (void *name, void *cache, void *disks)
 {
-  if (disk->name == NULL)
-    return false;
+  g_autoptr (Mirror) mirror = mirror_new (name);
 
-  g_autoptr (Mirror) mirror = mirror_new (disk->name);
-
-  return attach_is_for_guest (mirror) || (!attach_has_processes (mirror) &&
-                                          (!mirror_is_known (mirror) || mirror_is_shared (mirror)));
+  if (attach_is_for_guest (mirror) ||
+      (!attach_has_processes (mirror) && (!mirror_is_known (mirror) || mirror_is_shared (mirror))))
+    g_ptr_array_add (disks, g_steal_pointer (&mirror));
+  return FALSE;
 }
 
 /*----------------------------------------------------------------------
- * The operations
+ * Marks and commands
  */
 
-static void
-check_cache (const struct disk *disk)
-{
-  if (g_strcmp0 (disk->cache, "none") != 0 && g_strcmp0 (disk->cache, "directsync") != 0)
-    die ("the disk %s would be cached by the host, which is unsafe when the guest moves; give its "
-         "<driver> the attribute cache='none'",
-         disk->name);
-}
-
-/* The file that says that the guest with this DISK is about to arrive. */
 static char *
-mark_path (const struct disk *disk)
+mark_path (const struct mirror *disk)
 {
-  g_autoptr (Mirror) mirror = mirror_new (disk->name);
-
-  return g_strconcat (mirror->runtime, "@migrate", NULL);
+  return g_strconcat (disk->runtime, "@migrate", NULL);
 }
 
 static void
-make_mark (const struct disk *disk)
+make_mark (const struct mirror *disk)
 {
   g_autofree char *path = mark_path (disk), *error = NULL;
 
@@ -168,20 +70,34 @@ make_mark (const struct disk *disk)
     die ("%s", error);
 }
 
-/* Removes the mark.  True if there was one that had not expired. */
+/* Removes the mark.  True if there was one. */
 static bool
-take_mark (const struct disk *disk)
+take_mark (const struct mirror *disk)
 {
   g_autofree char *path = mark_path (disk);
   struct stat st;
 
-  return lstat (path, &st) == 0 && write_gate_remove (path, &st) == 0 &&
-         ABS (time (NULL) - st.st_mtime) <= MARK_SECONDS;
+  return lstat (path, &st) == 0 && write_gate_remove (path, &st) == 0;
 }
 
-/* Runs 'dmioctl COMMAND FLAG' for DISK, and adds its process to CHILDREN. */
+/* Until this process ends, so that two guests cannot both get the disk. */
 static void
-begin_command (GArray *children, const char *command, const char *flag, const struct disk *disk)
+lock_disk (const struct mirror *disk)
+{
+  g_autofree char *path = g_strconcat (disk->runtime, "@hook", NULL);
+
+  mirror_make_directory_of (path);
+
+  const int fd = open (path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+
+  if (fd == -1 || flock (fd, LOCK_EX) == -1)
+    die ("%s: %m", path);
+}
+
+/* Each disk gets a dmioctl of its own: 'dmioctl COMMAND FLAG'. */
+static void
+begin_command (struct guest *guest, const char *command, const char *flag,
+               const struct mirror *disk)
 {
   g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
   const char *const argv[] = { self ?: "dmioctl", command, flag, "--", disk->name, NULL };
@@ -193,58 +109,184 @@ begin_command (GArray *children, const char *command, const char *flag, const st
 
   if (!g_spawn_async (NULL, (char **)argv, NULL, flags, NULL, NULL, &pid, &error))
     die ("%s", error->message);
-  g_array_append_val (children, pid);
-}
-
-static void
-begin_operation (GArray *children, const char *operation, const struct disk *disk)
-{
-  g_autoptr (Mirror) mirror = mirror_new (disk->name);
-
-  if (strcmp (operation, "migrate") == 0)
-    make_mark (disk);
-  else if (strcmp (operation, "prepare") == 0)
-    begin_command (children, "attach", take_mark (disk) ? "--incoming" : "--guest", disk);
-  else if (attach_is_for_guest (mirror))
-    begin_command (children, "stop", "--yes", disk);
+  g_array_append_val (guest->children, pid);
 }
 
 static bool
-await_commands (const GArray *children)
+await_commands (const struct guest *guest)
 {
   bool ok = true;
 
-  for (guint i = 0; i < children->len; i++) {
+  for (guint i = 0; i < guest->children->len; i++) {
     int status = -1;
 
-    waitpid (g_array_index (children, GPid, i), &status, 0);
+    waitpid (g_array_index (guest->children, GPid, i), &status, 0);
     ok &= status == 0;
   }
   return ok;
 }
 
+/*----------------------------------------------------------------------
+ * Checks
+ */
+
+static bool
+is_of_another (const struct guest *guest, const struct attachment *a)
+{
+  return a->owner != NULL && strcmp (a->owner, guest->name) != 0;
+}
+
+/* A disk that two guests use could follow only one of them. */
+static void
+check_disk (const struct guest *guest, const struct mirror *disk)
+{
+  const char *cache = g_tree_lookup (guest->caches, disk->name);
+  AUTO_ATTACHMENT a;
+
+  if (strcmp (cache, "none") != 0 && strcmp (cache, "directsync") != 0)
+    die ("the disk %s would be cached by the host, which is unsafe when the guest moves; give its "
+         "<driver> the attribute cache='none'",
+         disk->name);
+  attach_state_read (disk, &a);
+  if (is_of_another (guest, &a) || attach_find_qemu (&a) != QEMU_NONE)
+    die (
+      "the disk %s belongs to %s%s on this host, and can follow only one; stop that guest, or if "
+      "it no longer has the disk, use 'dmioctl stop %s'",
+      disk->name, a.owner != NULL ? "the guest " : "another guest", a.owner ?: "", disk->name);
+}
+
+/* True if no guest has the disk on any host, so none can be arriving with it. */
+static bool
+is_unused (const struct mirror *disk)
+{
+  g_autofree char *error = NULL;
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  return guest_volume_ask (&g, disk, &error) && (g.run.id == NULL || g.run.has_ended) &&
+         !inventory_has_living_server (g.v);
+}
+
+/* The memory of a saved guest has a cache of its disks. */
+static void
+check_managed_save (const struct guest *guest, const struct mirror *disk)
+{
+  g_autofree char *image = g_strconcat (MANAGED_SAVES, guest->name, ".save", NULL), *error = NULL;
+  g_autofree char *own = guest_make_id (0);
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  if (!g_file_test (image, G_FILE_TEST_EXISTS))
+    return;
+  if (!guest_volume_ask (&g, disk, &error))
+    die ("%s", error);
+  if (g_strcmp0 (guest_host (g.run.id), guest_host (own)) != 0)
+    die ("the disk %s has been used elsewhere since guest %s was saved on this host; use 'virsh "
+         "managedsave-remove %s' to boot it instead",
+         disk->name, guest->name, guest->name);
+}
+
+/*----------------------------------------------------------------------
+ * The operations
+ */
+
+static void
+on_migrate (struct guest *guest)
+{
+  for (guint i = 0; i < guest->disks->len; i++)
+    check_disk (guest, guest->disks->pdata[i]);
+  for (guint i = 0; i < guest->disks->len; i++)
+    make_mark (guest->disks->pdata[i]);
+}
+
+/* qemu is started as for a migration, so only this tells the two apart. */
+static void
+on_restore (struct guest *guest)
+{
+  for (guint i = 0; i < guest->disks->len; i++) {
+    take_mark (guest->disks->pdata[i]);
+    check_managed_save (guest, guest->disks->pdata[i]);
+  }
+}
+
+static void
+on_prepare (struct guest *guest)
+{
+  for (guint i = 0; i < guest->disks->len; i++) {
+    lock_disk (guest->disks->pdata[i]);
+    check_disk (guest, guest->disks->pdata[i]);
+  }
+  for (guint i = 0; i < guest->disks->len; i++) {
+    const struct mirror *disk = guest->disks->pdata[i];
+    const bool is_incoming = take_mark (disk) && !is_unused (disk);
+
+    begin_command (guest, "attach", is_incoming ? "--incoming" : "--guest", disk);
+  }
+
+  const bool ok = await_commands (guest);
+
+  for (guint i = 0; i < guest->disks->len; i++)
+    if (attach_is_for_guest (guest->disks->pdata[i]))
+      attach_state_add (guest->disks->pdata[i], ATTACHMENT_OWNER, guest->name);
+  if (!ok)
+    die ("a disk of guest %s is not attached", guest->name);
+}
+
+static void
+on_started (struct guest *guest)
+{
+  for (guint i = 0; i < guest->disks->len; i++) {
+    const struct mirror *disk = guest->disks->pdata[i];
+    AUTO_ATTACHMENT a;
+
+    attach_state_read (disk, &a);
+    if (a.is_incoming && attach_find_qemu (&a) == QEMU_BOOTED)
+      die ("'%s' is in use by a guest on another host; migrate or stop that guest, or if that host "
+           "is down, try again",
+           disk->name);
+  }
+}
+
+/* The XML has the disks that were plugged in since the start, and lacks those that were unplugged.
+ */
+static void
+on_release (struct guest *guest)
+{
+  g_autoptr (GPtrArray) owned = guest_list_disks (guest->name);
+
+  for (guint i = 0; i < guest->disks->len; i++) {
+    const struct mirror *disk = guest->disks->pdata[i];
+    AUTO_ATTACHMENT a;
+
+    take_mark (disk);
+    attach_state_read (disk, &a);
+    if (a.is_for_guest && a.owner == NULL)
+      begin_command (guest, "stop", "--yes", disk);
+  }
+  for (guint i = 0; i < owned->len; i++)
+    begin_command (guest, "stop", "--yes", owned->pdata[i]);
+  if (!await_commands (guest))
+    die ("a disk of guest %s is not stopped", guest->name);
+}
+
 void
 command_libvirt_hook (char **arguments)
 {
-  static const char *const operations[] = { "migrate", "prepare", "release", NULL };
-  const char *operation = arguments[1];
+  static const struct {
+    const char *name;
+    void (*run) (struct guest *guest);
+  } operations[] = {
+    { "migrate", on_migrate }, { "restore", on_restore }, { "prepare", on_prepare },
+    { "started", on_started }, { "release", on_release },
+  };
 
-  if (operation == NULL)
+  if (arguments[1] == NULL)
     die ("libvirt-hook: give the name of the guest and the operation, as libvirt does");
 
-  g_autoptr (GArray) disks = read_disks (), children = g_array_new (FALSE, FALSE, sizeof (GPid));
+  g_autoptr (GTree) caches = libvirt_read_disks (stdin);
+  g_autoptr (GPtrArray) disks = g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
+  g_autoptr (GArray) children = g_array_new (FALSE, FALSE, sizeof (GPid));
 
-  for (guint i = disks->len; i-- > 0;) {
-    const struct disk *disk = &g_array_index (disks, struct disk, i);
-
-    if (!g_strv_contains (operations, operation) || !follows_guest (disk))
-      g_array_remove_index (disks, i);
-    else if (strcmp (operation, "release") != 0)
-      check_cache (disk);
-  }
-  for (guint i = 0; i < disks->len; i++)
-    begin_operation (children, operation, &g_array_index (disks, struct disk, i));
-  if (!await_commands (children))
-    die ("a disk of guest %s is not %s", arguments[0],
-         strcmp (operation, "release") == 0 ? "stopped" : "attached");
+  g_tree_foreach (caches, add_if_it_follows, disks);
+  for (size_t i = 0; i < G_N_ELEMENTS (operations); i++)
+    if (strcmp (arguments[1], operations[i].name) == 0)
+      operations[i].run (&(struct guest){ arguments[0], disks, caches, children });
 }

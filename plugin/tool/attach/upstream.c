@@ -111,11 +111,9 @@ init_by_server (struct upstream *upstream)
 static void
 init_by_machines (struct upstream *upstream)
 {
-  AUTO_GUEST_VOLUME g = { .all = NULL };
+  guest_check_incoming (&upstream->volume, upstream->mirror);
 
-  guest_check_incoming (&g, upstream->mirror);
-
-  const struct log_description *log = g.v->log;
+  const struct log_description *log = upstream->volume.v->log;
 
   upstream->uuid = g_strdup (log->uuid);
   upstream->term = log->term.number;
@@ -317,20 +315,37 @@ has_fetched_server (struct upstream *upstream)
   return false;
 }
 
+/* The machines are asked again only after a failure, since one that is away delays that. */
+static GVariant *
+call_for_look (struct upstream *upstream)
+{
+  struct guest_volume *g = &upstream->volume;
+  g_autofree char *error = NULL;
+  GVariant *answer =
+    g->v != NULL ? guest_volume_call (g, "guest_look", upstream->run_id, &error) : NULL;
+
+  if (answer != NULL)
+    return answer;
+  g_clear_pointer (&error, g_free);
+  guest_volume_clear (g);
+  if (guest_volume_ask (g, upstream->mirror, &error))
+    return guest_volume_call (g, "guest_look", upstream->run_id, &error);
+  guest_volume_clear (g);
+  return NULL;
+}
+
 bool
 upstream_look (struct upstream *upstream, void *data, uint32_t count, uint64_t offset)
 {
-  g_autofree char *error = NULL;
-  AUTO_GUEST_VOLUME g = { .all = NULL };
   size_t length = 0;
 
   hear_fetcher (upstream);
   if (!upstream->is_incoming || upstream->has_fetched || upstream->has_asked ||
       !upstream->is_published || offset + count > GUEST_LOOK_BYTES ||
-      !rpc_client_is_stopped (upstream->mirror) || !guest_volume_ask (&g, upstream->mirror, &error))
+      !rpc_client_is_stopped (upstream->mirror))
     return false;
 
-  g_autoptr (GVariant) answer = guest_volume_call (&g, "guest_look", upstream->run_id, &error);
+  g_autoptr (GVariant) answer = call_for_look (upstream);
   g_autofree guchar *block = g_base64_decode (value_get_string (answer, "data") ?: "", &length);
 
   if (offset + count > length)

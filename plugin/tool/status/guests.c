@@ -10,6 +10,7 @@
 
 #include "control/attachment.h"
 #include "host/machines.h"
+#include "tool/attach/attach.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
@@ -44,7 +45,7 @@ hosts_of_volume (const struct inventory_volume *v, const struct mirror *mirror)
   attachment_read (mirror != NULL ? mirror->control : "", &a);
 
   const bool arrives = run.id != NULL && attachment_serves_guest (&a) && a.is_incoming &&
-                       strcmp (run.id, a.run_id) < 0;
+                       strcmp (run.id, a.run_id) < 0 && !attach_is_abandoned (&a);
 
   return (struct guest_hosts){ g_strdup (run.has_ended ? NULL : guest_host (run.id)),
                                g_strdup (arrives ? guest_host (a.run_id) : NULL) };
