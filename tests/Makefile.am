@@ -273,6 +273,7 @@ plugin_tests = \
 	names/test-terminal.sh \
 	names/test-device-takeover.sh \
 	guests/test-hook.sh \
+	guests/test-mishaps.sh \
 	guests/test-moves.sh \
 	guests/test-schedules.sh \
 	names/test-device.sh \

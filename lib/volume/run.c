@@ -266,6 +266,19 @@ is_borrowed (const struct run *run)
 }
 
 bool
+run_is_lent (struct run *run)
+{
+  if (run_id (run) == NULL || (run->v->params.takeover && run->v->guest == NULL))
+    return false;
+  pthread_mutex_lock (&run->lock);
+
+  const bool is_lent = is_borrowed (run);
+
+  pthread_mutex_unlock (&run->lock);
+  return is_lent;
+}
+
+bool
 run_begin_guest (struct run *run, char **error)
 {
   bool ok;

@@ -57,6 +57,11 @@ extern void guest_run_clear (struct guest_run *guest);
 /* Commit a new run for a guest that starts on this host, unless one may live elsewhere (G2). */
 extern bool run_begin_guest (struct run *run, char **error);
 
+/* True if a guest on another host may fetch the volume back, and the user has not taken it from
+ * that.
+ */
+extern bool run_is_lent (struct run *run);
+
 /* This host has the DEVICE.  If that may use the volume, run_id is its id from now on (G1). */
 extern void run_serve_guest (struct run *run, const struct guest_device *device);
 /* True after that call: a takeover may then be part of a migration.  This takes no lock. */

@@ -130,6 +130,7 @@ static const struct change_method {
   { "confirm", NULL, CHANGE_NO_TO, volume_confirm },
   { "expect_restart", NULL, CHANGE_NO_TO, device_expect_restart },
   { "guest_begin", NULL, CHANGE_NO_TO, volume_guest_begin },
+  { "guest_check", NULL, CHANGE_NO_TO, device_check_unused },
   { "guest_expect", "device", CHANGE_NO_TO, volume_guest_expect },
   { "guest_look", "device", CHANGE_NO_TO, volume_guest_look },
   { "guest_end", "device", CHANGE_NO_TO, volume_guest_end },

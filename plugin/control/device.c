@@ -58,8 +58,8 @@ describe_failure (const struct volume *volume, const struct attachment *a)
   g_autofree char *name = g_path_get_basename (directory);
 
   return g_strdup_printf ("the device %s gives only errors: %s; unmount it, and get a new one with "
-                          "'dmioctl attach %s'",
-                          a->device, a->failure, name);
+                          "'dmioctl attach %s%s'",
+                          a->device, a->failure, a->is_for_guest ? "--guest " : "", name);
 }
 
 static char *
@@ -180,6 +180,18 @@ device_guest_as_variant (const struct volume *volume)
 }
 
 bool
+device_check_unused (struct volume *v, struct volume_change *change, char **error)
+{
+  AUTO_GUEST_RUN guest = run_guest (volume_run (v));
+
+  return !run_is_lent (volume_run (v)) ||
+         refuse (error,
+                 "the volume belongs to a guest on host %s; stop that guest, or if its host is "
+                 "down, use 'dmioctl stop' and 'dmioctl start --takeover' here",
+                 guest_host (guest.id) ?: "?");
+}
+
+bool
 device_roll_back (struct volume *v, struct volume_change *change, char **error)
 {
   AUTO_ATTACHMENT a;
@@ -188,7 +200,7 @@ device_roll_back (struct volume *v, struct volume_change *change, char **error)
   if (a.device != NULL)
     return refuse (
       error, "the volume is attached as %s; unmount it, and use 'dmioctl detach' first", a.device);
-  return volume_snapshot_rollback (v, change, error);
+  return device_check_unused (v, change, error) && volume_snapshot_rollback (v, change, error);
 }
 
 /* The relay names its export before it first connects, and its device only later. */

@@ -41,6 +41,9 @@ extern GVariant *device_as_variant (const struct volume *volume, pid_t *relay);
 /* Likewise, the hosts that have a guest's device. */
 extern GVariant *device_guest_as_variant (const struct volume *volume);
 
+/* Refuses while a guest on another host has the volume (G2). */
+extern volume_command device_check_unused;
+
 /* volume_snapshot_rollback, unless a device is attached (B10). */
 extern volume_command device_roll_back;
 /* volume_snapshot_delete, unless that snapshot is attached (B11). */

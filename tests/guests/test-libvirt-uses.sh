@@ -47,6 +47,7 @@ let_go
 ! wait $migration || die "the migration succeeds"
 wait_for on right libvirtd --listen --daemon
 wait_for virsh_on right version
+wait_for eval '! on left dmioctl list | grep moving'
 writes_on
 virsh_on left destroy web
 restart_guest left web

@@ -84,8 +84,12 @@ dmioctl wait vol
 dmioctl backup scheduled vol
 holds backup.img $(( 9 * 4096 )) 4096 0
 
-# Any other failure is still mailed.
-echo '{"warning": true, "event": "snapshot-failed"}' > other.events
-mails_for other.events | grep snapshot-failed
+# The end of a guest is no move, so a failure then is mailed.
 dmioctl stop vol
+echo '{"warning": true, "event": "backup-failed"}' > other.events
+mails_for other.events | grep backup-failed
+
+# The host that the guest has left can back the stopped volume up.
+host one
+dmioctl backup scheduled vol
 stop_named n s w

@@ -66,6 +66,17 @@ why_refusing (const struct dm_mirror *m)
   return NULL;
 }
 
+/* A claimant fences the log first, but this server may hear of the legs first. */
+static bool
+is_fenced (struct dm_mirror *m)
+{
+  bool are_legs_fenced = members_written (m) != 0;
+
+  FOR_EACH_LEG (i, members_written (m))
+    are_legs_fenced &= bdev_is_outbid (members_bdev (m, i));
+  return are_legs_fenced || (m->log != NULL && dm_log_is_fenced (m->log));
+}
+
 /* The cause has been logged elsewhere. */
 void
 members_report_refusal (struct dm_mirror *m)
@@ -75,7 +86,7 @@ members_report_refusal (struct dm_mirror *m)
                                  .leg = -1, .message = why != NULL ? why : "writes are done again",
                                  .unlogged = true };
 
-  if (why != NULL && m->log != NULL && dm_log_is_fenced (m->log)) /* the takeover is reported */
+  if (why != NULL && is_fenced (m)) /* the takeover is reported */
     return;
   if (__atomic_exchange_n (&m->members->reported_refusal, why != NULL, __ATOMIC_RELAXED) !=
       (why != NULL))

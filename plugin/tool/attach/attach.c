@@ -27,6 +27,7 @@
 #include "tool/attach/guest.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
+#include "tool/dmioctl-server.h"
 #include "tool/options.h"
 #include "tool/service/service.h"
 #include "tool/rpc-client.h"
@@ -280,6 +281,8 @@ prepare_volume (const struct mirror *mirror, enum device_use use)
     guest_check_incoming (&g, mirror);
   else
     (use == DEVICE_GUEST ? guest_start : start_server) (mirror);
+  if (use == DEVICE_PLAIN && attach_snapshot_name (mirror) == NULL)
+    guest_refuse_if_lent (mirror);
   if (use != DEVICE_PLAIN) {
     disable_at_boot (mirror);
     service_follow_guest (mirror);
@@ -391,7 +394,10 @@ remove_scheduler (const struct mirror *mirror)
 static bool
 is_current_guest (const struct mirror *mirror)
 {
-  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status = !rpc_client_is_stopped (mirror) ?
+                                  try_to_call_mirror (mirror, "confirm", no_params (), &error) :
+                                  NULL;
   AUTO_ATTACHMENT a;
 
   attach_state_read (mirror, &a);

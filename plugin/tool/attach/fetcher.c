@@ -11,6 +11,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
@@ -26,7 +27,10 @@
 #include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
 
+#define OWN_END                                                                                    \
+  (STDERR_FILENO + 1) /* of the socket, which is all that it keeps of the supervisor */
 #define WATCH_USEC G_USEC_PER_SEC
+#define SILENT_MSEC 2500 /* a server that works is heard every second */
 /* The wait after a takeover is between this and twice as long (G5).  It doubles while fetches come
  * in a row, so that two devices cannot keep each other from serving.
  */
@@ -194,14 +198,25 @@ answer_relay (void *fetcher)
  * An idle device
  */
 
-/* A volume without a server is not resynced or backed up, and would count as free (Q12).  But an
- * incoming device leaves it to the source, as long as that may be alive.
+static bool
+has_to_grow (const struct fetcher *f, const struct attachment *a, uint64_t size)
+{
+  return size > MAX (block_size_of (f->mirror->name, a), f->refused_size);
+}
+
+/* A volume without a server is not resynced or backed up.  It would also count as free (Q12), so
+ * the device that has the run does not wait until a silent server is dead.  That device also needs
+ * a server to grow.  But an incoming device leaves the volume to the source, as long as that may
+ * live.
  */
 static bool
-should_have_server (const struct guest_volume *g, const char *id)
+should_have_server (const struct fetcher *f, const struct guest_volume *g,
+                    const struct attachment *a)
 {
-  if (strcmp (g->run.id, id) == 0)
-    return g->run.is_handed_over || !inventory_has_living_server (g->v);
+  if (strcmp (g->run.id, a->run_id) == 0)
+    return g->run.is_handed_over || g->v->server == NULL ||
+           inventory_is_silent (g->v, SILENT_MSEC) ||
+           has_to_grow (f, a, g->v->log->volume * DM_IO_SECTOR_SIZE);
   return !inventory_has_living_server (g->v) && (g->run.has_ended || guest_volume_is_free (g));
 }
 
@@ -217,7 +232,7 @@ follow_volume (struct fetcher *f, const struct attachment *a)
 
   if (!guest_volume_ask (&g, f->mirror, &error) || !guest_may_use (&device, g.run.id))
     return;
-  if (should_have_server (&g, device.id))
+  if (should_have_server (f, &g, a))
     fetch (f);
   else if (strcmp (g.run.id, device.id) != 0) {
     g_autoptr (GVariant) status = guest_volume_call (&g, "guest_expect", device.id, &error);
@@ -262,7 +277,7 @@ follow_server (struct fetcher *f, const struct attachment *a)
 
   const uint64_t size = value_get_number (status, "size");
 
-  if (size > MAX (block_size_of (name, a), f->refused_size) && block_grow (name, a, size) != 0) {
+  if (has_to_grow (f, a, size) && block_grow (name, a, size) != 0) {
     note ("device of %s: cannot grow; 'dmioctl grow %s' says why", name, name);
     f->refused_size = size;
   }
@@ -320,18 +335,16 @@ run (const struct mirror *mirror, int socket)
 }
 
 pid_t
-fetcher_start (const struct mirror *mirror, int *relay_end, int *own_end)
+fetcher_start (const struct mirror *mirror, int socket)
 {
-  int pair[2];
-  pid_t pid;
+  const pid_t pid = fork ();
 
-  if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1 || (pid = fork ()) == -1)
+  if (pid == -1)
     die ("cannot start a process: %m");
-  if (pid == 0) {
-    close (pair[0]);
-    run (mirror, pair[1]);
-  }
-  *relay_end = pair[0];
-  *own_end = pair[1];
-  return pid;
+  if (pid != 0)
+    return pid;
+  if (dup2 (socket, OWN_END) == -1 || fcntl (OWN_END, F_SETFD, FD_CLOEXEC) == -1)
+    die ("cannot start a process: %m");
+  closefrom (OWN_END + 1);
+  run (mirror, OWN_END);
 }

@@ -22,9 +22,9 @@ enum fetch_message {
   FETCH_PUBLISHED = 'p', /* from the supervisor: the kernel has looked for partitions */
 };
 
-/* Forks, so this process must have no threads.  The fetcher ends when RELAY_END has been closed
- * everywhere.  The caller gets a copy of the fetcher's own end, too.
+/* Forks, so this process must have no threads.  The relay has the other end of the SOCKET, and the
+ * fetcher ends when that is closed.
  */
-extern pid_t fetcher_start (const struct mirror *mirror, int *relay_end, int *own_end);
+extern pid_t fetcher_start (const struct mirror *mirror, int socket);
 
 #endif /* DMIO_ATTACH_FETCHER_H */

@@ -5,6 +5,8 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include "cluster/predecessor.h"
 #include "config/refuse.h"
 #include "host/call.h"
@@ -14,6 +16,15 @@
 /* A leg server takes a second to find that a replica hangs. */
 #define SURVEY_SECONDS 3
 
+static bool
+has_volume_called (const struct inventory *all, const char *name)
+{
+  for (guint i = 0; i < all->volumes->len; i++)
+    if (strcmp (((const struct inventory_volume *)all->volumes->pdata[i])->name, name) == 0)
+      return true;
+  return false;
+}
+
 bool
 guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **error)
 {
@@ -22,6 +33,11 @@ guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **er
   *g = (struct guest_volume){ .all = host_inventory (host, NULL, SURVEY_SECONDS, error) };
   if (g->all == NULL || !host_find_volume (g->all, mirror, &g->v, error))
     return false;
+  if (g->v == NULL && mirror_is_known (mirror) && has_volume_called (g->all, mirror->name))
+    return refuse (error,
+                   "this host knows an earlier volume '%s' than the machines have; 'dmioctl "
+                   "destroy %s' forgets that, and leaves the present one alone",
+                   mirror->name, mirror->name);
   if (g->v == NULL)
     return refuse (error,
                    "no machine that answers has a volume '%s'; see 'dmioctl machine list', and use "

@@ -11,10 +11,12 @@
 #include "tool/attach/guest.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
+#include "tool/dmioctl-value.h"
 #include "tool/machines/import.h"
 #include "tool/rpc-client.h"
 #include "tool/service/service.h"
 
+#define MOST_STEPS 3 /* a start makes more commits, so a later guest still gets a greater id */
 #define POLL_USEC (G_USEC_PER_SEC / 4)
 /* Twice the default of dead-after=. */
 #define DEAD_USEC (INT64_C (60) * G_USEC_PER_SEC)
@@ -84,7 +86,13 @@ refuse_as_in_use (const struct guest_volume *g)
 {
   const char *host = term_host (g->v->server);
 
-  if (g->run.id != NULL && !g->run.has_ended)
+  const bool has_run = g->run.id != NULL && !g->run.has_ended;
+
+  if (has_run && strcmp (host, guest_host (g->run.id)) != 0)
+    die ("'%s' is in use by a guest on host %s, and served on host %s; migrate or stop that guest, "
+         "or if it has ended or its host is down, use 'dmioctl stop %s' on %s",
+         g->v->name, guest_host (g->run.id), host, g->v->name, host);
+  if (has_run)
     die (
       "'%s' is in use by a guest on host %s; migrate or stop that guest, or if it has ended, use "
       "'dmioctl stop %s' there",
@@ -139,6 +147,18 @@ guest_start (const struct mirror *mirror)
   guest_begin_run (mirror);
 }
 
+void
+guest_refuse_if_lent (const struct mirror *mirror)
+{
+  g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
+  g_autoptr (GVariant) guest = value_get_object (status, "guest"), answer = NULL;
+  g_autofree char *error = NULL;
+
+  if (guest != NULL &&
+      (answer = try_to_call_mirror (mirror, "guest_check", no_params (), &error)) == NULL)
+    die ("mirror '%s': %s", mirror->name, error);
+}
+
 /*----------------------------------------------------------------------
  * A guest that moves or ends
  */
@@ -151,6 +171,29 @@ guest_check_incoming (struct guest_volume *g, const struct mirror *mirror)
     die ("no host has attached '%s' with --guest, so a failed migration could not give it back; "
          "start the guest again with such a device, or leave out --incoming",
          mirror->name);
+}
+
+/* Clocks decide between ids of one sequence number.  So if the server prefers a device that was
+ * left on another host, this one takes the next number.
+ */
+char *
+guest_announce (const struct guest_volume *g, const struct mirror *mirror)
+{
+  for (unsigned int step = 0;; step++) {
+    g_autofree char *id = guest_make_id (g->v->log->sequence + step), *error = NULL;
+
+    if (!inventory_has_living_server (g->v) || !rpc_client_is_stopped (mirror))
+      return g_steal_pointer (&id);
+
+    g_autoptr (GVariant) status = guest_volume_call (g, "guest_expect", id, &error);
+    g_autoptr (GVariant) guest = value_get_object (status, "guest");
+    const char *preferred = value_get_string (guest, "incoming");
+
+    if (status == NULL)
+      note ("the device of %s is not announced yet: %s", mirror->name, error);
+    if (preferred == NULL || strcmp (preferred, guest_host (id)) == 0 || step == MOST_STEPS)
+      return g_steal_pointer (&id);
+  }
 }
 
 GPtrArray *
@@ -173,32 +216,43 @@ guest_list_disks (const char *owner)
   return disks;
 }
 
-/* The server has to hear of a device that has the run, or that it expects. */
-static GVariant *
+static bool
+has_guest (GVariant *status)
+{
+  g_autoptr (GVariant) guest = value_get_object (status, "guest");
+
+  return value_get_string (guest, "host") != NULL;
+}
+
+/* Tells the server that has the volume now.  True if a guest goes on with it on another host. */
+static bool
 end_elsewhere (const struct mirror *mirror, const char *id, char **error)
 {
   AUTO_GUEST_VOLUME g = { .all = NULL };
 
-  if (!guest_volume_ask (&g, mirror, error) ||
-      !guest_may_use (&(struct guest_device){ id, true }, g.run.id))
-    return NULL;
-  return guest_volume_call (&g, "guest_end", id, error);
+  if (!guest_volume_ask (&g, mirror, error))
+    return false;
+  if (!guest_may_use (&(struct guest_device){ id, true }, g.run.id))
+    return g.run.id != NULL && !g.run.has_ended;
+
+  g_autoptr (GVariant) status = guest_volume_call (&g, "guest_end", id, error);
+
+  return has_guest (status);
 }
 
+/* A server here may have been displaced without knowing it yet. */
 void
 guest_end (const struct mirror *mirror, const char *id)
 {
-  g_autofree char *error = NULL;
+  g_autofree char *here = NULL, *error = NULL;
   g_autoptr (GVariant) status = NULL;
 
   if (!rpc_client_is_stopped (mirror))
-    status = try_to_call_mirror (mirror, "guest_end", guest_params (id), &error);
-  if (status == NULL && rpc_client_is_stopped (mirror)) {
-    g_clear_pointer (&error, g_free);
-    status = end_elsewhere (mirror, id, &error);
-  }
+    status = try_to_call_mirror (mirror, "guest_end", guest_params (id), &here);
+  if (status != NULL ? has_guest (status) : end_elsewhere (mirror, id, &error))
+    attachment_note_move (mirror->control);
   if (error != NULL)
     note ("the end of the device of %s is not recorded, so the guest's next start may wait for "
           "dead-after=: %s",
-          mirror->name, error);
+          mirror->name, here ?: error);
 }

@@ -20,8 +20,14 @@ extern void guest_start (const struct mirror *mirror);
 /* Only the second step. */
 extern void guest_begin_run (const struct mirror *mirror);
 
+/* Exits if a device that is not a guest's would end that of a guest on another host. */
+extern void guest_refuse_if_lent (const struct mirror *mirror);
+
 /* Ask the machines, and check that a guest can come from another host. */
 extern void guest_check_incoming (struct guest_volume *g, const struct mirror *mirror);
+
+/* The id for a new incoming device, to be freed with g_free.  A server elsewhere is told of it. */
+extern char *guest_announce (const struct guest_volume *g, const struct mirror *mirror);
 
 /* The mirrors whose devices libvirt's hook has attached for the guest OWNER.  This does not exit.
  */

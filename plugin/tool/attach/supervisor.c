@@ -7,8 +7,10 @@
  *
  * The supervisor makes the device, and takes it away.  Its child, the relay, serves it.  A guard
  * takes the place of a supervisor that was killed (clean-up.c).  A guest's device also has a
- * fetcher. None of them keeps the device open: only its last close writes back and drops its cache
- * (D3). So 'umount -d' can end a loop device, and the supervisor then sets it up again.
+ * fetcher.
+ *
+ * None of them keeps the device open: only its last close writes back and drops its cache (D3).
+ * So 'umount -d' can end a loop device, and the supervisor then sets it up again.
  */
 
 #include <config.h>
@@ -40,6 +42,8 @@
 /* The FUSE file does not grow.  So for a loop device it is huge, and the device is limited. */
 #define LOOP_FILE_BYTES (UINT64_C (1) << 62)
 
+#define REPLACE_USEC (G_USEC_PER_SEC / 4)
+
 enum way { BY_KERNEL, BY_LOOP, BY_FILE };
 
 struct supervisor {
@@ -60,7 +64,7 @@ struct supervisor {
 
   /* For a guest's device; else 0 and -1. */
   pid_t fetcher;
-  int relay_end, fetcher_end; /* of the socket between these two, until they are handed on */
+  int relay_end, fetcher_end; /* of the socket between these two; the first is handed on */
 };
 
 /*----------------------------------------------------------------------
@@ -161,6 +165,30 @@ close_if_open (int *fd)
 {
   if (*fd != -1)
     close (g_steal_fd (fd));
+}
+
+static void
+start_fetcher (struct supervisor *s)
+{
+  int pair[2];
+
+  if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1)
+    die ("cannot start a process: %m");
+  s->relay_end = pair[0];
+  s->fetcher_end = pair[1];
+  s->fetcher = fetcher_start (s->mirror, s->fetcher_end);
+}
+
+/* The relay may be waiting for an answer of the one that was killed. */
+static void
+replace_fetcher (struct supervisor *s)
+{
+  note ("device of %s: the process that fetches its server has ended, and is started again",
+        s->mirror->name);
+  waitpid (s->fetcher, NULL, 0);
+  g_usleep (REPLACE_USEC);
+  s->fetcher = fetcher_start (s->mirror, s->fetcher_end);
+  send (s->fetcher_end, &(char){ FETCH_TRIED }, 1, MSG_NOSIGNAL);
 }
 
 static void
@@ -274,8 +302,7 @@ static void
 publish_device (struct supervisor *s)
 {
   if (s->fetcher_end != -1)
-    send_all (s->fetcher_end, &(char){ FETCH_PUBLISHED }, 1);
-  close_if_open (&s->fetcher_end);
+    send (s->fetcher_end, &(char){ FETCH_PUBLISHED }, 1, MSG_NOSIGNAL);
   attachment_clear (&s->made);
   attach_state_read (s->mirror, &s->made);
   attach_make_link (s->mirror, s->path);
@@ -338,6 +365,8 @@ await_signal (struct supervisor *s)
     poll (fds, G_N_ELEMENTS (fds), is_over ? 0 : timeout);
     if (fds[0].revents != 0 || fds[2].revents != 0 || is_over)
       return fds[0].revents != 0;
+    if (s->fetcher != 0 && has_ended (s->fetcher))
+      replace_fetcher (s);
     if (fds[1].revents != 0)
       await_child (s);
     else if (s->way == BY_LOOP)
@@ -423,7 +452,7 @@ supervisor_run (const struct mirror *mirror, enum device_use use)
   attach_forget (mirror);
   protect_processes (&s);
   if (use != DEVICE_PLAIN)
-    s.fetcher = fetcher_start (mirror, &s.relay_end, &s.fetcher_end);
+    start_fetcher (&s);
   start_relay (&s);
   make_device (&s);
   publish_device (&s);

@@ -117,7 +117,7 @@ init_by_machines (struct upstream *upstream)
 
   upstream->uuid = g_strdup (log->uuid);
   upstream->term = log->term.number;
-  upstream->run_id = guest_make_id (log->sequence);
+  upstream->run_id = guest_announce (&upstream->volume, upstream->mirror);
   attach_state_add (upstream->mirror, ATTACHMENT_RUN, upstream->run_id);
   upstream->shape = (struct export_shape){
     .size = log->volume * DM_IO_SECTOR_SIZE,

@@ -206,8 +206,8 @@ send_signal (pid_t pid, int signal)
 }
 
 /* nbdkit leaves these files, and does not start while its socket is there. */
-static void
-remove_runtime_files (const struct mirror *mirror)
+void
+daemon_remove_files (const struct mirror *mirror)
 {
   g_autofree char *status = control_socket_status_path (mirror->control);
 
@@ -253,7 +253,7 @@ daemon_stop (const struct mirror *mirror)
     note (
       "mirror '%s': process %d has done its work, but remains until a disk that hangs has answered",
       mirror->name, (int)pid);
-  remove_runtime_files (mirror);
+  daemon_remove_files (mirror);
   return true;
 }
 
@@ -447,7 +447,7 @@ daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
 
   daemon_check (mirror);
   await_predecessor (mirror);
-  remove_runtime_files (mirror);
+  daemon_remove_files (mirror);
   mirror_make_directory_of (mirror->messages);
   mirror_make_directory_of (mirror->control);
   messages = open_messages (mirror);
@@ -456,6 +456,6 @@ daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
   close (messages);
   *said = read_messages (mirror, from);
   if (!started)
-    remove_runtime_files (mirror);
+    daemon_remove_files (mirror);
   return started;
 }

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "base/escape.h"
-#include "control/attachment.h"
 #include "dm-log/record.h"
 #include "inspect/sidecar.h"
 #include "offline/offline.h"
@@ -198,7 +197,6 @@ choose_and_lock_to_end (const char *argument)
     clients_confirm_cut (mirror);
     options.yes = TRUE;
     attach_suspend (mirror);
-    attachment_note_move (mirror->control);
   }
   return choose_and_lock (argument);
 }

@@ -375,8 +375,10 @@ service_stop (const struct mirror *mirror)
   was_running |= daemon_stop (mirror);
   for (unsigned int i = 0; i < CLOSE_TRIES && !rpc_client_is_stopped (mirror); i++)
     g_usleep (G_USEC_PER_SEC / 10);
-  if (rpc_client_is_stopped (mirror))
+  if (rpc_client_is_stopped (mirror)) {
+    daemon_remove_files (mirror); /* the socket for clients would show a crash */
     return was_running;
+  }
 
   const pid_t killed = daemon_find_killed (mirror);
 

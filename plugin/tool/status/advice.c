@@ -131,6 +131,7 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
   const char *cause = value_get_string (problem, "cause") ?: "";
   const bool is_paused = value_get_bool (status, "paused");
   const struct advice resume = { "Recovery is paused.", "Let it go on:", "resume" };
+  g_autoptr (GVariant) guest = value_get_object (status, "guest");
 
   if (is_paused && (strcmp (cause, "replacing") == 0 || strcmp (cause, "reconciling") == 0))
     return resume;
@@ -157,6 +158,9 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
       return (struct advice){ "It is not a whole copy yet.",
                               "None is needed.  To follow it:", "wait" };
   }
+  if (guest != NULL && strcmp (cause, "device-failed") == 0)
+    return (struct advice){ "The volume itself is unharmed.",
+                            "End the guest on this host, and then:", "stop" };
   for (size_t i = 0; i < G_N_ELEMENTS (causes); i++)
     if (strcmp (cause, causes[i].cause) == 0)
       return causes[i].advice;

@@ -1,0 +1,117 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# G1 to G4: what operators and faults do to a host in the middle of a migration costs no guest its disk.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=guests/guests.sh
+. "$srcdir/guests/guests.sh"
+requires faketime faketime
+[ -z "$DMIO_PRELOAD" ] || skip "libfaketime does not go with a sanitizer"
+set -x
+
+# lend_to HOST: its incoming device has fetched the server, and has written nothing.
+lend_to ()
+{
+  host "$1"
+  dmioctl attach --incoming vol
+  reads "$1" 9 1
+}
+
+# stops_quietly HOST
+stops_quietly ()
+{
+  host "$1"
+  dmioctl stop vol 2> said
+  ! grep 'not recorded' said || die "the end of the device is not recorded"
+}
+
+# Of the supervisor's children, the guard is a shell and the relay has a lock.
+fetcher ()
+{
+  local supervisor child
+  supervisor=$(awk '$1 == "PPid:" { print $2 }' "/proc/$(relay vol)/status")
+  for child in $(< "/proc/$supervisor/task/$supervisor/children"); do
+    [[ $child = "$(relay vol)" || $(< "/proc/$child/comm") = sh ]] || echo "$child"
+  done
+}
+
+begin three two one
+new_volume vol 4M dead-after=8s
+dmioctl attach --guest vol
+writes one 9 1
+dmioctl snapshot create first
+
+# The target has given up, and still has the server.
+lend_to two
+dmioctl detach vol
+exits 1 'belongs to a guest on host one' attach vol
+exits 1 'belongs to a guest on host one' snapshot rollback --yes first
+host three
+exits 1 "served on host two" attach --guest vol
+
+# The volume grows meanwhile.
+dmioctl grow vol --size 8M
+wait_for eval "[ \$(blockdev --getsize64 $(disk one)) = 8388608 ]"
+host two
+dmioctl stop vol
+
+# The target hangs with the server.  The idle source is quicker than a second start.
+lend_to two
+mapfile -t hung < <(processes_of two)
+kill -STOP "${hung[@]}"
+host three
+exits 1 'in use by a guest on host one' attach --guest vol
+kill -CONT "${hung[@]}"
+writes one 9 1
+stops_quietly two
+
+# A fetcher that is killed is replaced.
+host one
+kill -KILL "$(fetcher)"
+lend_to two
+writes one 9 1
+stops_quietly two
+
+# The source is stopped before its server knows that it has been displaced.
+lend_to two
+stops_quietly one
+host two
+guest_is 'two null'
+
+# Nor does such a server vouch for its device.
+host one
+dmioctl attach --incoming vol
+writes one 9 1
+host two
+exits 1 'in use by a guest on host one' attach --guest vol
+
+# A device has been left on a host whose clock is ahead.  The real target gets the run, however soon the
+# source is stopped.
+host three
+runner+=(env "LD_PRELOAD=$(faketime -m now printenv LD_PRELOAD)" FAKETIME=+10m FAKETIME_DONT_FAKE_MONOTONIC=1
+         FAKETIME_FORCE_MONOTONIC_FIX=0)
+dmioctl attach --incoming vol
+host two
+dmioctl attach --incoming vol
+stops_quietly one
+exits 1 'in use by a guest on host two' attach --guest vol
+writes two 9 2
+stops_quietly three
+stops_quietly two
+
+# A host still knows the last volume of this name.
+dmioctl destroy --data --yes vol
+new_volume vol 4M
+host one
+exits 1 'dmioctl destroy vol' attach --guest vol
+dmioctl destroy vol
+dmioctl attach --guest vol
+reads one 9 0
+stops_quietly one
+stop_named n s w
