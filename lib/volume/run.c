@@ -176,7 +176,7 @@ commit_own (struct run *run, char **error)
 
 /* With the lock.  Takes ID over.  The record gets it with the next write. */
 static void
-change_id (struct run *run, char *id)
+change_id (struct run *run, char *id) /* NOLINT(readability-non-const-parameter) */
 {
   g_autofree char *text = own_run (run);
 

@@ -151,11 +151,15 @@ void
 guest_refuse_if_lent (const struct mirror *mirror)
 {
   g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
-  g_autoptr (GVariant) guest = value_get_object (status, "guest"), answer = NULL;
+  g_autoptr (GVariant) guest = value_get_object (status, "guest");
   g_autofree char *error = NULL;
 
-  if (guest != NULL &&
-      (answer = try_to_call_mirror (mirror, "guest_check", no_params (), &error)) == NULL)
+  if (guest == NULL)
+    return;
+
+  g_autoptr (GVariant) answer = try_to_call_mirror (mirror, "guest_check", no_params (), &error);
+
+  if (answer == NULL)
     die ("mirror '%s': %s", mirror->name, error);
 }
 

@@ -101,8 +101,8 @@ begin_command (struct guest *guest, const char *command, const char *flag,
 {
   g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
   const char *const argv[] = { self ?: "dmioctl", command, flag, "--", disk->name, NULL };
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
   const GSpawnFlags flags =
+    /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
     G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_STDOUT_TO_DEV_NULL;
   g_autoptr (GError) error = NULL;
   GPid pid;
