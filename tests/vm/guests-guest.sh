@@ -96,7 +96,9 @@ step_guests ()
   is_left_unread
   guest_writes /dev/dmio/vol
   refused 'in use by a guest' there attach --guest vol
+  echo "GUEST: started"
   moves_away
+  echo "GUEST: left"
   refused 'in use by a guest on host there' hook prepare
   hook release
   moves_here

@@ -105,6 +105,8 @@ run_guests ()
   for more_parameters in '' modprobe.blacklist=nbd; do
     cp --sparse=always fresh.img disk.img
     power_on guests
+    wait_vm started
+    wait_vm left
     wait_vm moved
     end_vm
     boot guests_later

@@ -205,15 +205,21 @@ send_signal (pid_t pid, int signal)
     die ("process %d: %m", (int)pid);
 }
 
-/* nbdkit leaves these files, and does not start while its socket is there. */
 void
-daemon_remove_files (const struct mirror *mirror)
+daemon_remove_socket (const struct mirror *mirror)
+{
+  unlink (mirror->socket);
+}
+
+/* nbdkit leaves these files, and does not start while its socket is there. */
+static void
+remove_runtime_files (const struct mirror *mirror)
 {
   g_autofree char *status = control_socket_status_path (mirror->control);
 
   if (status != NULL)
     unlink (status);
-  unlink (mirror->socket);
+  daemon_remove_socket (mirror);
   unlink (mirror->pid);
   unlink (mirror->control);
   rmdir (mirror->runtime);
@@ -253,7 +259,7 @@ daemon_stop (const struct mirror *mirror)
     note (
       "mirror '%s': process %d has done its work, but remains until a disk that hangs has answered",
       mirror->name, (int)pid);
-  daemon_remove_files (mirror);
+  remove_runtime_files (mirror);
   return true;
 }
 
@@ -447,7 +453,7 @@ daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
 
   daemon_check (mirror);
   await_predecessor (mirror);
-  daemon_remove_files (mirror);
+  remove_runtime_files (mirror);
   mirror_make_directory_of (mirror->messages);
   mirror_make_directory_of (mirror->control);
   messages = open_messages (mirror);
@@ -456,6 +462,6 @@ daemon_start (const struct mirror *mirror, enum takeover takeover, char **said)
   close (messages);
   *said = read_messages (mirror, from);
   if (!started)
-    daemon_remove_files (mirror);
+    remove_runtime_files (mirror);
   return started;
 }

@@ -39,7 +39,8 @@ extern bool daemon_start (const struct mirror *mirror, enum takeover takeover, c
 
 /* Returns when the server has ended, and its sockets are removed.  False if none was running. */
 extern bool daemon_stop (const struct mirror *mirror);
-/* Remove the sockets of a server that has ended in another way. */
-extern void daemon_remove_files (const struct mirror *mirror);
+/* The socket for clients outlasts a server that has ended in another way, and would show a crash.
+ */
+extern void daemon_remove_socket (const struct mirror *mirror);
 
 #endif /* DMIO_TOOL_SERVICE_DAEMON_H */

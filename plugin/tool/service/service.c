@@ -376,7 +376,7 @@ service_stop (const struct mirror *mirror)
   for (unsigned int i = 0; i < CLOSE_TRIES && !rpc_client_is_stopped (mirror); i++)
     g_usleep (G_USEC_PER_SEC / 10);
   if (rpc_client_is_stopped (mirror)) {
-    daemon_remove_files (mirror); /* the socket for clients would show a crash */
+    daemon_remove_socket (mirror);
     return was_running;
   }
 
