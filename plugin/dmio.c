@@ -48,6 +48,7 @@
 #include "request/request.h"
 #include "inspect/stack.h"
 #include "volume/machines/rebuilder.h"
+#include "volume/run.h"
 #include "volume/snapshots/snapshots.h"
 #include "volume/volume.h"
 
@@ -640,6 +641,11 @@ change (enum dm_io_op op, const void *buf, uint32_t count, uint64_t offset,
 
   if (!check_aligned (failure_log_op_name (op), count, offset))
     return -1;
+  if (!run_admits_writes (volume_run (dmio.volume))) {
+    nbdkit_error ("a write is refused, since the volume belongs to a guest on another host; see 'dmioctl status'");
+    nbdkit_set_error (EPERM);
+    return -1;
+  }
   ok = volume_io_write (dmio.volume, op, flags, buf,
                         offset / DM_IO_SECTOR_SIZE,
                         count / DM_IO_SECTOR_SIZE, &outcome);

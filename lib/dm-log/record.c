@@ -49,6 +49,7 @@ static const char *const names[RECORD_KEYS] = {
   [RECORD_SCRUB] = "scrub",
   [RECORD_RUN] = "run",
   [RECORD_RUN_QUORUM] = "run-quorum",
+  [RECORD_INCOMING] = "incoming",
   [RECORD_STOPPED] = "stopped",
   [RECORD_RESTARTING] = "restarting",
   [RECORD_NO_CLIENTS] = "no-clients",

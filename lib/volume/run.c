@@ -110,6 +110,8 @@ run_new (struct volume *v, const struct term *last)
   pthread_mutex_init (&run->incoming_lock, NULL);
   if (run->found == NULL)
     return run;
+  run->incoming = g_strdup (record_get (record, RECORD_INCOMING));
+  run->announced_at = clock_now ();
   run->follows_dead = v->params.only_if_dead || record_has (record, RECORD_STOPPED, last->owner);
 
   g_autofree char *kept = found_run (run), *why = NULL;
@@ -231,7 +233,12 @@ run_read_guest (const struct record *record, const struct term *last)
 
   if (words == NULL || !guest_is_id (words[ID]))
     return (struct guest_run){ .id = NULL };
+
+  const char *incoming = record_get (record, RECORD_INCOMING);
+  const bool is_moving = guest_is_id (incoming) && strcmp (words[ID], incoming) < 0;
+
   return (struct guest_run){ .id = g_strdup (words[ID]),
+                             .incoming = g_strdup (is_moving ? incoming : NULL),
                              .has_ended = strcmp (words[LOCATION], LOCATION_ENDED) == 0,
                              .is_handed_over = strcmp (words[LOCATION], LOCATION_HANDED) == 0 };
 }
@@ -240,6 +247,7 @@ void
 guest_run_clear (struct guest_run *guest)
 {
   g_clear_pointer (&guest->id, g_free);
+  g_clear_pointer (&guest->incoming, g_free);
 }
 
 struct guest_run
@@ -279,6 +287,13 @@ run_is_lent (struct run *run)
 }
 
 bool
+run_admits_writes (struct run *run)
+{
+  return run == NULL || !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE) ||
+         guest_is_id (run_id (run)) || !run_is_lent (run);
+}
+
+bool
 run_begin_guest (struct run *run, char **error)
 {
   bool ok;
@@ -312,7 +327,9 @@ run_serve_guest (struct run *run, const struct guest_device *device)
   if (strcmp (run->id, device->id) != 0 && guest_may_use (device, recorded_id (run)))
     change_id (run, g_strdup (device->id));
 
-  const bool is_owner = strcmp (recorded_id (run), device->id) == 0;
+  const bool is_heir = strcmp (run->id, device->id) == 0 && run->is_pending &&
+                       strcmp (run->found[LOCATION], LOCATION_ENDED) == 0;
+  const bool is_owner = is_heir || strcmp (recorded_id (run), device->id) == 0;
 
   pthread_mutex_unlock (&run->lock);
   if (is_owner)
@@ -346,6 +363,7 @@ run_announce_guest (struct run *run, const char *id, char **error)
     run->announced_at = clock_now ();
   }
   pthread_mutex_unlock (&run->incoming_lock);
+  run_record_incoming (run);
   return true;
 }
 
@@ -363,6 +381,26 @@ run_incoming_guest (struct run *run)
 
   pthread_mutex_unlock (&run->incoming_lock);
   return id;
+}
+
+/* The commit also gives any later device a greater id, whatever the clocks say.  If it fails, only
+ * a new server has to wait for the next announcement.
+ */
+void
+run_record_incoming (struct run *run)
+{
+  g_autoptr (Record) old = run != NULL ? dm_log_record (run->v->log) : NULL;
+  g_autofree char *id = run_incoming_guest (run), *why = NULL;
+
+  if (run == NULL || g_strcmp0 (record_get (old, RECORD_INCOMING), id) == 0 ||
+      !dm_log_may_read (run->v->log, 0, 0))
+    return;
+
+  struct record *record = registry_begin (run->v->registry);
+
+  record_set (record, RECORD_INCOMING, id);
+  if (!registry_end (run->v->registry, record, &why))
+    owner_debug (&run->v->owner, "the run: %s", why);
 }
 
 /* With the lock.  The recorded run goes to the device HEIR, or ends if that is NULL (G4). */
@@ -405,6 +443,7 @@ run_end_guest (struct run *run, const char *id, char **error)
   else if (strcmp (run->id, id) == 0) /* its migration was given up */
     change_id (run, new_id ());
   pthread_mutex_unlock (&run->lock);
+  run_record_incoming (run);
   return ok;
 }
 

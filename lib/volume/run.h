@@ -44,6 +44,7 @@ extern bool run_renew (struct run *run, char **error);
 /* What a log records of a guest's run. */
 struct guest_run {
   char *id;            /* NULL: the run is not a guest's, or is broken */
+  char *incoming;      /* the id of a device to which it is moving, or NULL */
   bool has_ended;      /* that device was detached */
   bool is_handed_over; /* that device has got the run from another, and has not fetched it yet */
 };
@@ -62,6 +63,9 @@ extern bool run_begin_guest (struct run *run, char **error);
  */
 extern bool run_is_lent (struct run *run);
 
+/* False if a client that is no guest's device would end the run of one by a write. */
+extern bool run_admits_writes (struct run *run);
+
 /* This host has the DEVICE.  If that may use the volume, run_id is its id from now on (G1). */
 extern void run_serve_guest (struct run *run, const struct guest_device *device);
 /* True after that call: a takeover may then be part of a migration.  This takes no lock. */
@@ -71,6 +75,9 @@ extern bool run_has_had_guest (const struct run *run);
 extern bool run_announce_guest (struct run *run, const char *id, char **error);
 /* The id of the youngest that was announced lately, to be freed with g_free; or NULL. */
 extern char *run_incoming_guest (struct run *run);
+
+/* Make the record say that, for the next server and for other hosts.  To be called regularly. */
+extern void run_record_incoming (struct run *run);
 
 /* The device ID was detached.  If it had the run, an incoming device gets that (G4). */
 extern bool run_end_guest (struct run *run, const char *id, char **error);

@@ -103,6 +103,7 @@ serve_guest (struct volume *volume)
   run_serve_guest (volume_run (volume), &(struct guest_device){ a.run_id, a.is_incoming });
   if (a.is_incoming)
     run_announce_guest (volume_run (volume), a.run_id, &why);
+  run_record_incoming (volume_run (volume));
 }
 
 bool

@@ -111,7 +111,6 @@ wait_for test -s source.events
 host two
 hook migrate vol idle
 hook prepare vol idle
-listed vol .incoming ''
 run_qemu two -incoming
 hook started vol idle
 listed vol .incoming two

@@ -52,6 +52,7 @@ lend_to two
 dmioctl detach vol
 exits 1 'belongs to a guest on host one' attach vol
 exits 1 'belongs to a guest on host one' snapshot rollback --yes first
+! bounded nbdcopy seen "$(dmioctl uri vol)" || die "an NBD client writes the volume of a guest"
 host three
 exits 1 "served on host two" attach --guest vol
 
@@ -84,7 +85,26 @@ stops_quietly one
 host two
 guest_is 'two null'
 
-# Nor does such a server vouch for its device.
+# A new server knows the target at once, and so do all hosts.
+lend_to one
+listed vol .incoming one
+writes two 9 1
+stops_quietly two
+exits 1 'in use by a guest on host one' attach --guest vol
+host one
+wait_for guest_is 'one null'
+
+# The source dies after the guest has left it.  The idle target is quicker than a start elsewhere.
+host two
+dmioctl attach --incoming vol
+# shellcheck disable=SC2046
+kill -KILL $(processes_of one)
+host three
+exits 1 'served on host two' attach --guest vol
+writes two 9 1
+stops_quietly one
+
+# A displaced server does not vouch for its device.
 host one
 dmioctl attach --incoming vol
 writes one 9 1
@@ -102,16 +122,41 @@ dmioctl attach --incoming vol
 stops_quietly one
 exits 1 'in use by a guest on host two' attach --guest vol
 writes two 9 2
+! writes three 9 3 || die "the device that was left writes"
+host three
+exits 2 'gets only errors' status --check
 stops_quietly three
 stops_quietly two
 
+# Another host has replaced all machines, and the idle source still takes its server back.
+host one
+dmioctl attach --guest vol
+host two
+for pair in 'n e' 's f' 'w h'; do
+  boot "${pair#* }"
+  dmioctl machine drain "$(at "${pair% *}")" --to "$(at "${pair#* }")"
+done
+stop_named n s w
+wait_for grep h.sock one/var/lib/dmio/vol.voters
+dmioctl attach --incoming vol
+reads two 9 2
+wait_for has_no_server one
+stops_quietly two
+wait_for has_server one
+stops_quietly one
+for name in one two; do
+  host $name
+  dmioctl machine add "$(at e)" "$(at f)" "$(at h)"
+done
+
 # A host still knows the last volume of this name.
 dmioctl destroy --data --yes vol
-new_volume vol 4M
+dmioctl create vol --size 4M "$(at e)" "$(at f)" "$(at h)"
+dmioctl stop vol
 host one
 exits 1 'dmioctl destroy vol' attach --guest vol
 dmioctl destroy vol
 dmioctl attach --guest vol
 reads one 9 0
 stops_quietly one
-stop_named n s w
+stop_named e f h

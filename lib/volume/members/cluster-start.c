@@ -29,7 +29,14 @@ add_kept_voters (const struct volume *v, GStrvBuilder *addresses)
 
   if (r < 0 && r != -ENOENT)
     owner_error (&v->owner, "voters=%s: %s", path, g_strerror (-r));
-  if (r < 0 || !g_str_has_prefix (text, CLUSTER_VOTERS_MARK))
+  if (r >= 0)
+    cluster_add_voters (addresses, text);
+}
+
+void
+cluster_add_voters (GStrvBuilder *addresses, const char *text)
+{
+  if (!g_str_has_prefix (text, CLUSTER_VOTERS_MARK))
     return;
 
   g_auto (GStrv) lines = g_strsplit (text + strlen (CLUSTER_VOTERS_MARK), "\n", -1);

@@ -15,6 +15,8 @@
 
 /* The file of voters= has this line, and then one with the location of each voter. */
 #define CLUSTER_VOTERS_MARK "dmio voters\n"
+/* Add the machines that the TEXT of such a file names. */
+extern void cluster_add_voters (GStrvBuilder *addresses, const char *text);
 
 struct cluster;
 struct dm_mirror_status;

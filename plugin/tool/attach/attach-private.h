@@ -90,6 +90,8 @@ extern pid_t attach_find_opener (const char *device, pid_t supervisor);
 /* How libvirt has started the qemu that has the device open.  Of several, the last kind counts. */
 enum qemu_kind { QEMU_NONE, QEMU_INCOMING, QEMU_BOOTED };
 extern enum qemu_kind attach_find_qemu (const struct attachment *a);
+/* True if libvirt's hook has attached A as incoming, and no guest is arriving on it. */
+extern bool attach_is_abandoned (const struct attachment *a);
 
 /* clean-up.c: Does what processes that were killed have left undone. */
 

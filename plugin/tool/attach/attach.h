@@ -21,10 +21,6 @@ extern char *attach_find_device (const struct mirror *mirror);
 /* Whether it was attached with --guest, and has not been detached; it may have failed. */
 extern bool attach_is_for_guest (const struct mirror *mirror);
 
-/* True if libvirt's hook has attached A as incoming, and no guest is arriving on it. */
-struct attachment;
-extern bool attach_is_abandoned (const struct attachment *a);
-
 /* Whether the device exists, or is being made or ended. */
 extern bool attach_has_processes (const struct mirror *mirror);
 

@@ -12,9 +12,22 @@
 #include "host/call.h"
 #include "host/machines.h"
 #include "tool/attach/guest-volume.h"
+#include "volume/members/cluster.h"
 
 /* A leg server takes a second to find that a replica hangs. */
 #define SURVEY_SECONDS 3
+
+/* Another host may have drained the machines that this one knows. */
+static char **
+list_last_voters (const struct mirror *mirror)
+{
+  g_autoptr (GStrvBuilder) addresses = g_strv_builder_new ();
+  g_autofree char *text = NULL;
+
+  if (g_file_get_contents (mirror->voters, &text, NULL, NULL))
+    cluster_add_voters (addresses, text);
+  return g_strv_builder_end (addresses);
+}
 
 static bool
 has_volume_called (const struct inventory *all, const char *name)
@@ -29,8 +42,10 @@ bool
 guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **error)
 {
   g_autoptr (Host) host = mirrors_new_host ();
+  g_auto (GStrv) voters = list_last_voters (mirror);
 
-  *g = (struct guest_volume){ .all = host_inventory (host, NULL, SURVEY_SECONDS, error) };
+  *g = (struct guest_volume){ .all = host_inventory (host, (const char *const *)voters,
+                                                     SURVEY_SECONDS, error) };
   if (g->all == NULL || !host_find_volume (g->all, mirror, &g->v, error))
     return false;
   if (g->v == NULL && mirror_is_known (mirror) && has_volume_called (g->all, mirror->name))

@@ -16,8 +16,9 @@
 #include "tool/rpc-client.h"
 #include "tool/service/service.h"
 
-#define MOST_STEPS 3 /* a start makes more commits, so a later guest still gets a greater id */
 #define POLL_USEC (G_USEC_PER_SEC / 4)
+/* The time in which an idle device starts a server, even if a machine is away. */
+#define ARRIVAL_USEC (INT64_C (8) * G_USEC_PER_SEC)
 /* Twice the default of dead-after=. */
 #define DEAD_USEC (INT64_C (60) * G_USEC_PER_SEC)
 
@@ -125,6 +126,20 @@ await_free_volume (struct guest_volume *g, const struct mirror *mirror)
   }
 }
 
+/* The source of a migration has died.  If the guest has arrived, its device now starts a server. */
+static void
+await_arrival (struct guest_volume *g, const struct mirror *mirror)
+{
+  const int64_t end = g_get_monotonic_time () + ARRIVAL_USEC;
+
+  while (g->run.incoming != NULL && g_get_monotonic_time () < end) {
+    g_usleep (POLL_USEC);
+    ask (g, mirror);
+    if (inventory_has_living_server (g->v) && !term_is_maintenance (g->v->server))
+      refuse_as_in_use (g);
+  }
+}
+
 void
 guest_begin_run (const struct mirror *mirror)
 {
@@ -141,8 +156,10 @@ guest_start (const struct mirror *mirror)
   AUTO_GUEST_VOLUME g = { .all = NULL };
 
   ask (&g, mirror);
-  if (rpc_client_is_stopped (mirror))
+  if (rpc_client_is_stopped (mirror)) {
     await_free_volume (&g, mirror);
+    await_arrival (&g, mirror);
+  }
   service_start (mirror, TAKEOVER_IF_DEAD);
   guest_begin_run (mirror);
 }
@@ -177,27 +194,20 @@ guest_check_incoming (struct guest_volume *g, const struct mirror *mirror)
          mirror->name);
 }
 
-/* Clocks decide between ids of one sequence number.  So if the server prefers a device that was
- * left on another host, this one takes the next number.
- */
 char *
 guest_announce (const struct guest_volume *g, const struct mirror *mirror)
 {
-  for (unsigned int step = 0;; step++) {
-    g_autofree char *id = guest_make_id (g->v->log->sequence + step), *error = NULL;
+  char *id = guest_make_id (g->v->log->sequence);
+  g_autofree char *error = NULL;
 
-    if (!inventory_has_living_server (g->v) || !rpc_client_is_stopped (mirror))
-      return g_steal_pointer (&id);
+  if (!inventory_has_living_server (g->v) || !rpc_client_is_stopped (mirror))
+    return id;
 
-    g_autoptr (GVariant) status = guest_volume_call (g, "guest_expect", id, &error);
-    g_autoptr (GVariant) guest = value_get_object (status, "guest");
-    const char *preferred = value_get_string (guest, "incoming");
+  g_autoptr (GVariant) status = guest_volume_call (g, "guest_expect", id, &error);
 
-    if (status == NULL)
-      note ("the device of %s is not announced yet: %s", mirror->name, error);
-    if (preferred == NULL || strcmp (preferred, guest_host (id)) == 0 || step == MOST_STEPS)
-      return g_steal_pointer (&id);
-  }
+  if (status == NULL)
+    note ("the device of %s is not announced yet: %s", mirror->name, error);
+  return id;
 }
 
 GPtrArray *

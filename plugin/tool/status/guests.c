@@ -6,11 +6,9 @@
 #include <config.h>
 
 #include <limits.h>
-#include <string.h>
 
 #include "control/attachment.h"
 #include "host/machines.h"
-#include "tool/attach/attach.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/known.h"
@@ -32,23 +30,17 @@ hosts_of_status (GVariant *status)
   return (struct guest_hosts){ host_in (guest, "host"), host_in (guest, "incoming") };
 }
 
-/* MIRROR is that of the volume V on this host.  Either may be NULL. */
+/* V may be NULL. */
 static struct guest_hosts
-hosts_of_volume (const struct inventory_volume *v, const struct mirror *mirror)
+hosts_of_volume (const struct inventory_volume *v)
 {
   if (v == NULL)
     return (struct guest_hosts){ NULL, NULL };
 
   AUTO_GUEST_RUN run = run_read_guest (v->log->record, &v->log->term);
-  AUTO_ATTACHMENT a;
-
-  attachment_read (mirror != NULL ? mirror->control : "", &a);
-
-  const bool arrives = run.id != NULL && attachment_serves_guest (&a) && a.is_incoming &&
-                       strcmp (run.id, a.run_id) < 0 && !attach_is_abandoned (&a);
 
   return (struct guest_hosts){ g_strdup (run.has_ended ? NULL : guest_host (run.id)),
-                               g_strdup (arrives ? guest_host (a.run_id) : NULL) };
+                               g_strdup (guest_host (run.incoming)) };
 }
 
 struct guest_hosts
@@ -56,7 +48,7 @@ guest_hosts_of_row (const struct overview_row *row)
 {
   if (row->answer != NULL && row->answer->result != NULL)
     return hosts_of_status (row->answer->result);
-  return hosts_of_volume (row->volume, row->answer != NULL ? row->answer->mirror : NULL);
+  return hosts_of_volume (row->volume);
 }
 
 void
@@ -99,7 +91,7 @@ status_find_guest (const struct mirror *mirror, struct inventory **all)
   if (*all == NULL || !host_find_volume (*all, mirror, &v, &error))
     note ("the guest of '%s' is not found: %s", mirror->name, error);
 
-  AUTO_GUEST_HOSTS hosts = hosts_of_volume (v, mirror);
+  AUTO_GUEST_HOSTS hosts = hosts_of_volume (v);
 
   return guest_hosts_describe (&hosts);
 }

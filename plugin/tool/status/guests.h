@@ -17,7 +17,6 @@ struct guest_hosts {
   char *host, *incoming;
 };
 
-/* Only the server and the target know of a migration, so other hosts do not see one. */
 extern struct guest_hosts guest_hosts_of_row (const struct overview_row *row);
 extern void guest_hosts_clear (struct guest_hosts *hosts);
 #define AUTO_GUEST_HOSTS __attribute__ ((cleanup (guest_hosts_clear))) struct guest_hosts

@@ -15,6 +15,7 @@
 #include "control/message.h"
 #include "host/commands/rebuilds.h"
 #include "host/commands/votes.h"
+#include "control/attachment.h"
 #include "tool/attach/attach.h"
 #include "tool/disks/file-systems.h"
 #include "tool/dmioctl-scrub.h"
@@ -109,6 +110,19 @@ note_rebuild (const struct mirror *mirror, struct inventory **all)
     note ("rebuild of '%s': %s", mirror->name, text);
 }
 
+/* No server reports that here, since the volume has gone on elsewhere. */
+static bool
+has_failed_guest (const struct mirror *mirror)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+  return a.is_for_guest && a.failure != NULL;
+}
+
+#define FAILED_GUEST                                                                               \
+  "its guest on this host gets only errors; end that guest, and use 'dmioctl stop %s'"
+
 /* A guest's device fetches its server when it needs one. */
 static bool
 waits_for_server (const struct mirror *mirror)
@@ -124,7 +138,9 @@ print_answer (const struct answer *answer, struct inventory **all)
   g_autofree char *error = answer->error != NULL ? escape_line (answer->error) : NULL;
   g_autofree char *guest = answer->is_stopped ? status_find_guest (answer->mirror, all) : NULL;
 
-  if (guest != NULL && terminal_is_there ())
+  if (answer->is_stopped && has_failed_guest (answer->mirror))
+    printf ("mirror %s: " FAILED_GUEST "\n", name, name);
+  else if (guest != NULL && terminal_is_there ())
     report_guest_elsewhere (name, guest);
   else if (guest != NULL)
     printf ("mirror %s is not served on this host\nguest: %s\n", name, guest);
@@ -301,6 +317,8 @@ check_row (struct findings *f, const struct overview_row *row)
     add_finding (f, status_health_level (answer->result), "%s: %s", row->name, summary);
     add_rescue (f, row);
   }
+  else if (answer != NULL && has_failed_guest (answer->mirror))
+    add_finding (f, HEALTH_CRITICAL, "%s: " FAILED_GUEST, row->name, row->name);
   else if (answer == NULL || (answer->is_stopped && row->served == SERVED_ELSEWHERE &&
                               !waits_for_server (answer->mirror)))
     check_volume (f, row);
