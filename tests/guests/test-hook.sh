@@ -92,6 +92,7 @@ hook restore vol idle
 ! hook prepare vol idle || die "the guest is restored while it runs"
 hook migrate vol idle
 hook prepare vol idle
+reads two 9 0
 run_qemu two
 ! writes two 9 9 || die "a guest that has been booted writes to an incoming device"
 ! hook started vol idle || die "the guest starts twice"
@@ -134,6 +135,18 @@ end_qemu
 hook release vol
 has_no_server two
 has_no_server two idle
+
+# The guest is destroyed during a migration, and the target ends before it has had a server.
+host one
+hook prepare vol idle
+host two
+hook migrate vol idle
+hook prepare vol idle
+host one
+hook release vol idle
+host two
+hook release vol idle
+listed vol .guest ''
 
 # What a migration has left does not hold up the start of a guest that runs nowhere.
 hook migrate vol idle

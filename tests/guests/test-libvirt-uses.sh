@@ -60,6 +60,11 @@ virsh_on left managedsave web
 restart_guest right web
 virsh_on right destroy web
 refused managedsave-remove left start web
+restart_guest right web
+migrate right left web
+writes_on
+virsh_on left destroy web
+refused managedsave-remove left start web
 virsh_on left managedsave-remove web
 
 # After an external snapshot, the volumes are backing stores.

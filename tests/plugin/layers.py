@@ -106,6 +106,7 @@ MAY_CALL = {
     "plugin/tool/attach/attach.c": "open",
     "plugin/tool/attach/block.c": "open",
     "plugin/tool/attach/files.c": "open symlink unlink",
+    "plugin/tool/attach/libvirt.c": "open",
     "plugin/tool/attach/loop.c": "open",
     "plugin/tool/attach/mount.c": "open",
     "plugin/tool/attach/sysfs.c": "open",

@@ -102,13 +102,13 @@ step_guests ()
   refused 'in use by a guest on host there' hook prepare
   hook release
   moves_here
+  ! grep -r ^Subject /var/mail || return 1
   echo "GUEST: moved"
 
   systemctl kill --kill-whom=main --signal=KILL dmio@vol
   guest_reads /dev/dmio/vol
   wait_for ctl status --check
   [ -z "$(systemctl list-units --no-legend --state=failed 'dmio*')" ]
-  [ -z "$(cat /var/mail/* 2> /dev/null)" ]
 }
 
 # G5.  The shutdown has ended the device, and so the guest starts at once.

@@ -45,6 +45,12 @@ guest_host (const char *id)
   return guest_is_id (id) ? id + HOST_OFFSET : NULL;
 }
 
+uint64_t
+guest_date (const char *id)
+{
+  return guest_is_id (id) ? g_ascii_strtoull (id + HOST_OFFSET - (DIGITS + 1), NULL, 16) : 0;
+}
+
 /* An incoming device follows any that is older.  The source may itself be an incoming device, whose
  * first write comes only during the next migration.
  */

@@ -32,6 +32,9 @@ extern bool guest_is_id (const char *id);
 /* A part of ID; NULL unless that is a guest's. */
 extern const char *guest_host (const char *id);
 
+/* When the device with this ID was attached, by the clock of its host: nanoseconds since 1970. */
+extern uint64_t guest_date (const char *id);
+
 /* True if the DEVICE may use a volume whose log has the run RECORDED, which may be NULL (G1, G2).
  */
 extern bool guest_may_use (const struct guest_device *device, const char *recorded);

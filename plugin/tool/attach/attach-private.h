@@ -87,9 +87,10 @@ extern void attach_kill_nbdfuse (const struct mirror *mirror);
 /* openers.c: Returns a process other than SUPERVISOR that has DEVICE open, or 0. */
 extern pid_t attach_find_opener (const char *device, pid_t supervisor);
 
-/* How libvirt has started the qemu that has the device open.  Of several, the last kind counts. */
+/* How libvirt has started the qemu that has DEVICE open, which may be NULL.  Of several, the last
+ * kind counts. */
 enum qemu_kind { QEMU_NONE, QEMU_INCOMING, QEMU_BOOTED };
-extern enum qemu_kind attach_find_qemu (const struct attachment *a);
+extern enum qemu_kind attach_find_qemu (const char *device);
 /* True if libvirt's hook has attached A as incoming, and no guest is arriving on it. */
 extern bool attach_is_abandoned (const struct attachment *a);
 
@@ -206,6 +207,9 @@ extern bool upstream_look (struct upstream *upstream, void *data, uint32_t count
 
 /* To be called before the client hears that a write has succeeded. */
 extern void upstream_note_write (struct upstream *upstream);
+
+/* Before a write.  An incoming device fails for good if libvirt has booted a guest on it (G2). */
+extern void upstream_check_guest (const struct upstream *upstream);
 
 /* Returns a new connection; or, after a pause, NULL.  It prints when the server goes and returns,
  * and ends the process if the run of the volume has ended, or a new server lacks the SAMPLES (D1).

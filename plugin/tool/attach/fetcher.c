@@ -128,13 +128,19 @@ await_turn (const struct fetcher *f, unsigned int doublings, bool has_failed)
     g_usleep (g_random_int_range (least, 2 * least));
 }
 
-/* The guest has arrived, and is about to use its other disks, too.  A start can take seconds while
- * a machine is away, so they are fetched at the same time.
+/* A guest that has arrived is about to use its other disks, too.  A start can take seconds while a
+ * machine is away, so they are fetched at the same time.
  */
 static void
-fetch_other_disks (const struct fetcher *f, const char *owner)
+fetch_other_disks (const struct fetcher *f)
 {
-  g_autoptr (GPtrArray) disks = guest_list_disks (owner);
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (f->mirror, &a);
+  if (!a.is_incoming || a.owner == NULL)
+    return;
+
+  g_autoptr (GPtrArray) disks = guest_list_disks (a.owner);
 
   for (guint i = 0; i < disks->len; i++) {
     const struct mirror *disk = disks->pdata[i];
@@ -146,27 +152,6 @@ fetch_other_disks (const struct fetcher *f, const char *owner)
                         &error))
       note ("device of %s: %s", f->mirror->name, error->message);
   }
-}
-
-/* For the first request of an incoming device.  False if libvirt is booting a guest on it, which
- * may then be running twice.
- */
-static bool
-welcome_guest (const struct fetcher *f)
-{
-  AUTO_ATTACHMENT a;
-
-  attach_state_read (f->mirror, &a);
-  if (!a.is_incoming)
-    return true;
-  if (attach_find_qemu (&a) == QEMU_BOOTED) {
-    note ("device of %s: it is for a migration, but a guest has been booted on it",
-          f->mirror->name);
-    return false;
-  }
-  if (a.owner != NULL)
-    fetch_other_disks (f, a.owner);
-  return true;
 }
 
 static void *
@@ -183,11 +168,10 @@ answer_relay (void *fetcher)
 
     doublings = is_in_row ? MIN (doublings + 1, MOST_DOUBLINGS) : 0;
     await_turn (f, doublings, has_failed && is_in_row);
-
-    const bool is_welcome = ended_at != 0 || welcome_guest (f);
-
-    has_failed = !is_welcome || !fetch (f);
-    message = !is_welcome || (has_failed && is_superseded (f)) ? FETCH_REFUSED : FETCH_TRIED;
+    if (ended_at == 0)
+      fetch_other_disks (f);
+    has_failed = !fetch (f);
+    message = has_failed && is_superseded (f) ? FETCH_REFUSED : FETCH_TRIED;
     ended_at = g_get_monotonic_time ();
     send (f->socket, &message, sizeof message, MSG_NOSIGNAL);
   }

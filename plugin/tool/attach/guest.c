@@ -238,7 +238,9 @@ has_guest (GVariant *status)
   return value_get_string (guest, "host") != NULL;
 }
 
-/* Tells the server that has the volume now.  True if a guest goes on with it on another host. */
+/* Tells the server that has the volume now; if the device has the run and there is none, one is
+ * started.  True if a guest goes on with the volume on another host.
+ */
 static bool
 end_elsewhere (const struct mirror *mirror, const char *id, char **error)
 {
@@ -249,7 +251,14 @@ end_elsewhere (const struct mirror *mirror, const char *id, char **error)
   if (!guest_may_use (&(struct guest_device){ id, true }, g.run.id))
     return g.run.id != NULL && !g.run.has_ended;
 
-  g_autoptr (GVariant) status = guest_volume_call (&g, "guest_end", id, error);
+  const bool needs_server = g.v->server == NULL && !g.run.has_ended && strcmp (g.run.id, id) == 0;
+
+  if (needs_server)
+    service_start (mirror, TAKEOVER_NO);
+
+  g_autoptr (GVariant) status =
+    needs_server ? try_to_call_mirror (mirror, "guest_end", guest_params (id), error) :
+                   guest_volume_call (&g, "guest_end", id, error);
 
   return has_guest (status);
 }

@@ -11,7 +11,7 @@
  * failed to start on.  On the target of a migration it says "migrate" first, which leaves a mark
  * for "prepare".  But nothing follows if libvirt then refuses the guest, or only copies its
  * definition. So the mark is only a hint, and the arguments of qemu decide: "started" fails if a
- * guest was booted on an incoming device, and such a device fetches nothing.
+ * guest was booted on an incoming device, and such a device gives it errors.
  */
 
 #include <config.h>
@@ -22,6 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "devices/write-gate.h"
 #include "host/files.h"
 #include "tool/attach/attach-private.h"
@@ -148,7 +149,7 @@ check_disk (const struct guest *guest, const struct mirror *disk)
          "<driver> the attribute cache='none'",
          disk->name);
   attach_state_read (disk, &a);
-  if (is_of_another (guest, &a) || attach_find_qemu (&a) != QEMU_NONE)
+  if (is_of_another (guest, &a) || attach_find_qemu (a.last_device) != QEMU_NONE)
     die (
       "the disk %s belongs to %s%s on this host, and can follow only one; stop that guest, or if "
       "it no longer has the disk, use 'dmioctl stop %s'",
@@ -173,12 +174,14 @@ check_managed_save (const struct guest *guest, const struct mirror *disk)
   g_autofree char *image = g_strconcat (MANAGED_SAVES, guest->name, ".save", NULL), *error = NULL;
   g_autofree char *own = guest_make_id (0);
   AUTO_GUEST_VOLUME g = { .all = NULL };
+  struct stat saved;
 
-  if (!g_file_test (image, G_FILE_TEST_EXISTS))
+  if (stat (image, &saved) == -1)
     return;
   if (!guest_volume_ask (&g, disk, &error))
     die ("%s", error);
-  if (g_strcmp0 (guest_host (g.run.id), guest_host (own)) != 0)
+  if (g_strcmp0 (guest_host (g.run.id), guest_host (own)) != 0 ||
+      guest_date (g.run.id) / NSEC_PER_SEC > (uint64_t)saved.st_mtime)
     die ("the disk %s has been used elsewhere since guest %s was saved on this host; use 'virsh "
          "managedsave-remove %s' to boot it instead",
          disk->name, guest->name, guest->name);
@@ -238,7 +241,7 @@ on_started (struct guest *guest)
     AUTO_ATTACHMENT a;
 
     attach_state_read (disk, &a);
-    if (a.is_incoming && attach_find_qemu (&a) == QEMU_BOOTED)
+    if (a.is_incoming && attach_find_qemu (a.last_device) == QEMU_BOOTED)
       die ("'%s' is in use by a guest on another host; migrate or stop that guest, or if that host "
            "is down, try again",
            disk->name);

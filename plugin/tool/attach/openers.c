@@ -70,16 +70,16 @@ kind_of_process (const char *pid)
 }
 
 enum qemu_kind
-attach_find_qemu (const struct attachment *a)
+attach_find_qemu (const char *device)
 {
-  g_autoptr (GDir) processes = a->last_device != NULL ? g_dir_open ("/proc", 0, NULL) : NULL;
+  g_autoptr (GDir) processes = device != NULL ? g_dir_open ("/proc", 0, NULL) : NULL;
   enum qemu_kind found = QEMU_NONE;
   const char *name;
 
   while (processes != NULL && (name = g_dir_read_name (processes)) != NULL) {
     const enum qemu_kind kind = kind_of_process (name);
 
-    if (kind > found && has_open (name, a->last_device))
+    if (kind > found && has_open (name, device))
       found = kind;
   }
   return found;
@@ -88,5 +88,5 @@ attach_find_qemu (const struct attachment *a)
 bool
 attach_is_abandoned (const struct attachment *a)
 {
-  return a->is_incoming && a->owner != NULL && attach_find_qemu (a) != QEMU_INCOMING;
+  return a->is_incoming && a->owner != NULL && attach_find_qemu (a->last_device) != QEMU_INCOMING;
 }

@@ -416,6 +416,8 @@ send_next (struct relay *relay)
     return false;
   if (next->type != NBD_CMD_READ && g_hash_table_find (relay->in_flight, conflicts, next) != NULL)
     return false;
+  if (next->type != NBD_CMD_READ && next->type != NBD_CMD_FLUSH)
+    upstream_check_guest (relay->upstream);
   next->was_sent = true;
   (is_aligned ? send_request : send_unaligned) (relay, g_queue_pop_head (&relay->waiting));
   return true;

@@ -301,6 +301,23 @@ hear_fetcher (struct upstream *upstream)
   }
 }
 
+/* Another program may have fetched the server already, so this also comes before the first write.
+ */
+void
+upstream_check_guest (const struct upstream *upstream)
+{
+  if (!upstream->is_incoming)
+    return;
+
+  /* The relay must not read the state file: its close would release the lock. */
+  g_autofree char *link = attach_link (upstream->mirror), *device = g_file_read_link (link, NULL);
+
+  if (attach_find_qemu (device) == QEMU_BOOTED) {
+    upstream_say (upstream, "it is for a migration, but a guest has been booted on it");
+    fail_for_good (upstream);
+  }
+}
+
 /* False while this host has no server.  A connection would then make systemd start one out of turn.
  */
 static bool
@@ -310,8 +327,10 @@ has_fetched_server (struct upstream *upstream)
 
   if (upstream->fetcher == -1 || !rpc_client_is_stopped (upstream->mirror))
     return true;
-  if (!upstream->has_asked)
+  if (!upstream->has_asked) {
+    upstream_check_guest (upstream);
     upstream->has_asked = send (upstream->fetcher, &message, sizeof message, MSG_NOSIGNAL) > 0;
+  }
   return false;
 }
 
