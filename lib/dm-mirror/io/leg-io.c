@@ -26,6 +26,7 @@ struct leg_io {
   unsigned int in_flight[DM_IO_MAX_REGIONS];  /* requests of leg_io_run */
   struct read_balance balance;                /* counts those of leg_io_read */
   uint64_t copied;
+  uint64_t refused_copies;   /* see leg_io_count_refused_copies */
   unsigned long untouchable; /* legs whose mtime cannot be set; a warning was logged */
   uint64_t touches_begun, touches_ended;
   bool owes_stamps; /* a touch has spoilt stamps, so they have to be taken again after it */
@@ -514,7 +515,16 @@ leg_io_end_copy (struct dm_mirror *m, struct leg_failure *failure, unsigned long
 bool
 leg_io_prepare_copy (struct dm_mirror *m)
 {
-  return (m->sums == NULL || dm_sum_before_copy (m->sums) == 0) && dm_log_keep_lease (m->log) == 0;
+  if ((m->sums == NULL || dm_sum_before_copy (m->sums) == 0) && dm_log_keep_lease (m->log) == 0)
+    return true;
+  __atomic_add_fetch (&m->leg_io->refused_copies, 1, __ATOMIC_RELAXED);
+  return false;
+}
+
+uint64_t
+leg_io_count_refused_copies (const struct dm_mirror *m)
+{
+  return __atomic_load_n (&m->leg_io->refused_copies, __ATOMIC_RELAXED);
 }
 
 static int

@@ -90,6 +90,9 @@ extern void leg_io_touch (struct dm_mirror *m, unsigned long legs, const char *a
  * checksums cannot be written as that needs.
  */
 extern bool leg_io_prepare_copy (struct dm_mirror *m);
+/* How often that has returned false.  A repair that has failed for this reason says nothing of a
+ * leg. */
+extern uint64_t leg_io_count_refused_copies (const struct dm_mirror *m);
 /* With the range locked: write DATA that was read from a leg, or zeroes if it is NULL, to those
  * TARGETS that are still written.  SOURCE: see struct leg_failure.  Returns 0; or -EIO if a target
  * that has failed stays in sync (W4), or leg_io_prepare_copy fails.

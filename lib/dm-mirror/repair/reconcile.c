@@ -41,15 +41,16 @@ reconcile_free (struct reconcile *r)
 }
 
 /* The only leg in sync could not be written again.  Go on reading it, but let flushes fail until it
- * has been rewritten.  Not if it cannot be reached, or it was the log that could not be written.
+ * has been rewritten.  Not if it cannot be reached, or it was the log or the checksums that could
+ * not be written.
  */
 int
-reconcile_excuse (struct dm_mirror *m, int result)
+reconcile_excuse (struct dm_mirror *m, int result, uint64_t refused)
 {
   const unsigned long in_sync = members_in_sync (m);
 
   if (result != -EIO || COUNT (in_sync) != 1 || members_is_outage (m) ||
-      dm_log_keep_lease (m->log) < 0)
+      leg_io_count_refused_copies (m) != refused || dm_log_keep_lease (m->log) < 0)
     return result;
   members_distrust (m, in_sync);
   return 0;
@@ -59,6 +60,7 @@ reconcile_excuse (struct dm_mirror *m, int result)
 static int
 repair_now (struct dm_mirror *m, enum repair_kind kind, sector_t sector, sector_t count)
 {
+  const uint64_t refused = leg_io_count_refused_copies (m);
   struct repair r = { m, .kind = kind };
   int result = dm_log_keep_lease (m->log);
 
@@ -69,7 +71,7 @@ repair_now (struct dm_mirror *m, enum repair_kind kind, sector_t sector, sector_
   if (result == 0 && holes < count)
     result = repair_range (&r, sector + holes, count - holes);
   repair_clear (&r);
-  return kind == REPAIR_RECONCILE ? reconcile_excuse (m, result) : result;
+  return kind == REPAIR_RECONCILE ? reconcile_excuse (m, result, refused) : result;
 }
 
 /*----------------------------------------------------------------------

@@ -22,8 +22,10 @@ extern int reconcile_chunks (struct dm_mirror *m, sector_t sector, sector_t coun
 /* Ensure that these sectors can be read from any leg in sync. */
 extern int reconcile_for_read (struct dm_mirror *m, sector_t sector, sector_t count);
 /* RESULT is that of a REPAIR_RECONCILE.  If the only leg in sync could not be written, it is
- * distrusted until it has been rewritten, and 0 is returned; else RESULT. */
-extern int reconcile_excuse (struct dm_mirror *m, int result);
+ * distrusted until it has been rewritten, and 0 is returned; else RESULT.  REFUSED is
+ * leg_io_count_refused_copies from before the repair.
+ */
+extern int reconcile_excuse (struct dm_mirror *m, int result, uint64_t refused);
 
 /* Write all dirty chunks again to the unflushed legs, from another leg in sync or with what they
  * return themselves, and flush them.  0 also if there are none; -EIO also if it is too early for

@@ -317,9 +317,10 @@ scan_chunks (struct batch *b, struct chunk_run *run)
     if (!may_copy (m, run))
       return -ECANCELED;
     count = end - at;
+    const uint64_t refused = leg_io_count_refused_copies (m);
     const int step = scan_step (&b->repair, at, &count);
 
-    r = worse_result (r, MIN (run->targets != 0 ? step : reconcile_excuse (m, step), 0));
+    r = worse_result (r, MIN (run->targets != 0 ? step : reconcile_excuse (m, step, refused), 0));
     run->end = (at + count + chunk - 1) / chunk;
     end = MIN (end, run->end * chunk);
   }
