@@ -34,8 +34,8 @@ offers ()
   [ "$offered" = "$(printf '%s\n' "${@:2}" | sort -u)" ]
 }
 
-offers 'dmioctl ' add attach backup create destroy detach events examine fail grow heal help import integrity key keygen label list log \
-       machine metrics move pause rate remove rename replace restart resume scrub set snapshot spare start status stop upgrade uri wait
+offers 'dmioctl ' add attach backup create destroy detach events examine fail grow heal help import integrity key keygen label libvirt-hook \
+       list log machine metrics move pause rate remove rename replace restart resume scrub set snapshot spare start status stop upgrade uri wait
 offers 'dmioctl re' remove rename replace restart resume
 offers 'dmioctl help r' rate remove rename replace restart resume
 offers 'dmioctl log ' add list move remove

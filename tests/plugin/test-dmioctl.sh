@@ -27,7 +27,7 @@ fails ()
 
 # Not understood, or nobody there.
 export DMIO_ROOT=$tmp/root
-all='create, keygen, key rotate, key fetch, key retire, list, start, stop, restart, uri, attach, detach, destroy, import, '
+all='create, keygen, key rotate, key fetch, key retire, list, start, stop, restart, uri, attach, detach, libvirt-hook, destroy, import, '
 all+='machine add, machine drain, heal, machine list, machine prune, machine check, '
 all+='machine away, machine back, machine remove, '
 all+='examine, label repair, label clear, '
