@@ -102,7 +102,7 @@ step_guests ()
   refused 'in use by a guest on host there' hook prepare
   hook release
   moves_here
-  ! grep -r -A 9 ^Subject /var/mail || return 1
+  ! grep -rh . /var/mail || return 1
   echo "GUEST: moved"
 
   systemctl kill --kill-whom=main --signal=KILL dmio@vol
