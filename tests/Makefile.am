@@ -272,6 +272,7 @@ plugin_tests = \
 	names/test-owner.sh \
 	names/test-terminal.sh \
 	names/test-device-takeover.sh \
+	guests/test-busy-source.sh \
 	guests/test-hook.sh \
 	guests/test-mishaps.sh \
 	guests/test-moves.sh \

@@ -158,11 +158,15 @@ members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, co
   members_report_refusal (m);
 }
 
+/* A claimant fences the legs one after another, and nothing is wrong with the first. */
 void
 members_report_failed (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs)
-    members_report (m, i, NOTICE_LEG_FAILED, "has failed");
+    if (bdev_is_outbid (members_bdev (m, i)) && is_fenced (m))
+      members_notify (m, i, NOTICE_MEMBER_FENCED, ": another server has fenced it");
+    else
+      members_report (m, i, NOTICE_LEG_FAILED, "has failed");
 }
 
 void
