@@ -88,7 +88,8 @@ struct members {
   unsigned int losses, losses_notified; /* the count, and the last that a client was notified of */
   unsigned int differences;
   bool may_differ, differ_since_start;
-  bool reported_refusal; /* the last report was that writes are refused */
+  bool reported_refusal;    /* the last report was that writes are refused */
+  unsigned long unreported; /* atomic: see members_report_failed */
 
   pthread_mutex_t admission, lock;
   pthread_cond_t changed;           /* a state has changed, or a doubt or resuming has ended */

@@ -86,6 +86,9 @@ members_report_refusal (struct dm_mirror *m)
                                  .leg = -1, .message = why != NULL ? why : "writes are done again",
                                  .unlogged = true };
 
+  if (LOAD (m->members->unreported) != 0 && !is_fenced (m))
+    members_report_failed (m, __atomic_exchange_n (&m->members->unreported, 0, __ATOMIC_RELAXED) &
+                                members_all (m) & ~members_in_sync (m));
   if (why != NULL && is_fenced (m)) /* the takeover is reported */
     return;
   if (__atomic_exchange_n (&m->members->reported_refusal, why != NULL, __ATOMIC_RELAXED) !=
@@ -158,13 +161,15 @@ members_report (struct dm_mirror *m, unsigned int leg, enum notice_kind kind, co
   members_report_refusal (m);
 }
 
-/* A claimant fences the legs one after another, and nothing is wrong with the first. */
+/* A claimant fences the legs one after another, and nothing is wrong with the first.  Its failure
+ * is reported only if this server goes on (Q11).
+ */
 void
 members_report_failed (struct dm_mirror *m, unsigned long legs)
 {
   FOR_EACH_LEG (i, legs)
     if (bdev_is_outbid (members_bdev (m, i)) && is_fenced (m))
-      members_notify (m, i, NOTICE_MEMBER_FENCED, ": another server has fenced it");
+      __atomic_fetch_or (&m->members->unreported, 1UL << i, __ATOMIC_RELAXED);
     else
       members_report (m, i, NOTICE_LEG_FAILED, "has failed");
 }
