@@ -109,9 +109,10 @@ step_guests ()
   guest_reads /dev/dmio/vol
   wait_for ctl status --check
   [ -z "$(systemctl list-units --no-legend --state=failed 'dmio*')" ]
+  ctl -m vol set dead-after=30
 }
 
-# G5.  The shutdown has ended the device, and so the guest starts at once.
+# G5.  The host was shut down without the hook, so the guest starts when its last server counts as dead.
 step_guests_later ()
 {
   wait_for systemctl is-active multi-user.target
