@@ -21,6 +21,9 @@ number+=([left]=4 [right]=5)
 # Loop devices are shared with the whole machine, so the volumes have names that no other test has.
 volumes=("a${tmp##*.}" "b${tmp##*.}")
 
+# A bridge would change its address when a host is switched off, and lines of the console would be lost.
+ip link set bridge0 address 02:00:00:00:00:64
+
 # What the packages would install, seen only in these namespaces.
 for directory in /etc /usr; do
   mkdir -p /run/{upper,work}$directory
