@@ -153,5 +153,16 @@ kill -KILL $(processes_of one)
 host two
 dmioctl attach --guest vol
 reads two 9 11
+
+# The same after a power cut of all machines, which have then never heard that host.
+# shellcheck disable=SC2046
+kill -KILL $(processes_of two)
+for name in n s w; do
+  stop_named $name
+  boot $name
+done
+host three
+dmioctl attach --guest vol
+reads three 9 11
 dmioctl stop vol
 stop_named n s w

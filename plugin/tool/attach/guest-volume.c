@@ -10,6 +10,7 @@
 #include "cluster/predecessor.h"
 #include "config/refuse.h"
 #include "host/call.h"
+#include "host/commands/votes.h"
 #include "host/machines.h"
 #include "tool/attach/guest-volume.h"
 #include "volume/members/cluster.h"
@@ -61,6 +62,8 @@ guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **er
   if (!inventory_is_certain (g->v) || (g->v->log->lacks_names && g->v->log->record == NULL))
     return refuse (error, "most machines of '%s' cannot be read; see 'dmioctl machine list'",
                    mirror->name);
+  if (g->v->server == NULL)
+    votes_open (g->v); /* for the next survey, if the machines have been restarted */
   g->run = run_read_guest (g->v->log->record, &g->v->log->term);
   return true;
 }
