@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "dm-io/window.h"
 #include "dm-sum/sum-private.h"
 
 /* So many pages are written at once. */
@@ -226,6 +227,7 @@ read_page (struct dm_sum *s, uint64_t index, unsigned long missed)
   page->reading = true;
   FOR_EACH_COPY (i, sum_usable (s) != 0 ? sum_usable (s) : s->current)
     if (!page->cached || !(s->current & 1UL << i) || s->copies[i].unproven ||
+        window_is_stale (s->copies[i].region.bdev) ||
         sum_io (s, i, DM_IO_READ, sum_page_at (index), 1, data) != 0)
       m.unread |= 1UL << i;
     else

@@ -479,6 +479,40 @@ revive (struct dm_sum *s)
   s->failing &= ~revived;
 }
 
+/* The copies that are up to date, and cannot be read only because their log copies were away. */
+static unsigned long
+find_returned (struct dm_sum *s)
+{
+  unsigned long copies = 0;
+
+  FOR_EACH_COPY (i, s->current & ~sum_follow_log (s))
+    if (window_is_stale (s->copies[i].region.bdev))
+      copies |= 1UL << i;
+  return copies & s->current;
+}
+
+bool
+sum_take_back_returned (struct dm_sum *s)
+{
+  if (find_returned (s) == 0)
+    return false;
+
+  /* A takeover handler could not take over the locks. */
+  struct timeout_handler *handler = timeout_set_handler (NULL);
+
+  pthread_mutex_unlock (&s->lock);
+  sum_lock_both (s);
+  FOR_EACH_COPY (i, find_returned (s) & ~s->failing)
+    sum_fail_copy (s, i, g_strerror (EIO));
+  if (sum_usable (s) == 0 && find_returned (s) != 0) {
+    s->retry_at = 0;
+    revive (s);
+  }
+  pthread_mutex_unlock (&s->maintenance);
+  timeout_set_handler (handler);
+  return true;
+}
+
 /* Sync, if that is needed or due.  False if it is neither, or has failed. */
 static bool
 sync_if_needed (struct dm_sum *s)

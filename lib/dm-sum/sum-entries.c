@@ -418,9 +418,14 @@ is_in_doubt (const struct dm_sum *s, uint64_t block)
 static void
 get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
 {
-  const struct sum_page *page = sum_get_page (s, first / SUM_PER_PAGE);
-  const enum sum_listing listing =
-    s->current != 0 ? sum_listed (s, first / SUM_PER_PAGE) : SUM_PAGE_UNKNOWN;
+  const uint64_t index = first / SUM_PER_PAGE;
+  const struct sum_page *page = sum_get_page (s, index);
+
+  if (page == NULL && s->current != 0 && sum_listed (s, index) == SUM_PAGE_STORED &&
+      sum_take_back_returned (s))
+    page = sum_get_page (s, index);
+
+  const enum sum_listing listing = s->current != 0 ? sum_listed (s, index) : SUM_PAGE_UNKNOWN;
   struct dm_sum_entry all = { .unread = listing == SUM_PAGE_STORED };
 
   if (listing > SUM_PAGE_STORED)

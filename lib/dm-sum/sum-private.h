@@ -710,6 +710,10 @@ extern int sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, c
 /* See dm_sum_maintain. */
 extern bool sum_maintain (struct dm_sum *s);
 extern bool sum_close_unused (struct dm_sum *s);
+/* I/O.  For a page that cannot be read: do not wait for sum_maintain to take back the copies whose
+ * log copies are in use again.  False if there is no such copy.
+ */
+extern bool sum_take_back_returned (struct dm_sum *s);
 /* Do what is needed so that a write can go on.  False if that is not possible now. */
 extern bool sum_make_ready (struct dm_sum *s);
 
