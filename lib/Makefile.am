@@ -564,6 +564,8 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files.h \
 	volume/machines/guest.c \
 	volume/machines/guest.h \
+	volume/machines/incoming.c \
+	volume/machines/incoming.h \
 	volume/machines/migration.c \
 	volume/machines/retire.c \
 	volume/machines/retire.h \

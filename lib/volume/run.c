@@ -14,8 +14,8 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "dm-log/record.h"
+#include "volume/machines/incoming.h"
 #include "volume/registry.h"
 #include "volume/run.h"
 #include "volume/volume-private.h"
@@ -24,29 +24,22 @@
 #define LOCATION_HANDED                                                                            \
   "handed" /* the device has got the run from another, and has no server yet */
 
-/* An incoming device is forgotten unless it is announced again within this time. */
-#define INCOMING_NSEC (15 * NSEC_PER_SEC)
-
 enum { ID, LOCATION, FIRST, HOST, WORDS };
 
 struct run {
   struct volume *v;
+  struct incoming *incoming;
   bool restarts;  /* atomic: see run_expect_restart */
   bool has_guest; /* atomic: see run_has_had_guest */
 
-  pthread_mutex_t
-    lock;         /* owns the next group; it is held over commits, and precedes the registry */
-  char **found;   /* the words of a run that is unbroken so far, or NULL */
-  char *id;       /* atomic */
-  GSList *former; /* ids that other threads may still read */
+  pthread_mutex_t lock; /* owns the rest; it is held over commits, and precedes the registry */
+  char **found;         /* the words of a run that is unbroken so far, or NULL */
+  char *id;             /* atomic */
+  GSList *former;       /* ids that other threads may still read */
   char *location;
   uint64_t first_term; /* atomic */
   bool is_pending;     /* atomic: the record still has the run that was found */
   bool follows_dead;   /* the last server of that run had stopped, or counted as dead (Q12) */
-
-  pthread_mutex_t incoming_lock; /* owns the rest; a leaf */
-  char *incoming;                /* the id of the youngest device that was announced, or NULL */
-  uint64_t announced_at;
 };
 
 /* Other hosts cannot see the configuration of this one, but have to judge the volume by it. */
@@ -107,11 +100,9 @@ run_new (struct volume *v, const struct term *last)
 
   *run = (struct run){ .v = v, .found = read_words (record, last) };
   pthread_mutex_init (&run->lock, NULL);
-  pthread_mutex_init (&run->incoming_lock, NULL);
+  run->incoming = incoming_new (run->found != NULL ? record : NULL);
   if (run->found == NULL)
     return run;
-  run->incoming = g_strdup (record_get (record, RECORD_INCOMING));
-  run->announced_at = clock_now ();
   run->follows_dead = v->params.only_if_dead || record_has (record, RECORD_STOPPED, last->owner);
 
   g_autofree char *kept = found_run (run), *why = NULL;
@@ -233,12 +224,8 @@ run_read_guest (const struct record *record, const struct term *last)
 
   if (words == NULL || !guest_is_id (words[ID]))
     return (struct guest_run){ .id = NULL };
-
-  const char *incoming = record_get (record, RECORD_INCOMING);
-  const bool is_moving = guest_is_id (incoming) && strcmp (words[ID], incoming) < 0;
-
   return (struct guest_run){ .id = g_strdup (words[ID]),
-                             .incoming = g_strdup (is_moving ? incoming : NULL),
+                             .incoming = incoming_read_next (record, words[ID]),
                              .has_ended = strcmp (words[LOCATION], LOCATION_ENDED) == 0,
                              .is_handed_over = strcmp (words[LOCATION], LOCATION_HANDED) == 0 };
 }
@@ -342,13 +329,6 @@ run_has_had_guest (const struct run *run)
   return run != NULL && __atomic_load_n (&run->has_guest, __ATOMIC_RELAXED);
 }
 
-/* With incoming_lock. */
-static bool
-has_incoming (const struct run *run)
-{
-  return run->incoming != NULL && clock_now () - run->announced_at < INCOMING_NSEC;
-}
-
 bool
 run_announce_guest (struct run *run, const char *id, char **error)
 {
@@ -356,13 +336,7 @@ run_announce_guest (struct run *run, const char *id, char **error)
 
   if (!guest_is_id (id) || !guest_may_use (&(struct guest_device){ id, true }, guest.id))
     return refuse (error, "the volume has been used by a newer device");
-  pthread_mutex_lock (&run->incoming_lock);
-  if (!has_incoming (run) || strcmp (run->incoming, id) <= 0) {
-    g_free (run->incoming);
-    run->incoming = g_strdup (id);
-    run->announced_at = clock_now ();
-  }
-  pthread_mutex_unlock (&run->incoming_lock);
+  incoming_announce (run->incoming, id);
   run_record_incoming (run);
   return true;
 }
@@ -372,15 +346,7 @@ run_incoming_guest (struct run *run)
 {
   AUTO_GUEST_RUN guest = run_guest (run);
 
-  if (guest.id == NULL)
-    return NULL;
-  pthread_mutex_lock (&run->incoming_lock);
-
-  char *id =
-    has_incoming (run) && strcmp (guest.id, run->incoming) < 0 ? g_strdup (run->incoming) : NULL;
-
-  pthread_mutex_unlock (&run->incoming_lock);
-  return id;
+  return guest.id != NULL ? incoming_next (run->incoming, guest.id) : NULL;
 }
 
 /* The commit also gives any later device a greater id, whatever the clocks say.  If it fails, only
@@ -389,16 +355,17 @@ run_incoming_guest (struct run *run)
 void
 run_record_incoming (struct run *run)
 {
+  AUTO_GUEST_RUN guest = run_guest (run);
   g_autoptr (Record) old = run != NULL ? dm_log_record (run->v->log) : NULL;
-  g_autofree char *id = run_incoming_guest (run), *why = NULL;
+  g_autofree char *why = NULL;
 
-  if (run == NULL || g_strcmp0 (record_get (old, RECORD_INCOMING), id) == 0 ||
+  if (old == NULL || !incoming_record (run->incoming, guest.id, old) ||
       !dm_log_may_read (run->v->log, 0, 0))
     return;
 
   struct record *record = registry_begin (run->v->registry);
 
-  record_set (record, RECORD_INCOMING, id);
+  incoming_record (run->incoming, guest.id, record);
   if (!registry_end (run->v->registry, record, &why))
     owner_debug (&run->v->owner, "the run: %s", why);
 }
@@ -429,10 +396,7 @@ run_end_guest (struct run *run, const char *id, char **error)
 {
   if (run_id (run) == NULL || !guest_is_id (id))
     return refuse (error, "that is not the id of a guest's device");
-  pthread_mutex_lock (&run->incoming_lock);
-  if (g_strcmp0 (run->incoming, id) == 0)
-    g_clear_pointer (&run->incoming, g_free);
-  pthread_mutex_unlock (&run->incoming_lock);
+  incoming_forget (run->incoming, id);
 
   g_autofree char *heir = run_incoming_guest (run);
   bool ok = true;
@@ -533,8 +497,7 @@ run_free (struct run *run)
   g_free (run->id);
   g_slist_free_full (run->former, g_free);
   g_free (run->location);
-  g_free (run->incoming);
+  incoming_free (run->incoming);
   pthread_mutex_destroy (&run->lock);
-  pthread_mutex_destroy (&run->incoming_lock);
   g_free (run);
 }

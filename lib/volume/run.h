@@ -73,7 +73,7 @@ extern bool run_has_had_guest (const struct run *run);
 
 /* The incoming device ID, on any host, still exists.  False if it may not use the volume. */
 extern bool run_announce_guest (struct run *run, const char *id, char **error);
-/* The id of the youngest that was announced lately, to be freed with g_free; or NULL. */
+/* The id of the oldest that was announced lately, to be freed with g_free; or NULL. */
 extern char *run_incoming_guest (struct run *run);
 
 /* Make the record say that, for the next server and for other hosts.  To be called regularly. */
