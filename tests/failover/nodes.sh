@@ -29,6 +29,26 @@ ip link add bridge0 type bridge
 ip address add 192.0.2.100/24 dev bridge0
 ip link set bridge0 up
 
+# What the packages would install, seen only in these namespaces.
+install_privately ()
+{
+  local directory
+  for directory in /etc /usr; do
+    mkdir -p /run/{upper,work}$directory
+    mount -t overlay overlay $directory \
+      -o lowerdir=$directory,upperdir=/run/upper$directory,workdir=/run/work$directory ||
+      skip "this machine has no overlay file system"
+  done
+  ln -sf "$DMIO_PLUGIN" "${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so" \
+    "$(nbdkit --dump-config | sed -n 's/^plugindir=//p')"
+  rm -f /usr/sbin/dmioctl
+  printf '#!/bin/sh\nexec "%s" "$@"\n' "$DMIOCTL" | install /dev/stdin /usr/sbin/dmioctl
+  PATH=/usr/sbin:/usr/bin:/sbin:/bin
+  unset DMIO_ROOT
+  mkdir -p /etc/dmio
+  echo "127.0.0.1 localhost" > /etc/hosts
+}
+
 # from_manual SECTION REGEXP: its lines that begin so, joined with their continuations, without a prompt.
 from_manual ()
 {

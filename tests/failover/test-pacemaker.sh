@@ -20,22 +20,9 @@ requires pcs pcs
 [ -e /usr/lib/ocf/resource.d/heartbeat/IPaddr2 ] || skip "IPaddr2 not found, install resource-agents"
 set -x
 
-# What the packages would install, seen only in these namespaces.
-for directory in /etc /usr; do
-  mkdir -p /run/{upper,work}$directory
-  mount -t overlay overlay $directory \
-    -o lowerdir=$directory,upperdir=/run/upper$directory,workdir=/run/work$directory ||
-    skip "this machine has no overlay file system"
-done
-ln -sf "$DMIO_PLUGIN" "${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so" \
-  "$(nbdkit --dump-config | sed -n 's/^plugindir=//p')"
-rm -f /usr/sbin/dmioctl
-printf '#!/bin/sh\nexec "%s" "$@"\n' "$DMIOCTL" | install /dev/stdin /usr/sbin/dmioctl
+install_privately
 install -D "$srcdir/../examples/failover/dmio" /usr/lib/ocf/resource.d/dmio/dmio
-PATH=/usr/sbin:/usr/bin:/sbin:/bin
-unset DMIO_ROOT
-mkdir -p /etc/dmio keys
-echo "127.0.0.1 localhost" > /etc/hosts
+mkdir keys
 
 cat > /etc/corosync/corosync.conf <<END
 totem {

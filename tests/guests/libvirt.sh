@@ -24,22 +24,9 @@ volumes=("a${tmp##*.}" "b${tmp##*.}")
 # A bridge would change its address when a host is switched off, and lines of the console would be lost.
 ip link set bridge0 address 02:00:00:00:00:64
 
-# What the packages would install, seen only in these namespaces.
-for directory in /etc /usr; do
-  mkdir -p /run/{upper,work}$directory
-  mount -t overlay overlay $directory \
-    -o lowerdir=$directory,upperdir=/run/upper$directory,workdir=/run/work$directory ||
-    skip "this machine has no overlay file system"
-done
-ln -sf "$DMIO_PLUGIN" "${DMIO_PLUGIN%/*}/nbdkit-dmio-leg-plugin.so" \
-  "$(nbdkit --dump-config | sed -n 's/^plugindir=//p')"
-rm -f /usr/sbin/dmioctl
-printf '#!/bin/sh\nexec "%s" "$@"\n' "$DMIOCTL" | install /dev/stdin /usr/sbin/dmioctl
+install_privately
 printf '#!/bin/sh\nexit 1\n' | install /dev/stdin /usr/local/sbin/no-modprobe
-PATH=/usr/sbin:/usr/bin:/sbin:/bin
-unset DMIO_ROOT
-mkdir -p /etc/dmio /etc/libvirt
-echo "127.0.0.1 localhost" > /etc/hosts
+mkdir -p /etc/libvirt
 for node in "${nodes[@]}" "${hosts[@]}"; do
   echo "192.0.2.${number[$node]} $node" >> /etc/hosts
 done

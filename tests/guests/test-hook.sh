@@ -91,6 +91,9 @@ hook migrate vol idle
 hook restore vol idle
 ! hook prepare vol idle || die "the guest is restored while it runs"
 hook migrate vol idle
+touch -d '1 minute ago' two/run/dmio/{vol,idle}@migrate
+! hook prepare vol idle || die "a start passes for a migration that was announced long ago"
+hook migrate vol idle
 hook prepare vol idle
 reads two 9 0
 run_qemu two

@@ -31,6 +31,8 @@
 #include "tool/die.h"
 
 #define MANAGED_SAVES "/var/lib/libvirt/qemu/save/"
+/* libvirt goes from "migrate" to "prepare" within one call. */
+#define MARK_SECONDS 30
 
 struct guest {
   const char *name;
@@ -71,14 +73,15 @@ make_mark (const struct mirror *disk)
     die ("%s", error);
 }
 
-/* Removes the mark.  True if there was one. */
+/* Removes the mark.  True if there was one that can be of this start. */
 static bool
 take_mark (const struct mirror *disk)
 {
   g_autofree char *path = mark_path (disk);
   struct stat st;
 
-  return lstat (path, &st) == 0 && write_gate_remove (path, &st) == 0;
+  return lstat (path, &st) == 0 && write_gate_remove (path, &st) == 0 &&
+         (int64_t)(clock_date () / NSEC_PER_SEC) - st.st_mtime < MARK_SECONDS;
 }
 
 /* Until this process ends, so that two guests cannot both get the disk. */

@@ -191,14 +191,20 @@ static struct mirror *
 choose_and_lock_to_end (const char *argument)
 {
   g_autoptr (Mirror) mirror = mirror_choose (argument);
+  const bool is_for_guest = attach_is_for_guest (mirror);
 
-  if (attach_is_for_guest (mirror)) {
+  if (is_for_guest) {
     attach_refuse_if_in_use (mirror);
     clients_confirm_cut (mirror);
-    options.yes = TRUE;
     attach_suspend (mirror);
   }
-  return choose_and_lock (argument);
+
+  struct mirror *locked = choose_and_lock (argument);
+
+  attach_refuse_if_in_use (locked);
+  if (!is_for_guest)
+    clients_confirm_cut (locked);
+  return locked;
 }
 
 void
@@ -206,8 +212,6 @@ command_stop (char **arguments)
 {
   g_autoptr (Mirror) mirror = choose_and_lock_to_end (arguments[0]);
 
-  attach_refuse_if_in_use (mirror);
-  clients_confirm_cut (mirror);
   attach_suspend (mirror);
   if (mirror_is_shared (mirror))
     service_disable (mirror);
@@ -230,8 +234,6 @@ command_destroy (char **arguments)
   }
   mirror = choose_and_lock_to_end (arguments[0]);
   const bool is_shared = mirror_is_shared (mirror);
-  attach_refuse_if_in_use (mirror);
-  clients_confirm_cut (mirror);
   attach_detach (mirror);
   register_forget (mirror);
   if (g_file_test (mirror->log, G_FILE_TEST_EXISTS))
