@@ -491,8 +491,9 @@ find_returned (struct dm_sum *s)
   return copies & s->current;
 }
 
-bool
-sum_take_back_returned (struct dm_sum *s)
+/* False if there is no such copy. */
+static bool
+take_back_returned (struct dm_sum *s)
 {
   if (find_returned (s) == 0)
     return false;
@@ -511,6 +512,16 @@ sum_take_back_returned (struct dm_sum *s)
   pthread_mutex_unlock (&s->maintenance);
   timeout_set_handler (handler);
   return true;
+}
+
+/* A read would go unverified if it left those copies to sum_maintain. */
+void
+dm_sum_get (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
+{
+  pthread_mutex_lock (&s->lock);
+  if (!sum_get (s, first, n, entries) && take_back_returned (s))
+    sum_get (s, first, n, entries);
+  pthread_mutex_unlock (&s->lock);
 }
 
 /* Sync, if that is needed or due.  False if it is neither, or has failed. */

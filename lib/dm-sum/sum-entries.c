@@ -418,14 +418,9 @@ is_in_doubt (const struct dm_sum *s, uint64_t block)
 static void
 get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
 {
-  const uint64_t index = first / SUM_PER_PAGE;
-  const struct sum_page *page = sum_get_page (s, index);
-
-  if (page == NULL && s->current != 0 && sum_listed (s, index) == SUM_PAGE_STORED &&
-      sum_take_back_returned (s))
-    page = sum_get_page (s, index);
-
-  const enum sum_listing listing = s->current != 0 ? sum_listed (s, index) : SUM_PAGE_UNKNOWN;
+  const struct sum_page *page = sum_get_page (s, first / SUM_PER_PAGE);
+  const enum sum_listing listing =
+    s->current != 0 ? sum_listed (s, first / SUM_PER_PAGE) : SUM_PAGE_UNKNOWN;
   struct dm_sum_entry all = { .unread = listing == SUM_PAGE_STORED };
 
   if (listing > SUM_PAGE_STORED)
@@ -441,15 +436,17 @@ get_in_page (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_ent
   }
 }
 
-void
-dm_sum_get (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
+bool
+sum_get (struct dm_sum *s, uint64_t first, unsigned int n, struct dm_sum_entry *entries)
 {
-  pthread_mutex_lock (&s->lock);
+  bool all = true;
+
   for (unsigned int part; n > 0; first += part, entries += part, n -= part) {
     part = sum_in_page (first, n);
     get_in_page (s, first, part, entries);
+    all = all && !entries->unread;
   }
-  pthread_mutex_unlock (&s->lock);
+  return all;
 }
 
 /* How many of N blocks from FIRST on are in pages with these LISTINGS, or pass the TEST. */

@@ -637,6 +637,9 @@ extern void sum_doubt_recent (struct dm_sum *s, const GArray *recent);
 extern void sum_doubt_dirty (struct dm_sum *s, bool unflushed_only);
 /* I/O.  Settle some doubtful chunks.  False if there are none, or all can wait. */
 extern bool sum_settle_some (struct dm_sum *s);
+/* I/O.  See dm_sum_get.  False if an entry is unread. */
+extern bool sum_get (struct dm_sum *s, uint64_t first, unsigned int n,
+                     struct dm_sum_entry *entries);
 /* I/O.  The volume had so many blocks, and has s->blocks now. */
 extern void sum_forget_beyond (struct dm_sum *s, uint64_t blocks);
 
@@ -710,10 +713,6 @@ extern int sum_open_copy (struct dm_sum *s, unsigned int copy, uint64_t pages, c
 /* See dm_sum_maintain. */
 extern bool sum_maintain (struct dm_sum *s);
 extern bool sum_close_unused (struct dm_sum *s);
-/* I/O.  For a page that cannot be read: do not wait for sum_maintain to take back the copies whose
- * log copies are in use again.  False if there is no such copy.
- */
-extern bool sum_take_back_returned (struct dm_sum *s);
 /* Do what is needed so that a write can go on.  False if that is not possible now. */
 extern bool sum_make_ready (struct dm_sum *s);
 
