@@ -154,6 +154,7 @@ struct connection {
   struct dm_mirror_client client; /* first, so that the handle is that, too */
   struct point *point;          /* what it reads in the place of the volume, or NULL */
   bool is_local;
+  pid_t pid;                    /* of the client, or 0 */
 };
 
 /* HANDLE may be NULL. */
@@ -478,6 +479,7 @@ dmio_open (int readonly)
   }
   const struct client who = peer_describe ();
   client->is_local = who.uid != -1;
+  client->pid = who.pid;
   clients_add (client, free_connection, &who);
   return client;
 }
@@ -633,15 +635,15 @@ dmio_pread (void *handle, void *buf, uint32_t count, uint64_t offset,
 
 /* Write, discard and write zeroes. */
 static int
-change (enum dm_io_op op, const void *buf, uint32_t count, uint64_t offset,
-        unsigned int flags)
+change (const struct connection *c, enum dm_io_op op, const void *buf,
+        uint32_t count, uint64_t offset, unsigned int flags)
 {
   struct volume_outcome outcome;
   bool ok;
 
   if (!check_aligned (failure_log_op_name (op), count, offset))
     return -1;
-  if (!run_admits_writes (volume_run (dmio.volume))) {
+  if (!device_admits_writes (dmio.volume, c->pid)) {
     nbdkit_error ("a write is refused, since the volume belongs to a guest on another host; see 'dmioctl status'");
     nbdkit_set_error (EPERM);
     return -1;
@@ -662,13 +664,13 @@ static int
 dmio_pwrite (void *handle, const void *buf, uint32_t count, uint64_t offset,
              uint32_t flags)
 {
-  return change (DM_IO_WRITE, buf, count, offset, fua (flags));
+  return change (handle, DM_IO_WRITE, buf, count, offset, fua (flags));
 }
 
 static int
 dmio_trim (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 {
-  return change (DM_IO_DISCARD, NULL, count, offset, fua (flags));
+  return change (handle, DM_IO_DISCARD, NULL, count, offset, fua (flags));
 }
 
 static int
@@ -678,7 +680,7 @@ dmio_zero (void *handle, uint32_t count, uint64_t offset, uint32_t flags)
 
   if (!request_zero_flags (flags, flags & NBDKIT_FLAG_FAST_ZERO && ASK (dm_mirror_fast_zero), &io_flags))
     return -1;
-  return change (DM_IO_WRITE_ZEROES, NULL, count, offset, fua (flags) | io_flags);
+  return change (handle, DM_IO_WRITE_ZEROES, NULL, count, offset, fua (flags) | io_flags);
 }
 
 static int

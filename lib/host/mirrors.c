@@ -50,6 +50,7 @@ host_mirror (const struct host *host, const char *name)
     .places = file_of (host->config, name, ".places"),
     .state = file_of (host->state, name, ".state"),
     .voters = file_of (host->state, name, ".voters"),
+    .saved = file_of (host->state, name, ".saved"),
     .log = file_of (host->state, name, ".dmlog"),
     .messages = file_of (host->state, name, ".messages"),
     .socket = file_of (host->runtime, name, SOCKET_SUFFIX),
@@ -72,6 +73,7 @@ mirror_free (struct mirror *mirror)
   g_free (mirror->places);
   g_free (mirror->state);
   g_free (mirror->voters);
+  g_free (mirror->saved);
   g_free (mirror->log);
   g_free (mirror->messages);
   g_free (mirror->socket);

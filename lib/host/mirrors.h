@@ -19,6 +19,7 @@ struct mirror {
   char *places;   /* CONFIGURATION/NAME.places: see places.h */
   char *state;    /* STATE/NAME.state, which the server writes */
   char *voters;   /* STATE/NAME.voters, likewise */
+  char *saved;    /* STATE/NAME.saved: the run with which libvirt has saved its guest */
   char *log;      /* STATE/NAME.dmlog: the mirror's log, if no leg has room for it */
   char *messages; /* STATE/NAME.messages: what the server says, without systemd */
   char *socket;   /* RUNTIME/NAME.sock, for NBD clients */

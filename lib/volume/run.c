@@ -263,7 +263,8 @@ is_borrowed (const struct run *run)
 bool
 run_is_lent (struct run *run)
 {
-  if (run_id (run) == NULL || (run->v->params.takeover && run->v->guest == NULL))
+  if (run_id (run) == NULL || !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE) ||
+      (run->v->params.takeover && run->v->guest == NULL))
     return false;
   pthread_mutex_lock (&run->lock);
 
@@ -274,23 +275,25 @@ run_is_lent (struct run *run)
 }
 
 bool
-run_admits_writes (struct run *run)
-{
-  return run == NULL || !__atomic_load_n (&run->is_pending, __ATOMIC_ACQUIRE) ||
-         guest_is_id (run_id (run)) || !run_is_lent (run);
-}
-
-bool
 run_begin_guest (struct run *run, char **error)
 {
   bool ok;
 
   if (run_id (run) == NULL || dm_log_voters (run->v->log) == 0)
     return refuse (error, "only a writable volume on machines can be attached for a guest");
+
+  AUTO_GUEST_RUN guest = run_guest (run);
+  g_autofree char *arriving = incoming_heard (run->incoming, guest.id);
+
+  if (arriving != NULL)
+    return refuse (error,
+                   "a guest is moving to host %s, or has arrived there; stop that guest first",
+                   guest_host (arriving));
   pthread_mutex_lock (&run->lock);
   if (is_borrowed (run))
     ok = refuse (error,
-                 "its guest may still run on host %s; stop the guest there, or if that host is "
+                 "its guest may still run on host %s; stop the guest there, or if it has ended or "
+                 "that host is "
                  "down, use 'dmioctl stop' here and try again",
                  guest_host (run->found[ID]));
   else {
@@ -330,13 +333,13 @@ run_has_had_guest (const struct run *run)
 }
 
 bool
-run_announce_guest (struct run *run, const char *id, char **error)
+run_announce_guest (struct run *run, const char *id, bool is_open, char **error)
 {
   AUTO_GUEST_RUN guest = run_guest (run);
 
   if (!guest_is_id (id) || !guest_may_use (&(struct guest_device){ id, true }, guest.id))
     return refuse (error, "the volume has been used by a newer device");
-  incoming_announce (run->incoming, id);
+  incoming_announce (run->incoming, id, is_open);
   run_record_incoming (run);
   return true;
 }
@@ -346,7 +349,7 @@ run_incoming_guest (struct run *run)
 {
   AUTO_GUEST_RUN guest = run_guest (run);
 
-  return guest.id != NULL ? incoming_next (run->incoming, guest.id) : NULL;
+  return run != NULL ? incoming_next (run->incoming, guest.id) : NULL;
 }
 
 /* The commit also gives any later device a greater id, whatever the clocks say.  If it fails, only

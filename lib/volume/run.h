@@ -59,12 +59,9 @@ extern void guest_run_clear (struct guest_run *guest);
 extern bool run_begin_guest (struct run *run, char **error);
 
 /* True if a guest on another host may fetch the volume back, and the user has not taken it from
- * that.
+ * that.  Unless the run is pending, this takes no lock.
  */
 extern bool run_is_lent (struct run *run);
-
-/* False if a client that is no guest's device would end the run of one by a write. */
-extern bool run_admits_writes (struct run *run);
 
 /* This host has the DEVICE.  If that may use the volume, run_id is its id from now on (G1). */
 extern void run_serve_guest (struct run *run, const struct guest_device *device);
@@ -72,8 +69,8 @@ extern void run_serve_guest (struct run *run, const struct guest_device *device)
 extern bool run_has_had_guest (const struct run *run);
 
 /* The incoming device ID, on any host, still exists.  False if it may not use the volume. */
-extern bool run_announce_guest (struct run *run, const char *id, char **error);
-/* The id of the oldest that was announced lately, to be freed with g_free; or NULL. */
+extern bool run_announce_guest (struct run *run, const char *id, bool is_open, char **error);
+/* The id of the one that would get the run (G4), to be freed with g_free; or NULL. */
 extern char *run_incoming_guest (struct run *run);
 
 /* Make the record say that, for the next server and for other hosts.  To be called regularly. */

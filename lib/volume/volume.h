@@ -161,8 +161,9 @@ extern volume_command volume_spare_add;     /* what, cmd */
 extern volume_command volume_spare_remove;  /* what */
 extern volume_command volume_set;           /* what: KEY=VALUE, for later starts */
 extern volume_command volume_confirm;       /* no arguments: a majority still obeys this server */
-extern volume_command volume_guest_begin;   /* no arguments; for these four see run.h */
+extern volume_command volume_guest_begin;   /* no arguments; for these five see run.h */
 extern volume_command volume_guest_expect;  /* what: the id of a device */
+extern volume_command volume_guest_open;    /* the same, of one that a process has open */
 extern volume_command volume_guest_look;    /* the same, and sets data (G3) */
 extern volume_command volume_guest_end;     /* what: the id of a device */
 extern volume_command volume_grow;          /* no arguments */

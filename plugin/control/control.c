@@ -132,6 +132,7 @@ static const struct change_method {
   { "guest_begin", NULL, CHANGE_NO_TO, volume_guest_begin },
   { "guest_check", NULL, CHANGE_NO_TO, device_check_unused },
   { "guest_expect", "device", CHANGE_NO_TO, volume_guest_expect },
+  { "guest_open", "device", CHANGE_NO_TO, volume_guest_open },
   { "guest_look", "device", CHANGE_NO_TO, volume_guest_look },
   { "guest_end", "device", CHANGE_NO_TO, volume_guest_end },
   { "grow", NULL, CHANGE_NO_TO, volume_grow },

@@ -15,6 +15,8 @@
 #include "volume/run.h"
 #include "volume/snapshots/snapshots.h"
 
+#define LIBVIRT_STATUS "/run/libvirt/qemu/"
+
 /* Two hosts can have one name, and containers share a boot; but each has its own /run/dmio.  The
  * digest has the inode of /run/dmio, since each server makes the directory of its socket again.
  */
@@ -102,7 +104,7 @@ serve_guest (struct volume *volume)
     return;
   run_serve_guest (volume_run (volume), &(struct guest_device){ a.run_id, a.is_incoming });
   if (a.is_incoming)
-    run_announce_guest (volume_run (volume), a.run_id, &why);
+    run_announce_guest (volume_run (volume), a.run_id, false, &why);
   run_record_incoming (volume_run (volume));
 }
 
@@ -132,6 +134,19 @@ device_review (struct volume *volume)
     run_use (volume_run (volume));
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_FAILED, failure);
   dm_mirror_set_concern (volume_mirror (volume), DM_MIRROR_DEVICE_MISUSED, misuse);
+}
+
+/* A write through an incoming device takes the run (G2), so no other client may do that. */
+bool
+device_admits_writes (const struct volume *volume, pid_t client)
+{
+  if (!run_is_lent (volume_run (volume)))
+    return true;
+
+  AUTO_ATTACHMENT a;
+
+  attachment_read (volume_control_path (volume) ?: "", &a);
+  return guest_is_id (run_id (volume_run (volume))) && (a.relay == 0 || a.relay == client);
 }
 
 void
@@ -166,6 +181,25 @@ device_as_variant (const struct volume *volume, pid_t *relay)
   return g_variant_builder_end (&object);
 }
 
+/* The guest whose device on this host has the run ID, unless it is being migrated; or NULL.  No
+ * hook runs on the source of a migration, but libvirt keeps the job in a file for its own restart.
+ */
+static char *
+find_resident (const struct volume *volume, const char *id)
+{
+  AUTO_ATTACHMENT a;
+
+  attachment_read (volume_control_path (volume) ?: "", &a);
+  if (!attachment_serves_guest (&a) || a.owner == NULL || strcmp (a.run_id, id) != 0)
+    return NULL;
+
+  g_autofree char *path = g_strconcat (LIBVIRT_STATUS, a.owner, ".xml", NULL), *text = NULL;
+  const bool stays = g_file_get_contents (path, &text, NULL, NULL) &&
+                     strstr (text, "<domstatus ") != NULL && strstr (text, "migration out") == NULL;
+
+  return stays ? g_steal_pointer (&a.owner) : NULL;
+}
+
 GVariant *
 device_guest_as_variant (const struct volume *volume)
 {
@@ -175,8 +209,12 @@ device_guest_as_variant (const struct volume *volume)
 
   if (guest.id == NULL || (guest.has_ended && incoming == NULL))
     return message_null ();
+
+  g_autofree char *resident = find_resident (volume, guest.id);
+
   message_put (&object, "host", message_string (guest.has_ended ? NULL : guest_host (guest.id)));
   message_put (&object, "incoming", message_string (guest_host (incoming)));
+  message_put (&object, "resident", message_name (resident));
   return g_variant_builder_end (&object);
 }
 

@@ -30,6 +30,9 @@ extern void device_review (struct volume *volume);
 /* Let the volume see the devices of its snapshots (B11). */
 extern void device_watch_snapshots (struct volume *volume);
 
+/* False if a write of the process CLIENT would end the run of a guest on another host. */
+extern bool device_admits_writes (const struct volume *volume, pid_t client);
+
 /* The server ends in order.  Unless a device waits for the next one, it counts as dead (Q12). */
 extern void device_note_stop (struct volume *volume);
 

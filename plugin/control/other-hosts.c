@@ -33,13 +33,9 @@
 #define SNAPSHOT_SECONDS 100
 
 static const char *const methods[] = {
-  "status",          "replace",
-  "remove",          "spare_add",
-  "spare_remove",    "enlarge",
-  "snapshot_create", "snapshot_delete",
-  "snapshot_list",   "snapshot_repair",
-  "guest_expect",    "guest_look",
-  "guest_end",       NULL,
+  "status",       "replace",         "remove",          "spare_add",     "spare_remove",
+  "enlarge",      "snapshot_create", "snapshot_delete", "snapshot_list", "snapshot_repair",
+  "guest_expect", "guest_look",      "guest_end",       "guest_open",    NULL,
 };
 static const char *const plain_keys[] = { "size",    "name",     "setting", "at",
                                           "by_rule", "attended", "device",  NULL };

@@ -46,7 +46,8 @@ at_exit 'power_off_all; end_loops'
 #-----------------------------------------------------------------------
 # Machines and hosts
 
-# The administrator's own hook.  It holds libvirt up while the file hold.HOST.OPERATION exists.
+# The administrator's own hook.  It holds libvirt up while the file hold.HOST.OPERATION exists, and
+# fails while fail.OPERATION does.
 write_own_hook ()
 {
   install -D /dev/stdin "$1" << END
@@ -55,6 +56,7 @@ cat > /dev/null
 hold=$tmp/hold.\$(hostname).\$2
 [ ! -e "\$hold" ] || touch $tmp/held
 while [ -e "\$hold" ]; do sleep 0.05; done
+[ ! -e $tmp/fail.\$2 ]
 END
 }
 

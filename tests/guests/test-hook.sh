@@ -48,7 +48,7 @@ end_qemu ()
 }
 at_exit 'end_qemu 2> /dev/null'
 
-begin two one
+begin three two one
 new_volume vol 4M
 new_volume idle 4M
 dmioctl create local --size 4M "$tmp/legs/a.img" "$tmp/legs/b.img"
@@ -106,6 +106,13 @@ dmioctl attach --incoming vol
 hook release vol idle
 writes one 0 2
 
+# On the target, the name of the disk means a mirror of that host.
+host three
+dmioctl create vol --size 4M "$tmp/legs/c.img" "$tmp/legs/d.img"
+! hook migrate vol idle 2> said || die "the guest moves onto other data"
+grep 'is another mirror' said
+dmioctl destroy vol
+
 # Nobody is warned of a migration.
 host one
 "$DMIOCTL" events vol --since 0 --timeout 180 > source.events &
@@ -155,6 +162,17 @@ listed vol .guest ''
 hook migrate vol idle
 hook prepare vol idle
 guest_is 'two null'
+run_qemu two
+hook started vol idle
+end_qemu
+hook release vol idle
+
+# But no guest can arrive then.
+hook migrate vol idle
+hook prepare vol idle
+run_qemu two -incoming
+! hook started vol idle || die "an old copy of the guest arrives"
+end_qemu
 hook release vol idle
 host one
 dmioctl stop local

@@ -30,6 +30,17 @@ start_guest left web
 refused 'belongs to the guest web' left start other
 writes_on
 
+# Another guest, or an old copy of this one, arrives with the disks.
+virsh_on left dumpxml --migratable other > other.xml
+for step in migrate prepare; do
+  on right dmioctl libvirt-hook other $step begin - < other.xml 2> said || break
+done
+grep 'on host left, web, which is not being migrated' said
+has_nothing right
+! on left dmioctl attach --guest "${volumes[0]}" 2> said || die "a second guest can get the disk"
+grep 'in use by the guest web' said
+writes_on
+
 # The target has heard of a migration, but no guest comes.
 virsh_on left migrate --offline --persistent web qemu+tcp://right/system
 refused 'in use by a guest' right start web
@@ -54,6 +65,9 @@ restart_guest left web
 
 # Its memory is saved, and its disks are used elsewhere.
 virsh_on left managedsave web
+touch fail.start
+refused 'Hook script' left start web
+rm fail.start
 virsh_on left start web
 writes_on
 virsh_on left managedsave web
@@ -64,6 +78,9 @@ restart_guest right web
 migrate right left web
 writes_on
 virsh_on left destroy web
+refused managedsave-remove left start web
+virsh_on left managedsave-dumpxml web > saved.xml
+virsh_on left managedsave-define web "$tmp/saved.xml" --running
 refused managedsave-remove left start web
 virsh_on left managedsave-remove web
 

@@ -49,6 +49,7 @@ dmioctl snapshot create first
 
 # The target has given up, and still has the server.
 lend_to two
+! bounded nbdcopy seen "$(dmioctl uri vol)" || die "an NBD client writes beside an incoming device"
 dmioctl detach vol
 exits 1 'belongs to a guest on host one' attach vol
 exits 1 'belongs to a guest on host one' snapshot rollback --yes first
@@ -104,6 +105,23 @@ exits 1 'served on host two' attach --guest vol
 writes two 9 1
 stops_quietly one
 
+# Likewise, but a standby is quicker than the target.
+host one
+dmioctl attach --incoming vol
+mapfile -t hung < <(fetcher)
+kill -STOP "${hung[@]}"
+# shellcheck disable=SC2046
+kill -KILL $(processes_of two)
+host three
+wait_for dmioctl start --takeover-if-dead vol
+kill -CONT "${hung[@]}"
+exits 1 'moving to host one' attach --guest vol
+writes one 9 1
+stops_quietly two
+dmioctl attach --incoming vol
+writes two 9 1
+stops_quietly one
+
 # A displaced server does not vouch for its device.
 host one
 dmioctl attach --incoming vol
@@ -125,6 +143,22 @@ writes two 9 2
 ! writes three 9 3 || die "the device that was left writes"
 host three
 exits 2 'gets only errors' status --check
+stops_quietly three
+stops_quietly two
+
+# The guest has arrived and only reads, and the next migration begins before the source is stopped.
+host one
+dmioctl attach --guest vol
+writes one 9 1
+lend_to two
+exec 7< "$(disk two)"
+host three
+dmioctl attach --incoming vol 7<&-
+host two
+wait_for guest_is 'one two'
+stops_quietly one 7<&-
+writes two 9 2
+exec 7<&-
 stops_quietly three
 stops_quietly two
 

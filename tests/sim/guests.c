@@ -203,6 +203,7 @@ begin_guest (struct sim_device *d)
 static void
 begin_incoming (struct sim_device *d)
 {
+  const bool is_open = choose_flag ("open", chance (50));
   uint64_t sequence = 0;
 
   d->may_fail = true;
@@ -213,7 +214,7 @@ begin_incoming (struct sim_device *d)
       sequence = MAX (sequence, logs_read (m, false).sequence);
   d->id = guest_make_id (sequence);
   sim_trace ("device %u: %s", d->number, d->id);
-  call (server_current (), volume_guest_expect, d->id);
+  call (server_current (), is_open ? volume_guest_open : volume_guest_expect, d->id);
 }
 
 struct device_request {

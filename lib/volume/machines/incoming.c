@@ -16,11 +16,38 @@
 
 /* A device is forgotten unless it is announced again within this time. */
 #define LIFE_NSEC (15 * NSEC_PER_SEC)
+/* A device that works announces itself every second, or every few while a machine is away. */
+#define HEARD_NSEC (5 * NSEC_PER_SEC)
+
+/* What is known of a device.  The greater rules, as an announcement can arrive late, and a server
+ * announces the device of its own host without knowing whether that is open.
+ */
+enum news { RECORDED, ANNOUNCED, OPEN, ENDED };
+
+struct device {
+  enum news news;
+  uint64_t at; /* clock_now */
+};
 
 struct incoming {
   pthread_mutex_t lock; /* owns the rest */
-  GHashTable *expiries; /* from the id of a device to a time of clock_now */
+  GHashTable *devices;  /* by their ids */
 };
+
+static void
+learn (struct incoming *incoming, const char *id, enum news news)
+{
+  const struct device device = { news, clock_now () };
+
+  pthread_mutex_lock (&incoming->lock);
+
+  const struct device *known = g_hash_table_lookup (incoming->devices, id);
+
+  if (known == NULL || known->news <= news ||
+      (known->news == OPEN && device.at - known->at >= HEARD_NSEC))
+    g_hash_table_replace (incoming->devices, g_strdup (id), g_memdup2 (&device, sizeof device));
+  pthread_mutex_unlock (&incoming->lock);
+}
 
 struct incoming *
 incoming_new (const struct record *record)
@@ -29,55 +56,57 @@ incoming_new (const struct record *record)
   g_auto (GStrv) ids = record_values (record, RECORD_INCOMING);
 
   pthread_mutex_init (&incoming->lock, NULL);
-  incoming->expiries = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
+  incoming->devices = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, g_free);
   for (char **id = ids; *id != NULL; id++)
     if (guest_is_id (*id))
-      incoming_announce (incoming, *id);
+      learn (incoming, *id, RECORDED);
   return incoming;
 }
 
 void
 incoming_free (struct incoming *incoming)
 {
-  g_hash_table_unref (incoming->expiries);
+  g_hash_table_unref (incoming->devices);
   pthread_mutex_destroy (&incoming->lock);
   g_free (incoming);
 }
 
 void
-incoming_announce (struct incoming *incoming, const char *id)
+incoming_announce (struct incoming *incoming, const char *id, bool is_open)
 {
-  const uint64_t expiry = clock_now () + LIFE_NSEC;
-
-  pthread_mutex_lock (&incoming->lock);
-  g_hash_table_replace (incoming->expiries, g_strdup (id), g_memdup2 (&expiry, sizeof expiry));
-  pthread_mutex_unlock (&incoming->lock);
+  learn (incoming, id, is_open ? OPEN : ANNOUNCED);
 }
 
 void
 incoming_forget (struct incoming *incoming, const char *id)
 {
-  pthread_mutex_lock (&incoming->lock);
-  g_hash_table_remove (incoming->expiries, id);
-  pthread_mutex_unlock (&incoming->lock);
+  learn (incoming, id, ENDED);
 }
 
-/* The oldest of the devices that are younger than OWNER, or else the YOUNGEST; or NULL. */
+enum choice { OLDEST, YOUNGEST };
+
+/* One of the devices that are younger than OWNER, and have at LEAST that news; or NULL. */
 static char *
-find (struct incoming *incoming, const char *owner, bool youngest)
+find (struct incoming *incoming, const char *owner, enum news least, enum choice choice)
 {
-  const uint64_t now = clock_now ();
   const char *best = NULL;
   GHashTableIter iter;
-  void *id, *expiry;
+  void *id, *value;
 
   pthread_mutex_lock (&incoming->lock);
-  g_hash_table_iter_init (&iter, incoming->expiries);
-  while (owner != NULL && g_hash_table_iter_next (&iter, &id, &expiry))
-    if (now >= *(const uint64_t *)expiry)
+  g_hash_table_iter_init (&iter, incoming->devices);
+  while (owner != NULL && g_hash_table_iter_next (&iter, &id, &value)) {
+    const struct device *device = value;
+    const uint64_t age = clock_now () - device->at;
+    const bool counts =
+      device->news >= least && device->news != ENDED && (least == RECORDED || age < HEARD_NSEC);
+
+    if (age >= LIFE_NSEC)
       g_hash_table_iter_remove (&iter);
-    else if (strcmp (owner, id) < 0 && (best == NULL || (strcmp (best, id) < 0) == youngest))
+    else if (counts && strcmp (owner, id) < 0 &&
+             (best == NULL || (strcmp (best, id) < 0) == (choice == YOUNGEST)))
       best = id;
+  }
 
   char *found = g_strdup (best);
 
@@ -86,15 +115,22 @@ find (struct incoming *incoming, const char *owner, bool youngest)
 }
 
 char *
+incoming_heard (struct incoming *incoming, const char *owner)
+{
+  return find (incoming, owner, ANNOUNCED, YOUNGEST);
+}
+
+char *
 incoming_next (struct incoming *incoming, const char *owner)
 {
-  return find (incoming, owner, false);
+  return find (incoming, owner, OPEN, OLDEST) ?: find (incoming, owner, RECORDED, YOUNGEST);
 }
 
 bool
 incoming_record (struct incoming *incoming, const char *owner, struct record *record)
 {
-  g_autofree char *oldest = find (incoming, owner, false), *youngest = find (incoming, owner, true);
+  g_autofree char *oldest = find (incoming, owner, RECORDED, OLDEST);
+  g_autofree char *youngest = find (incoming, owner, RECORDED, YOUNGEST);
   const char *const ids[] = { oldest, g_strcmp0 (oldest, youngest) != 0 ? youngest : NULL, NULL };
   g_auto (GStrv) old = record_values (record, RECORD_INCOMING);
 

@@ -15,20 +15,26 @@
 
 struct incoming;
 
-/* The devices in RECORD, which may be NULL, count as just announced. */
+/* It knows the devices in RECORD, which may be NULL, but has not heard them. */
 extern struct incoming *incoming_new (const struct record *record);
 extern void incoming_free (struct incoming *incoming);
 
-extern void incoming_announce (struct incoming *incoming, const char *id);
+extern void incoming_announce (struct incoming *incoming, const char *id, bool is_open);
 extern void incoming_forget (struct incoming *incoming, const char *id);
 
-/* The oldest device that is younger than the device OWNER, to be freed with g_free; or NULL. */
+/* These choose among the devices that are younger than the device OWNER, and return an id, to be
+ * freed with g_free, or NULL.  The first takes one that was heard in the last seconds.  The second
+ * takes the oldest that is open, since the guest may be there; or else the youngest.
+ */
+extern char *incoming_heard (struct incoming *incoming, const char *owner);
 extern char *incoming_next (struct incoming *incoming, const char *owner);
 
-/* Put that device and the youngest into RECORD; none if OWNER is NULL.  True if RECORD changes. */
+/* Put the oldest and the youngest of those into RECORD; none if OWNER is NULL.  True if RECORD
+ * changes.
+ */
 extern bool incoming_record (struct incoming *incoming, const char *owner, struct record *record);
 
-/* As incoming_next, from a record. */
+/* The oldest of those in RECORD, likewise. */
 extern char *incoming_read_next (const struct record *record, const char *owner);
 
 #endif /* DMIO_INCOMING_H */

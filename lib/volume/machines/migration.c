@@ -35,7 +35,15 @@ volume_guest_begin (struct volume *v, struct volume_change *change, char **error
 bool
 volume_guest_expect (struct volume *v, struct volume_change *change, char **error)
 {
-  return volume_may_change (v, false, error) && run_announce_guest (v->run, change->what, error);
+  return volume_may_change (v, false, error) &&
+         run_announce_guest (v->run, change->what, false, error);
+}
+
+bool
+volume_guest_open (struct volume *v, struct volume_change *change, char **error)
+{
+  return volume_may_change (v, false, error) &&
+         run_announce_guest (v->run, change->what, true, error);
 }
 
 /* The device is checked after the read, since a rollback changes the run before the data (B10). */

@@ -414,7 +414,16 @@ review_for_guest (const struct mirror *mirror, enum device_use use)
   if (is_attached (mirror) && !attach_is_for_guest (mirror))
     die ("%s is attached, but not for a guest; use 'dmioctl detach %s' first", mirror->name,
          mirror->name);
-  if (!attach_is_for_guest (mirror) || (use == DEVICE_GUEST && is_current_guest (mirror)))
+  if (!attach_is_for_guest (mirror))
+    return;
+
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (mirror, &a);
+  if (a.owner != NULL && attach_find_qemu (a.last_device) != QEMU_NONE)
+    die ("%s is in use by the guest %s on this host, and can follow only one", mirror->name,
+         a.owner);
+  if (use == DEVICE_GUEST && is_current_guest (mirror))
     return;
   refuse_if_in_use (mirror);
   stop_supervisor (mirror, false);

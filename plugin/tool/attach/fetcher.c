@@ -24,6 +24,7 @@
 #include "tool/attach/fetcher.h"
 #include "tool/attach/guest.h"
 #include "tool/die.h"
+#include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/rpc-client.h"
 
@@ -204,6 +205,17 @@ should_have_server (const struct fetcher *f, const struct guest_volume *g,
   return !inventory_has_living_server (g->v) && (g->run.has_ended || guest_volume_is_free (g));
 }
 
+/* The method by which an incoming device announces itself. */
+static const char *
+announcement (const struct fetcher *f, const struct attachment *a)
+{
+  const bool is_open =
+    a->last_device != NULL &&
+    attach_find_opener (a->last_device, attach_find_supervisor (f->mirror, NULL)) != 0;
+
+  return is_open ? "guest_open" : "guest_expect";
+}
+
 /* A device that is superseded fails only with its next request: the source of a migration gets no
  * more, and ends in order.
  */
@@ -219,7 +231,7 @@ follow_volume (struct fetcher *f, const struct attachment *a)
   if (should_have_server (f, &g, a))
     fetch (f);
   else if (strcmp (g.run.id, device.id) != 0) {
-    g_autoptr (GVariant) status = guest_volume_call (&g, "guest_expect", device.id, &error);
+    g_autoptr (GVariant) status = guest_volume_call (&g, announcement (f, a), device.id, &error);
   }
 }
 
@@ -264,6 +276,11 @@ follow_server (struct fetcher *f, const struct attachment *a)
   if (has_to_grow (f, a, size) && block_grow (name, a, size) != 0) {
     note ("device of %s: cannot grow; 'dmioctl grow %s' says why", name, name);
     f->refused_size = size;
+  }
+  if (a->is_incoming && value_get_string (guest, "incoming") != NULL) {
+    g_autofree char *error = NULL;
+    g_autoptr (GVariant) answer =
+      try_to_call_mirror (f->mirror, announcement (f, a), guest_params (a->run_id), &error);
   }
   if (value_get_string (guest, "incoming") == NULL &&
       __atomic_exchange_n (&f->has_new_server, false, __ATOMIC_RELAXED) &&

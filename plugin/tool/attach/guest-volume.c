@@ -54,6 +54,13 @@ guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **er
                    "this host knows an earlier volume '%s' than the machines have; 'dmioctl "
                    "destroy %s' forgets that, and leaves the present one alone",
                    mirror->name, mirror->name);
+  for (guint i = 0; g->v == NULL && i < g->all->machines->len; i++) {
+    const struct inventory_machine *m = g->all->machines->pdata[i];
+
+    if (m->survey == NULL)
+      return refuse (error, "no machine that answers has a volume '%s', and %s does not answer: %s",
+                     mirror->name, m->address, m->error.text);
+  }
   if (g->v == NULL)
     return refuse (error,
                    "no machine that answers has a volume '%s'; see 'dmioctl machine list', and use "
@@ -66,6 +73,28 @@ guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **er
     votes_open (g->v); /* for the next survey, if the machines have been restarted */
   g->run = run_read_guest (g->v->log->record, &g->v->log->term);
   return true;
+}
+
+bool
+guest_volume_is_in_use (const char *name)
+{
+  g_autoptr (Host) host = mirrors_new_host ();
+  g_autofree char *error = NULL;
+  struct inventory *all = host_inventory (host, NULL, SURVEY_SECONDS, &error);
+  bool is_in_use = false;
+
+  for (guint i = 0; all != NULL && i < all->volumes->len; i++) {
+    const struct inventory_volume *v = all->volumes->pdata[i];
+
+    if (strcmp (v->name, name) != 0 || v->log == NULL)
+      continue;
+
+    AUTO_GUEST_RUN run = run_read_guest (v->log->record, &v->log->term);
+
+    is_in_use |= run.id != NULL && !run.has_ended;
+  }
+  g_clear_pointer (&all, inventory_free);
+  return is_in_use;
 }
 
 void

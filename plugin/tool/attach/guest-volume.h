@@ -34,4 +34,7 @@ extern GVariant *guest_params (const char *id);
 extern GVariant *guest_volume_call (const struct guest_volume *g, const char *method,
                                     const char *id, char **error);
 
+/* True if a guest has a volume called NAME on the machines, whatever that name means here. */
+extern bool guest_volume_is_in_use (const char *name);
+
 #endif /* DMIO_ATTACH_GUEST_VOLUME_H */

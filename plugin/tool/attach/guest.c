@@ -126,7 +126,9 @@ await_free_volume (struct guest_volume *g, const struct mirror *mirror)
   }
 }
 
-/* The source of a migration has died.  If the guest has arrived, its device now starts a server. */
+/* The source of a migration has died.  If the guest has arrived, its device now starts a server, or
+ * announces itself to the one on this host.
+ */
 static void
 await_arrival (struct guest_volume *g, const struct mirror *mirror)
 {
@@ -135,7 +137,8 @@ await_arrival (struct guest_volume *g, const struct mirror *mirror)
   while (g->run.incoming != NULL && g_get_monotonic_time () < end) {
     g_usleep (POLL_USEC);
     ask (g, mirror);
-    if (inventory_has_living_server (g->v) && !term_is_maintenance (g->v->server))
+    if (inventory_has_living_server (g->v) && !term_is_maintenance (g->v->server) &&
+        rpc_client_is_stopped (mirror))
       refuse_as_in_use (g);
   }
 }
@@ -156,10 +159,9 @@ guest_start (const struct mirror *mirror)
   AUTO_GUEST_VOLUME g = { .all = NULL };
 
   ask (&g, mirror);
-  if (rpc_client_is_stopped (mirror)) {
+  if (rpc_client_is_stopped (mirror))
     await_free_volume (&g, mirror);
-    await_arrival (&g, mirror);
-  }
+  await_arrival (&g, mirror);
   service_start (mirror, TAKEOVER_IF_DEAD);
   guest_begin_run (mirror);
 }
@@ -252,13 +254,17 @@ end_elsewhere (const struct mirror *mirror, const char *id, char **error)
     return g.run.id != NULL && !g.run.has_ended;
 
   const bool needs_server = g.v->server == NULL && !g.run.has_ended && strcmp (g.run.id, id) == 0;
+  const bool has_server = needs_server && service_try_to_start (mirror);
 
-  if (needs_server)
-    service_start (mirror, TAKEOVER_NO);
+  if (needs_server && !has_server) { /* the target may have been faster */
+    guest_volume_clear (&g);
+    if (!guest_volume_ask (&g, mirror, error))
+      return false;
+  }
 
   g_autoptr (GVariant) status =
-    needs_server ? try_to_call_mirror (mirror, "guest_end", guest_params (id), error) :
-                   guest_volume_call (&g, "guest_end", id, error);
+    has_server ? try_to_call_mirror (mirror, "guest_end", guest_params (id), error) :
+                 guest_volume_call (&g, "guest_end", id, error);
 
   return has_guest (status);
 }

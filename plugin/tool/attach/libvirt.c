@@ -24,15 +24,21 @@
 
 #include "base/clock.h"
 #include "devices/write-gate.h"
+#include "host/call.h"
 #include "host/files.h"
 #include "tool/attach/attach-private.h"
 #include "tool/attach/guest.h"
 #include "tool/attach/libvirt-xml.h"
 #include "tool/die.h"
+#include "tool/dmioctl-value.h"
 
 #define MANAGED_SAVES "/var/lib/libvirt/qemu/save/"
+
+#define MIGRATE_MARK "@migrate"
+#define RESTORE_MARK "@restore" /* a saved guest fits this disk, and has not run yet */
+#define NO_MARK INT64_MAX
 /* libvirt goes from "migrate" to "prepare" within one call. */
-#define MARK_SECONDS 30
+#define MIGRATE_SECONDS 30
 
 struct guest {
   const char *name;
@@ -57,31 +63,26 @@ add_if_it_follows (void *name, void *cache, void *disks)
  * Marks and commands
  */
 
-static char *
-mark_path (const struct mirror *disk)
-{
-  return g_strconcat (disk->runtime, "@migrate", NULL);
-}
-
 static void
-make_mark (const struct mirror *disk)
+make_mark (const struct mirror *disk, const char *mark)
 {
-  g_autofree char *path = mark_path (disk), *error = NULL;
+  g_autofree char *path = g_strconcat (disk->runtime, mark, NULL), *error = NULL;
 
   mirror_make_directory_of (path);
   if (!host_write_file (path, "", &error))
     die ("%s", error);
 }
 
-/* Removes the mark.  True if there was one that can be of this start. */
-static bool
-take_mark (const struct mirror *disk)
+/* Removes the MARK.  Returns its age in seconds, or NO_MARK. */
+static int64_t
+take_mark (const struct mirror *disk, const char *mark)
 {
-  g_autofree char *path = mark_path (disk);
+  g_autofree char *path = g_strconcat (disk->runtime, mark, NULL);
   struct stat st;
 
-  return lstat (path, &st) == 0 && write_gate_remove (path, &st) == 0 &&
-         (int64_t)(clock_date () / NSEC_PER_SEC) - st.st_mtime < MARK_SECONDS;
+  if (lstat (path, &st) == -1 || write_gate_remove (path, &st) != 0)
+    return NO_MARK;
+  return (int64_t)(clock_date () / NSEC_PER_SEC) - st.st_mtime;
 }
 
 /* Until this process ends, so that two guests cannot both get the disk. */
@@ -159,35 +160,128 @@ check_disk (const struct guest *guest, const struct mirror *disk)
       disk->name, a.owner != NULL ? "the guest " : "another guest", a.owner ?: "", disk->name);
 }
 
-/* True if no guest has the disk on any host, so none can be arriving with it. */
+/* A guest that stays where it is would lose the disk to another, or to an old copy of itself. */
+static void
+check_source (const struct guest_volume *g)
+{
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status =
+    inventory_has_living_server (g->v) ? callee_remote_status (g->v, &error) : NULL;
+  g_autoptr (GVariant) owner = value_get_object (status, "guest");
+  const char *resident = value_get_string (owner, "resident");
+
+  if (resident != NULL)
+    die ("'%s' is in use by a guest on host %s, %s, which is not being migrated; if a host that "
+         "was taken for dead has a copy of that guest, use 'virsh destroy' there",
+         g->v->name, term_host (g->v->server), resident);
+}
+
+/* For a disk that had the mark of a migration.  False if no guest has it on any host.  If its guest
+ * has ended, the mark stays for on_started: what arrives then can only be an old copy.
+ */
 static bool
-is_unused (const struct mirror *disk)
+may_be_arriving (const struct mirror *disk)
 {
   g_autofree char *error = NULL;
   AUTO_GUEST_VOLUME g = { .all = NULL };
 
-  return guest_volume_ask (&g, disk, &error) && (g.run.id == NULL || g.run.has_ended) &&
-         !inventory_has_living_server (g.v);
+  if (!guest_volume_ask (&g, disk, &error))
+    return true;
+  check_source (&g);
+  if ((g.run.id != NULL && !g.run.has_ended) || inventory_has_living_server (g.v))
+    return true;
+  if (g.run.has_ended)
+    make_mark (disk, MIGRATE_MARK);
+  return false;
 }
 
-/* The memory of a saved guest has a cache of its disks. */
+/* The guest would go on with other data. */
+static gboolean
+check_namesake (void *name, void *cache, void *unused)
+{
+  g_autoptr (Mirror) mirror = mirror_new (name);
+
+  if (mirror_is_known (mirror) && !mirror_is_shared (mirror) && guest_volume_is_in_use (name))
+    die ("on this host, '%s' is another mirror than the guest's disk on the machines; copy it to "
+         "another name with 'dmioctl create NEW --from', and destroy it",
+         mirror->name);
+  return FALSE;
+}
+
+/*----------------------------------------------------------------------
+ * Saved guests.  Their memory has a cache of their disks, so no other run may come in between.
+ */
+
+/* When the guest was saved, in seconds; 0 if it is not. */
+static uint64_t
+date_of_save (const struct guest *guest)
+{
+  g_autofree char *image = g_strconcat (MANAGED_SAVES, guest->name, ".save", NULL);
+  struct stat saved;
+
+  return stat (image, &saved) == 0 ? (uint64_t)saved.st_mtime : 0;
+}
+
+/* The guest leaves DISK.  If it has just been saved, or its restore has failed, note the run. */
+static void
+note_saved_run (const struct guest *guest, const struct mirror *disk)
+{
+  const bool is_unused = take_mark (disk, RESTORE_MARK) != NO_MARK;
+  const uint64_t saved = date_of_save (guest);
+  g_autofree char *error = NULL;
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+  AUTO_ATTACHMENT a;
+
+  attach_state_read (disk, &a);
+  if (saved == 0 || !guest_is_id (a.run_id) ||
+      (!is_unused && saved < guest_date (a.run_id) / NSEC_PER_SEC))
+    return;
+
+  const bool has_run = guest_volume_ask (&g, disk, &error) &&
+                       guest_may_use (&(struct guest_device){ a.run_id, a.is_incoming }, g.run.id);
+
+  g_clear_pointer (&error, g_free);
+  if (!host_write_file (disk->saved, has_run ? g.run.id : a.run_id, &error))
+    note ("%s", error);
+}
+
+/* If the host has died before it could note the run, the dates decide. */
+static bool
+fits_saved_guest (const struct mirror *disk, const char *run, uint64_t saved)
+{
+  g_autofree char *noted = NULL, *own = guest_make_id (0);
+
+  if (g_file_get_contents (disk->saved, &noted, NULL, NULL))
+    return g_strcmp0 (noted, run) == 0;
+  return g_strcmp0 (guest_host (run), guest_host (own)) == 0 &&
+         guest_date (run) / NSEC_PER_SEC <= saved;
+}
+
 static void
 check_managed_save (const struct guest *guest, const struct mirror *disk)
 {
-  g_autofree char *image = g_strconcat (MANAGED_SAVES, guest->name, ".save", NULL), *error = NULL;
-  g_autofree char *own = guest_make_id (0);
+  const uint64_t saved = date_of_save (guest);
+  g_autofree char *error = NULL;
   AUTO_GUEST_VOLUME g = { .all = NULL };
-  struct stat saved;
 
-  if (stat (image, &saved) == -1)
+  if (saved == 0)
     return;
   if (!guest_volume_ask (&g, disk, &error))
     die ("%s", error);
-  if (g_strcmp0 (guest_host (g.run.id), guest_host (own)) != 0 ||
-      guest_date (g.run.id) / NSEC_PER_SEC > (uint64_t)saved.st_mtime)
+  if (!fits_saved_guest (disk, g.run.id, saved))
     die ("the disk %s has been used elsewhere since guest %s was saved on this host; use 'virsh "
          "managedsave-remove %s' to boot it instead",
          disk->name, guest->name, guest->name);
+}
+
+/* The guest runs, and libvirt has deleted its image or is about to. */
+static void
+forget_saved_run (const struct mirror *disk)
+{
+  struct stat st;
+
+  if (lstat (disk->saved, &st) == 0)
+    write_gate_remove (disk->saved, &st);
 }
 
 /*----------------------------------------------------------------------
@@ -197,10 +291,11 @@ check_managed_save (const struct guest *guest, const struct mirror *disk)
 static void
 on_migrate (struct guest *guest)
 {
+  g_tree_foreach (guest->caches, check_namesake, NULL);
   for (guint i = 0; i < guest->disks->len; i++)
     check_disk (guest, guest->disks->pdata[i]);
   for (guint i = 0; i < guest->disks->len; i++)
-    make_mark (guest->disks->pdata[i]);
+    make_mark (guest->disks->pdata[i], MIGRATE_MARK);
 }
 
 /* qemu is started as for a migration, so only this tells the two apart. */
@@ -208,21 +303,31 @@ static void
 on_restore (struct guest *guest)
 {
   for (guint i = 0; i < guest->disks->len; i++) {
-    take_mark (guest->disks->pdata[i]);
-    check_managed_save (guest, guest->disks->pdata[i]);
+    take_mark (guest->disks->pdata[i], MIGRATE_MARK);
+    take_mark (guest->disks->pdata[i], RESTORE_MARK);
   }
+  for (guint i = 0; i < guest->disks->len; i++)
+    check_managed_save (guest, guest->disks->pdata[i]);
+  for (guint i = 0; i < guest->disks->len; i++)
+    make_mark (guest->disks->pdata[i], RESTORE_MARK);
 }
 
 static void
 on_prepare (struct guest *guest)
 {
+  g_autoptr (GPtrArray) arriving = g_ptr_array_new ();
+
   for (guint i = 0; i < guest->disks->len; i++) {
-    lock_disk (guest->disks->pdata[i]);
-    check_disk (guest, guest->disks->pdata[i]);
+    struct mirror *disk = guest->disks->pdata[i];
+
+    lock_disk (disk);
+    check_disk (guest, disk);
+    if (take_mark (disk, MIGRATE_MARK) < MIGRATE_SECONDS && may_be_arriving (disk))
+      g_ptr_array_add (arriving, disk);
   }
   for (guint i = 0; i < guest->disks->len; i++) {
     const struct mirror *disk = guest->disks->pdata[i];
-    const bool is_incoming = take_mark (disk) && !is_unused (disk);
+    const bool is_incoming = g_ptr_array_find (arriving, disk, NULL);
 
     begin_command (guest, "attach", is_incoming ? "--incoming" : "--guest", disk);
   }
@@ -243,10 +348,18 @@ on_started (struct guest *guest)
     const struct mirror *disk = guest->disks->pdata[i];
     AUTO_ATTACHMENT a;
 
+    if (take_mark (disk, RESTORE_MARK) != NO_MARK || date_of_save (guest) == 0)
+      forget_saved_run (disk);
     attach_state_read (disk, &a);
     if (a.is_incoming && attach_find_qemu (a.last_device) == QEMU_BOOTED)
       die ("'%s' is in use by a guest on another host; migrate or stop that guest, or if that host "
            "is down, try again",
+           disk->name);
+    if (take_mark (disk, MIGRATE_MARK) != NO_MARK &&
+        attach_find_qemu (a.last_device) == QEMU_INCOMING)
+      die ("the guest of '%s' has been stopped, so this is a copy from a host that was taken for "
+           "dead; use 'virsh destroy' there.  To copy a disk into that volume, first use 'dmioctl "
+           "attach' and 'dmioctl stop' on it",
            disk->name);
   }
 }
@@ -262,7 +375,8 @@ on_release (struct guest *guest)
     const struct mirror *disk = guest->disks->pdata[i];
     AUTO_ATTACHMENT a;
 
-    take_mark (disk);
+    take_mark (disk, MIGRATE_MARK);
+    note_saved_run (guest, disk);
     attach_state_read (disk, &a);
     if (a.is_for_guest && a.owner == NULL)
       begin_command (guest, "stop", "--yes", disk);

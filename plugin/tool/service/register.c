@@ -170,6 +170,7 @@ register_forget (const struct mirror *mirror)
   remove_file (mirror->places);
   remove_file (mirror->state);
   remove_file (mirror->voters);
+  remove_file (mirror->saved);
   remove_file (mirror->journal);
   remove_file (mirror->messages);
   remove_file (old_messages);

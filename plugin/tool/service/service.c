@@ -357,6 +357,15 @@ service_start (const struct mirror *mirror, enum takeover takeover)
   return service_start_or_follow (mirror, takeover, NULL);
 }
 
+bool
+service_try_to_start (const struct mirror *mirror)
+{
+  g_autofree char *said = NULL;
+
+  return serves (mirror) ||
+         (launch (mirror, TAKEOVER_NO, &said) && answers (mirror, START_TIMEOUT));
+}
+
 /* A server from before the units were installed is not systemd's. */
 bool
 service_stop (const struct mirror *mirror)

@@ -20,7 +20,10 @@
  */
 extern bool service_start (const struct mirror *mirror, enum takeover takeover);
 
-/* Likewise, but if a mirror on machines is refused, call FOLLOW, and try once more if its
+/* For a server that is needed only for a moment.  False, in silence, if it does not start. */
+extern bool service_try_to_start (const struct mirror *mirror);
+
+/* As service_start, but if a mirror on machines is refused, call FOLLOW, and try once more if its
  * configuration has changed.
  */
 extern bool service_start_or_follow (const struct mirror *mirror, enum takeover takeover,
