@@ -57,6 +57,10 @@ nbdkit_dmio_plugin_la_SOURCES = \
 	control/frame.c \
 	control/frame.h \
 	control/message.c \
+	control/program.c \
+	control/program.h \
+	control/request.c \
+	control/request.h \
 	control/message.h \
 	control/metrics.c \
 	control/other-hosts.c \
@@ -135,6 +139,8 @@ dmioctl_SOURCES = \
 	control/backup-wire.c \
 	control/frame.c \
 	control/message.c \
+	control/program.c \
+	control/request.c \
 	text/exporter.c \
 	tool/confirm.c \
 	tool/confirm.h \
@@ -314,6 +320,7 @@ endif
 dmio_csi_SOURCES = \
 	control/attachment.c \
 	control/message.c \
+	control/program.c \
 	csi/access.c \
 	csi/access.h \
 	csi/agent.c \

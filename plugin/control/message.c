@@ -58,6 +58,12 @@ message_name (const char *name)
 }
 
 GVariant *
+message_text (const char *text)
+{
+  return text != NULL ? g_variant_new_take_string (g_utf8_make_valid (text, -1)) : message_null ();
+}
+
+GVariant *
 message_time (uint64_t date)
 {
   g_autoptr (GDateTime) time = g_date_time_new_from_unix_utc (date / NSEC_PER_SEC);

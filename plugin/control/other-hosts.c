@@ -13,8 +13,6 @@
 
 #include <errno.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <json-glib/json-glib.h>
@@ -22,8 +20,8 @@
 #include "config/rebuild-after.h"
 #include "control/control-private.h"
 #include "control/control.h"
-#include "control/frame.h"
 #include "control/message.h"
+#include "control/request.h"
 #include "control/write-back.h"
 #include "volume/members/cluster.h"
 
@@ -94,9 +92,9 @@ is_allowed (struct volume *volume, const char *key, GVariant *value)
           is_like_voter (volume, g_variant_get_string (value, NULL)));
 }
 
-/* Returns the request for the control socket; or NULL. */
-static char *
-admit (struct volume *volume, const char *text, bool *is_snapshot, char **error)
+/* Returns the parameters for the control socket, and sets *NAME to the method; or NULL. */
+static GVariant *
+admit (struct volume *volume, const char *text, char **name, char **error)
 {
   struct span span;
   GVariant *parsed =
@@ -130,66 +128,39 @@ admit (struct volume *volume, const char *text, bool *is_snapshot, char **error)
       return NULL;
     }
   }
-
-  *is_snapshot = strcmp (method, "snapshot_create") == 0;
-
-  g_autofree char *json = json_gvariant_serialize_data (params, NULL);
-  return g_strdup_printf ("{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"%s\",\"params\":%s}", method,
-                          json);
-}
-
-static char *
-converse (int fd, const char *request)
-{
-  g_autoptr (GString) stream = g_string_new (NULL);
-  size_t begin, length;
-  char buffer[4096];
-  enum frame frame;
-
-  frame_append (stream, request, strlen (request));
-  if (send (fd, stream->str, stream->len, MSG_NOSIGNAL) != (ssize_t)stream->len)
-    return NULL;
-  g_string_truncate (stream, 0);
-  while ((frame = frame_find (stream->str, stream->len, MAX_REPLY, &begin, &length)) == FRAME_CUT) {
-    const ssize_t n = TEMP_FAILURE_RETRY (recv (fd, buffer, sizeof buffer, 0));
-
-    if (n <= 0)
-      return NULL;
-    g_string_append_len (stream, buffer, n);
-  }
-  return frame == FRAME_COMPLETE ? g_strndup (stream->str + begin, length) : NULL;
+  *name = g_strdup (method);
+  return g_steal_pointer (&params);
 }
 
 /* Returns the reply of the control socket at PATH; or NULL, also after SECONDS unless they are 0.
  */
 static char *
-pass_on (const char *path, const char *request, time_t seconds, char **error)
+pass_on (const char *path, const char *method, GVariant *params, time_t seconds, bool *has_result,
+         char **error)
 {
-  struct sockaddr_un address = { .sun_family = AF_UNIX };
-  const int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const struct timeval limit = { .tv_sec = seconds };
-  char *reply = NULL;
+  const int fd = request_connect (path, 0);
 
-  g_strlcpy (address.sun_path, path, sizeof address.sun_path);
-  if (fd == -1 || setsockopt (fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) == -1 ||
-      connect (fd, (struct sockaddr *)&address, sizeof address) == -1)
+  if (fd == -1) {
     refuse (error, "%s on host %s: %s; restart the mirror there", path, g_get_host_name (),
             g_strerror (errno));
-  else if ((reply = converse (fd, request)) == NULL)
+    return NULL;
+  }
+
+  struct request r = request_send (fd, method, params);
+  char *reply = NULL;
+
+  request_collect (
+    &r, 1, seconds == 0 ? INT64_MAX : g_get_monotonic_time () + seconds * G_TIME_SPAN_SECOND);
+  if (r.frame == FRAME_COMPLETE && r.length <= MAX_REPLY)
+    reply = g_strndup (r.received->str + r.begin, r.length);
+  else
     refuse (error, "the server on host %s is ending%s; try again", g_get_host_name (),
             seconds != 0 ? " or busy" : "");
-  if (fd != -1)
-    close (fd);
+  *has_result = r.message != NULL && g_variant_is_of_type (r.message, G_VARIANT_TYPE_VARDICT) &&
+                g_variant_lookup (r.message, "result", "*", NULL);
+  request_clear (&r);
+  close (fd);
   return reply;
-}
-
-static bool
-has_result (const char *reply)
-{
-  g_autoptr (JsonNode) node = json_from_string (reply, NULL);
-
-  return node != NULL && JSON_NODE_HOLDS_OBJECT (node) &&
-         json_object_has_member (json_node_get_object (node), "result");
 }
 
 /* dmioctl on another host cannot write back the cache of this host's device. */
@@ -198,14 +169,18 @@ handle (void *volume, const char *text)
 {
   const char *control = volume_control_path (volume);
   const int64_t begun = g_get_monotonic_time ();
-  bool is_snapshot = false;
-  g_autofree char *why = NULL, *request = admit (volume, text, &is_snapshot, &why);
+  g_autofree char *why = NULL, *method = NULL;
+  g_autoptr (GVariant) params = admit (volume, text, &method, &why);
+  const bool is_snapshot = g_strcmp0 (method, "snapshot_create") == 0;
+  bool has_result = false;
   g_autofree char *unwritten = is_snapshot ? write_back_device (control, WRITE_BACK_SECONDS) : NULL;
   const time_t left = SNAPSHOT_SECONDS - (g_get_monotonic_time () - begun) / G_USEC_PER_SEC;
   g_autofree char *reply =
-    request != NULL ? pass_on (control, request, is_snapshot ? MAX (left, 1) : 0, &why) : NULL;
+    params != NULL ?
+      pass_on (control, method, params, is_snapshot ? MAX (left, 1) : 0, &has_result, &why) :
+      NULL;
 
-  if (reply != NULL && (unwritten == NULL || !has_result (reply)))
+  if (reply != NULL && (unwritten == NULL || !has_result))
     return g_steal_pointer (&reply);
   if (reply != NULL)
     refuse (&why, "the snapshot is being made, but %s", unwritten);

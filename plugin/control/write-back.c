@@ -13,14 +13,11 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 
 #include "base/clock.h"
 #include "control/attachment.h"
+#include "control/program.h"
 #include "control/write-back.h"
-
-#define POLL_USEC 1000
-#define COMMAND(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
 struct work {
   uint64_t until;
@@ -32,7 +29,7 @@ struct work {
 static void *
 reap (void *pid)
 {
-  waitpid (GPOINTER_TO_INT (pid), NULL, 0);
+  program_await (GPOINTER_TO_INT (pid), PROGRAM_FOREVER, NULL);
   return NULL;
 }
 
@@ -49,24 +46,22 @@ fail (struct work *w, const char *const *argv, const char *how)
 static bool
 run (struct work *w, const char *const *argv)
 {
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
-  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD |
-                            G_SPAWN_STDOUT_TO_DEV_NULL | G_SPAWN_STDERR_TO_DEV_NULL;
+  const struct program program = { argv, .output = PROGRAM_DISCARD, .errors = PROGRAM_DISCARD };
   int status = -1; /* if it cannot be learnt, the command counts as failed */
-  GPid pid;
 
   if (w->is_late)
     return false;
-  if (!g_spawn_async (NULL, (char **)argv, NULL, flags, NULL, NULL, &pid, NULL))
+
+  const pid_t pid = program_start (&program, NULL);
+  const uint64_t now = clock_now ();
+
+  if (pid == 0)
     return fail (w, argv, "cannot be started");
-  while (waitpid (pid, &status, WNOHANG) == 0) {
-    w->is_late = clock_now () > w->until;
-    if (w->is_late) {
-      kill (pid, SIGKILL);
-      g_thread_unref (g_thread_new ("reap", reap, GINT_TO_POINTER (pid)));
-      return fail (w, argv, "has not ended in time");
-    }
-    g_usleep (POLL_USEC);
+  w->is_late = !program_await (pid, w->until - MIN (now, w->until), &status);
+  if (w->is_late) {
+    kill (pid, SIGKILL);
+    g_thread_unref (g_thread_new ("reap", reap, GINT_TO_POINTER (pid)));
+    return fail (w, argv, "has not ended in time");
   }
   return status == 0 || fail (w, argv, "has failed");
 }
@@ -114,14 +109,14 @@ sync_file_system (struct work *w, const char *device)
   g_autoptr (GPtrArray) mounts = attachment_list_visible_mounts (strrchr (device, '/') + 1);
 
   for (guint i = 0; i < mounts->len; i++) /* some may be sockets */
-    if (run (w, COMMAND ("sync", "-f", mounts->pdata[i])))
+    if (run (w, PROGRAM_ARGV ("sync", "-f", mounts->pdata[i])))
       return true;
   if (mounts->len > 0)
     return false;
   if (is_listed ("/sys/fs/btrfs/*/devices", device))
-    return run (w, COMMAND ("sync"));
-  return run (w, COMMAND ("/sbin/blockdev", "--flushbufs", device)) ||
-         !is_listed ("/sys/fs/*", device) || run (w, COMMAND ("sync"));
+    return run (w, PROGRAM_ARGV ("sync"));
+  return run (w, PROGRAM_ARGV ("/sbin/blockdev", "--flushbufs", device)) ||
+         !is_listed ("/sys/fs/*", device) || run (w, PROGRAM_ARGV ("sync"));
 }
 
 /* A failure does not keep the rest from being written. */
@@ -145,11 +140,12 @@ write_back_stack (struct work *w, const char *device)
     if (is_suspended (stack->pdata[i])) /* that has written it back */
       continue;
     if (lies_on_suspended (stack, stack->pdata[i])) {
-      check (w, fail (w, COMMAND ("sync", path), "would wait for a suspended device below it"));
+      check (w,
+             fail (w, PROGRAM_ARGV ("sync", path), "would wait for a suspended device below it"));
       continue;
     }
     check (w, sync_file_system (w, path));
-    check (w, run (w, COMMAND ("sync", "-d", path)) ||
+    check (w, run (w, PROGRAM_ARGV ("sync", "-d", path)) ||
                 (i > 0 && !g_file_test (path, G_FILE_TEST_EXISTS)));
   }
 }

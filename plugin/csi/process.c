@@ -8,11 +8,11 @@
 #include <json-glib/json-glib.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "config/refuse.h"
+#include "control/program.h"
 #include "csi/process.h"
 
 void
@@ -22,38 +22,34 @@ process_clear (struct process_result *r)
   g_clear_pointer (&r->err, g_free);
 }
 
-static void
-die_with (void *parent)
-{
-  if (prctl (PR_SET_PDEATHSIG, SIGKILL) == -1 || getppid () != *(const pid_t *)parent)
-    _exit (EXIT_FAILURE);
-}
-
 static char *
 find_program (const char *name)
 {
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL),
-                  *here = g_path_get_dirname (self ?: "/");
+  g_autofree char *self = program_self (), *here = g_path_get_dirname (self);
   g_autofree char *beside = g_build_filename (here, name, NULL);
 
   return g_strdup (strcmp (name, "dmioctl") == 0 && access (beside, X_OK) == 0 ? beside : name);
+}
+
+/* WORDS is a copy of the arguments, and gets the path of the program. */
+static struct program
+program_of (char **words)
+{
+  g_autofree char *name = words[0];
+
+  words[0] = find_program (name);
+  return (struct program){ (const char *const *)words, .directory = "/", .dies_with_us = true };
 }
 
 struct process_result
 process_run (const char *const *argv)
 {
   g_auto (GStrv) words = g_strdupv ((char **)argv);
-  g_autoptr (GError) error = NULL;
-  struct process_result r = { .status = -1 };
-  pid_t parent = getpid ();
-  int status;
+  const struct program program = program_of (words);
+  struct process_result r;
+  const int status = program_run (&program, &r.out, &r.err);
 
-  g_free (words[0]);
-  words[0] = find_program (argv[0]);
-  if (!g_spawn_sync ("/", words, NULL, G_SPAWN_SEARCH_PATH, die_with, &parent, &r.out, &r.err,
-                     &status, &error))
-    return (struct process_result){ -1, g_strdup (""), g_strdup (error->message) };
-  r.status = WIFEXITED (status) ? WEXITSTATUS (status) : -1;
+  r.status = status != -1 && WIFEXITED (status) ? WEXITSTATUS (status) : -1;
   g_strstrip (r.out);
   if (*g_strdelimit (g_strstrip (r.err), "\n", ' ') == '\0') {
     g_free (r.err);
@@ -66,16 +62,12 @@ GPid
 process_start (const char *const *argv)
 {
   g_auto (GStrv) words = g_strdupv ((char **)argv);
-  g_autoptr (GError) error = NULL;
-  pid_t parent = getpid (), pid;
+  const struct program program = program_of (words);
+  g_autofree char *error = NULL;
+  const pid_t pid = program_start (&program, &error);
 
-  g_free (words[0]);
-  words[0] = find_program (argv[0]);
-  if (!g_spawn_async ("/", words, NULL, G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD, die_with,
-                      &parent, &pid, &error)) {
-    g_printerr ("dmio-csi: %s\n", error->message);
-    return 0;
-  }
+  if (pid == 0)
+    g_printerr ("dmio-csi: %s\n", error);
   return pid;
 }
 
@@ -84,8 +76,7 @@ process_run_while (const char *const *argv, bool (*is_wanted) (void *context), v
 {
   const GPid pid = process_start (argv);
 
-  for (bool is_ending = false; pid != 0 && waitpid (pid, NULL, WNOHANG) == 0;
-       g_usleep (G_USEC_PER_SEC))
+  for (bool is_ending = false; pid != 0 && !program_await (pid, 0, NULL); g_usleep (G_USEC_PER_SEC))
     is_ending = is_ending || (!is_wanted (context) && kill (pid, SIGTERM) == 0);
 }
 

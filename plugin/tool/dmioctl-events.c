@@ -11,13 +11,16 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <json-glib/json-glib.h>
 
+#include <json-glib/json-glib.h>
+
+#include "base/clock.h"
 #include "base/escape.h"
 #include "control/attachment.h"
+#include "control/program.h"
 #include "tool/dmioctl-server.h"
 #include "tool/status/status-private.h"
 #include "tool/options.h"
@@ -72,8 +75,7 @@ print_row (GVariant *event)
 static void
 print_event (GVariant *event)
 {
-  g_autoptr (JsonNode) node = json_gvariant_serialize (event);
-  g_autofree char *text = json_to_string (node, FALSE);
+  g_autofree char *text = json_gvariant_serialize_data (event, NULL);
 
   if (as_table)
     print_row (event);
@@ -98,36 +100,11 @@ set_variable (char **environment, const char *name, GVariant *event, const char 
   return g_environ_setenv (environment, name, text, TRUE);
 }
 
-/* In the new process: it leads a group, so that all that it starts can be ended. */
-static void
-lead_group (gpointer unused)
-{
-  setpgid (0, 0);
-}
-
-/* Wait until the program has ended.  False if it took too long; then it has been killed. */
-static bool
-await (pid_t pid, int *status)
-{
-  gint64 end = g_get_monotonic_time () + PROGRAM_SECONDS * G_USEC_PER_SEC;
-
-  while (waitpid (pid, status, WNOHANG) == 0) {
-    if (g_get_monotonic_time () > end) {
-      kill (-pid, SIGKILL);
-      waitpid (pid, status, 0);
-      return false;
-    }
-    g_usleep (10 * G_TIME_SPAN_MILLISECOND);
-  }
-  return true;
-}
-
 static void
 run_program (char *program, GVariant *event)
 {
-  char *argv[] = { program, NULL };
   g_auto (GStrv) environment = g_get_environ ();
-  g_autoptr (GError) error = NULL;
+  g_autofree char *error = NULL;
   const char *name = value_get_string (event, "event");
   int status = 0;
   GPid pid;
@@ -140,12 +117,15 @@ run_program (char *program, GVariant *event)
   environment = set_variable (environment, "DMIO_MESSAGE", event, "message");
   environment = g_environ_setenv (environment, "DMIO_WARNING",
                                   value_get_bool (event, "warning") ? "1" : "0", TRUE);
-  if (!g_spawn_async (NULL, argv, environment, G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD,
-                      lead_group, NULL, &pid, &error))
-    die ("--exec: %s", error->message);
-  if (!await (pid, &status))
+  pid = program_start (&(struct program){ PROGRAM_ARGV (program), environment, .leads_group = true }, &error);
+  if (pid == 0)
+    die ("--exec: %s", error);
+  if (!program_await (pid, PROGRAM_SECONDS * NSEC_PER_SEC, &status)) {
+    kill (-pid, SIGKILL);
+    program_await (pid, PROGRAM_FOREVER, NULL);
     fprintf (stderr, "dmioctl: %s: killed, as it took longer than %d s for %s\n", program,
              PROGRAM_SECONDS, name);
+  }
   else if (status != 0)
     fprintf (stderr, "dmioctl: %s: failed for %s\n", program, name);
 }

@@ -10,10 +10,10 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "control/program.h"
 #include "tool/die.h"
 #include "tool/probe.h"
 
@@ -96,7 +96,7 @@ answers (struct probe p, uint64_t until, struct probe_sizes *sizes)
     *sizes = (struct probe_sizes){ .file.st_mode = 0 };
   close (p.fd);
   if (ready == 1)
-    waitpid (p.pid, NULL, 0);
+    program_await (p.pid, PROGRAM_FOREVER, NULL);
   else
     kill (p.pid, SIGKILL);
   die_if_interrupted ();
@@ -140,7 +140,7 @@ probe_or_die (const char *text, unsigned int timeout)
 static gboolean
 has_ended (void *pid, void *text, void *unused)
 {
-  return waitpid (GPOINTER_TO_INT (pid), NULL, WNOHANG) != 0;
+  return program_await (GPOINTER_TO_INT (pid), 0, NULL);
 }
 
 static gboolean

@@ -18,10 +18,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "control/attachment.h"
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/attach/attach.h"
 #include "tool/attach/guest.h"
@@ -98,12 +98,8 @@ try_systemctl (const char *verb, const struct mirror *mirror)
 {
   g_autofree char *unit = g_strdup_printf ("dmio-attach@%s.service", mirror->name), *said = NULL;
   const char *const argv[] = { "systemctl", "--quiet", verb, unit, NULL };
-  g_autoptr (GError) error = NULL;
-  int status;
+  const int status = program_run (&(struct program){ .argv = argv }, NULL, &said);
 
-  if (!g_spawn_sync (NULL, (char **)argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, &said,
-                     &status, &error))
-    return g_strdup (error->message);
   return status == 0 ? NULL : g_strdup (g_strdelimit (g_strstrip (said), "\n", ' '));
 }
 
@@ -192,12 +188,6 @@ attach_follow_size (const char *control, GVariant *status)
  * attach
  */
 
-static void
-leave_session (void *unused)
-{
-  setsid ();
-}
-
 /* The supervisor has failed: print what it has written to MESSAGES since the offset FROM. */
 static void
 repeat_and_exit (int messages, off_t from)
@@ -229,22 +219,21 @@ open_messages (const struct mirror *mirror)
 static void
 start_in_background (const struct mirror *mirror, enum device_use use)
 {
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
-  const char *const argv[] = { self ?: "dmioctl", "attach",          "--foreground",
-                               mirror->name,      DEVICE_FLAG (use), NULL };
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
-  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD;
+  g_autofree char *self = program_self (), *error = NULL;
+  const char *const argv[] = {
+    self, "attach", "--foreground", mirror->name, DEVICE_FLAG (use), NULL
+  };
   const int messages = open_messages (mirror);
   const off_t from = lseek (messages, 0, SEEK_END);
   const int64_t end = in_seconds (SUPERVISOR_SECONDS);
-  g_autoptr (GError) error = NULL;
-  GPid pid;
+  const pid_t pid = program_start (
+    &(struct program){ argv, .output = messages, .errors = messages, .leads_session = true },
+    &error);
 
-  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, flags, leave_session, NULL, &pid, -1,
-                               messages, messages, &error))
-    die ("%s", error->message);
+  if (pid == 0)
+    die ("%s", error);
   while (!is_attached (mirror)) {
-    if (waitpid (pid, NULL, WNOHANG) != 0)
+    if (program_await (pid, 0, NULL))
       repeat_and_exit (messages, from);
     if (!pause_until (end))
       die ("%s is not attached yet, as its server does not answer; see %s", mirror->name,

@@ -19,13 +19,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
 #define CHILD_USEC (10 * G_USEC_PER_SEC)
 #define LOCK_USEC (CHILD_USEC / 2)
 #define RESIZE_USEC (INT64_C (600) * G_USEC_PER_SEC)
-#define POLL_USEC 1000
 
 static const struct block_driver *
 driver_of (const char *path)
@@ -63,17 +63,12 @@ fork_and_close (int first_closed)
 static int
 await_child (pid_t child)
 {
-  const int64_t end = g_get_monotonic_time () + CHILD_USEC;
   int status = 0;
 
-  while (waitpid (child, &status, WNOHANG) == 0) {
-    if (g_get_monotonic_time () > end) {
-      kill (child, SIGKILL);
-      return ETIMEDOUT;
-    }
-    g_usleep (POLL_USEC);
-  }
-  return WEXITSTATUS (status);
+  if (program_await (child, (uint64_t)CHILD_USEC * 1000, &status))
+    return WEXITSTATUS (status);
+  kill (child, SIGKILL);
+  return ETIMEDOUT;
 }
 
 static pid_t

@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
@@ -112,12 +113,6 @@ attach_end_orphan (const struct mirror *mirror)
   attach_clean_up (mirror);
 }
 
-static void
-leave_session (void *unused)
-{
-  setsid ();
-}
-
 /* It is a shell in a session of its own, so that it outlives a signal to our process group, and one
  * to all that are called dmioctl.  Our end of its standard input stays open.
  */
@@ -128,20 +123,20 @@ attach_start_guard (const struct mirror *mirror)
     "/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; exec \"$SELF\" detach --if-dead -- \"$0\"",
     mirror->name, NULL
   };
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
-  g_auto (GStrv) environment = g_environ_setenv (g_get_environ (), "SELF", self ?: "dmioctl", TRUE);
-  g_autoptr (GError) error = NULL;
+  g_autofree char *self = program_self ();
+  g_auto (GStrv) environment = g_environ_setenv (g_get_environ (), "SELF", self, TRUE);
+  g_autofree char *error = NULL;
   int ends[2];
-  GPid pid;
 
   if (pipe2 (ends, O_CLOEXEC) == -1)
     die ("cannot start a process: %m");
-  if (!g_spawn_async_with_fds (NULL, (char **)argv, environment, G_SPAWN_DO_NOT_REAP_CHILD,
-                               leave_session, NULL, &pid, ends[0], -1, -1, &error)) {
-    note ("%s; if the processes of the device are killed, use 'dmioctl detach %s'", error->message,
+
+  const pid_t pid = program_start (
+    &(struct program){ argv, environment, .input = ends[0], .leads_session = true }, &error);
+
+  if (pid == 0)
+    note ("%s; if the processes of the device are killed, use 'dmioctl detach %s'", error,
           mirror->name);
-    pid = 0;
-  }
   close (ends[0]);
   return pid;
 }

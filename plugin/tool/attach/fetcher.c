@@ -13,13 +13,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/io-thread.h"
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/attach/fetcher.h"
 #include "tool/attach/guest.h"
@@ -48,43 +47,21 @@ struct fetcher {
   bool has_new_server;   /* atomic: nobody has looked yet for what the last fetch has interrupted */
 };
 
-/* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
-static const GSpawnFlags spawn_flags = G_SPAWN_SEARCH_PATH | G_SPAWN_STDOUT_TO_DEV_NULL;
-
-static void
-clear_signal_mask (void *unused)
-{
-  sigset_t none;
-
-  sigemptyset (&none);
-  sigprocmask (SIG_SETMASK, &none, NULL);
-}
-
-static void
-prepare_child (void *unused)
-{
-  clear_signal_mask (NULL);
-  prctl (PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-}
-
 /* The program says why it fails. */
 static bool
-run_program (const struct fetcher *f, const char *const *argv)
+run_program (const char *const *argv)
 {
-  g_autoptr (GError) error = NULL;
-  int status = -1;
+  const struct program program = { argv, .output = PROGRAM_DISCARD, .dies_with_us = true,
+                                   .unblocks_signals = true };
 
-  if (!g_spawn_sync (NULL, (char **)argv, NULL, spawn_flags, prepare_child, NULL, NULL, NULL,
-                     &status, &error))
-    note ("device of %s: %s", f->mirror->name, error->message);
-  return status == 0;
+  return program_run (&program, NULL, NULL) == 0;
 }
 
 /* The server finds the device by its state file. */
 static bool
 fetch (struct fetcher *f)
 {
-  if (!run_program (f, (const char *const[]){ f->program, "start", "--", f->mirror->name, NULL }))
+  if (!run_program (PROGRAM_ARGV (f->program, "start", "--", f->mirror->name)))
     return false;
   __atomic_store_n (&f->served_at, g_get_monotonic_time (), __ATOMIC_RELAXED);
   __atomic_store_n (&f->has_new_server, true, __ATOMIC_RELAXED);
@@ -145,13 +122,14 @@ fetch_other_disks (const struct fetcher *f)
 
   for (guint i = 0; i < disks->len; i++) {
     const struct mirror *disk = disks->pdata[i];
-    const char *const argv[] = { f->program, "start", "--", disk->name, NULL };
-    g_autoptr (GError) error = NULL;
+    const struct program start = { PROGRAM_ARGV (f->program, "start", "--", disk->name),
+                                   .output = PROGRAM_DISCARD, .unblocks_signals = true,
+                                   .is_orphan = true };
+    g_autofree char *error = NULL;
 
     if (strcmp (disk->name, f->mirror->name) != 0 && rpc_client_is_stopped (disk) &&
-        !g_spawn_async (NULL, (char **)argv, NULL, spawn_flags, clear_signal_mask, NULL, NULL,
-                        &error))
-      note ("device of %s: %s", f->mirror->name, error->message);
+        program_start (&start, &error) == 0)
+      note ("device of %s: %s", f->mirror->name, error);
   }
 }
 
@@ -257,7 +235,7 @@ repeat_snapshot (const struct fetcher *f)
   const char *const directly[] = { f->program, "snapshot", "scheduled", "--", name, NULL };
 
   if (g_file_test (schedule, G_FILE_TEST_EXISTS))
-    run_program (f, mirrors_use_systemd () ? by_unit : directly);
+    run_program (mirrors_use_systemd () ? by_unit : directly);
 }
 
 /* Another host may have enlarged the volume. */
@@ -320,10 +298,7 @@ run (const struct mirror *mirror, int socket)
   static struct fetcher f;
   pthread_t thread;
 
-  f =
-    (struct fetcher){ .mirror = mirror,
-                      .program = g_file_read_link ("/proc/self/exe", NULL) ?: g_strdup ("dmioctl"),
-                      .socket = socket };
+  f = (struct fetcher){ .mirror = mirror, .program = program_self (), .socket = socket };
   g_unsetenv ("NOTIFY_SOCKET");
 
   const int error = create_thread (&thread, answer_relay, &f) ?: create_thread (&thread, watch, &f);

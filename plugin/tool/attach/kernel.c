@@ -18,6 +18,7 @@
 #include <linux/nbd-netlink.h>
 #include <linux/nbd.h>
 
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
@@ -151,12 +152,10 @@ bool
 kernel_has_nbd (void)
 {
   const char *const modprobe[] = { "modprobe", "--quiet", "--use-blacklist", "nbd", NULL };
-  /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
-  const GSpawnFlags flags = G_SPAWN_SEARCH_PATH | G_SPAWN_STDERR_TO_DEV_NULL;
 
   /* Whether that has worked shows below. */
   if (!g_file_test ("/sys/module/nbd", G_FILE_TEST_EXISTS))
-    g_spawn_sync (NULL, (char **)modprobe, NULL, flags, NULL, NULL, NULL, NULL, NULL, NULL);
+    program_run (&(struct program){ modprobe, .errors = PROGRAM_DISCARD }, NULL, NULL);
   return find_family () != 0;
 }
 

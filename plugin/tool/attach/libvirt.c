@@ -19,10 +19,10 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "control/program.h"
 #include "devices/write-gate.h"
 #include "host/call.h"
 #include "host/files.h"
@@ -104,16 +104,14 @@ static void
 begin_command (struct guest *guest, const char *command, const char *flag,
                const struct mirror *disk)
 {
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
-  const char *const argv[] = { self ?: "dmioctl", command, flag, "--", disk->name, NULL };
-  const GSpawnFlags flags =
-    /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags */
-    G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_STDOUT_TO_DEV_NULL;
-  g_autoptr (GError) error = NULL;
-  GPid pid;
+  g_autofree char *self = program_self (), *error = NULL;
+  const pid_t pid =
+    program_start (&(struct program){ PROGRAM_ARGV (self, command, flag, "--", disk->name),
+                                      .output = PROGRAM_DISCARD },
+                   &error);
 
-  if (!g_spawn_async (NULL, (char **)argv, NULL, flags, NULL, NULL, &pid, &error))
-    die ("%s", error->message);
+  if (pid == 0)
+    die ("%s", error);
   g_array_append_val (guest->children, pid);
 }
 
@@ -125,7 +123,7 @@ await_commands (const struct guest *guest)
   for (guint i = 0; i < guest->children->len; i++) {
     int status = -1;
 
-    waitpid (g_array_index (guest->children, GPid, i), &status, 0);
+    program_await (g_array_index (guest->children, GPid, i), PROGRAM_FOREVER, &status);
     ok &= status == 0;
   }
   return ok;

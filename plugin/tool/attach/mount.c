@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
@@ -72,8 +73,7 @@ mount_remove (const struct mirror *mirror)
   if (geteuid () == 0)
     umount2 (directory, MNT_DETACH);
   else
-    g_spawn_sync (NULL, (char **)fusermount, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, NULL,
-                  NULL, NULL);
+    program_run (&(struct program){ .argv = fusermount }, NULL, NULL);
   if (rmdir (directory) == -1 && errno != ENOENT)
     die ("%s: cannot unmount and remove it: %m", directory);
 }

@@ -30,6 +30,7 @@
 #include <linux/nbd.h>
 
 #include "control/attachment.h"
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/attach/fetcher.h"
 #include "tool/service/daemon.h"
@@ -185,7 +186,7 @@ replace_fetcher (struct supervisor *s)
 {
   note ("device of %s: the process that fetches its server has ended, and is started again",
         s->mirror->name);
-  waitpid (s->fetcher, NULL, 0);
+  program_await (s->fetcher, PROGRAM_FOREVER, NULL);
   g_usleep (REPLACE_USEC);
   s->fetcher = fetcher_start (s->mirror, s->fetcher_end);
   send (s->fetcher_end, &(char){ FETCH_TRIED }, 1, MSG_NOSIGNAL);
@@ -249,7 +250,7 @@ scan_partitions (const struct supervisor *s)
   const pid_t scan = block_begin_scan (s->path, !(s->shape.flags & NBD_FLAG_READ_ONLY));
   int status = 0;
 
-  while (waitpid (scan, &status, WNOHANG) == 0 && !has_ended (s->relay))
+  while (!program_await (scan, 0, &status) && !has_ended (s->relay))
     await_child (s);
   if (WEXITSTATUS (status) == 0)
     return;
@@ -379,7 +380,7 @@ end_child (pid_t child)
 {
   if (child != 0) {
     kill (child, SIGKILL);
-    waitpid (child, NULL, 0);
+    program_await (child, PROGRAM_FOREVER, NULL);
   }
 }
 
@@ -393,7 +394,7 @@ end_device (struct supervisor *s, bool is_asked)
   close_if_open (&s->file);
   attach_remove_files (s->mirror);
   (is_asked ? block_release : block_disconnect) (s->mirror->name, a);
-  waitpid (s->relay, &status, 0);
+  program_await (s->relay, PROGRAM_FOREVER, &status);
   block_disconnect (s->mirror->name, a);
   notify_udev (s, "change");
   end_child (s->fetcher);

@@ -13,6 +13,7 @@
 
 #include <unistd.h>
 
+#include "control/program.h"
 #include "tool/attach/attach-private.h"
 #include "tool/die.h"
 
@@ -31,15 +32,13 @@ void
 attach_start_transient_unit (const struct mirror *mirror, enum device_use use)
 {
   g_autoptr (Mirror) origin = attach_origin (mirror);
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL) ?: g_strdup ("dmioctl");
+  g_autofree char *self = program_self ();
   g_autofree char *unit = g_strdup_printf (
     "dmio-attach-%s-%d.service", use == DEVICE_PLAIN ? "snapshot" : "guest", (int)getpid ());
   g_autofree char *after = g_strdup_printf ("-pAfter=dmio@%s.service", origin->name);
   g_autofree char *end =
     g_strdup_printf ("-pExecStopPost=-%s detach --if-dead %s", self, mirror->name);
   g_autoptr (GStrvBuilder) line = g_strv_builder_new ();
-  g_autoptr (GError) error = NULL;
-  int status;
 
   g_strv_builder_add_many (line, "systemd-run", "--quiet", "--collect", "--unit", unit, after, end,
                            "-pType=notify", "-pDefaultDependencies=no", "-pConflicts=umount.target",
@@ -51,9 +50,6 @@ attach_start_transient_unit (const struct mirror *mirror, enum device_use use)
 
   g_auto (GStrv) argv = g_strv_builder_end (line);
 
-  if (!g_spawn_sync (NULL, argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL, NULL, &status,
-                     &error))
-    die ("%s", error->message);
-  if (status != 0)
+  if (program_run (&(struct program){ .argv = (const char *const *)argv }, NULL, NULL) != 0)
     die ("%s is not attached; see 'journalctl -u %s'", mirror->name, unit);
 }

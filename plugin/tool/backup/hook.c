@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/value.h"
 #include "control/attachment.h"
+#include "control/program.h"
 #include "control/write-back.h"
 #include "tool/backup/backup.h"
 #include "tool/die.h"
@@ -29,7 +30,6 @@
 #define DEFAULT_SECONDS 120
 /* The shell takes so long to end a freeze. */
 #define ENDING_SECONDS 8
-#define POLL_USEC 1000
 
 /* $0 is the command, and stdin the socket.  The shell sends "y" when it is ready, and "n" before it
  * thaws.  It receives the process group of the freeze, a line when the freeze has ended, and the
@@ -77,27 +77,18 @@ hook_timeout (void)
 static bool
 await_child (GPid pid, unsigned int seconds, int *status)
 {
-  const uint64_t until = clock_now () + seconds * NSEC_PER_SEC;
-  pid_t ended;
-
   watchdog_excuse (true);
-  while ((ended = waitpid (pid, status, WNOHANG)) == 0 && clock_now () < until)
-    g_usleep (POLL_USEC);
+
+  const bool has_ended = program_await (pid, seconds * NSEC_PER_SEC, status);
+
   watchdog_excuse (false);
-  return ended != 0;
+  return has_ended;
 }
 
 static void
 undo_freeze (void *hook)
 {
   hook_end (hook);
-}
-
-/* Then a SIGKILL for the process group of dmioctl leaves the shell alive. */
-static void
-leave_group (void *unused)
-{
-  setsid ();
 }
 
 /* In the process of the freeze, so that the thawing shell knows of it whenever dmioctl ends.  Its
@@ -127,19 +118,21 @@ script_of (const char *command)
   return quoted != NULL ? g_strconcat (quoted, " \"$1\"", NULL) : g_strdup (command);
 }
 
+/* In a session of its own, it outlives a SIGKILL for the process group of dmioctl. */
 static void
 start_thaw_shell (struct hook *h, const char *script)
 {
   const char *const argv[] = { "/bin/sh", "-c", thaw_script, script, NULL };
-  g_autoptr (GError) error = NULL;
+  g_autofree char *error = NULL;
   int fds[2];
   char ready;
 
   if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) == -1)
     die ("--exec: %m");
-  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, leave_group,
-                               NULL, &h->pid, fds[1], -1, -1, &error))
-    die ("--exec: %s", error->message);
+  h->pid =
+    program_start (&(struct program){ argv, .input = fds[1], .leads_session = true }, &error);
+  if (h->pid == 0)
+    die ("--exec: %s", error);
   close (fds[1]);
   h->fd = fds[0];
   die_add_undo (undo_freeze, h);
@@ -152,13 +145,13 @@ static bool
 run_freeze (struct hook *h, const char *script)
 {
   const char *const argv[] = { "/bin/sh", "-c", script, "dmioctl", "freeze", NULL };
-  g_autoptr (GError) error = NULL;
+  g_autofree char *error = NULL;
   int status = -1;
-  GPid pid;
+  const pid_t pid =
+    program_start (&(struct program){ argv, .prepare = announce_group, .context = h }, &error);
 
-  if (!g_spawn_async_with_fds (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, announce_group,
-                               h, &pid, -1, -1, -1, &error))
-    die ("--exec: %s", error->message);
+  if (pid == 0)
+    die ("--exec: %s", error);
   if (!await_child (pid, hook_timeout (), &status)) {
     kill (-pid, SIGTERM);
     await_child (pid, 1, &status);

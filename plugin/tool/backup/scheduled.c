@@ -12,6 +12,7 @@
 
 #include "block-device/nbd/nbd-uri.h"
 #include "config/tag.h"
+#include "control/program.h"
 #include "tool/attach/attach.h"
 #include "tool/backup/schedule-file.h"
 #include "tool/backup/tell.h"
@@ -157,7 +158,7 @@ run (const struct kind *kind, const struct mirror *mirror)
 {
   g_autofree char *directory = mirrors_directory ();
   g_autofree char *path = g_strconcat (directory, "/", mirror->name, ".", kind->name, NULL);
-  g_autofree char *self = g_file_read_link ("/proc/self/exe", NULL);
+  g_autofree char *self = program_self ();
   struct schedule s = { kind, mirror, path, g_strv_builder_new (),
                         g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL) };
   const bool is_known = mirror_is_known (mirror);
@@ -184,7 +185,7 @@ run (const struct kind *kind, const struct mirror *mirror)
   char **argv = g_strv_builder_end (s.argv);
   for (const char *const *key = kind->keys; *key != NULL; key++)
     warn_if_repeated (&s, argv, *key);
-  execvp (self ?: "dmioctl", argv);
+  execvp (self, argv);
   die ("dmioctl cannot be run: %m");
 }
 

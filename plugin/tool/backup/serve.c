@@ -7,15 +7,16 @@
 
 #include <config.h>
 
-#include <glib-unix.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <libnbd.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "backup/target/archive.h"
+#include "control/program.h"
 #include "tool/backup/backup.h"
 #include "tool/backup/resolve.h"
 #include "tool/backup/tell.h"
@@ -53,7 +54,7 @@ pass_on_messages (struct serving *s, GString *line)
 }
 
 static bool
-spawn (struct serving *s, GError **error)
+spawn (struct serving *s, char **error)
 {
   g_autofree char *nbdkit = daemon_find_nbdkit (), *plugin = daemon_find_plugin ();
   g_autofree char *parameter = g_strdup_printf ("backup=%s@%" PRIu64, s->target, s->number);
@@ -63,10 +64,14 @@ spawn (struct serving *s, GError **error)
                                "-P",          s->ready,
                                plugin,        parameter,
                                NULL };
+  int ends[2];
 
-  return g_spawn_async_with_pipes (NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL, NULL,
-                                   &s->pid, NULL, NULL, &s->messages, error) &&
-         g_unix_set_fd_nonblocking (s->messages, TRUE, error);
+  if (pipe2 (ends, O_CLOEXEC) == -1 || fcntl (ends[0], F_SETFL, O_NONBLOCK) == -1)
+    return refuse (error, "cannot start a server: %s", g_strerror (errno));
+  s->messages = ends[0];
+  s->pid = program_start (&(struct program){ argv, .errors = ends[1] }, error);
+  close (ends[1]);
+  return s->pid != 0;
 }
 
 /* nbdkit writes its pid file before it opens the point, and takes connections only afterwards.  So
@@ -96,7 +101,7 @@ await_end (struct serving *s)
   g_autoptr (GString) line = g_string_new (NULL);
   bool runs = true;
 
-  for (; runs && !die_is_interrupted (); runs = waitpid (s->pid, NULL, WNOHANG) == 0) {
+  for (; runs && !die_is_interrupted (); runs = !program_await (s->pid, 0, NULL)) {
     if (access (s->ready, F_OK) == 0 && has_point (s) && unlink (s->ready) == 0) {
       printf (options.as_json ? "{\"uri\": \"%s\"}\n" : "%s\n", uri);
       note ("it is served read-only until this command is ended");
@@ -105,7 +110,7 @@ await_end (struct serving *s)
     g_usleep (POLL_USEC);
   }
   if (runs && kill (s->pid, SIGKILL) == 0)
-    waitpid (s->pid, NULL, 0);
+    program_await (s->pid, PROGRAM_FOREVER, NULL);
   pass_on_messages (s, line);
   close (s->messages);
   backup_end_lease (s->target, s->pid);
@@ -116,7 +121,7 @@ command_backup_serve (char **arguments)
 {
   g_autofree char *spec = resolve_for_reading (arguments[0]);
   g_autofree char *target = g_strndup (spec, strlen (spec) - strlen (archive_find_at (spec) ?: ""));
-  g_autoptr (GError) error = NULL;
+  g_autofree char *error = NULL;
   struct point *trial = archive_open_point (&tool_task, spec);
 
   must (trial != NULL);
@@ -126,9 +131,10 @@ command_backup_serve (char **arguments)
   point_free (trial);
   die_defer_signals ();
 
-  g_autofree char *directory = g_dir_make_tmp ("dmio-XXXXXX", &error);
+  g_autoptr (GError) why = NULL;
+  g_autofree char *directory = g_dir_make_tmp ("dmio-XXXXXX", &why);
   if (directory == NULL)
-    die ("%s; set TMPDIR to another directory", error->message);
+    die ("%s; set TMPDIR to another directory", why->message);
 
   g_autofree char *socket = g_build_filename (directory, "socket", NULL),
                   *ready = g_build_filename (directory, "ready", NULL);
@@ -139,5 +145,5 @@ command_backup_serve (char **arguments)
   unlink (socket);
   rmdir (directory);
   if (!die_is_interrupted ())
-    die ("%s", error != NULL ? error->message : "nbdkit has ended");
+    die ("%s", error != NULL ? error : "nbdkit has ended");
 }

@@ -46,14 +46,6 @@ describe (const char *target, const struct backup_header *h, const uint64_t *sen
   return g_variant_ref_sink (g_variant_builder_end (&object));
 }
 
-static void
-print_json (GVariant *object)
-{
-  g_autoptr (JsonNode) node = json_gvariant_serialize (object);
-
-  value_print_node (node);
-}
-
 void
 backup_show_result (const char *target, const struct backup_header *h, uint64_t sent)
 {
@@ -63,7 +55,7 @@ backup_show_result (const char *target, const struct backup_header *h, uint64_t 
                   *all = text_size (h->extents.volume * DM_IO_SECTOR_SIZE);
 
   if (options.as_json)
-    print_json (object);
+    value_print (object);
   else if (sent > h->extents.volume * DM_IO_SECTOR_SIZE)
     printf ("backup %s: whole, as of %s; %s sent, as parts of the %s changed meanwhile\n", line,
             time, part, all);
@@ -80,7 +72,7 @@ backup_show_header (const char *target, const struct backup_header *h)
   g_autofree char *size = text_size (h->extents.volume * DM_IO_SECTOR_SIZE);
 
   if (options.as_json) {
-    print_json (object);
+    value_print (object);
     return;
   }
   printf ("backup:  of mirror %s, %s, %s\n", name, h->uuid, size);

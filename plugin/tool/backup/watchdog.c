@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "control/program.h"
 #include "tool/backup/backup.h"
 #include "tool/task.h"
 
@@ -44,7 +45,7 @@ watch (pid_t child, const sigset_t *ended, const char *target, unsigned int time
   int status = 0;
   const bool has_clock = clock_getcpuclockid (child, &processor) == 0;
 
-  while (waitpid (child, &status, WNOHANG) == 0) {
+  while (!program_await (child, 0, &status)) {
     const uint64_t now = clock_now (), before = used,
                    alive = __atomic_load_n (alive_at, __ATOMIC_RELAXED);
 

@@ -17,6 +17,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machines/zones.h"
 #include "config/config-file.h"
+#include "control/message.h"
 #include "dm-log/record.h"
 #include "tool/create/machines.h"
 #include "tool/disks/member.h"
@@ -271,11 +272,10 @@ command_keygen (char **arguments)
   }
   close (fd);
 
-  g_autoptr (JsonObject) object = json_object_new ();
-  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
-  json_object_set_string_member (object, "file", path);
+  g_auto (GVariantBuilder) object = MESSAGE_OBJECT;
+  message_put (&object, "file", message_text (path));
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_builder_end (&object));
   else
     printf ("%s is made; copy it to all machines and hosts, and keep it secret\n", path);
 }

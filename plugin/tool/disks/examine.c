@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
+#include "control/message.h"
 #include "dm-log/record.h"
 #include "tool/backup/backup.h"
 #include "tool/disks/member.h"
@@ -114,44 +115,44 @@ own_leg (const struct member *m, const struct identity *identity, const char *id
  * JSON
  */
 
-static void
-put_time (JsonObject *object, const char *key, uint64_t nsec)
+static GVariant *
+describe_time (uint64_t nsec)
 {
   g_autoptr (GDateTime) time =
     nsec != 0 ? g_date_time_new_from_unix_utc ((int64_t)(nsec / NSEC_PER_SEC)) : NULL;
   g_autofree char *text = time != NULL ? g_date_time_format (time, "%FT%TZ") : NULL;
 
-  value_put_name (object, key, text);
+  return message_name (text);
 }
 
 static void
-put_members (JsonObject *object, const struct log_description *d)
+put_members (GVariantBuilder *object, const struct log_description *d)
 {
-  JsonArray *legs = json_array_new (), *copies = json_array_new ();
+  GVariantBuilder legs = MESSAGE_LIST, copies = MESSAGE_LIST;
 
   for (const struct log_leg_description *leg = d->legs; leg < d->legs + d->num_legs; leg++)
     if (is_leg (leg)) {
-      JsonObject *each = json_object_new ();
+      GVariantBuilder each = MESSAGE_OBJECT;
 
-      json_object_set_int_member (each, "number", leg->number);
-      value_put_name (each, "name", leg->names.name);
-      value_put_name (each, "spec", leg->names.id);
-      value_put_name (each, "state", log_state_name (leg->state));
-      json_array_add_object_element (legs, each);
+      message_put (&each, "number", g_variant_new_int64 (leg->number));
+      message_put (&each, "name", message_name (leg->names.name));
+      message_put (&each, "spec", message_name (leg->names.id));
+      message_put (&each, "state", message_name (log_state_name (leg->state)));
+      g_variant_builder_add_value (&legs, g_variant_builder_end (&each));
     }
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (d->copies >> i & 1) {
-      JsonObject *each = json_object_new ();
+      GVariantBuilder each = MESSAGE_OBJECT;
 
-      json_object_set_int_member (each, "number", i);
-      value_put_name (each, "place", d->places[i]);
-      json_array_add_object_element (copies, each);
+      message_put (&each, "number", g_variant_new_int64 (i));
+      message_put (&each, "place", message_name (d->places[i]));
+      g_variant_builder_add_value (&copies, g_variant_builder_end (&each));
     }
-  json_object_set_array_member (object, "legs", legs);
-  json_object_set_array_member (object, "copies", copies);
+  message_put (object, "legs", g_variant_builder_end (&legs));
+  message_put (object, "copies", g_variant_builder_end (&copies));
 }
 
-static JsonObject *
+static GVariant *
 describe_leg (const struct examination *e)
 {
   const struct spec *region = e->member.leg;
@@ -164,21 +165,23 @@ describe_leg (const struct examination *e)
     slot >= 0 ? find_leg (e->newest, &membership->legs[slot].identity, own->names.id) : -1;
   const struct log_leg_description *now = slot_now >= 0 ? &e->newest->log.legs[slot_now] : NULL;
   const bool is_copy = slot >= 0 && identity_differs (identity, &membership->legs[slot].identity);
-  JsonObject *object = json_object_new ();
+  GVariantBuilder object = MESSAGE_OBJECT;
 
   if (own != NULL)
-    json_object_set_int_member (object, "number", (now != NULL ? now : own)->number);
+    message_put (&object, "number", g_variant_new_int64 ((now != NULL ? now : own)->number));
   else
-    json_object_set_null_member (object, "number");
-  value_put_name (object, "state", now != NULL ? log_state_name (now->state) : "removed");
-  json_object_set_boolean_member (object, "is_copy", is_copy);
-  json_object_set_boolean_member (object, "changed",
-                                  now != NULL && member_was_changed (region, now));
-  json_object_set_int_member (object, "data_offset", (int64_t)(region->sector * DM_IO_SECTOR_SIZE));
-  return object;
+    message_put (&object, "number", message_null ());
+  message_put (&object, "state",
+               message_name (now != NULL ? log_state_name (now->state) : "removed"));
+  message_put (&object, "is_copy", g_variant_new_boolean (is_copy));
+  message_put (&object, "changed",
+               g_variant_new_boolean (now != NULL && member_was_changed (region, now)));
+  message_put (&object, "data_offset",
+               g_variant_new_int64 ((int64_t)(region->sector * DM_IO_SECTOR_SIZE)));
+  return g_variant_builder_end (&object);
 }
 
-static JsonObject *
+static GVariant *
 describe (const struct examination *e)
 {
   const struct member *m = &e->member;
@@ -186,25 +189,28 @@ describe (const struct examination *e)
   g_autofree char *log = spec_absolute_text (m->log), *path = spec_quote (m->given->absolute, "");
   g_autoptr (Mirror) known =
     register_find (m->membership->log.uuid, path, inspect (m->seen, m->leg));
-  JsonObject *object = json_object_new ();
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  value_put_name (object, "name", name);
-  value_put_name (object, "uuid", m->membership->log.uuid);
-  value_put_name (object, "known_as", known != NULL ? known->name : NULL);
-  json_object_set_int_member (object, "size", (int64_t)(e->newest->log.volume * DM_IO_SECTOR_SIZE));
+  message_put (&object, "name", message_name (name));
+  message_put (&object, "uuid", message_name (m->membership->log.uuid));
+  message_put (&object, "known_as", message_name (known != NULL ? known->name : NULL));
+  message_put (&object, "size",
+               g_variant_new_int64 ((int64_t)(e->newest->log.volume * DM_IO_SECTOR_SIZE)));
   if (m->leg != NULL)
-    json_object_set_object_member (object, "leg", describe_leg (e));
+    message_put (&object, "leg", describe_leg (e));
   else
-    json_object_set_null_member (object, "leg");
-  value_put_name (object, "rollback", record_get (e->newest->log.record, RECORD_ROLLBACK));
-  value_put_name (object, "log", log);
-  put_time (object, "written", m->membership->log.date);
-  value_put_name (object, "newer_log", e->newest_location);
-  put_time (object, "newer_written", e->newest_location != NULL ? e->newest->log.date : 0);
-  json_object_set_int_member (object, "unread_copies",
-                              __builtin_popcountll (e->unread & e->newest->log.copies));
-  put_members (object, &e->newest->log);
-  return object;
+    message_put (&object, "leg", message_null ());
+  message_put (&object, "rollback",
+               message_name (record_get (e->newest->log.record, RECORD_ROLLBACK)));
+  message_put (&object, "log", message_name (log));
+  message_put (&object, "written", describe_time (m->membership->log.date));
+  message_put (&object, "newer_log", message_name (e->newest_location));
+  message_put (&object, "newer_written",
+               describe_time (e->newest_location != NULL ? e->newest->log.date : 0));
+  message_put (&object, "unread_copies",
+               g_variant_new_int64 (__builtin_popcountll (e->unread & e->newest->log.copies)));
+  put_members (&object, &e->newest->log);
+  return g_variant_builder_end (&object);
 }
 
 /*----------------------------------------------------------------------
@@ -212,9 +218,9 @@ describe (const struct examination *e)
  */
 
 static char *
-line_of (JsonObject *object, const char *key)
+line_of (GVariant *object, const char *key)
 {
-  const char *text = json_object_get_string_member (object, key);
+  const char *text = value_get_string (object, key);
 
   return text != NULL ? escape_line (text) : NULL;
 }
@@ -242,55 +248,56 @@ text_of_date (uint64_t nsec)
 }
 
 static void
-print_leg (JsonObject *leg)
+print_leg (GVariant *leg)
 {
-  const int64_t offset = json_object_get_int_member (leg, "data_offset");
+  const int64_t offset = (int64_t)value_get_number (leg, "data_offset");
 
-  if (json_object_get_null_member (leg, "number"))
+  if (!g_variant_lookup (leg, "number", "x", NULL))
     printf ("leg:     none that the log knows\n");
   else
-    printf ("leg:     %" PRId64 ", %s\n", (int64_t)json_object_get_int_member (leg, "number"),
-            json_object_get_string_member (leg, "state"));
-  if (json_object_get_boolean_member (leg, "is_copy"))
+    printf ("leg:     %" PRId64 ", %s\n", (int64_t)value_get_number (leg, "number"),
+            value_get_string (leg, "state"));
+  if (value_get_bool (leg, "is_copy"))
     printf ("         but this is a copy of it, or was restored: the state is the original's\n");
-  else if (json_object_get_boolean_member (leg, "changed"))
+  else if (value_get_bool (leg, "changed"))
     printf ("         but its size or time has changed since a server had it\n");
   printf ("data:    begins at byte %" PRId64 " (sector %" PRId64 ")\n", offset,
           offset / DM_IO_SECTOR_SIZE);
 }
 
 static void
-print_members (JsonObject *all)
+print_members (GVariant *all)
 {
-  JsonArray *legs = json_object_get_array_member (all, "legs");
-  JsonArray *copies = json_object_get_array_member (all, "copies");
+  g_autoptr (GPtrArray) legs = value_get_list (all, "legs");
+  g_autoptr (GPtrArray) copies = value_get_list (all, "copies");
 
-  for (unsigned int i = 0; i < json_array_get_length (legs); i++) {
-    JsonObject *leg = json_array_get_object_element (legs, i);
+  for (unsigned int i = 0; i < legs->len; i++) {
+    GVariant *leg = legs->pdata[i];
     g_autofree char *spec = line_of (leg, "spec");
 
-    printf ("region %-2" PRId64 "  %s  %s\n", (int64_t)json_object_get_int_member (leg, "number"),
-            spec, json_object_get_string_member (leg, "state"));
+    printf ("region %-2" PRId64 "  %s  %s\n", (int64_t)value_get_number (leg, "number"), spec,
+            value_get_string (leg, "state"));
   }
-  for (unsigned int i = 0; i < json_array_get_length (copies); i++) {
-    JsonObject *copy = json_array_get_object_element (copies, i);
+  for (unsigned int i = 0; i < copies->len; i++) {
+    GVariant *copy = copies->pdata[i];
     g_autofree char *place = line_of (copy, "place");
 
-    printf ("copy %-4" PRId64 "  %s\n", (int64_t)json_object_get_int_member (copy, "number"),
+    printf ("copy %-4" PRId64 "  %s\n", (int64_t)value_get_number (copy, "number"),
             place != NULL ? place : TEXT_NO_PLACE);
   }
 }
 
 static void
-print_text (const struct examination *e, JsonObject *all)
+print_text (const struct examination *e, GVariant *all)
 {
   g_autofree char *name = line_of (all, "name"), *known = line_of (all, "known_as");
   g_autofree char *log = line_of (all, "log"), *newer = line_of (all, "newer_log");
-  g_autofree char *size = text_size (json_object_get_int_member (all, "size"));
+  g_autofree char *size = text_size ((int64_t)value_get_number (all, "size"));
   g_autofree char *written = text_of_date (e->member.membership->log.date);
   g_autofree char *newer_written = text_of_date (e->newest->log.date);
   g_autofree char *rollback = line_of (all, "rollback");
-  const int64_t unread = json_object_get_int_member (all, "unread_copies");
+  g_autoptr (GVariant) leg = value_get_object (all, "leg");
+  const int64_t unread = (int64_t)value_get_number (all, "unread_copies");
 
   printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)",
           e->member.membership->log.uuid, size);
@@ -302,8 +309,8 @@ print_text (const struct examination *e, JsonObject *all)
     printf (
       "         HALF ROLLED BACK to snapshot '%s': start the mirror before you use its data\n",
       rollback);
-  if (e->member.leg != NULL)
-    print_leg (json_object_get_object_member (all, "leg"));
+  if (leg != NULL)
+    print_leg (leg);
   printf ("%-8s %s, written %s\n", e->member.leg != NULL ? "label:" : "log:", log, written);
   if (newer != NULL)
     printf ("newer:   %s, written %s; the states are from there\n", newer, newer_written);
@@ -324,11 +331,10 @@ command_examine (char **arguments)
   e.newest = e.member.membership;
   read_copies (&e);
 
-  g_autoptr (JsonObject) all = describe (&e);
-  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), all);
+  g_autoptr (GVariant) all = g_variant_ref_sink (describe (&e));
 
   if (options.as_json)
-    value_print_node (node);
+    value_print (all);
   else
     print_text (&e, all);
   member_clear (&e.member);

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "base/escape.h"
+#include "control/message.h"
 #include "devices/labelling.h"
 #include "devices/overwrite.h"
 #include "dm-log/record.h"
@@ -76,16 +77,15 @@ open_disk (const char *text)
 static void
 finish (struct disk *disk, bool has_changed, const char *outcome)
 {
-  g_autoptr (JsonObject) object = json_object_new ();
-  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
+  g_auto (GVariantBuilder) object = MESSAGE_OBJECT;
   g_autofree char *line = escape_line (disk->medium->path);
 
-  value_put_name (object, "disk", disk->medium->path);
+  message_put (&object, "disk", message_name (disk->medium->path));
   devices_free (disk->devices);
   inspections_free (disk->all);
-  json_object_set_boolean_member (object, "changed", has_changed);
+  message_put (&object, "changed", g_variant_new_boolean (has_changed));
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_builder_end (&object));
   else
     printf ("the label of %s %s\n", line, outcome);
 }

@@ -13,6 +13,7 @@
 
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
+#include "control/message.h"
 #include "dm-log/record.h"
 #include "host/commands/resync.h"
 #include "host/files.h"
@@ -147,7 +148,7 @@ machines_import_volume (const struct inventory *all, const struct inventory_volu
 /* Adds the names to LIST. */
 static void
 import_replicas (const struct inventory *all, const struct machine *m, const char *name,
-                 JsonArray *list)
+                 GPtrArray *list)
 {
   const struct inventory_machine *there = inventory_machine (all, m->address);
   g_autofree char *backup = machine_backup_name (name != NULL ? name : "");
@@ -166,7 +167,7 @@ import_replicas (const struct inventory *all, const struct machine *m, const cha
     const char *outcome = v != NULL ? import_volume (all, v) : NULL;
     if (outcome == NULL)
       continue;
-    json_array_add_string_element (list, v->name);
+    g_ptr_array_add (list, v->name);
     if (!options.as_json)
       printf ("mirror %s %s; 'dmioctl start %s%s' serves it\n", v->name, outcome, v->name,
               v->server != NULL ? " --takeover" : "");
@@ -180,8 +181,7 @@ machines_import (const char *text, const char *name)
   AUTO_MACHINE_ERROR why = { MACHINE_OK };
   g_auto (GStrv) exports =
     machine_parse (&m, text) ? machine_list (&m, SHARED_TIMEOUT, &why) : NULL;
-  g_autoptr (JsonArray) list = json_array_new ();
-  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+  g_autoptr (GPtrArray) list = g_ptr_array_new ();
 
   if (why.code == MACHINE_SILENT)
     die ("%s", why.text);
@@ -196,11 +196,11 @@ machines_import (const char *text, const char *name)
     known_follow (all);
   }
   import_replicas (all, &m, name, list);
-  if (json_array_get_length (list) == 0)
+  if (list->len == 0)
     die ("%s has no volume%s%s to import; 'dmioctl list %s' shows what it has", m.address,
          name != NULL ? " " : "", name != NULL ? name : "", m.address);
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_new_strv ((const char *const *)list->pdata, list->len));
   return true;
 }
 
@@ -357,24 +357,23 @@ print_rows (const GPtrArray *replicas)
 static void
 print_rows_as_json (const GPtrArray *replicas)
 {
-  g_autoptr (JsonArray) list = json_array_new ();
-  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+  g_auto (GVariantBuilder) list = MESSAGE_LIST;
 
   for (unsigned int i = 0; i < replicas->len; i++) {
     const struct survey_replica *r = replicas->pdata[i];
-    JsonObject *const object = json_object_new ();
+    GVariantBuilder object = MESSAGE_OBJECT;
 
-    json_object_set_string_member (object, "name", r->name);
-    json_object_set_boolean_member (object, "witness", !r->hangs && r->leg.size == 0);
+    message_put (&object, "name", message_text (r->name));
+    message_put (&object, "witness", g_variant_new_boolean (!r->hangs && r->leg.size == 0));
     if (r->hangs)
-      json_object_set_boolean_member (object, "hangs", true);
+      message_put (&object, "hangs", g_variant_new_boolean (true));
     if (r->leg.size != 0)
-      json_object_set_int_member (object, "size", (int64_t)r->leg.size);
+      message_put (&object, "size", g_variant_new_int64 ((int64_t)r->leg.size));
     if (host_of (r) != NULL)
-      json_object_set_string_member (object, "host", host_of (r));
-    json_array_add_object_element (list, object);
+      message_put (&object, "host", message_text (host_of (r)));
+    g_variant_builder_add_value (&list, g_variant_builder_end (&object));
   }
-  value_print_node (node);
+  value_print (g_variant_builder_end (&list));
 }
 
 void

@@ -21,6 +21,7 @@
 #include "cluster/machine-keys.h"
 #include "cluster/tombstone.h"
 #include "config/config-file.h"
+#include "control/message.h"
 #include "dm-log/record.h"
 #include "host/call.h"
 #include "host/former.h"
@@ -556,18 +557,17 @@ static void
 report (const struct ring *r, const char *next)
 {
   g_autofree char *user = key_user (r->newest);
-  g_autoptr (JsonObject) object = json_object_new ();
-  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
-  JsonArray *machines = json_array_new ();
+  g_auto (GVariantBuilder) object = MESSAGE_OBJECT;
+  GVariantBuilder machines = MESSAGE_TEXTS;
 
   for (unsigned int i = 0; i < r->addresses->len; i++)
-    json_array_add_string_element (machines, r->addresses->pdata[i]);
-  json_object_set_string_member (object, "file", r->path);
-  json_object_set_string_member (object, "key", user);
-  json_object_set_array_member (object, "machines", machines);
-  json_object_set_boolean_member (object, "older_keys", has_older (r));
+    g_variant_builder_add_value (&machines, message_text (r->addresses->pdata[i]));
+  message_put (&object, "file", message_text (r->path));
+  message_put (&object, "key", message_text (user));
+  message_put (&object, "machines", g_variant_builder_end (&machines));
+  message_put (&object, "older_keys", g_variant_new_boolean (has_older (r)));
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_builder_end (&object));
   else
     printf ("this host and %u machines have the key '%s'; %s\n", r->addresses->len, user,
             has_older (r) ? next : "the machines accept no older one");

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "config/refuse.h"
+#include "control/program.h"
 #include "tool/die.h"
 #include "tool/machines/own-server.h"
 #include "tool/service/daemon.h"
@@ -23,7 +24,6 @@
 /* Then it is killed, which loses nothing. */
 #define START_SECONDS 120
 #define END_USEC (INT64_C (30) * G_USEC_PER_SEC)
-#define POLL_USEC 10000
 #define MESSAGE_BYTES 65536
 
 struct own_server {
@@ -54,7 +54,7 @@ command_line (const GPtrArray *parameters, const char *control)
 static bool
 has_ended (struct own_server *s)
 {
-  if (s->pid != 0 && waitpid (s->pid, &s->status, WNOHANG) != 0)
+  if (s->pid != 0 && program_await (s->pid, 0, &s->status))
     s->pid = 0;
   return s->pid == 0;
 }
@@ -109,15 +109,18 @@ static void
 spawn (struct own_server *s, const GPtrArray *parameters)
 {
   g_autoptr (GPtrArray) argv = command_line (parameters, s->control);
-  g_autoptr (GError) error = NULL;
+  g_autofree char *error = NULL;
   int pair[2];
 
   s->messages = memfd_create ("messages", MFD_CLOEXEC);
   if (s->messages == -1 || socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1)
     die ("cannot start a server: %m");
-  if (!g_spawn_async_with_fds ("/", (char **)argv->pdata, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL,
-                               NULL, &s->pid, pair[1], pair[1], s->messages, &error))
-    die ("%s", error->message);
+  s->pid =
+    program_start (&(struct program){ (const char *const *)argv->pdata, .directory = "/",
+                                      .input = pair[1], .output = pair[1], .errors = s->messages },
+                   &error);
+  if (s->pid == 0)
+    die ("%s", error);
   close (pair[1]);
   s->connection = pair[0];
 }
@@ -125,14 +128,10 @@ spawn (struct own_server *s, const GPtrArray *parameters)
 static void
 end_within (struct own_server *s, int64_t usec)
 {
-  const int64_t end = g_get_monotonic_time () + usec;
-
-  while (!has_ended (s) && g_get_monotonic_time () < end)
-    g_usleep (POLL_USEC);
-  if (has_ended (s))
-    return;
-  kill (s->pid, SIGKILL);
-  TEMP_FAILURE_RETRY (waitpid (s->pid, &s->status, 0));
+  if (s->pid != 0 && !program_await (s->pid, (uint64_t)usec * 1000, &s->status)) {
+    kill (s->pid, SIGKILL);
+    program_await (s->pid, PROGRAM_FOREVER, &s->status);
+  }
   s->pid = 0;
 }
 

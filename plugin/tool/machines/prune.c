@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "control/message.h"
 #include "host/commands/prune.h"
 #include "tool/confirm.h"
 #include "tool/die.h"
@@ -25,13 +26,13 @@ report_deleted (void *list, const struct inventory *all, struct inventory_place 
 {
   const char *kind = leftover_kind_name (leftover_kind (all, at));
   const bool keeps_vote = leftover_is_beside_vote (all, at);
-  JsonObject *object = json_object_new ();
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  value_put_name (object, "name", at.replica->name);
-  value_put_name (object, "machine", at.machine->address);
-  value_put_name (object, "kind", kind);
-  json_object_set_boolean_member (object, "witness", keeps_vote);
-  json_array_add_object_element (list, object);
+  message_put (&object, "name", message_name (at.replica->name));
+  message_put (&object, "machine", message_name (at.machine->address));
+  message_put (&object, "kind", message_name (kind));
+  message_put (&object, "witness", g_variant_new_boolean (keeps_vote));
+  g_variant_builder_add_value (list, g_variant_builder_end (&object));
   if (!options.as_json)
     printf ("%s %s %s on %s is deleted\n", kind, keeps_vote ? "leg of" : "replica",
             at.replica->name, at.machine->address);
@@ -59,8 +60,7 @@ confirm_prune (const struct inventory *all, const GArray *leftovers)
 void
 command_machine_prune (char **arguments)
 {
-  g_autoptr (JsonArray) list = json_array_new ();
-  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), list);
+  g_auto (GVariantBuilder) list = MESSAGE_LIST;
   g_auto (PrunePlan) plan = { .all = NULL };
   g_autofree char *error = NULL;
 
@@ -70,9 +70,9 @@ command_machine_prune (char **arguments)
     note ("this host knows no machine; 'dmioctl machine add nbds://HOST' adds one");
   if (plan.leftovers->len > 0)
     confirm_prune (plan.all, plan.leftovers);
-  prune_run (this_host (), &plan, report_deleted, list);
+  prune_run (this_host (), &plan, report_deleted, &list);
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_builder_end (&list));
   else if (plan.unseen > 0)
     printf ("what was left out may have leftovers; 'dmioctl machine remove' gives a machine up\n");
   else if (plan.leftovers->len == 0 && plan.all->machines->len > 0)

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "control/control-socket.h"
+#include "control/program.h"
 #include "tool/service/daemon.h"
 #include "tool/service/last-backup.h"
 #include "tool/die.h"
@@ -399,7 +400,7 @@ spawn (const struct mirror *mirror, enum takeover takeover, int messages)
                                          messages, &listener, &activated, listener != -1, &pid,
                                          NULL, NULL, NULL, &error))
     die ("%s", error->message);
-  waitpid (pid, NULL, 0);
+  program_await (pid, PROGRAM_FOREVER, NULL);
   if (listener != -1)
     close (listener);
   pid = *o.server;

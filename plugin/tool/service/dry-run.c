@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/escape.h"
+#include "control/message.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
@@ -27,19 +28,19 @@ action_of (const struct dm_mirror_leg_status *leg)
 }
 
 static void
-report_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
+report_leg (GVariantBuilder *legs, const struct dm_mirror_leg_status *leg)
 {
   g_autofree char *name = escape_line (leg->name), *size = text_size ((int64_t)leg->out_of_sync);
   g_autofree char *reason = leg->reason != NULL ? escape_line (leg->reason) : NULL;
-  JsonObject *object = json_object_new ();
+  GVariantBuilder object = MESSAGE_OBJECT;
 
-  json_object_set_int_member (object, "number", leg->number);
-  value_put_name (object, "spec", leg->name);
-  value_put_name (object, "state", dm_mirror_state_name (leg->state));
-  value_put_name (object, "reason", leg->reason);
-  value_put_name (object, "action", action_of (leg));
-  json_object_set_int_member (object, "out_of_sync", (int64_t)leg->out_of_sync);
-  json_array_add_object_element (legs, object);
+  message_put (&object, "number", g_variant_new_int64 (leg->number));
+  message_put (&object, "spec", message_name (leg->name));
+  message_put (&object, "state", message_name (dm_mirror_state_name (leg->state)));
+  message_put (&object, "reason", message_name (leg->reason));
+  message_put (&object, "action", message_name (action_of (leg)));
+  message_put (&object, "out_of_sync", g_variant_new_int64 ((int64_t)leg->out_of_sync));
+  g_variant_builder_add_value (legs, g_variant_builder_end (&object));
   if (options.as_json)
     return;
   printf ("%-6s  region %u  %s  %s", action_of (leg), leg->number, name,
@@ -50,7 +51,7 @@ report_leg (JsonArray *legs, const struct dm_mirror_leg_status *leg)
 }
 
 static void
-report_legs (JsonArray *legs, struct volume *volume)
+report_legs (GVariantBuilder *legs, struct volume *volume)
 {
   struct dm_mirror_status status;
 
@@ -64,32 +65,31 @@ void
 plan_print (const char *name, GPtrArray *parameters)
 {
   struct own_volume own = { &tool_task, .least = G_LOG_LEVEL_MESSAGE, .is_dry_run = true };
-  g_autoptr (JsonObject) all = json_object_new ();
-  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), all);
-  JsonArray *legs = json_array_new (), *remarks = json_array_new ();
+  g_auto (GVariantBuilder) all = MESSAGE_OBJECT;
+  GVariantBuilder legs = MESSAGE_LIST, remarks = MESSAGE_TEXTS;
 
   own_volume_add (parameters, "readonly", "yes");
   if (own_volume_open (&own, parameters))
-    report_legs (legs, own.volume);
+    report_legs (&legs, own.volume);
   else
     options.exit_status = EXIT_FAILURE;
   g_clear_pointer (&own.volume, volume_free);
   for (guint i = 0; i < own.messages->len; i++) {
     g_autofree char *line = escape_line (own.messages->pdata[i]);
 
-    json_array_add_string_element (remarks, line);
+    g_variant_builder_add (&remarks, "s", line);
     if (!options.as_json)
       printf ("%s\n", line);
   }
-  value_put_name (all, "name", name);
-  value_put_name (all, "refusal", own.error);
-  json_object_set_array_member (all, "legs", legs);
-  json_object_set_array_member (all, "remarks", remarks);
+  message_put (&all, "name", message_name (name));
+  message_put (&all, "refusal", message_name (own.error));
+  message_put (&all, "legs", g_variant_builder_end (&legs));
+  message_put (&all, "remarks", g_variant_builder_end (&remarks));
 
   g_autofree char *refusal = own.error != NULL ? escape_line (own.error) : NULL;
 
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_builder_end (&all));
   else if (refusal != NULL)
     printf ("mirror %s would not start: %s\n", name, refusal);
   else

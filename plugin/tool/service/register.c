@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "control/message.h"
 #include "dm-log/record.h"
 #include "host/files.h"
 #include "host/parameters.h"
@@ -210,13 +211,12 @@ void
 register_print_uri (const struct mirror *mirror)
 {
   g_autofree char *uri = mirror_uri (mirror);
-  g_autoptr (JsonObject) object = json_object_new ();
-  g_autoptr (JsonNode) node = json_node_init_object (json_node_alloc (), object);
+  g_auto (GVariantBuilder) object = MESSAGE_OBJECT;
 
-  json_object_set_string_member (object, "name", mirror->name);
-  json_object_set_string_member (object, "uri", uri);
+  message_put (&object, "name", message_text (mirror->name));
+  message_put (&object, "uri", message_text (uri));
   if (options.as_json)
-    value_print_node (node);
+    value_print (g_variant_builder_end (&object));
   else
     printf ("%s\n", uri);
 }

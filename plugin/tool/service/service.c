@@ -18,6 +18,7 @@
 #include "block-device/term.h"
 #include "cluster/predecessor.h"
 #include "config/account.h"
+#include "control/program.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
@@ -46,15 +47,7 @@ enum unit { SOCKET = 1 << 0, SERVICE = 1 << 1, TIMER = 1 << 2, BACKUP = 1 << 3, 
 static bool
 run (const char *const *argv, char **out, char **err)
 {
-  g_autoptr (GError) error = NULL;
-  int status;
-
-  if (g_spawn_sync (NULL, (char **)argv, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, out, err, &status,
-                    &error))
-    return status == 0;
-  *out = g_strdup ("");
-  *err = g_strdup (error->message);
-  return false;
+  return program_run (&(struct program){ .argv = argv }, out, err) == 0;
 }
 
 /* UNITS is a set of enum unit.  If it fails, *ERROR is set, unless ERROR is NULL. */

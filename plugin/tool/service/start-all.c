@@ -13,6 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "control/message.h"
+#include "control/program.h"
 #include "tool/die.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/import.h"
@@ -113,20 +115,19 @@ outcome_of (const struct child *c)
 static void
 print_json (const struct child *children, unsigned int n)
 {
-  g_autoptr (JsonArray) array = json_array_new ();
-  g_autoptr (JsonNode) node = json_node_init_array (json_node_alloc (), array);
+  g_auto (GVariantBuilder) array = MESSAGE_LIST;
 
   for (const struct child *c = children; c < children + n; c++) {
-    JsonObject *object = json_object_new ();
+    GVariantBuilder object = MESSAGE_OBJECT;
     g_autofree char *uri = is_served (c) ? mirror_uri (c->mirror) : NULL;
 
-    json_object_set_string_member (object, "name", c->mirror->name);
-    json_object_set_string_member (object, "outcome", outcome_of (c));
-    json_object_set_string_member (object, "uri", uri);
-    json_object_set_string_member (object, "messages", c->said);
-    json_array_add_object_element (array, object);
+    message_put (&object, "name", message_text (c->mirror->name));
+    message_put (&object, "outcome", message_text (outcome_of (c)));
+    message_put (&object, "uri", message_text (uri));
+    message_put (&object, "messages", message_text (c->said));
+    g_variant_builder_add_value (&array, g_variant_builder_end (&object));
   }
-  value_print_node (node);
+  value_print (g_variant_builder_end (&array));
 }
 
 static void
@@ -177,7 +178,7 @@ start_mirrors (bool (*start) (const char *name))
 static void
 import_in_child (void)
 {
-  int status;
+  int status = W_EXITCODE (EXIT_FAILURE, 0);
 
   fflush (NULL);
 
@@ -186,7 +187,7 @@ import_in_child (void)
     machines_find_unserved ();
     exit (options.exit_status);
   }
-  if (pid == -1 || TEMP_FAILURE_RETRY (waitpid (pid, &status, 0)) == -1)
+  if (pid == -1 || !program_await (pid, PROGRAM_FOREVER, &status))
     die ("cannot start another process: %m; run the command again");
   if (WIFSIGNALED (status))
     note ("the import has got signal %d; run the command again", WTERMSIG (status));
