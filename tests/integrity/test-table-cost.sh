@@ -42,6 +42,8 @@ dmioctl import "$(at s)" vol
 on one
 use "${writes[@]}"
 dmioctl -m vol scrub start --wait
+dmioctl -m vol scrub start --rate 1K
+dmioctl -m vol scrub stop # only this end is recorded when the command returns
 crash_server
 before=$(written s)
 on two
