@@ -160,6 +160,8 @@ dmioctl_SOURCES = \
 	tool/dmioctl-value.c \
 	tool/dmioctl-value.h \
 	tool/dmioctl.c \
+	tool/help.c \
+	tool/help.h \
 	tool/names.c \
 	tool/names.h \
 	tool/options.c \

@@ -271,6 +271,7 @@ plugin_tests = \
 	names/test-hung-machine-log.sh \
 	names/test-owner.sh \
 	names/test-terminal.sh \
+	names/test-every-command.sh \
 	names/test-device-takeover.sh \
 	guests/test-busy-source.sh \
 	guests/test-hook.sh \

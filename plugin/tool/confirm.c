@@ -20,6 +20,7 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
+#include "tool/terminal.h"
 
 /* Seconds for which a machine is asked about its size. */
 #define SIZE_TIMEOUT 2
@@ -42,7 +43,7 @@ find_terminal (void)
 static bool
 agrees (FILE *terminal, const char *finding, const char *question)
 {
-  g_autofree char *line = escape_line (finding);
+  g_autofree char *escaped = escape_line (finding), *line = terminal_words (escaped);
   char answer[256];
 
   fprintf (terminal, "dmioctl: %s.\n%s [y/N] ", line, question);

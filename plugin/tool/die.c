@@ -8,13 +8,15 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/escape.h"
 #include "tool/die.h"
+#include "tool/terminal.h"
 
 #define EXIT_UNKNOWN 3
 
-bool is_check, has_bar;
+bool is_check;
 
 struct undo {
   void (*fn) (void *context);
@@ -109,7 +111,7 @@ print_check_line (const char *level, const char *message)
   g_autoptr (GString) text = g_string_new (line);
 
   g_string_replace (text, "|", "\\x7c", 0); /* it would begin performance data */
-  printf ("DMIO %s - %s\n", level, text->str);
+  terminal_printf ("DMIO %s - %s\n", level, text->str);
 }
 
 void
@@ -156,8 +158,12 @@ note (const char *fmt, ...)
   g_autofree char *message = g_strdup_vprintf (fmt, args), *line = escape_line (message);
 
   va_end (args);
+
+  g_autofree char *shown = isatty (STDERR_FILENO) ? terminal_words (line) : NULL;
+
+  terminal_clear_bar ();
   fflush (stdout);
-  fprintf (stderr, "%sdmioctl: %s\n", has_bar ? "\r\033[K" : "", line);
+  fprintf (stderr, "dmioctl: %s\n", shown ?: line);
 }
 
 static void

@@ -16,8 +16,6 @@
 
 /* A monitoring system is asking (--check): to it, a status of 1 would mean a degraded mirror. */
 extern bool is_check;
-/* A progress bar is on the last line of the terminal, and gives way to a message. */
-extern bool has_bar;
 
 /* Print one line on stderr, and exit with 1; if is_check, one on stdout, and exit with 3 (UNKNOWN).
  */

@@ -27,6 +27,7 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/terminal.h"
 
 /* Of scrub start --wait: the list of damage is not empty. */
 #define EXIT_DAMAGE 2
@@ -188,14 +189,14 @@ command_remove (char **arguments)
   if (options.as_json)
     value_print (status);
   else
-    printf ("region %s is removed; %s\n", line, volume);
+    terminal_printf ("region %s is removed; %s\n", line, volume);
 }
 
 void
 command_replace (char **arguments)
 {
   if (options.cancel == (arguments[1] != NULL))
-    die ("replace: name the region that takes the place of '%s', or say --cancel", arguments[0]);
+    die ("replace: name what takes the place of '%s', or say --cancel", arguments[0]);
   command_change_leg (arguments);
 }
 
@@ -294,12 +295,16 @@ command_log_list (char **unused)
 void
 command_change_log (char **arguments)
 {
+  if (strcmp (options.method, "log_remove") != 0)
+    new_file_confirm_word (arguments[1] ?: arguments[0]);
+
   g_autofree char *copy = name_copy (arguments[0]), *to = name_copy (arguments[1]);
   g_autoptr (GIOStream) stream = connect_to_server (0);
   g_autoptr (GVariant) status = change (stream, "copy", copy, to, "overwrite");
 
   boot_mounts_record (server_mirror (), status);
-  print_log_result (status, text_print_log);
+  terminal_outcome ("the copy of the log is %s", to != NULL ? "moved" : strcmp (options.method, "log_add") == 0 ? "added" : "removed");
+  print_log_result (status, terminal_is_there () ? text_print_copies : text_print_log);
 }
 
 /* A spare that status shows is named as it is there: it may be gone. */

@@ -24,6 +24,7 @@
 #include "tool/dmioctl-log.h"
 #include "tool/dmioctl-text.h"
 #include "dm-log/record.h"
+#include "tool/terminal.h"
 
 /* How often, and how many microseconds apart, a copy that a server has open is read until it is
  * valid.
@@ -47,19 +48,20 @@ print_leg (const struct log_description *d,
   g_autofree char *name = shown (leg->names.id, "(its name cannot be read)");
   uint64_t out_of_sync = MIN (leg->out_of_sync * d->chunk, d->volume);
   g_autofree char *size = text_size (out_of_sync * DM_IO_SECTOR_SIZE);
+  g_autoptr (GString) row = g_string_new (NULL);
 
-  printf ("region %-2u  %s  %s", leg->number, name, log_state_name (leg->state));
+  g_string_append_printf (row, "region %-2u  %s  %s", leg->number, name, log_state_name (leg->state));
   if (leg->state != DM_LOG_IN_SYNC)
-    printf (", %s out of sync", size);
+    g_string_append_printf (row, ", %s out of sync", size);
   if (leg->stamp.valid) {
     g_autoptr (GDateTime) time =
       g_date_time_new_from_unix_local (leg->stamp.mtime / NSEC_PER_SEC);
     g_autofree char *text = time == NULL ? NULL :
       g_date_time_format (time, "%F %T");
 
-    printf (", last modified at %s", text != NULL ? text : "?");
+    g_string_append_printf (row, ", last modified at %s", text != NULL ? text : "?");
   }
-  printf ("\n");
+  terminal_row ("%s", row->str);
 }
 
 /* Print the copies in use, and others whose place is known. */
@@ -73,7 +75,7 @@ print_copies (const struct log_description *d)
     g_autofree char *place = shown (d->places[i], TEXT_NO_PLACE);
 
     if (in_use || d->places[i] != NULL)
-      printf ("copy %-4u  %s  %s\n", i, place,
+      terminal_row ("copy %-4u  %s  %s", i, place,
               in_use ? "in use" : "not in use");
   }
 }
@@ -105,12 +107,12 @@ print_description (const struct log_description *d)
   printf ("copy: %d, of %d in use\n", d->copy,
           __builtin_popcountll (d->copies));
   print_copies (d);
-  printf ("%s dirty: may differ between regions in sync\n", dirty);
+  terminal_printf ("%s dirty: may differ between regions in sync\n", dirty);
   for (i = 0; i < d->num_legs; i++)
     if (d->legs[i].state != DM_LOG_VACANT)
       print_leg (d, &d->legs[i]);
   for (i = 0; d->invalid[i] != NULL; i++)
-    printf ("wrong: %s\n", d->invalid[i]);
+    terminal_row ("wrong: %s", d->invalid[i]);
 }
 
 /* Reads a copy that a server has open again if it seems wrong: the server may have been writing

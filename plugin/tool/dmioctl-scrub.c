@@ -13,6 +13,7 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/terminal.h"
 
 /* How often scrub_await_end asks. */
 #define ASK_INTERVAL (G_USEC_PER_SEC / 5)
@@ -89,7 +90,7 @@ print_legs (GPtrArray *numbers)
 {
   guint i;
 
-  printf ("region%s", numbers->len > 1 ? "s" : "");
+  terminal_printf ("region%s", numbers->len > 1 ? "s" : "");
   for (i = 0; i < numbers->len; i++)
     printf ("%s %" PRIi64, i > 0 ? "," : "", g_variant_get_int64 (numbers->pdata[i]));
 }

@@ -221,16 +221,17 @@ print_legs (GVariant *status, bool speeds)
     g_autofree char *line = describe_leg (leg, get_rate (status), name_width, state_width);
     g_autofree char *reads = get_speed (leg, "reads"), *writes = get_speed (leg, "writes");
     g_autofree char *wrong = text_size (value_get_number (leg, "wrong"));
+    g_autoptr (GString) row = g_string_new (NULL);
     gboolean labelled;
 
-    printf ("%s%s%s", line, speeds && used ? reads : "", speeds && used ? writes : "");
+    g_string_append_printf (row, "%s%s%s", line, speeds && used ? reads : "", speeds && used ? writes : "");
     if (speeds && count_errors (leg) > 0)
-      printf ("; %" PRIu64 " error%s", count_errors (leg), count_errors (leg) == 1 ? "" : "s");
+      g_string_append_printf (row, "; %" PRIu64 " error%s", count_errors (leg), count_errors (leg) == 1 ? "" : "s");
     if (speeds && value_get_number (leg, "wrong") > 0)
-      printf ("; %s were wrong, and are repaired", wrong);
+      g_string_append_printf (row, "; %s were wrong, and are repaired", wrong);
     if (speeds && g_variant_lookup (leg, "labelled", "b", &labelled) && !labelled && has_log)
-      printf ("; unlabelled");
-    printf ("\n");
+      g_string_append_printf (row, "; unlabelled");
+    terminal_row ("%s", row->str);
   }
 }
 
@@ -242,7 +243,7 @@ print_speeds (GPtrArray *legs)
 
   printf ("            reads      mean     99 %%      writes      mean     99 %%  errors\n");
   for (i = 0; i < legs->len; i++) {
-    printf ("region %-2" PRIu64, value_get_number (legs->pdata[i], "number"));
+    printf ("leg    %-2" PRIu64, value_get_number (legs->pdata[i], "number"));
     print_work (legs->pdata[i], "reads");
     print_work (legs->pdata[i], "writes");
     printf ("  %6" PRIu64 "\n", count_errors (legs->pdata[i]));
@@ -274,19 +275,20 @@ print_log (GVariant *status, bool places)
   g_autoptr (GVariant) log = value_get_object (status, "log");
   g_autofree char *uuid = value_get_line (status, "uuid");
   g_autofree char *used = copies_in_line (log, true), *unused = copies_in_line (log, false);
+  g_autoptr (GString) row = g_string_new (NULL);
 
   if (log == NULL || *uuid == '\0') {
     printf ("no log: nothing that fails is remembered\n");
     return;
   }
-  printf ("log %s, %" PRIu64 " of %" PRIu64 " copies in use", uuid, value_get_number (log, "copies"),
+  g_string_append_printf (row, "log %s, %" PRIu64 " of %" PRIu64 " copies in use", uuid, value_get_number (log, "copies"),
           value_get_number (log, "all"));
   if (value_get_bool (log, "majority"))
-    printf (" (term %" PRIu64 ", %" PRIu64 " are needed)", value_get_number (status, "term"),
+    g_string_append_printf (row, " (term %" PRIu64 ", %" PRIu64 " are needed)", value_get_number (status, "term"),
             value_get_number (log, "all") / 2 + 1);
   if (places)
-    printf ("%s%s%s%s", *used != '\0' ? ": " : "", used, *unused != '\0' ? "; not in use: " : "", unused);
-  printf ("\n");
+    g_string_append_printf (row, "%s%s%s%s", *used != '\0' ? ": " : "", used, *unused != '\0' ? "; not in use: " : "", unused);
+  terminal_row ("%s", row->str);
 }
 
 void
@@ -307,7 +309,7 @@ text_print_copies (GVariant *status)
   for (i = 0; i < copies->len; i++) {
     g_autofree char *place = value_get_line (copies->pdata[i], "place");
 
-    printf ("copy %-4" PRIu64 "  %s  %s\n",
+    terminal_row ("copy %-4" PRIu64 "  %s  %s",
             value_get_number (copies->pdata[i], "number"),
             *place != '\0' ? place : TEXT_NO_PLACE,
             value_get_bool (copies->pdata[i], "in_use") ? "in use" : "not in use");
@@ -369,7 +371,7 @@ print_refusal (GVariant *status)
   g_autofree char *why = value_get_line (status, "writes_refused");
 
   if (*why != '\0')
-    printf ("writes are refused: %s\n", why);
+    terminal_printf ("writes are refused: %s\n", why);
   if (value_get_number (status, "old_servers") > 0)
     printf ("%" PRIu64 " legs and copies of the log are on leg servers of an older release: until those are upgraded,\n"
             "a disk that is swapped or set back is not always noticed\n", value_get_number (status, "old_servers"));
@@ -468,7 +470,7 @@ print_rebuild (GVariant *status)
   g_autofree char *text = value_get_line (rebuild, "text");
 
   if (rebuild != NULL)
-    printf ("rebuild: %s\n", text);
+    terminal_row ("rebuild: %s", text);
 }
 
 void
@@ -497,7 +499,7 @@ print_bars (GPtrArray *legs)
     int width = CLAMP (percent, 0, 100) * BAR_WIDTH / 100;
 
     if (g_strcmp0 (value_get_string (legs->pdata[i], "state"), "recovering") == 0)
-      printf ("region %-2" PRIu64 "  [%.*s%*s] %3.0f %%\n",
+      printf ("leg    %-2" PRIu64 "  [%.*s%*s] %3.0f %%\n",
               value_get_number (legs->pdata[i], "number"), width, full, BAR_WIDTH - width, "", percent);
   }
 }
@@ -546,7 +548,7 @@ text_print_leg (GVariant *status, const char *text)
   GVariant *leg = find_leg (legs, text); /* NULL: the server knows it by another name */
   g_autofree char *line = leg != NULL ? describe_leg (leg, get_rate (status), 0, 0) : text_volume (status);
 
-  printf ("%s\n", line);
+  terminal_row ("%s", line);
 }
 
 bool

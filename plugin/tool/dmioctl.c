@@ -24,6 +24,7 @@
 #include "tool/dmioctl-commands.h"
 #include "tool/create/create.h"
 #include "tool/create/machines.h"
+#include "tool/help.h"
 #include "tool/machines/keys.h"
 #include "tool/names.h"
 #include "tool/dmioctl-server.h"
@@ -166,7 +167,7 @@ static const GOptionEntry destroy_options[] = {
 
 static const GOptionEntry grow_options[] = {
   { "size", 0, 0, G_OPTION_ARG_STRING, &options.size,
-    "First give this size to its files, or its legs on machines", "SIZE" },
+    "First give this size to its files, or its legs on machines; +SIZE adds", "SIZE" },
   YES_OPTION,
   G_OPTION_ENTRY_NULL
 };
@@ -230,9 +231,9 @@ static const GOptionEntry add_options[] = {
 
 static const GOptionEntry replace_options[] = {
   { "cancel", 0, 0, G_OPTION_ARG_NONE, &options.cancel,
-    "Give up the new region, and keep the old one", NULL },
+    "Give up the new leg, and keep the old one", NULL },
   { "overwrite", 0, 0, G_OPTION_ARG_NONE, &options.overwrite,
-    "Take the new region although it may be part of another mirror", NULL },
+    "Take the new place although it may be part of another mirror", NULL },
   NEW_FILE_OPTIONS,
   G_OPTION_ENTRY_NULL
 };
@@ -391,14 +392,7 @@ static const GOptionEntry detach_options[] = {
   G_OPTION_ENTRY_NULL
 };
 
-static const struct command {
-  const char *name;
-  const char *arguments;        /* a word for each; [WORD]: it can be left out; WORD...: and more */
-  void (*run) (char **arguments); /* they end with NULL */
-  const GOptionEntry *options;  /* its own, besides common_options; or NULL */
-  const char *summary;          /* a line of --help */
-  const char *help;
-} commands[] = {
+static const struct command commands[] = {
   { "create", "NAME [SPEC...]", command_create, create_options,
     "make a mirror of files, disks or servers",
     "Make a mirror with a leg on each SPEC: a file, which is made if it is missing; a whole disk;\n"
@@ -533,22 +527,22 @@ static const struct command {
     "use a leg again, or a new one, and recover it",
     "Use a leg again that has failed or was missing: where it may differ it is compared,\n"
     "and the blocks that differ are written.\n"
-    "Or take another region as a new leg: all that it holds is overwritten.\n"
-    "SPEC is a region as on the command line of nbdkit." },
+    "Or take another place as a new leg: all that it holds is overwritten.\n"
+    "SPEC is a file, a disk, an NBD export or a machine." },
   { "remove", "LEG", command_remove, NULL,
     "forget a leg",
     "Forget a leg: it is closed, and needs not be there at the next start.  The last one in\n"
     "sync cannot be removed." },
   { "replace", "LEG [SPEC]", command_replace, replace_options,
-    "put another region in the place of a leg",
-    "Copy the volume to another region, while the leg is still used.  When that is in sync\n"
+    "put a new leg in the place of an old one",
+    "Copy the volume to another place, while the leg is still used.  When that is in sync\n"
     "it gets the number of the leg, which is removed.  This goes on after a restart." },
   { "move", "LEG SPEC", command_change_leg, NULL,
     "a leg is at another place now",
     "The data of a leg is at another place now: its file was moved, or its disk copied.  That is\n"
     "checked, and only what the leg has missed is resynced." },
   { "spare add", "SPEC", command_change_spare, spare_options,
-    "keep a region ready to replace a leg that fails",
+    "keep a place ready to replace a leg that fails",
     "Record a spare.  A leg that stays failed for spare-after= is replaced by one, which is overwritten.\n"
     "SPEC can be the address of a machine, which then takes the vote, too." },
   { "spare remove", "SPARE", command_change_spare, NULL,
@@ -560,7 +554,7 @@ static const struct command {
     "KEY= alone forgets it." },
   { "rename", "LEG NAME", command_rename, NULL,
     "give a leg a name",
-    "Give a leg a name, by which commands know it.  At the start ,name=NAME after a region\n"
+    "Give a leg a name, by which commands know it.  At the start ,name=NAME after a SPEC\n"
     "does the same." },
   { "grow", "[MIRROR]", command_grow, grow_options,
     "make the volume larger",
@@ -680,6 +674,7 @@ static const struct command {
   { "help", "[COMMAND] [WORD]", command_help, NULL,
     "what a command does, and its options",
     "Print a text about a command, like this one." },
+  { .name = NULL },
 };
 
 /* Returns the names of all commands, to be freed with g_free. */
@@ -689,7 +684,7 @@ list_names (void)
   GString *names = g_string_new (NULL);
   size_t i;
 
-  for (i = 0; i < G_N_ELEMENTS (commands); i++)
+  for (i = 0; commands[i].name != NULL; i++)
     g_string_append_printf (names, "%s%s", i > 0 ? ", " : "", commands[i].name);
   return g_string_free (names, FALSE);
 }
@@ -700,10 +695,34 @@ look_up (const char *name)
 {
   size_t i;
 
-  for (i = 0; i < G_N_ELEMENTS (commands); i++)
+  for (i = 0; commands[i].name != NULL; i++)
     if (value_is (name, commands[i].name))
       return &commands[i];
   return NULL;
+}
+
+static bool
+is_help (const char *word)
+{
+  return strcmp (word, "--help") == 0 || strcmp (word, "-h") == 0;
+}
+
+/* WORDS begin with a group, but with none of its commands. */
+static void __attribute__ ((__noreturn__))
+end_with_group (char **words)
+{
+  g_autoptr (GString) members = g_string_new (NULL);
+  g_autofree char *prefix = g_ascii_strdown (words[0], -1);
+  const bool wants_help = words[1] != NULL && is_help (words[1]);
+
+  if (wants_help || (terminal_is_there () && !is_check))
+    help_print_group (commands, prefix);
+  if (wants_help)
+    exit (EXIT_SUCCESS);
+  for (const struct command *c = commands; c->name != NULL; c++)
+    if (g_str_has_prefix (c->name, prefix) && c->name[strlen (prefix)] == ' ')
+      g_string_append_printf (members, "%s%s", members->len > 0 ? ", " : "", c->name + strlen (prefix) + 1);
+  die ("%s: say one of %s", prefix, members->str);
 }
 
 /* The command that WORDS begin with, which end with NULL.  Some have two words, of which "on" and
@@ -721,6 +740,10 @@ find_command (char **words)
   if (of_one != NULL && of_two != NULL && words[1] != NULL && strcmp (two, of_two->name) != 0 &&
       g_file_test (words[1], G_FILE_TEST_EXISTS))
     return of_one;
+  if (of_one == NULL && of_two == NULL && help_is_group (commands, words[0]))
+    end_with_group (words);
+  if (of_one == NULL && of_two == NULL && isatty (STDERR_FILENO))
+    die ("unknown command '%s'; 'dmioctl help' lists all", words[0]);
   if (of_one == NULL && of_two == NULL)
     die ("unknown command '%s'; there are %s", words[0], names);
   return of_two != NULL ? of_two : of_one;
@@ -730,32 +753,6 @@ find_command (char **words)
  * The command line
  */
 
-/* Returns the text that follows the options in --help, to be freed with g_free. */
-static char *
-describe_commands (void)
-{
-  static const struct {
-    const char *first, *title;
-  } groups[] = {
-    { "create", "Mirrors" }, { "machine add", "Machines" },
-    { "examine", "Disks" }, { "status", "Watching" }, { "fail", "Legs and settings" },
-    { "rate", "Recovery" }, { "log", "Copies of the log" }, { "integrity on", "Checksums and scrubs" },
-    { "snapshot create", "Snapshots and backups" }, { "help", "Help" },
-  };
-  GString *text = g_string_new ("Commands:\n");
-  size_t i, group = 0;
-
-  for (i = 0; i < G_N_ELEMENTS (commands); i++) {
-    g_autofree char *usage = g_strjoin (" ", commands[i].name, commands[i].arguments, NULL);
-
-    if (group < G_N_ELEMENTS (groups) && strcmp (groups[group].first, commands[i].name) == 0)
-      g_string_append_printf (text, "%s\n", groups[group++].title);
-    g_string_append_printf (text, "  %-22s  %s\n", usage, commands[i].summary);
-  }
-  g_string_append (text, "\n'dmioctl help COMMAND' says more about each.  See dmioctl(1).");
-  return g_string_free (text, FALSE);
-}
-
 /* COMMAND, here and below, is NULL for what comes before the command. */
 static GOptionContext *
 new_context (const struct command *command)
@@ -763,7 +760,7 @@ new_context (const struct command *command)
   GOptionContext *context =
     g_option_context_new (command != NULL ? command->arguments :
                           "COMMAND - look after a mirror of nbdkit dmio");
-  g_autofree char *description = describe_commands ();
+  g_autofree char *description = help_list_commands (commands);
   g_autofree char *program = command == NULL ? g_strdup ("dmioctl") :
     g_strdup_printf ("dmioctl %s", command->name);
 
@@ -783,13 +780,27 @@ new_context (const struct command *command)
 }
 
 static void
-command_help (char **arguments)
+print_help (const struct command *command)
 {
-  const struct command *command = arguments[0] != NULL ? find_command (arguments) : NULL;
+  const GOptionEntry *own = command != NULL ? command->options : main_options;
+  const GOptionEntry *const lists[] = { own, common_options, NULL };
   g_autoptr (GOptionContext) context = new_context (command);
   g_autofree char *help = g_option_context_get_help (context, TRUE, NULL);
 
-  g_print ("%s", help);
+  if (terminal_is_there ())
+    help_print (commands, command, own != NULL ? lists : lists + 1);
+  else
+    g_print ("%s", help);
+}
+
+static void
+command_help (char **arguments)
+{
+  if (arguments[0] != NULL && arguments[1] == NULL && look_up (arguments[0]) == NULL &&
+      help_is_group (commands, arguments[0]))
+    help_print_group (commands, arguments[0]);
+  else
+    print_help (arguments[0] != NULL ? find_command (arguments) : NULL);
 }
 
 static void
@@ -797,15 +808,21 @@ parse_options (const struct command *command, int *argc, char ***argv)
 {
   g_autoptr (GOptionContext) context = new_context (command);
   g_autoptr (GError) error = NULL;
+  gboolean wants_help = FALSE;
+  const GOptionEntry help_options[] = {
+    { "help", 'h', 0, G_OPTION_ARG_NONE, &wants_help, NULL, NULL }, G_OPTION_ENTRY_NULL
+  };
 
+  if (terminal_is_there ()) {   /* GLib's help does not fit it */
+    g_option_context_set_help_enabled (context, FALSE);
+    g_option_context_add_main_entries (context, help_options, NULL);
+  }
   if (!g_option_context_parse (context, argc, argv, &error))
     die ("%s; see '%s --help'", error->message, g_get_prgname ());
-}
-
-static bool
-is_help (const char *word)
-{
-  return strcmp (word, "--help") == 0 || strcmp (word, "-h") == 0;
+  if (wants_help) {
+    print_help (command);
+    exit (EXIT_SUCCESS);
+  }
 }
 
 /* Parse what follows a command: ARGV[0] is its last word.  Returns its arguments.  A single word that is needed
@@ -880,9 +897,7 @@ run_command (int argc, char **argv)
   const struct command *command;
 
   if (argc < 1 && terminal_is_there ()) {
-    g_autofree char *groups = describe_commands ();
-
-    printf ("Usage: dmioctl [-m MIRROR] COMMAND\n\n%s\n", groups);
+    help_print_overview (commands);
     options.exit_status = EXIT_FAILURE;
     return;
   }

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tool/die.h"
 #include "tool/progress.h"
 #include "tool/terminal.h"
 #include "tool/dmioctl-text.h"
@@ -54,27 +53,13 @@ progress_show (struct progress *p, uint64_t done, uint64_t all, uint64_t rate)
   fprintf (p->stream, "\r%.*s\033[K", columns - 1, line);
   fflush (p->stream);
   p->drawn_at = now;
-  has_bar = isatty (STDERR_FILENO);
-}
-
-static void
-end (struct progress *p, const char *text)
-{
-  if (p->drawn_at != 0)
-    fputs (text, p->stream);
-  fflush (p->stream);
-  p->drawn_at = 0;
-  has_bar = false;
+  terminal_set_bar (p->stream);
 }
 
 void
 progress_clear (struct progress *p)
 {
-  end (p, "\r\033[K");
-}
-
-void
-progress_keep (struct progress *p)
-{
-  end (p, "\n");
+  if (p->drawn_at != 0)
+    terminal_clear_bar ();
+  p->drawn_at = 0;
 }

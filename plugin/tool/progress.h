@@ -24,9 +24,8 @@ struct progress {
 /* DONE and ALL are bytes.  RATE is in bytes per second; 0: as it has been since the first call. */
 extern void progress_show (struct progress *p, uint64_t done, uint64_t all, uint64_t rate);
 
-/* Take the bar away, or else leave its last state on a line.  It can be shown again afterwards. */
+/* Take the bar away.  It can be shown again afterwards. */
 extern void progress_clear (struct progress *p);
-extern void progress_keep (struct progress *p);
 
 /* Returns "12 MiB/s, about 3 minutes left", to be freed with g_free; empty if RATE is 0. */
 extern char *progress_describe (uint64_t left, uint64_t rate);

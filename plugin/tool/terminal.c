@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "tool/options.h"
 #include "tool/terminal.h"
 
 #define LEAST_COLUMNS 40
@@ -17,6 +18,9 @@
 #define PARAGRAPH_COLUMNS 100
 #define LEAST_FLEXIBLE 12
 #define GAP 2
+#define ROW_INDENT 11
+
+static FILE *bar; /* atomic */
 
 bool
 terminal_is_there (void)
@@ -58,7 +62,7 @@ width_of (const char *text)
   return width;
 }
 
-/* A word that is too long, such as a path, is not broken. */
+/* A word that is too long, such as a path, is not broken, but begins further left. */
 void
 terminal_wrap (unsigned int indent, enum colour colour, const char *text)
 {
@@ -70,15 +74,132 @@ terminal_wrap (unsigned int indent, enum colour colour, const char *text)
   for (char **word = words; *word != NULL; word++) {
     if (**word == '\0')
       continue;
-    if (at > indent && at + 1 + width_of (*word) > end) {
-      g_string_append_printf (lines, "\n%*s", (int)indent, "");
-      at = indent;
+
+    const unsigned int width = width_of (*word), gap = lines->len > 0;
+
+    if (at + gap + width > end) {
+      at = MIN (indent, end - MIN (width, end));
+      g_string_append_printf (lines, "\n%*s%s", (int)at, "", *word);
     }
-    g_string_append_printf (lines, "%s%s", at > indent ? " " : "", *word);
-    at += (at > indent) + width_of (*word);
+    else {
+      g_string_append_printf (lines, "%*s%s", (int)gap, "", *word);
+      at += gap;
+    }
+    at += width;
   }
   terminal_put (colour, lines->str);
   putchar ('\n');
+}
+
+/*----------------------------------------------------------------------
+ * Lines
+ */
+
+void
+terminal_set_bar (FILE *stream)
+{
+  __atomic_store_n (&bar, stream, __ATOMIC_RELAXED);
+}
+
+void
+terminal_clear_bar (void)
+{
+  FILE *stream = __atomic_exchange_n (&bar, NULL, __ATOMIC_RELAXED);
+
+  if (stream == NULL)
+    return;
+  fputs ("\r\033[K", stream);
+  fflush (stream);
+}
+
+/* Names in quotes and paths in parentheses stay as they are. */
+char *
+terminal_words (const char *text)
+{
+  g_autoptr (GRegex) region = g_regex_new (
+    "(?:(?<!\\S)'[^']*'|\\(/[^)]*\\))(*SKIP)(*FAIL)|(?<![^\\s(])region(?=s?(?:[\\s,;:)]|$))",
+    G_REGEX_RAW, 0, NULL);
+
+  return g_regex_replace_literal (region, text, -1, 0, "leg", 0, NULL);
+}
+
+static char *G_GNUC_PRINTF (1, 0) format_line (const char *format, va_list args)
+{
+  g_autofree char *text = g_strdup_vprintf (format, args);
+
+  terminal_clear_bar ();
+  return terminal_is_there () ? terminal_words (text) : g_steal_pointer (&text);
+}
+
+void
+terminal_printf (const char *format, ...)
+{
+  va_list args;
+
+  va_start (args, format);
+
+  g_autofree char *text = format_line (format, args);
+
+  va_end (args);
+  fputs (text, stdout);
+}
+
+/* Unlike terminal_wrap, this keeps the spaces between columns. */
+static void
+print_broken (const char *line)
+{
+  const unsigned int end = terminal_columns (STDOUT_FILENO);
+  unsigned int at = 0;
+
+  while (*line != '\0') {
+    const size_t gap = strspn (line, " ");
+    g_autofree char *word = g_strndup (line + gap, strcspn (line + gap, " "));
+    const unsigned int width = width_of (word);
+
+    if (at > 0 && at + gap + width > end) {
+      at = MIN (ROW_INDENT, end - MIN (width, end));
+      printf ("\n%*s%s", (int)at, "", word);
+    }
+    else {
+      printf ("%*s%s", (int)gap, "", word);
+      at += gap;
+    }
+    at += width;
+    line += gap + strlen (word);
+  }
+}
+
+void
+terminal_row (const char *format, ...)
+{
+  va_list args;
+
+  va_start (args, format);
+
+  g_autofree char *text = format_line (format, args);
+
+  va_end (args);
+  if (terminal_is_there ())
+    print_broken (text);
+  else
+    fputs (text, stdout);
+  putchar ('\n');
+}
+
+bool
+terminal_outcome (const char *format, ...)
+{
+  va_list args;
+
+  if (!terminal_is_there () || options.as_json)
+    return false;
+  va_start (args, format);
+
+  g_autofree char *text = format_line (format, args);
+
+  va_end (args);
+  puts (text);
+  return true;
 }
 
 /*----------------------------------------------------------------------
@@ -118,6 +239,15 @@ table_add (struct table *table, enum colour colour, const char *format, ...)
   g_array_append_val (table->cells, cell);
 }
 
+void
+table_add_titles (struct table *table, const char *titles)
+{
+  g_auto (GStrv) each = g_strsplit (titles, ",", 0);
+
+  for (char **title = each; *title != NULL; title++)
+    table_add (table, COLOUR_BOLD, "%s", *title);
+}
+
 /* Returns TEXT with at most WIDTH columns, to be freed with g_free. */
 static char *
 shorten (const char *text, unsigned int width)
@@ -136,12 +266,34 @@ shorten (const char *text, unsigned int width)
   return shown;
 }
 
+/* The first column, and those from FROM up to END. */
+static void
+print_columns (const struct table *table, const unsigned int *widths, unsigned int indent,
+               unsigned int from, unsigned int end)
+{
+  for (guint i = 0; i < table->cells->len; i++) {
+    const struct cell *cell = &g_array_index (table->cells, struct cell, i);
+    const unsigned int column = i % table->columns;
+
+    if (column != 0 && (column < from || column >= end))
+      continue;
+
+    g_autofree char *text = shorten (cell->text, widths[column]);
+    const int spare = (int)(widths[column] - width_of (text));
+    const bool is_left = table->alignment[column] == 'l', is_last = column + 1 == end;
+
+    printf ("%*s", (column == 0 ? (int)indent : GAP) + (is_left ? 0 : spare), "");
+    terminal_put (cell->colour, text);
+    printf ("%*s%s", is_left && !is_last ? spare : 0, "", is_last ? "\n" : "");
+  }
+}
+
 void
 table_print (struct table *table, unsigned int indent)
 {
   const unsigned int room = terminal_columns (STDOUT_FILENO);
   unsigned int *widths = g_new0 (unsigned int, table->columns);
-  unsigned int all = indent + GAP * (table->columns - 1), *flexible = &widths[table->flexible];
+  unsigned int all = indent + GAP * (table->columns - 1);
 
   for (guint i = 0; i < table->cells->len; i++) {
     unsigned int *width = &widths[i % table->columns];
@@ -150,20 +302,20 @@ table_print (struct table *table, unsigned int indent)
   }
   for (unsigned int i = 0; i < table->columns; i++)
     all += widths[i];
-  for (; all > room && *flexible > LEAST_FLEXIBLE; all--)
-    (*flexible)--;
-  for (guint i = 0; i < table->cells->len; i++) {
-    const struct cell *cell = &g_array_index (table->cells, struct cell, i);
-    const unsigned int column = i % table->columns;
-    g_autofree char *text = shorten (cell->text, widths[column]);
-    const int spare = (int)(widths[column] - width_of (text));
-    const bool is_left = table->alignment[column] == 'l', is_last = column + 1 == table->columns;
+  for (; all > room && table->flexible != TABLE_RIGID && widths[table->flexible] > LEAST_FLEXIBLE;
+       all--)
+    widths[table->flexible]--;
+  for (unsigned int from = 1, end; from < table->columns; from = end) {
+    unsigned int used = indent + widths[0] + GAP + widths[from];
 
-    printf ("%*s", (column == 0 ? (int)indent : GAP) + (is_left ? 0 : spare), "");
-    terminal_put (cell->colour, text);
-    printf ("%*s%s", is_left && !is_last ? spare : 0, "", is_last ? "\n" : "");
-    g_free (cell->text);
+    for (end = from + 1; end < table->columns && used + GAP + widths[end] <= room; end++)
+      used += GAP + widths[end];
+    if (from > 1)
+      putchar ('\n');
+    print_columns (table, widths, indent, from, end);
   }
+  for (guint i = 0; i < table->cells->len; i++)
+    g_free (g_array_index (table->cells, struct cell, i).text);
   g_free (widths);
   g_array_unref (table->cells);
   g_free (table);

@@ -77,7 +77,7 @@ dmioctl stop data
 ! typed '' status || die "a stopped mirror has a status"
 grep -x ' *dmioctl -m data start' screen
 ! typed '' || die "no command is a success"
-grep -x 'Snapshots and backups' screen
+grep '^  snapshot create ' screen
 [ "$(wc -L < screen)" -le 80 ]
 
 # A planned replace.

@@ -57,3 +57,17 @@ offers "dmioctl -s $control replace a.img " ''
 offers "dmioctl -s $control log remove $tmp/a" "$tmp/a.img.dmlog"
 offers "dmioctl -s $control log move x " ''
 stop_server
+
+# Mirrors, snapshots and machines.  bash splits a word at @ and at a colon.
+dmioctl create data --size 1M d.img e.img
+at_exit 'dmioctl stop data'
+dmioctl snapshot create before
+echo nbds://north.invalid > "$DMIO_ROOT/etc/dmio/machines"
+COMP_WORDBREAKS=' =:@'
+offers 'dmioctl stop d' data
+offers 'dmioctl snapshot delete ' before data@
+offers 'dmioctl snapshot rollback data @ b' @before
+offers 'dmioctl attach data @ ' @before
+offers 'dmioctl machine drain n' nbds://north.invalid
+offers 'dmioctl machine check x nbds : //n' //north.invalid
+offers 'dmioctl machine drain x --to ' nbds://north.invalid

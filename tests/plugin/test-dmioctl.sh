@@ -199,10 +199,10 @@ bounded script -qec "timeout --foreground 10 ${no_aslr[*]} $DMIOCTL -s $control 
 tr -d '\r' < watch.text | sed 's/\x1b\[[?0-9]*[A-Za-z]//g' > drawn.text
 cat drawn.text
 [ "$(grep -c '^volume 64 MiB, 1 of 2 legs in sync, degraded$' drawn.text)" -ge 2 ]
-grep -E '^region 1   b b.img  recovering +[0-9]+ %' drawn.text
+grep -E '^leg 1   b b.img  recovering +[0-9]+ %' drawn.text
 ! grep -E 'about|copying' drawn.text || die "copying, though paused"
-grep -E '^region 0 +[0-9.]+ [a-zA-Z]+/s .* 0$' drawn.text
-grep -E '^region 1   \[#* *\] +[0-9]+ %$' drawn.text
+grep -E '^leg +0 +[0-9.]+ [a-zA-Z]+/s .* 0$' drawn.text
+grep -E '^leg +1   \[#* *\] +[0-9]+ %$' drawn.text
 [ "$(awk '/^Script/ { next } length > n { n = length } END { print n }' drawn.text)" -le 80 ]
 
 dmioctl rate 3m | grep 'limited to 3 MiB/s'

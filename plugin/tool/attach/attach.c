@@ -32,6 +32,7 @@
 #include "tool/service/service.h"
 #include "tool/rpc-client.h"
 #include "tool/dmioctl-value.h"
+#include "tool/terminal.h"
 
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define SUPERVISOR_SECONDS 120
@@ -463,7 +464,8 @@ command_attach (char **arguments)
     fprintf (stderr, "dmioctl: without systemd, attach it again after a reboot\n");
   else
     fprintf (stderr, "dmioctl: only root gets a block device; this is the volume as a file\n");
-  printf ("%s\n", link);
+  if (!terminal_outcome ("%s is attached as %s", mirror->name, link))
+    printf ("%s\n", link);
 }
 
 /*----------------------------------------------------------------------
@@ -635,12 +637,16 @@ command_detach (char **arguments)
     supervisor_notify_server (mirror);
     return;
   }
+
+  const bool was_attached = attach_has_processes (mirror);
+
   if (!options.force)
     refuse_if_in_use (mirror);
-  else if (attach_has_processes (mirror) && !options.yes)
+  else if (was_attached && !options.yes)
     confirm ("all that uses the device gets errors, and what it has not flushed may be lost",
              "End it?");
   stop_supervisor (mirror, options.force);
   supervisor_notify_server (mirror);
   disable_at_boot (mirror);
+  terminal_outcome ("%s %s", mirror->name, was_attached ? "is detached" : "was not attached");
 }

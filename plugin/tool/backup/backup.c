@@ -23,6 +23,7 @@
 #include "tool/backup/target-name.h"
 #include "tool/backup/tell.h"
 #include "tool/confirm.h"
+#include "tool/create/new-file.h"
 #include "tool/disks/file-systems.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
@@ -539,5 +540,6 @@ command_backup (char **arguments)
   g_autofree char *text = target_name_expand (arguments[0], choose_timeout (arguments[0]));
 
   check_no_verb (text);
+  new_file_confirm_word (text);
   back_up (text, keep);
 }

@@ -129,7 +129,7 @@ adopt (const char *text, struct mirror *mirror)
   note ("%s is no backup any more, but the only leg of a new mirror; 'dmioctl -m %s add SPEC' adds "
         "another",
         text, mirror->name);
-  register_finish (mirror);
+  register_finish (mirror, "imported");
   backup_close (&a.meta);
   g_clear_pointer (&a.log, location_free);
   location_free (a.image);

@@ -21,6 +21,7 @@
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
 #include "tool/task.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 #define ENTRY(a, i) (&g_array_index (archive_entries (a), struct history_entry, i))
@@ -76,7 +77,7 @@ show_point (GVariantBuilder *list, const struct archive *a, const struct history
                                 message_string (archive_is_image (a, entry) ? NULL : entry->file),
                                 key, value);
   if (!options.as_json)
-    printf ("%5" PRIu64 "  %s  %s\n", entry->number, date, text);
+    terminal_row ("%5" PRIu64 "  %s  %s", entry->number, date, text);
 }
 
 void
@@ -152,6 +153,7 @@ command_backup_verify (char **arguments)
   g_autoptr (GArray) good = g_array_new (FALSE, TRUE, sizeof (uint64_t));
   g_auto (GVariantBuilder) list = MESSAGE_LIST;
   const enum backup_state state = archive_header (a)->state;
+  unsigned int whole = 0;
 
   must (archive_pin_all (a));
   if (state == BACKUP_CHANGED)
@@ -164,7 +166,9 @@ command_backup_verify (char **arguments)
     show_point (&list, a, ENTRY (a, i), "flaw", message_string (flaw), flaw ?: "whole");
     if (flaw != NULL)
       options.exit_status = BACKUP_EXIT_DAMAGE;
+    whole += flaw == NULL;
   }
+  terminal_outcome ("%u of %u points are whole", whole, archive_entries (a)->len);
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
 }

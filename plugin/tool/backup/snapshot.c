@@ -29,6 +29,7 @@
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/rpc-client.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 #define POLL_USEC 20000
@@ -297,14 +298,17 @@ command_snapshot_list (char **unused)
     value_print (json);
     return;
   }
+  if (list->len == 0 &&
+      terminal_outcome ("there is no snapshot; 'dmioctl snapshot create' takes one"))
+    return;
   printf ("%-16s  %-10s  COPIES  %9s  NAME\n", "TIME", "STATE", "ROOM");
   for (guint i = 0; i < list->len; i++) {
     GVariant *each = list->pdata[i];
     g_autofree char *time = text_time (each, "instant"),
                     *room = text_size (value_get_number (each, "room"));
 
-    printf ("%-16s  %-10s  %6" PRIu64 "  %9s  %s\n", time, value_get_string (each, "state"),
-            value_get_number (each, "copies"), room, value_get_string (each, "name"));
+    terminal_row ("%-16s  %-10s  %6" PRIu64 "  %9s  %s", time, value_get_string (each, "state"),
+                  value_get_number (each, "copies"), room, value_get_string (each, "name"));
   }
 }
 

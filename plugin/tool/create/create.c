@@ -76,6 +76,7 @@ static void
 add_location (struct creation *c, const char *text, bool is_log)
 {
   new_file_refuse_setting (c->name, text);
+  new_file_confirm_word (text);
   probe_or_die (text, 0);
 
   struct location *l = location_new (&tool_task, text, is_log);
@@ -321,6 +322,6 @@ command_create (char **arguments)
   else if (!creation_is_in_sync (&c))
     note ("the legs are made equal in the background; 'dmioctl -m %s wait' waits for that",
           mirror->name);
-  register_finish (mirror);
+  register_finish (mirror, "created");
   g_ptr_array_unref (c.locations);
 }

@@ -11,12 +11,15 @@
 
 #include "base/path.h"
 #include "base/value.h"
+#include "cluster/known-machines.h"
 #include "config/params.h"
 #include "devices/write-gate.h"
+#include "tool/confirm.h"
 #include "tool/create/new-file.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
+#include "tool/machines/known.h"
 #include "tool/names.h"
 #include "tool/options.h"
 
@@ -67,6 +70,53 @@ new_file_refuse_setting (const char *mirror, const char *text)
            text, mirror != NULL ? " -m " : "", mirror ?: "", text, text);
 }
 
+/* True if WORD is the host of a machine on this host's list, with or without its port. */
+static bool
+names_machine (const char *word)
+{
+  g_autofree char *error = NULL, *typed = g_strconcat ("nbd://", word, NULL);
+  g_autoptr (GPtrArray) machines = known_try_to_read (&error);
+  g_autoptr (GUri) meant = g_uri_parse (typed, G_URI_FLAGS_NONE, NULL);
+
+  for (guint i = 0; meant != NULL && machines != NULL && i < machines->len; i++) {
+    const struct known_machine *m = machines->pdata[i];
+    g_autoptr (GUri) known = g_uri_parse (m->address, G_URI_FLAGS_PARSE_RELAXED, NULL);
+
+    if (known != NULL &&
+        g_ascii_strcasecmp (g_uri_get_host (known) ?: "", g_uri_get_host (meant) ?: "/") == 0)
+      return true;
+  }
+  return false;
+}
+
+static bool
+names_mirror (const char *word)
+{
+  g_autofree char *name = g_strndup (word, strcspn (word, "@"));
+  g_autoptr (Mirror) mirror = mirror_check_name (name) == NULL ? mirror_new (name) : NULL;
+
+  return mirror != NULL && mirror_is_known (mirror);
+}
+
+void
+new_file_confirm_word (const char *text)
+{
+  g_autofree char *word = g_strndup (text, strcspn (text, ",")), *warning = NULL;
+
+  if (*word == '\0' || strchr (word, '/') != NULL || g_file_test (word, G_FILE_TEST_EXISTS))
+    return;
+  if (names_machine (word))
+    warning = g_strdup_printf ("'%s' is taken for the new file ./%s; the machine of that name has "
+                               "an address that 'dmioctl machine list' shows, such as nbds://%s",
+                               word, word, word);
+  else if (names_mirror (word))
+    warning =
+      g_strdup_printf ("'%s' is taken for the new file ./%s, and not for the %s of that name", word,
+                       word, strchr (word, '@') != NULL ? "snapshot" : "mirror");
+  if (warning != NULL && (options.yes || !confirm (warning, "Make that file?")))
+    note ("%s", warning);
+}
+
 void
 new_file_make (GIOStream *stream, const char *text)
 {
@@ -76,6 +126,7 @@ new_file_make (GIOStream *stream, const char *text)
   if (!new_file_is_wanted ())
     return;
   new_file_refuse_setting (mirror_option, text);
+  new_file_confirm_word (text);
 
   const uint64_t size = choose_size (stream);
   AUTO_SPEC *spec = spec_parse_region (text, &error);

@@ -22,4 +22,9 @@ extern void new_file_refuse_setting (const char *mirror, const char *text);
  */
 extern void new_file_make (GIOStream *stream, const char *text);
 
+/* TEXT is about to become a new file.  If it is a bare word that names a machine, a mirror or a
+ * snapshot, a person is asked, and a script is warned (U2).
+ */
+extern void new_file_confirm_word (const char *text);
+
 #endif /* DMIO_TOOL_CREATE_NEW_FILE_H */

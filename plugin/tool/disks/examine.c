@@ -25,6 +25,7 @@
 #include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/service/register.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 struct examination {
@@ -253,16 +254,17 @@ print_leg (GVariant *leg)
   const int64_t offset = (int64_t)value_get_number (leg, "data_offset");
 
   if (!g_variant_lookup (leg, "number", "x", NULL))
-    printf ("leg:     none that the log knows\n");
+    terminal_row ("leg:     none that the log knows");
   else
-    printf ("leg:     %" PRId64 ", %s\n", (int64_t)value_get_number (leg, "number"),
-            value_get_string (leg, "state"));
+    terminal_row ("leg:     %" PRId64 ", %s", (int64_t)value_get_number (leg, "number"),
+                  value_get_string (leg, "state"));
   if (value_get_bool (leg, "is_copy"))
-    printf ("         but this is a copy of it, or was restored: the state is the original's\n");
+    terminal_row (
+      "         but this is a copy of it, or was restored: the state is the original's");
   else if (value_get_bool (leg, "changed"))
-    printf ("         but its size or time has changed since a server had it\n");
-  printf ("data:    begins at byte %" PRId64 " (sector %" PRId64 ")\n", offset,
-          offset / DM_IO_SECTOR_SIZE);
+    terminal_row ("         but its size or time has changed since a server had it");
+  terminal_row ("data:    begins at byte %" PRId64 " (sector %" PRId64 ")", offset,
+                offset / DM_IO_SECTOR_SIZE);
 }
 
 static void
@@ -275,15 +277,15 @@ print_members (GVariant *all)
     GVariant *leg = legs->pdata[i];
     g_autofree char *spec = line_of (leg, "spec");
 
-    printf ("region %-2" PRId64 "  %s  %s\n", (int64_t)value_get_number (leg, "number"), spec,
-            value_get_string (leg, "state"));
+    terminal_row ("region %-2" PRId64 "  %s  %s", (int64_t)value_get_number (leg, "number"), spec,
+                  value_get_string (leg, "state"));
   }
   for (unsigned int i = 0; i < copies->len; i++) {
     GVariant *copy = copies->pdata[i];
     g_autofree char *place = line_of (copy, "place");
 
-    printf ("copy %-4" PRId64 "  %s\n", (int64_t)value_get_number (copy, "number"),
-            place != NULL ? place : TEXT_NO_PLACE);
+    terminal_row ("copy %-4" PRId64 "  %s", (int64_t)value_get_number (copy, "number"),
+                  place != NULL ? place : TEXT_NO_PLACE);
   }
 }
 
@@ -299,23 +301,24 @@ print_text (const struct examination *e, GVariant *all)
   g_autoptr (GVariant) leg = value_get_object (all, "leg");
   const int64_t unread = (int64_t)value_get_number (all, "unread_copies");
 
-  printf ("mirror:  %s, %s, %s\n", name != NULL ? name : "(no name)",
-          e->member.membership->log.uuid, size);
+  terminal_row ("mirror:  %s, %s, %s", name != NULL ? name : "(no name)",
+                e->member.membership->log.uuid, size);
   if (known != NULL)
-    printf ("         known here as '%s'\n", known);
+    terminal_row ("         known here as '%s'", known);
   if (record_has (e->newest->log.record, RECORD_CREATE, RECORD_CREATE_BEGUN))
-    printf ("         INCOMPLETE: 'dmioctl create' was interrupted; run that command again\n");
+    terminal_row ("         INCOMPLETE: 'dmioctl create' was interrupted; run that command again");
   if (rollback != NULL)
-    printf (
-      "         HALF ROLLED BACK to snapshot '%s': start the mirror before you use its data\n",
+    terminal_row (
+      "         HALF ROLLED BACK to snapshot '%s': start the mirror before you use its data",
       rollback);
   if (leg != NULL)
     print_leg (leg);
-  printf ("%-8s %s, written %s\n", e->member.leg != NULL ? "label:" : "log:", log, written);
+  terminal_row ("%-8s %s, written %s", e->member.leg != NULL ? "label:" : "log:", log, written);
   if (newer != NULL)
-    printf ("newer:   %s, written %s; the states are from there\n", newer, newer_written);
+    terminal_row ("newer:   %s, written %s; the states are from there", newer, newer_written);
   if (unread > 0)
-    printf ("unread:  %" PRId64 " of the other copies of the log, which may know better\n", unread);
+    terminal_row ("unread:  %" PRId64 " of the other copies of the log, which may know better",
+                  unread);
   print_members (all);
 }
 

@@ -22,6 +22,7 @@
 #include "tool/options.h"
 #include "tool/service/register.h"
 #include "tool/task.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 #define EXIT_NO 2
@@ -203,7 +204,7 @@ print_text (char **arguments, const GPtrArray *reasons, char **others)
   for (unsigned int i = 0; i < reasons->len; i++) {
     g_autofree char *line = line_of (reasons->pdata[i]);
 
-    printf ("  %s\n", line);
+    terminal_printf ("  %s\n", line);
   }
 }
 

@@ -16,6 +16,7 @@
 #include "tool/machines/outcome.h"
 #include "tool/machines/this-host.h"
 #include "tool/options.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 void
@@ -33,9 +34,11 @@ command_machine_drain (char **arguments)
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
   else if (options.exit_status == 0 && is_silent)
-    printf ("machine %s is drained of the volumes that were found; if it has others, 'dmioctl "
-            "machine add' their machines, and run this again\n",
-            address);
+    terminal_printf (
+      "machine %s is drained of the volumes that were found; if it has others, 'dmioctl "
+      "machine add' their machines, and run this again\n",
+      address);
   else if (options.exit_status == 0)
-    printf ("machine %s is drained; 'dmioctl machine prune' deletes its leftovers\n", address);
+    terminal_printf ("machine %s is drained; 'dmioctl machine prune' deletes its leftovers\n",
+                     address);
 }

@@ -5,7 +5,8 @@
 
 #include <config.h>
 
-#include "control/message.h"
+#include <string.h>
+
 #include "host/call.h"
 #include "host/commands/resync.h"
 #include "tool/confirm.h"
@@ -15,6 +16,7 @@
 #include "tool/machines/grow.h"
 #include "tool/machines/known.h"
 #include "tool/machines/this-host.h"
+#include "tool/options.h"
 #include "tool/probe.h"
 #include "tool/rpc-client.h"
 #include "tool/task.h"
@@ -53,9 +55,8 @@ check_machines (const struct inventory_volume *v, uint64_t size)
 }
 
 static void
-check_legs (GIOStream *stream, uint64_t size)
+check_legs (GVariant *status, uint64_t size)
 {
-  g_autoptr (GVariant) status = call (stream, "status", no_params ());
   g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
   const guint n = MIN (legs->len, DM_IO_MAX_REGIONS);
   const char *specs[DM_IO_MAX_REGIONS] = { NULL };
@@ -69,17 +70,35 @@ check_legs (GIOStream *stream, uint64_t size)
   confirm_size (specs, n, size);
 }
 
+/* For a volume that has NOW bytes. */
+static uint64_t
+wanted_size (uint64_t now)
+{
+  const uint64_t size = MIN (create_parse_size (), INT64_MAX);
+  const bool adds = options.size[strspn (options.size, " \t")] == '+';
+
+  return adds ? MIN (now + size, INT64_MAX) : size;
+}
+
 static GVariant *
-grow_elsewhere (const struct mirror *mirror, uint64_t size, GVariant *params)
+params_of (uint64_t size)
+{
+  return g_variant_new_parsed ("{'size': <%x>}", (gint64)size);
+}
+
+static GVariant *
+grow_elsewhere (const struct mirror *mirror)
 {
   g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
   const struct inventory_volume *v = known_volume_or_die (all, mirror);
+  const uint64_t size = wanted_size (v->log->volume * DM_IO_SECTOR_SIZE);
   g_autofree char *why = NULL;
 
   check_machines (v, size);
 
   g_autoptr (Callee) callee = callee_open (this_host (), v, &why);
-  GVariant *status = callee != NULL ? callee_call (callee, "enlarge", params, &why) : NULL;
+  GVariant *status =
+    callee != NULL ? callee_call (callee, "enlarge", params_of (size), &why) : NULL;
   report (status, why);
   if (callee_is_own (callee)) { /* no other server would finish the new part */
     if (!resync_await (callee, is_filled, NULL, &why))
@@ -94,19 +113,21 @@ grow_elsewhere (const struct mirror *mirror, uint64_t size, GVariant *params)
 GVariant *
 grow_to_size (void)
 {
-  const uint64_t size = MIN (create_parse_size (), INT64_MAX);
-  g_autoptr (Mirror) mirror = known_mirror_elsewhere ();
-  GVariantBuilder params = MESSAGE_OBJECT;
+  create_parse_size (); /* a wrong size is refused before anybody is asked */
 
-  message_put (&params, "size", g_variant_new_int64 ((int64_t)size));
+  g_autoptr (Mirror) mirror = known_mirror_elsewhere ();
+
   if (mirror != NULL)
-    return grow_elsewhere (mirror, size, g_variant_builder_end (&params));
+    return grow_elsewhere (mirror);
 
   g_autoptr (GIOStream) stream = connect_to_server (0);
-  check_legs (stream, size);
+  g_autoptr (GVariant) before = call (stream, "status", no_params ());
+  const uint64_t size = wanted_size (value_get_number (before, "size"));
+
+  check_legs (before, size);
 
   g_autofree char *why = NULL;
-  GVariant *status = try_to_call (stream, "enlarge", g_variant_builder_end (&params), &why);
+  GVariant *status = try_to_call (stream, "enlarge", params_of (size), &why);
 
   report (status, why);
   return status;

@@ -17,6 +17,7 @@
 #include "tool/machines/this-host.h"
 #include "tool/names.h"
 #include "tool/options.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 void
@@ -33,6 +34,6 @@ command_heal (char **arguments)
   if (options.as_json)
     value_print (g_variant_builder_end (&list));
   else if (result.volumes == 0 && options.exit_status == 0 && !options.scheduled)
-    printf ("%s %s\n", result.has_seen_all ? "all volumes" : "the volumes that were found",
-            result.others_have_lost ? "have all their copies" : "are whole");
+    terminal_printf ("%s %s\n", result.has_seen_all ? "all volumes" : "the volumes that were found",
+                     result.others_have_lost ? "have all their copies" : "are whole");
 }

@@ -31,6 +31,7 @@
 #include "tool/options.h"
 #include "tool/rpc-client.h"
 #include "tool/service/service.h"
+#include "tool/terminal.h"
 
 static bool
 is_backup (const struct survey_replica *r)
@@ -340,17 +341,17 @@ print_rows (const GPtrArray *replicas)
 
   for (unsigned int i = 0; i < replicas->len; i++)
     width = MAX (width, strlen (((const struct survey_replica *)replicas->pdata[i])->name));
-  printf ("%-*s  HOLDS        SIZE  SERVED ON\n", (int)width, "NAME");
+  terminal_row ("%-*s  HOLDS        SIZE  SERVED ON", (int)width, "NAME");
   for (unsigned int i = 0; i < replicas->len; i++) {
     const struct survey_replica *r = replicas->pdata[i];
     g_autofree char *size = r->leg.size != 0 ? text_size (r->leg.size) : g_strdup ("-");
 
-    printf ("%-*s  %-7s  %8s  %s\n", (int)width, r->name,
-            r->hangs         ? "hangs" :
-            r->leg.size == 0 ? "witness" :
-            is_backup (r)    ? "backup" :
-                               "leg",
-            size, host_of (r) ?: "-");
+    terminal_row ("%-*s  %-7s  %8s  %s", (int)width, r->name,
+                  r->hangs         ? "hangs" :
+                  r->leg.size == 0 ? "witness" :
+                  is_backup (r)    ? "backup" :
+                                     "leg",
+                  size, host_of (r) ?: "-");
   }
 }
 

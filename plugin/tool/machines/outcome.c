@@ -12,6 +12,7 @@
 #include "tool/die.h"
 #include "tool/machines/outcome.h"
 #include "tool/options.h"
+#include "tool/terminal.h"
 
 static const char *const phrases[] = {
   [OUTCOME_MOVED] = "has moved",
@@ -38,7 +39,8 @@ outcome_print (void *list, const struct resync_outcome *outcome)
     options.exit_status = EXIT_FAILURE;
   }
   else if (!options.as_json) {
-    printf ("volume %s %s%s%s\n", v->name, done, to != NULL ? " to " : "", to != NULL ? to : "");
+    terminal_printf ("volume %s %s%s%s\n", v->name, done, to != NULL ? " to " : "",
+                     to != NULL ? to : "");
     fflush (stdout);
   }
 }

@@ -25,6 +25,7 @@
 #include "tool/machines/this-host.h"
 #include "tool/options.h"
 #include "tool/task.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 /* Returns the index of the entry for M, or -1. */
@@ -175,8 +176,41 @@ note_shared_zones (const struct inventory *all)
   }
 }
 
+/* The address is never shortened, since other commands take it. */
 static void
-print_table (const struct inventory *all, const GPtrArray *machines)
+print_for_people (const struct inventory *all, const GPtrArray *machines)
+{
+  struct table *table = table_new ("llrrrrrl", TABLE_RIGID);
+
+  table_add_titles (table, "ADDRESS,VERSION,USED,PROMISED,FREE,REPLICAS,LEFTOVERS,ZONE");
+  for (unsigned int i = 0; i < machines->len; i++) {
+    const struct inventory_machine *m = machines->pdata[i];
+    const struct room room =
+      m->survey != NULL ? room_of (all, m) : (struct room){ .has_sizes = false };
+    const uint64_t sizes[] = { room.used, room.promised, room.free };
+    const uint64_t counts[] = { room.replicas, room.leftovers };
+
+    table_add (table, COLOUR_NONE, "%s", m->address);
+    table_add (table, m->survey != NULL ? COLOUR_NONE : COLOUR_BAD, "%s",
+               m->survey != NULL ? m->survey->version ?: "-" : "no answer");
+    for (size_t k = 0; k < G_N_ELEMENTS (sizes); k++) {
+      g_autofree char *size = room.has_sizes ? text_size (sizes[k]) : NULL;
+
+      table_add (table, COLOUR_NONE, "%s", size ?: "-");
+    }
+    for (size_t k = 0; k < G_N_ELEMENTS (counts); k++)
+      if (m->survey != NULL)
+        table_add (table, COLOUR_NONE, "%" PRIu64, counts[k]);
+      else
+        table_add (table, COLOUR_NONE, "-");
+    table_add (table, COLOUR_NONE, "%s",
+               (m->survey != NULL ? survey_zone (m->survey) : NULL) ?: "-");
+  }
+  table_print (table, 0);
+}
+
+static void
+print_rows (const struct inventory *all, const GPtrArray *machines)
 {
   size_t width = strlen ("ADDRESS");
 
@@ -186,6 +220,12 @@ print_table (const struct inventory *all, const GPtrArray *machines)
           (int)width, "ADDRESS");
   for (unsigned int i = 0; i < machines->len; i++)
     print_row (all, machines->pdata[i], (int)width);
+}
+
+static void
+print_table (const struct inventory *all, const GPtrArray *machines)
+{
+  (terminal_is_there () ? print_for_people : print_rows) (all, machines);
   fflush (stdout);
   for (unsigned int i = 0; i < machines->len; i++)
     note_absence (all, machines->pdata[i]);

@@ -17,6 +17,7 @@
 #include "tool/dmioctl-value.h"
 #include "tool/options.h"
 #include "tool/task.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 static const char *
@@ -43,11 +44,9 @@ report_leg (GVariantBuilder *legs, const struct dm_mirror_leg_status *leg)
   g_variant_builder_add_value (legs, g_variant_builder_end (&object));
   if (options.as_json)
     return;
-  printf ("%-6s  region %u  %s  %s", action_of (leg), leg->number, name,
-          dm_mirror_state_name (leg->state));
-  if (leg->out_of_sync > 0)
-    printf (", lacks at most %s", size);
-  printf ("%s%s\n", reason != NULL ? ": " : "", reason != NULL ? reason : "");
+  terminal_row ("%-6s  region %u  %s  %s%s%s%s%s", action_of (leg), leg->number, name,
+                dm_mirror_state_name (leg->state), leg->out_of_sync > 0 ? ", lacks at most " : "",
+                leg->out_of_sync > 0 ? size : "", reason != NULL ? ": " : "", reason ?: "");
 }
 
 static void
@@ -79,7 +78,7 @@ plan_print (const char *name, GPtrArray *parameters)
 
     g_variant_builder_add (&remarks, "s", line);
     if (!options.as_json)
-      printf ("%s\n", line);
+      terminal_printf ("%s\n", line);
   }
   message_put (&all, "name", message_name (name));
   message_put (&all, "refusal", message_name (own.error));
@@ -91,7 +90,7 @@ plan_print (const char *name, GPtrArray *parameters)
   if (options.as_json)
     value_print (g_variant_builder_end (&all));
   else if (refusal != NULL)
-    printf ("mirror %s would not start: %s\n", name, refusal);
+    terminal_printf ("mirror %s would not start: %s\n", name, refusal);
   else
     printf ("mirror %s would start; nothing was changed\n", name);
   own_volume_clear (&own);

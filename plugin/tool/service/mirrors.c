@@ -33,6 +33,7 @@
 #include "tool/service/service.h"
 #include "tool/service/start-all.h"
 #include "tool/status/clients.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 /* How long a restart waits for a server that may hang. */
@@ -118,6 +119,8 @@ start (const struct mirror *mirror)
 {
   if (!serve (mirror, wanted_takeover ()))
     note ("mirror '%s' is running already", mirror->name);
+  else
+    terminal_outcome ("mirror %s is started", mirror->name);
   register_print_uri (mirror);
 }
 
@@ -427,7 +430,7 @@ import_member (const char *text, const char *given_name)
   register_start (mirror, &r);
   if (named.leg != NULL)
     name_all_legs (mirror, &r);
-  register_finish (mirror);
+  register_finish (mirror, "imported");
 }
 
 void

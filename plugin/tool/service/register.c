@@ -24,6 +24,7 @@
 #include "tool/service/daemon.h"
 #include "tool/service/register.h"
 #include "tool/service/service.h"
+#include "tool/terminal.h"
 
 struct registration
 registration_new (void)
@@ -222,7 +223,7 @@ register_print_uri (const struct mirror *mirror)
 }
 
 void
-register_finish (const struct mirror *mirror)
+register_finish (const struct mirror *mirror, const char *done)
 {
   g_autoptr (GVariant) status = rpc_client_status (mirror, RPC_CLIENT_TIMEOUT);
 
@@ -231,6 +232,7 @@ register_finish (const struct mirror *mirror)
     boot_mounts_record (mirror, status);
   service_enable (mirror);
   die_forget_undo ();
+  terminal_outcome ("mirror %s is %s and running", mirror->name, done);
   register_print_uri (mirror);
 }
 

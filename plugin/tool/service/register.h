@@ -49,8 +49,10 @@ extern void register_start (const struct mirror *mirror, const struct registrati
 /* Replace the configuration, atomically and durably. */
 extern void register_write (const struct mirror *mirror, const struct registration *what);
 
-/* Enable the mirror for the next boot, and print its URI.  Then die undoes nothing any more. */
-extern void register_finish (const struct mirror *mirror);
+/* Enable the mirror for the next boot, and print its URI; a person also reads that it is DONE, such
+ * as "created".  Then die undoes nothing any more.
+ */
+extern void register_finish (const struct mirror *mirror, const char *done);
 
 /* Print the URI, as --json says. */
 extern void register_print_uri (const struct mirror *mirror);

@@ -21,6 +21,7 @@
 #include "tool/options.h"
 #include "tool/service/service.h"
 #include "tool/service/start-all.h"
+#include "tool/terminal.h"
 
 /* A start mostly waits, for 5 s if a machine is dead. */
 #define AT_ONCE 32
@@ -144,9 +145,10 @@ print_text (const struct child *children, unsigned int n)
   }
   for (const struct child *c = children; c < children + n; c++) {
     g_autofree char *uri = mirror_uri (c->mirror);
+    const bool has_uri = is_served (c) && !terminal_is_there ();
 
-    printf ("%-*s  %s%s%s\n", width, c->mirror->name, outcome_of (c), is_served (c) ? "  " : "",
-            is_served (c) ? uri : "");
+    printf ("%-*s  %s%s%s\n", width, c->mirror->name, outcome_of (c), has_uri ? "  " : "",
+            has_uri ? uri : "");
   }
 }
 

@@ -11,6 +11,7 @@
 #include "tool/status/status-private.h"
 #include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
+#include "tool/terminal.h"
 
 /* At most so many damaged ranges are printed. */
 #define MOST_PRINTED 20
@@ -133,7 +134,7 @@ status_print_health (GVariant *status)
   for (guint i = 0; i < problems->len; i++) {
     g_autofree char *text = value_get_line (problems->pdata[i], "text");
 
-    printf ("  %s\n", text);
+    terminal_row ("  %s", text);
   }
   print_damage (status);
 }

@@ -22,6 +22,7 @@
 #include "tool/status/guests.h"
 #include "tool/status/overview.h"
 #include "tool/status/status-private.h"
+#include "tool/terminal.h"
 #include "tool/tool-private.h"
 
 /* The default timeout, so that the mirrors of this host are listed within a second. */
@@ -59,68 +60,110 @@ guest_of (const struct overview_row *row)
   return guest_hosts_describe (&hosts);
 }
 
-static void
-print_machine_columns (const struct overview_row *row)
-{
-  const bool is_known = row->volume != NULL;
-  g_autofree char *guest = guest_of (row);
+/* What both tables say of a row.  The strings are owned. */
+enum { STATE, HEALTH, SIZE, LEGS, SERVED, COPIES, TAKEOVER, COLUMNS };
 
-  printf ("  %-9s  %-7s  %-*s", row->is_on_machines ? overview_served_name (row->served) : "-",
-          !is_known                            ? "-" :
-          !row->is_whole                       ? "lacking" :
-          resync_has_lost_blocks (row->volume) ? "damaged" :
-                                                 "whole",
-          guest != NULL ? (int)strlen ("TAKEOVER") : 0,
-          !is_known          ? "-" :
-          row->can_take_over ? "yes" :
-                               "no");
-  if (guest != NULL)
-    printf ("  %s", guest);
+static char **
+cells_of (const struct overview_row *row)
+{
+  GVariant *const status = row->answer != NULL ? row->answer->result : NULL;
+  const struct inventory_volume *v = row->volume;
+  char **cells = g_new0 (char *, COLUMNS + 1);
+
+  cells[STATE] = g_strdup (state_of (row->answer));
+  if (status != NULL) {
+    cells[HEALTH] = g_strdup (health_level_name (status_health_level (status)));
+    cells[SIZE] = text_size (value_get_number (status, "size"));
+    cells[LEGS] =
+      g_strdup_printf ("%" PRIu64 "/%u", value_get_number (status, "in_sync"), count_legs (status));
+  }
+  else if (v != NULL) {
+    cells[SIZE] = text_size (v->log->volume * DM_IO_SECTOR_SIZE);
+    cells[LEGS] = g_strdup_printf ("%u/%u", inventory_count (v, v->legs, NULL), v->legs->len);
+  }
+  if (row->is_on_machines)
+    cells[SERVED] = g_strdup (overview_served_name (row->served));
+  if (v != NULL) {
+    cells[COPIES] = g_strdup (!row->is_whole             ? "lacking" :
+                              resync_has_lost_blocks (v) ? "damaged" :
+                                                           "whole");
+    cells[TAKEOVER] = g_strdup (row->can_take_over ? "yes" : "no");
+  }
+  for (unsigned int i = 0; i < COLUMNS; i++)
+    cells[i] = cells[i] ?: g_strdup ("-");
+  return cells;
+}
+
+static bool
+has_guests (const struct overview *o)
+{
+  for (unsigned int i = 0; o->all != NULL && i < o->rows->len; i++) {
+    g_autofree char *guest = guest_of (OVERVIEW_ROW (o, i));
+
+    if (guest != NULL)
+      return true;
+  }
+  return false;
 }
 
 /* Without machines, URI_WIDTH is 0. */
 static void
 print_row (const struct overview_row *row, int width, int uri_width)
 {
-  GVariant *const status = row->answer != NULL ? row->answer->result : NULL;
-  g_autofree char *uri = uri_of (row), *size = NULL, *legs = NULL;
+  g_autofree char *uri = uri_of (row), *guest = uri_width > 0 ? guest_of (row) : NULL;
+  g_auto (GStrv) cells = cells_of (row);
 
-  if (status != NULL) {
-    size = text_size (value_get_number (status, "size"));
-    legs =
-      g_strdup_printf ("%" PRIu64 "/%u", value_get_number (status, "in_sync"), count_legs (status));
-  }
-  else if (row->volume != NULL) {
-    size = text_size (row->volume->log->volume * DM_IO_SECTOR_SIZE);
-    legs = g_strdup_printf ("%u/%u", inventory_count (row->volume, row->volume->legs, NULL),
-                            row->volume->legs->len);
-  }
-  printf ("%-*s  %-7s  %-8s  %8s  %7s  %-*s", width, row->name, state_of (row->answer),
-          status != NULL ? health_level_name (status_health_level (status)) : "-",
-          size != NULL ? size : "-", legs != NULL ? legs : "-", uri_width, uri);
+  printf ("%-*s  %-7s  %-8s  %8s  %7s  %-*s", width, row->name, cells[STATE], cells[HEALTH],
+          cells[SIZE], cells[LEGS], uri_width, uri);
   if (uri_width > 0)
-    print_machine_columns (row);
-  printf ("\n");
+    printf ("  %-9s  %-7s  %-*s", cells[SERVED], cells[COPIES],
+            guest != NULL ? (int)strlen ("TAKEOVER") : 0, cells[TAKEOVER]);
+  printf ("%s%s\n", guest != NULL ? "  " : "", guest ?: "");
 }
 
 static void
 print_table (const struct overview *o)
 {
   size_t width = strlen ("NAME"), uri_width = o->all != NULL ? strlen ("URI") : 0;
-  bool has_guests = false;
 
   for (unsigned int i = 0; i < o->rows->len; i++) {
-    g_autofree char *uri = uri_of (OVERVIEW_ROW (o, i)), *guest = guest_of (OVERVIEW_ROW (o, i));
+    g_autofree char *uri = uri_of (OVERVIEW_ROW (o, i));
 
-    has_guests |= o->all != NULL && guest != NULL;
     width = MAX (width, strlen (OVERVIEW_ROW (o, i)->name));
     uri_width = o->all != NULL ? MAX (uri_width, strlen (uri)) : 0;
   }
   printf ("%-*s  STATE    HEALTH        SIZE  IN SYNC  %-*s%s%s\n", (int)width, "NAME",
           (int)uri_width, "URI", o->all != NULL ? "  SERVED     COPIES   TAKEOVER" : "",
-          has_guests ? "  GUEST" : "");
+          has_guests (o) ? "  GUEST" : "");
   for (unsigned int i = 0; i < o->rows->len; i++)
     print_row (OVERVIEW_ROW (o, i), (int)width, (int)uri_width);
+}
+
+/* There is no room for the URI, which 'dmioctl uri' prints. */
+static void
+print_for_people (const struct overview *o)
+{
+  const bool shows_guests = has_guests (o);
+  struct table *table = table_new (shows_guests   ? "lllrrllll" :
+                                   o->all != NULL ? "lllrrlll" :
+                                                    "lllrr",
+                                   TABLE_RIGID);
+
+  table_add_titles (table, "NAME,STATE,HEALTH,SIZE,IN SYNC");
+  if (o->all != NULL)
+    table_add_titles (table,
+                      shows_guests ? "SERVED,COPIES,TAKEOVER,GUEST" : "SERVED,COPIES,TAKEOVER");
+  for (unsigned int i = 0; i < o->rows->len; i++) {
+    g_autofree char *guest = guest_of (OVERVIEW_ROW (o, i));
+    g_auto (GStrv) cells = cells_of (OVERVIEW_ROW (o, i));
+
+    table_add (table, COLOUR_NONE, "%s", OVERVIEW_ROW (o, i)->name);
+    for (unsigned int column = 0; column < (o->all != NULL ? COLUMNS : SERVED); column++)
+      table_add (table, COLOUR_NONE, "%s", cells[column]);
+    if (shows_guests)
+      table_add (table, COLOUR_NONE, "%s", guest ?: "-");
+  }
+  table_print (table, 0);
 }
 
 static void
@@ -217,7 +260,7 @@ list_mirrors (void)
   if (options.as_json)
     print_array (o);
   else if (o->rows->len > 0)
-    print_table (o);
+    (terminal_is_there () ? print_for_people : print_table) (o);
   else
     note ("there is no mirror in %s; 'dmioctl create' makes one", directory);
   note_silent_machines (o);

@@ -130,10 +130,13 @@ short_names_tidy (const char *text)
 {
   g_autoptr (GRegex) sectors = g_regex_new (",(sector|count)=[0-9]+", 0, 0, NULL);
   g_autoptr (GRegex) region = g_regex_new ("\\bregion(?=s? [0-9])", 0, 0, NULL);
-  g_autoptr (GRegex) bytes = g_regex_new ("\\b([0-9]{4,}) bytes", 0, 0, NULL);
+  g_autoptr (GRegex) bytes =
+    g_regex_new ("\\b([0-9]{4,})(?: bytes|(?= to [0-9]+ bytes))", 0, 0, NULL);
   g_autofree char *line = escape_line (text);
   g_autofree char *plain = g_regex_replace_literal (sectors, line, -1, 0, "", 0, NULL);
-  g_autofree char *with_legs = g_regex_replace_literal (region, plain, -1, 0, "leg", 0, NULL);
+  g_autofree char *with_legs = terminal_is_there () ?
+                                 terminal_words (plain) :
+                                 g_regex_replace_literal (region, plain, -1, 0, "leg", 0, NULL);
 
   return g_regex_replace_eval (bytes, with_legs, -1, 0, 0, put_size, NULL, NULL);
 }

@@ -103,7 +103,7 @@ watch (struct waiting *w)
         seconds_left (w) == 0)
       break;
   }
-  progress_keep (&w->bar);
+  progress_clear (&w->bar);
 }
 
 static void
@@ -141,4 +141,8 @@ command_wait (char **unused)
 
   if (status == NULL)
     die ("%s", error);
+
+  g_autofree char *volume = text_volume (status);
+
+  terminal_outcome ("%s", volume);
 }
