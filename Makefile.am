@@ -24,6 +24,7 @@ EXTRA_DIST = NEWS README.md HACKING.md LICENSE .clang-format .clang-tidy .flake8
 man_MANS = docs/dmio-control.7 docs/dmio.7
 CLEANFILES = $(man_MANS)
 
+$(man_MANS): $(top_srcdir)/configure.ac
 SUFFIXES = .pod .7
 .pod.7:
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(POD2MAN) --utf8 --section=7 --center="dmio" \

@@ -694,6 +694,7 @@ man_MANS = dm-log/dmio-log.5 dm-sum/dmio-sum.5 dm_io.3 libdmio.3
 CLEANFILES = $(man_MANS)
 EXTRA_DIST = libdmio.map dm-log/dmio-log.pod dm-sum/dmio-sum.pod dm_io.pod libdmio.pod
 
+$(man_MANS): $(top_srcdir)/configure.ac
 SUFFIXES = .pod .3 .5
 .pod.3:
 	$(AM_V_GEN)$(POD2MAN) --utf8 --section=3 --center="dmio" \

@@ -380,17 +380,36 @@ csi/csi.pb-c.c: csi/csi.proto
 csi/registration.pb-c.c: csi/registration.proto
 	$(protoc) $(srcdir)/csi/registration.proto
 
-man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1
+man_MANS = dmio-backup.5 dmioctl.1 nbdkit-dmio-leg-plugin.1 nbdkit-dmio-plugin.1 \
+	man/dmioctl-attach.1 \
+	man/dmioctl-backup.1 \
+	man/dmioctl-leg.1 \
+	man/dmioctl-machine.1 \
+	man/dmioctl-mirror.1 \
+	man/dmioctl-scrub.1 \
+	man/dmioctl-snapshot.1 \
+	man/dmioctl-status.1
 CLEANFILES = $(man_MANS) csi/*.pb-c.[ch]
 EXTRA_DIST = csi/csi.proto csi/registration.proto \
-	plugin.map dmio-backup.pod dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod
+	plugin.map dmio-backup.pod dmioctl.pod nbdkit-dmio-leg-plugin.pod nbdkit-dmio-plugin.pod \
+	man/dmioctl-attach.pod \
+	man/dmioctl-backup.pod \
+	man/dmioctl-leg.pod \
+	man/dmioctl-machine.pod \
+	man/dmioctl-mirror.pod \
+	man/dmioctl-scrub.pod \
+	man/dmioctl-snapshot.pod \
+	man/dmioctl-status.pod
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = completions/dmioctl
 
-pod_to_man = $(POD2MAN) --utf8 --section=$(subst .,,$(suffix $@)) --center="dmio" \
-	  --release="dmio $(PACKAGE_VERSION)" --name=$(*F) \
-	  --errors=die $< > $@.tmp && mv $@.tmp $@
+# The brackets keep configure from replacing the placeholder in this file.
+pod_to_man = $(MKDIR_P) $(@D) && \
+	sed 's/[@]PACKAGE_VERSION[@]/$(PACKAGE_VERSION)/g' $< | \
+	$(POD2MAN) --utf8 --section=$(subst .,,$(suffix $@)) --center="dmio" \
+	  --release="dmio $(PACKAGE_VERSION)" --name=$(*F) --errors=die > $@.tmp && mv $@.tmp $@
+$(man_MANS): $(top_srcdir)/configure.ac
 SUFFIXES = .pod .1 .5
 .pod.1:
 	$(AM_V_GEN)$(pod_to_man)

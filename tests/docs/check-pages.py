@@ -11,7 +11,7 @@ import pathlib
 import re
 import sys
 
-PAGES = ["*.md", "docs/*.md", "docs/*.pod", "lib/**/*.pod", "plugin/*.pod", "tests/*.md"]
+PAGES = ["*.md", "docs/*.md", "docs/*.pod", "lib/**/*.pod", "plugin/**/*.pod", "tests/*.md"]
 EXAMPLES = ["examples/*.sh", "examples/**/*.yml", "examples/failover/dmio", "examples/systemd/*"]
 
 FENCED = re.compile(r"^```.*?^```", re.M | re.S)

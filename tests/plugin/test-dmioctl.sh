@@ -55,8 +55,9 @@ fails 'help' -s "$control" --nonsense status
 fails "nknown option --full; see 'dmioctl fail --help'" -s "$control" fail --full 1
 bounded "${no_aslr[@]}" "$DMIOCTL" --version | grep -Ex 'dmioctl [0-9.]+'
 
-# The help, of all and of each command, which is the same in both ways to ask for it.  The man
-# page has each, with its options.
+# The help, of all and of each command, which is the same in both ways to ask for it.  dmioctl(1)
+# lists each command, and one of the man pages describes it, with its options.
+pages=("$srcdir"/../plugin/{dmioctl,man/dmioctl-*}.pod)
 bounded "${no_aslr[@]}" "$DMIOCTL" --help > help.text
 bounded "${no_aslr[@]}" "$DMIOCTL" help > other.text
 same help.text other.text
@@ -68,10 +69,11 @@ for command in "${commands[@]}"; do
   bounded "${no_aslr[@]}" "$DMIOCTL" "${words[@]}" --help > other.text
   same "help-$command.text" other.text
   grep -E "^  dmioctl $command( |$)" "help-$command.text"
-  grep -F "=item B<$command>" "$srcdir/../plugin/dmioctl.pod"
+  grep -E "^( $command  |=item B<$command>)" "${pages[0]}"
+  grep -F "=item B<$command>" "${pages[@]}"
   sed -n 's/^  \(-., \)\?\(--[a-z-]*\).*/\2/p' "help-$command.text" |
     while read -r option; do
-      grep -E "^=item B<$option=?>" "$srcdir/../plugin/dmioctl.pod"
+      grep -E "^=item B<$option=?>" "${pages[@]}"
     done
 done
 grep -e '--timeout=SECONDS' help-wait.text

@@ -65,6 +65,10 @@ for page in man1/dmioctl.1 man1/nbdkit-dmio-plugin.1 man1/nbdkit-dmio-leg-plugin
             man3/libdmio.3 man5/dmio-backup.5 man5/dmio-log.5 man5/dmio-sum.5 man7/dmio.7 man7/dmio-control.7; do
   [ -s "$(find root -path "*/$page")" ]
 done
+for page in "$srcdir"/../plugin/man/*.pod; do
+  [ -s "$(find root -path "*/man1/$(basename "$page" .pod).1")" ]
+done
+! grep -r PACKAGE_VERSION "$(find root -name man1)" || die "a man page lacks its version"
 
 la=$(find root -name '*.la')
 [ -z "$la" ] || die "installed: $la"

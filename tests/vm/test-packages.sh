@@ -76,7 +76,7 @@ inside sh -e -x -c '
   cmp data a.img
   cmp data b.img'
 for page in dmio dmio-control nbdkit-dmio-plugin nbdkit-dmio-leg-plugin dmioctl dmio-log dmio-sum \
-            libdmio dm_io; do
+            libdmio dm_io dmioctl-{attach,backup,leg,machine,mirror,scrub,snapshot,status}; do
   inside man "$page" > page.text
   grep -q DESCRIPTION page.text
 done
