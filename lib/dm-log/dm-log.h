@@ -236,6 +236,10 @@ extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 extern struct record *dm_log_record (struct dm_log *log);
 /* TEXT has 1 to DM_LOG_MAX_ID bytes.  As dm_log_rename; -ENOSPC: see DM_LOG_RECORD_LEGS. */
 extern int dm_log_set_record (struct dm_log *log, const char *text);
+/* Before dm_log_start, which may write a superblock before its first commit: that one has the new
+ * term, and gets the record as it is now.
+ */
+extern void dm_log_bind_record (struct dm_log *log);
 
 /* The number of slots.  Some may be VACANT. */
 extern unsigned int dm_log_num_legs (struct dm_log *log);

@@ -689,6 +689,31 @@ spoil_torn (struct dm_log *log, unsigned long copies)
                         DM_IO_FUA, LOG_SUPER_AT, 1);
 }
 
+/* Write the record of dm_log_bind_record, for the next superblock.  Returns the COPIES that fail. */
+static unsigned long
+put_first_record (struct dm_log *log, unsigned long copies)
+{
+  const struct log_leg *record = &log->first_record;
+  unsigned long failed = 0, same;
+
+  pthread_mutex_lock (&log->lock);
+  const bool has_room = record->info.revision != 0 &&
+    (copies & ~log_room_for (log, record->info.described, 0)) == 0;
+  pthread_mutex_unlock (&log->lock);
+  if (!has_room)
+    return 0;
+  for (; copies != 0; copies &= ~same) {
+    same = log_same_layout (log, copies);
+    log_encode_leg (log->writer.buffer, log->uuid, LOG_RECORD, record->info.revision, &record->names,
+                    log->writer.checksum);
+    failed |= log_copies_io (log, &log->writer, same, DM_IO_WRITE, DM_IO_FUA,
+                             log_leg_at (&log->copies[__builtin_ctzl (same)].layout, record->info.described), 1);
+  }
+  log->super.legs[LOG_RECORD] = record->info;
+  log->legs[LOG_RECORD].recorded = record->names;
+  return failed;
+}
+
 /* The flush comes first since what was read may have been only in a cache.  Copies that are behind
  * need nothing but the superblock: the commit that they have missed wrote its blocks before it.
  */
@@ -705,6 +730,7 @@ log_catch_up (struct dm_log *log)
   log->behind = 0;
   if (!log->super.orderly && failed == 0)
     return 0;
+  failed |= put_first_record (log, copies & ~failed);
   if (write_super (log, &copies, failed, false)) {
     log->current = copies;
     return 0;

@@ -215,6 +215,7 @@ struct dm_log {
   uint32_t reserved;            /* atomic: super.reserved, once that is committed */
   uint64_t loss;                /* for the next superblock */
   uint64_t usual_nsec;          /* atomic: how long the last request to several voters has taken on most */
+  struct log_leg first_record;  /* see dm_log_bind_record; its revision is 0 if there is none */
   uint64_t kept_descriptions;   /* the blocks that the last durable superblock names, or one that was tried since */
   /* Over all legs that are not absent, as the copies have it: the earliest end of a lease, and the
    * latest time of a stamp.

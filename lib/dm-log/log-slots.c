@@ -464,3 +464,14 @@ dm_log_set_record (struct dm_log *log, const char *text)
   pthread_mutex_unlock (&log->lock);
   return crowded ? -ENOSPC : dm_log_rename (log, LOG_RECORD, &(struct dm_log_leg) { .id = (char *) text });
 }
+
+void
+dm_log_bind_record (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  if (log->legs[LOG_RECORD].is_renamed) {
+    log->first_record = log->legs[LOG_RECORD];
+    log->kept_descriptions |= UINT64_C (1) << log->first_record.info.described;
+  }
+  pthread_mutex_unlock (&log->lock);
+}

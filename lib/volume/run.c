@@ -89,7 +89,7 @@ read_words (const struct record *record, const struct term *last)
   return g_steal_pointer (&words);
 }
 
-/* The first commit has the new term, so it needs the new host, too: the start may die right after
+/* The first superblock has the new term, so it needs the new host, too: the start may die right after
  * it.  run_begin tries again if this fails, and reports that.
  */
 struct run *
@@ -111,6 +111,7 @@ run_new (struct volume *v, const struct term *last)
   record_set (changed, RECORD_RUN, kept);
   if (!registry_end (v->registry, changed, &why))
     owner_debug (&v->owner, "the run: %s", why);
+  dm_log_bind_record (v->log);
   return run;
 }
 
