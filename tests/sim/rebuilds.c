@@ -215,7 +215,7 @@ expect (char *address)
 
   if (host == NULL)
     return;
-  act_strikes ("judged: the members after a rebuild");
+  act_judges ();
   dmioctl_start (host, run_check, address);
   if (dmioctl_await (host, &said) != 0)
     sim_fail ("promise: %s (Q19)", said);

@@ -80,6 +80,9 @@ extern bool *act_mark (void);
     *act_mark () = true;                                                                           \
   } while (0)
 
+/* The same for an act that only written histories have, so that no search misses it. */
+#define act_judges() (*act_mark () = true)
+
 /* What a word names is not there, and the act makes do with something else. */
 extern void act_is_unfit (void);
 

@@ -127,7 +127,7 @@ cancel_rollback (void)
 static void
 expect_right_copies (void)
 {
-  act_strikes ("snapshots: all copies are expected to be right");
+  act_judges ();
   snapshot_oracle_scrubbed ();
 }
 
