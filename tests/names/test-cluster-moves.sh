@@ -88,15 +88,18 @@ swap n w
 boot n
 are_whole n s f
 
-# If no leg in sync has its address, the remedy is named.
+# If no leg in sync has its address, the remedy is named.  A server that sees the machines go one by
+# one can follow them by itself.
 dmioctl stop vol
 dmioctl start vol
+signal_server STOP vol
 kill_named n s f
 swap n s
 swap s f
 for m in n s f; do
   boot $m
 done
+signal_server CONT vol
 wait_for complains 'stop and start'
 dmioctl stop vol
 dmioctl start vol
