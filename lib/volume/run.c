@@ -89,8 +89,8 @@ read_words (const struct record *record, const struct term *last)
   return g_steal_pointer (&words);
 }
 
-/* The first superblock has the new term, so it needs the new host, too: the start may die right after
- * it.  run_begin tries again if this fails, and reports that.
+/* The first superblock has the new term, so it needs the new host, too: the start may die right
+ * after it.  run_begin tries again if this fails, and reports that.
  */
 struct run *
 run_new (struct volume *v, const struct term *last)

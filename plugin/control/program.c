@@ -64,13 +64,15 @@ pid_t
 program_start (const struct program *p, char **error)
 {
   struct child child = { p, getpid () };
+  const int activated = STDERR_FILENO + 1;
   g_autoptr (GError) why = NULL;
   GPid pid;
 
-  if (g_spawn_async_with_fds (p->directory, (char **)p->argv, p->environment,
-                              flags_of (p, p->is_orphan ? 0 : G_SPAWN_DO_NOT_REAP_CHILD),
-                              prepare_child, &child, &pid, descriptor (p->input),
-                              descriptor (p->output), descriptor (p->errors), &why))
+  if (g_spawn_async_with_pipes_and_fds (
+        p->directory, p->argv, (const char *const *)p->environment,
+        flags_of (p, p->is_orphan ? 0 : G_SPAWN_DO_NOT_REAP_CHILD), prepare_child, &child,
+        descriptor (p->input), descriptor (p->output), descriptor (p->errors), &p->listener,
+        &activated, p->listener > 0, &pid, NULL, NULL, NULL, &why))
     return pid;
   if (error != NULL)
     *error = g_strdup (why->message);

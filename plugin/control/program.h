@@ -23,6 +23,7 @@ struct program {
   const char *directory; /* NULL: ours */
   int input;             /* 0: /dev/null */
   int output, errors;    /* 0: ours; or PROGRAM_DISCARD */
+  int listener;          /* 0: none; else its descriptor 3, as for socket activation */
 
   bool leads_group, leads_session;
   bool dies_with_us;     /* it is killed when the calling thread ends */

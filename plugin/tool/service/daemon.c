@@ -380,13 +380,11 @@ spawn (const struct mirror *mirror, enum takeover takeover, int messages)
 {
   g_auto (GStrv) argv = make_arguments (mirror, takeover), envp = g_get_environ ();
   const int listener = takeover != TAKEOVER_NO ? listen_early (mirror) : -1;
-  const int activated = STDERR_FILENO + 1;
-  g_autoptr (GError) error = NULL;
+  g_autofree char *error = NULL;
   struct orphan o = {
     .server =
       mmap (NULL, sizeof (pid_t), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0),
   };
-  GPid pid;
 
   if (o.server == MAP_FAILED)
     die ("mmap: %m");
@@ -395,11 +393,19 @@ spawn (const struct mirror *mirror, enum takeover takeover, int messages)
     envp = g_environ_setenv (envp, "LISTEN_PID", "2147483647", TRUE);
     o.listen_pid = envp[g_strv_length (envp) - 1];
   }
-  if (!g_spawn_async_with_pipes_and_fds ("/", (const char *const *)argv, (const char *const *)envp,
-                                         G_SPAWN_DO_NOT_REAP_CHILD, become_orphan, &o, -1, messages,
-                                         messages, &listener, &activated, listener != -1, &pid,
-                                         NULL, NULL, NULL, &error))
-    die ("%s", error->message);
+
+  const struct program program = { (const char *const *)argv,
+                                   envp,
+                                   "/",
+                                   .output = messages,
+                                   .errors = messages,
+                                   .listener = MAX (listener, 0),
+                                   .prepare = become_orphan,
+                                   .context = &o };
+  pid_t pid = program_start (&program, &error);
+
+  if (pid == 0)
+    die ("%s", error);
   program_await (pid, PROGRAM_FOREVER, NULL);
   if (listener != -1)
     close (listener);
