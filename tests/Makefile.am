@@ -508,7 +508,7 @@ unit_test_recent_writes_SOURCES = unit/test-recent-writes.c ../plugin/leg/writes
 unit_test_written_sums_SOURCES = unit/test-written-sums.c ../plugin/leg/writes/written-sums.c
 unit_test_reply_SOURCES = unit/test-reply.c ../plugin/request/reply.c
 unit_test_socket_client_SOURCES = unit/test-socket-client.c ../plugin/tool/attach/socket-client.c \
-	../plugin/tool/die.c
+	../plugin/tool/die.c ../plugin/tool/options.c ../plugin/tool/terminal.c
 unit_test_socket_client_LDADD = ../lib/libdmio-util.la $(GLIB_LIBS)
 
 unit_test_log_version_1_SOURCES = unit/test-log-version-1.c
@@ -526,7 +526,7 @@ unit_test_placement_LDADD = $(spec_libs)
 unit_test_path_SOURCES = unit/test-path.c
 unit_test_path_LDADD = $(spec_libs)
 unit_test_value_SOURCES = unit/test-value.c fuzz/fuzz-spec.c \
-	../plugin/tool/terminal.c ../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
+	../plugin/tool/options.c ../plugin/tool/terminal.c ../plugin/tool/dmioctl-text.c ../plugin/tool/dmioctl-value.c
 unit_test_value_CPPFLAGS = $(AM_CPPFLAGS) $(JSON_GLIB_CFLAGS)
 unit_test_value_LDADD = $(spec_libs) $(JSON_GLIB_LIBS)
 unit_test_plan_LDADD = $(spec_libs)
@@ -559,6 +559,7 @@ fuzz_test_fuzz_log_SOURCES = \
 	fuzz/test-fuzz-log.c \
 	fuzz/fuzz-log.c \
 	../plugin/tool/dmioctl-log.c \
+	../plugin/tool/options.c \
 	../plugin/tool/terminal.c \
 	../plugin/tool/dmioctl-text.c \
 	../plugin/tool/dmioctl-value.c \
