@@ -60,8 +60,8 @@ measure (struct volume *v, const char *id, uint64_t *used, struct room *room)
   return room->has_sizes;
 }
 
-struct room_need
-reservations_need (struct volume *v)
+static struct room_need
+ask_need (struct volume *v, unsigned int timeout)
 {
   const struct dm_mirror_slots slots = dm_mirror_get_slots (v->mirror);
   const uint64_t size = dm_mirror_sectors (v->mirror) * DM_IO_SECTOR_SIZE;
@@ -70,17 +70,23 @@ reservations_need (struct volume *v)
 
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     if (slots.in_sync & slots.answering & 1UL << i &&
-        (room_ask_usage (dm_mirror_leg_id (v->mirror, i), TIMEOUT, &need) ||
+        (room_ask_usage (dm_mirror_leg_id (v->mirror, i), timeout, &need) ||
          measure (v, dm_mirror_leg_id (v->mirror, i), &need.leg, &room)))
       break;
   need.leg = legs_are_thick (v->log) ? size : MIN (need.leg, size);
   return need;
 }
 
-static struct room_need
-need_with_log (struct volume *v)
+struct room_need
+reservations_need (struct volume *v)
 {
-  struct room_need need = reservations_need (v);
+  return ask_need (v, TIMEOUT);
+}
+
+static struct room_need
+need_with_log (struct volume *v, unsigned int timeout)
+{
+  struct room_need need = ask_need (v, timeout);
 
   need.leg += room_for_log (dm_mirror_sectors (v->mirror) * DM_IO_SECTOR_SIZE, need.leg);
   return need;
@@ -121,7 +127,7 @@ reservations_add (struct reservations *r, struct volume *v, unsigned int slot,
   if (!is_file && r == NULL)
     return;
 
-  const struct room_need need = need_with_log (v);
+  const struct room_need need = need_with_log (v, COMMAND_TIMEOUT);
   const struct survey_export no_log = { .used = 0 };
   if (!is_file)
     hold (r, slot, id);
@@ -162,7 +168,7 @@ reservations_review (struct reservations *r)
     const bool is_wanted = is_being_filled (status, i, due != 0);
     if (is_wanted && now >= due) {
       const char *id = dm_mirror_leg_id (r->v->mirror, i);
-      const struct room_need need = need_with_log (r->v);
+      const struct room_need need = need_with_log (r->v, TIMEOUT);
 
       hold (r, i, id);
       ask (id, need, TIMEOUT);
