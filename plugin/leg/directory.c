@@ -254,6 +254,29 @@ directory_peek (struct held *h, const char *name)
   return is_in_place (slot) ? slot->export : NULL;
 }
 
+static void
+end_use (struct held *h, struct slot *slot)
+{
+  if (--slot->users == 0 && !is_in_place (slot))
+    close_export (h, slot);
+}
+
+struct export *
+directory_report (struct held *h, const char *name, struct term_report *report)
+{
+  struct slot *slot = slot_of (h, name);
+  struct export *export;
+
+  while ((export = directory_peek (h, name)) != NULL && !export_try_to_report (export, report)) {
+    slot->users++;
+    pthread_mutex_unlock (&h->lock);
+    export_report (export, report);
+    pthread_mutex_lock (&h->lock);
+    end_use (h, slot);
+  }
+  return export;
+}
+
 /* An export whose file was deleted is closed when its clients have gone. */
 struct export *
 directory_find (struct held *h, const char *name)
@@ -332,10 +355,8 @@ void
 directory_put (struct directory *d, const char *name)
 {
   g_autoptr (Held) h = directory_hold (d, name);
-  struct slot *slot = slot_of (h, name);
 
-  if (--slot->users == 0 && !is_in_place (slot))
-    close_export (h, slot);
+  end_use (h, slot_of (h, name));
 }
 
 struct held *

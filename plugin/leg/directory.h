@@ -59,6 +59,11 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC (Held, directory_release)
 /* The export if it is open; or, for the second, can be opened.  Else NULL. */
 extern struct export *directory_peek (struct held *h, const char *name);
 extern struct export *directory_find (struct held *h, const char *name);
+/* As directory_peek, and sets *REPORT of that export.  While this waits for an export that hangs, H
+ * is let go, so that clients can still connect to the other (E11).
+ */
+extern struct export *directory_report (struct held *h, const char *name,
+                                        struct term_report *report);
 
 /* The token of an export that this process has made; else 0. */
 extern uint32_t directory_token (struct held *h, const char *name);

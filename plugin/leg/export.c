@@ -352,16 +352,32 @@ export_note_loss (struct export *e)
   forget_writes (e);
 }
 
-void
-export_report (struct export *e, struct term_report *report)
+static void
+report_and_unlock (struct export *e, struct term_report *report)
 {
-  pthread_mutex_lock (&e->lock);
   fence_report (e->fence, report);
   report->replica = e->file.label;
   report->mark = stays_unlabelled (e) ? 0 : e->file.mark;
   report->cache = export_cache (e);
   report->flushed = journal_flushed (e->journal);
   pthread_mutex_unlock (&e->lock);
+}
+
+void
+export_report (struct export *e, struct term_report *report)
+{
+  pthread_mutex_lock (&e->lock);
+  report_and_unlock (e, report);
+}
+
+/* Whoever waits for a new term has the lock, so the fence does not wait either. */
+bool
+export_try_to_report (struct export *e, struct term_report *report)
+{
+  if (pthread_mutex_trylock (&e->lock) != 0)
+    return false;
+  report_and_unlock (e, report);
+  return true;
 }
 
 bool

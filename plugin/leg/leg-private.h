@@ -92,6 +92,8 @@ extern void export_note_loss (struct export *e);
 extern uint32_t export_cache (const struct export *e);
 
 extern void export_report (struct export *e, struct term_report *report);
+/* False if that would have to wait, perhaps for a request that hangs. */
+extern bool export_try_to_report (struct export *e, struct term_report *report);
 
 /* It is about to be deleted: admit no term any more.  False, and nothing changes, unless it has
  * this LABEL, obeys the term with this NUMBER and at most this COUNT, and is not in use.

@@ -542,13 +542,13 @@ reserve (const struct question *q)
 static char *
 ask_mailbox (const struct question *q, mailbox_question *ask)
 {
-  struct export *export =
-    g_str_has_suffix (q->export, REPLICA_LOG) ? directory_find (q->held, q->export) : NULL;
+  const bool has_log =
+    g_str_has_suffix (q->export, REPLICA_LOG) && directory_find (q->held, q->export) != NULL;
   struct term_report report;
+  struct export *export = has_log ? directory_report (q->held, q->export, &report) : NULL;
 
   if (export == NULL)
     return ANSWER (REPLICA_REFUSED, "%s\n", "there is no such copy of a log");
-  export_report (export, &report);
 
   g_autofree char *line = ask (export_mailbox (export), q->argument, &report);
   return g_strconcat (REPLICA_ANSWER, line, NULL);

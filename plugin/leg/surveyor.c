@@ -242,10 +242,8 @@ look_at_export (struct look *l, struct held *h, const char *role)
   if (path == NULL || stat (path, &st) == -1 || st.st_size == 0)
     return false;
 
-  struct export *export = directory_peek (h, name);
-  if (export != NULL)
-    export_report (export, &report);
-  else
+  struct export *export = directory_report (h, name, &report);
+  if (export == NULL)
     export_report_closed (path, &st, &report);
 
   g_autofree char *text = term_describe (&report);

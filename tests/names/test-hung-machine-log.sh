@@ -55,6 +55,12 @@ for legs in "true true true" "true false true"; do
   ask m "write 0 4096 3" flush
   holds n/m/leg.img 0 4096 3
   holds n/m/leg.img $(( block * 4096 )) 4096 2
+
+  # A survey waits for the log, and must not keep the leg's next client waiting, too.
+  wait_for eval "dmioctl list '$(at n)' | grep hangs"
+  status=0
+  bounded nbdinfo --size "nbds+unix://dmio@/m/leg?socket=$tmp/n.sock&tls-psk-file=$tmp/key.psk" || status=$?
+  [ $status -le 1 ] || die "a new client of the leg gets no answer"
   fsfreeze -u apart
 done
 dmioctl -m m add 1
