@@ -837,6 +837,7 @@ EXTRA_DIST = \
 	$(sim_release_tests) \
 	$(sim_files) \
 	lib/source.sh \
+	lib/stop.sh \
 	nbd/stuck-tls.py \
 	nbd/tls.sh \
 	vm/build-initramfs.sh \

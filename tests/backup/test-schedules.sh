@@ -94,7 +94,7 @@ mkdir kept
 dmioctl create m "$(uri_of far),timeout=20"
 change 'write -P 1 0 1M' flush
 exits 1 . snapshot create --keep 5 --dir kept --exec \
-  "if [ \$1 = freeze ]; then kill -STOP ${named_pid[far]}; else kill -KILL $(< "$DMIO_ROOT/run/dmio/m/pid"); fi"
+  "if [ \$1 = freeze ]; then $srcdir/lib/stop.sh ${named_pid[far]}; else kill -KILL $(< "$DMIO_ROOT/run/dmio/m/pid"); fi"
 kill_named far
 launch_named far -U "$tmp/far.sock" -t 1 file far.img
 await_named far

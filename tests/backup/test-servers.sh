@@ -53,7 +53,7 @@ done
 
 # While the target hangs, clients go on.
 change 'write -P 4 0 8M'
-dmioctl backup --timeout 1h --exec "[ \$1 = thaw ] || kill -STOP ${named_pid[far]}; touch \$1" "$far" &
+dmioctl backup --timeout 1h --exec "[ \$1 = thaw ] || $srcdir/lib/stop.sh ${named_pid[far]}; touch \$1" "$far" &
 backup=$!
 wait_for test -e thaw
 change 'write -P 5 0 8M' flush

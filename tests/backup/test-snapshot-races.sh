@@ -78,7 +78,7 @@ snapshots_are 's whole 1'
 # The server gets to the request only after the thaw.
 server=$(< "$DMIO_ROOT/run/dmio/m/pid")
 exits 1 'timed out' snapshot create late --exec-timeout 3 --exec \
-  "if [ \$1 = freeze ]; then kill -STOP $server; else kill -CONT $server; fi"
+  "if [ \$1 = freeze ]; then $srcdir/lib/stop.sh $server; else kill -CONT $server; fi"
 dmioctl snapshot list
 dmioctl restart
 snapshots_are 's whole 1'

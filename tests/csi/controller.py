@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 from driver import (BLOCK, DMIOCTL, HERE, MACHINES, MIB, PATIENCE, SHORT, Driver, dmioctl, mount,
-                    pairs, run, wait_for)
+                    pairs, run, stop, wait_for)
 
 c = Driver("controller", "c")
 
@@ -219,7 +219,7 @@ def silent_machines():
     """They could have the volume, so it is neither deleted nor made again.  Then one is healed."""
     pids = [int(Path(f"{leg.parts[0]}.pid").read_text()) for leg in files("a")]
     for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
+        stop(pid)
     c.refuses("UNAVAILABLE", "DeleteVolume", volume_id="a")
     c.refuses("UNAVAILABLE", "CreateVolume", **wish("a"))
     for pid in pids:

@@ -46,6 +46,10 @@ def run(*argv, **options):
                           **options).stdout.strip()
 
 
+def stop(pid):
+    run(Path(__file__).parents[1] / "lib/stop.sh", str(pid))
+
+
 def dmioctl(root, *arguments):
     return run(DMIOCTL, *arguments, env=os.environ | {"DMIO_ROOT": str(HERE / root)})
 

@@ -12,7 +12,7 @@ import subprocess
 import threading
 from pathlib import Path
 
-from driver import BLOCK, HERE, MIB, PATIENCE, SHORT, Driver, dmioctl, mount, run, wait_for
+from driver import BLOCK, HERE, MIB, PATIENCE, SHORT, Driver, dmioctl, mount, run, stop, wait_for
 
 c = Driver("controller", "c")
 agents = [Driver("agent", root) for root in "ab"]
@@ -46,8 +46,8 @@ class Use:
             assert not self.path.exists() and not os.path.ismount(self.staging)
             assert not Path(f"{self.node.root}/etc/dmio/{self.name}.conf").exists()
 
-    def signal_server(self, number):
-        os.kill(int(Path(f"{self.node.root}/run/dmio/{self.name}/pid").read_text()), number)
+    def server(self):
+        return int(Path(f"{self.node.root}/run/dmio/{self.name}/pid").read_text())
 
     def expand(self, mib):
         wanted = {"required_bytes": mib * MIB}
@@ -95,7 +95,7 @@ def ext4():
 
         # The mount outlives the driver, and its server.
         a.restart()
-        use.signal_server(signal.SIGKILL)
+        os.kill(use.server(), signal.SIGKILL)
         assert writes(use.path / "file")
         use.check_read_only("file")
     with Use(b, "fs", mount()) as use:
@@ -166,9 +166,9 @@ def takeover():
     create("moved", BLOCK)
     with Use(a, "moved", BLOCK) as old:
         assert writes(old.path)
-        old.signal_server(signal.SIGSTOP)
+        stop(old.server())
         with Use(b, "moved", BLOCK) as new:
-            old.signal_server(signal.SIGCONT)
+            os.kill(old.server(), signal.SIGCONT)
             assert not writes(old.path, "oflag=direct", "seek=1")
             wait_for(lambda: not Path("a/etc/dmio/moved.conf").exists())
             assert a.call("NodeGetVolumeStats", **old.at).condition.abnormal

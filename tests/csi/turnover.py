@@ -7,7 +7,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from driver import DRIVER, HERE, MIB, PATIENCE, Driver, dmioctl, mount, pairs, run, wait_for
+from driver import DRIVER, HERE, MIB, PATIENCE, Driver, dmioctl, mount, pairs, run, stop, wait_for
 
 LEGS = "--legs=legs.test"
 GUARDS = "--guard-port=9730"
@@ -262,7 +262,7 @@ def full_node():
 
 def taken_while_cut_off():
     """The old server reaches no leg server that could tell it."""
-    agents[1].process.send_signal(signal.SIGSTOP)
+    stop(agents[1].process.pid)
     moving = list(nodes)
     for node in moving:
         node.power_off()

@@ -42,6 +42,25 @@ kill "$daemon"
 wait_for has_ended "$daemon"
 ! kill "$child" || die "a child that has been reaped was signalled"
 
+# A process is stopped when kill returns, although the thread that gets the signal is slow to take it.
+mkfifo slow
+python3 - <<'END' &
+import os, threading, time
+threading.Thread(target=time.sleep, args=(600,)).start()
+os.posix_spawn("/bin/true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "slow", os.O_RDONLY, 0)])
+END
+threaded=$!
+servers+=("$threaded")
+wait_for pgrep --parent "$threaded"
+{ sleep 1; bounded tee slow < /dev/null; } &
+kill -STOP "$threaded"
+states=$(ps -L -o state= -p "$threaded" | sort -u)
+wait $!
+[ "$states" = T ] || die "threads go on after SIGSTOP: $states"
+kill -KILL "$threaded"
+wait "$threaded" || true
+forget_server "$threaded"
+
 # The exit status of a server is kept although its id is the next that the kernel gives out.
 if unshare -pf --mount-proc sh -c 'echo 9 > /proc/sys/kernel/ns_last_pid'; then
   cd "$builddir"

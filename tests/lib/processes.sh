@@ -32,7 +32,8 @@ is_ours ()
     { read_stat "$1" && (( flags & exiting )); }
 }
 
-# kill [-SIGNAL] PID...: like the shell's, true if there was a process to signal.
+# kill [-SIGNAL] PID...: like the shell's, true if there was a process to signal.  After -STOP, the
+# processes have stopped.
 kill ()
 {
   local - signal=-TERM pid status=1
@@ -44,6 +45,8 @@ kill ()
   for pid; do
     if ! is_ours "$pid"; then
       echo "kill: $pid: no such process of this test" >&2
+    elif [ "$signal" = -STOP ]; then
+      "$srcdir/lib/stop.sh" "$pid" && status=0
     elif builtin kill "$signal" "$pid"; then
       status=0
     fi
