@@ -62,32 +62,40 @@ width_of (const char *text)
   return width;
 }
 
+/* Lines that end before the column END.  The first has reached AT, and the others begin at INDENT.
+ */
+struct lines {
+  GString *text;
+  unsigned int at, indent, end;
+};
+
 /* A word that is too long, such as a path, is not broken, but begins further left. */
+static void
+add_word (struct lines *lines, unsigned int gap, const char *word)
+{
+  const unsigned int width = width_of (word);
+
+  if (lines->at > 0 && lines->at + gap + width > lines->end) {
+    g_string_append_c (lines->text, '\n');
+    lines->at = 0;
+    gap = MIN (lines->indent, lines->end - MIN (width, lines->end));
+  }
+  g_string_append_printf (lines->text, "%*s%s", (int)gap, "", word);
+  lines->at += gap + width;
+}
+
 void
 terminal_wrap (unsigned int indent, enum colour colour, const char *text)
 {
-  const unsigned int end = MIN (terminal_columns (STDOUT_FILENO), PARAGRAPH_COLUMNS);
   g_auto (GStrv) words = g_strsplit (text, " ", 0);
-  g_autoptr (GString) lines = g_string_new (NULL);
-  unsigned int at = indent;
+  g_autoptr (GString) broken = g_string_new (NULL);
+  struct lines lines = { broken, indent, indent,
+                         MIN (terminal_columns (STDOUT_FILENO), PARAGRAPH_COLUMNS) };
 
-  for (char **word = words; *word != NULL; word++) {
-    if (**word == '\0')
-      continue;
-
-    const unsigned int width = width_of (*word), gap = lines->len > 0;
-
-    if (at + gap + width > end) {
-      at = MIN (indent, end - MIN (width, end));
-      g_string_append_printf (lines, "\n%*s%s", (int)at, "", *word);
-    }
-    else {
-      g_string_append_printf (lines, "%*s%s", (int)gap, "", *word);
-      at += gap;
-    }
-    at += width;
-  }
-  terminal_put (colour, lines->str);
+  for (char **word = words; *word != NULL; word++)
+    if (**word != '\0')
+      add_word (&lines, broken->len > 0, *word);
+  terminal_put (colour, broken->str);
   putchar ('\n');
 }
 
@@ -148,25 +156,17 @@ terminal_printf (const char *format, ...)
 static void
 print_broken (const char *line)
 {
-  const unsigned int end = terminal_columns (STDOUT_FILENO);
-  unsigned int at = 0;
+  g_autoptr (GString) broken = g_string_new (NULL);
+  struct lines lines = { broken, 0, ROW_INDENT, terminal_columns (STDOUT_FILENO) };
 
   while (*line != '\0') {
     const size_t gap = strspn (line, " ");
     g_autofree char *word = g_strndup (line + gap, strcspn (line + gap, " "));
-    const unsigned int width = width_of (word);
 
-    if (at > 0 && at + gap + width > end) {
-      at = MIN (ROW_INDENT, end - MIN (width, end));
-      printf ("\n%*s%s", (int)at, "", word);
-    }
-    else {
-      printf ("%*s%s", (int)gap, "", word);
-      at += gap;
-    }
-    at += width;
+    add_word (&lines, gap, word);
     line += gap + strlen (word);
   }
+  fputs (broken->str, stdout);
 }
 
 void
