@@ -47,10 +47,12 @@ mkfifo slow
 python3 - <<'END' &
 import os, threading, time
 threading.Thread(target=time.sleep, args=(600,)).start()
+open("has-thread", "w").close()
 os.posix_spawn("/bin/true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "slow", os.O_RDONLY, 0)])
 END
 threaded=$!
 servers+=("$threaded")
+wait_for test -e has-thread
 wait_for pgrep --parent "$threaded"
 { sleep 1; bounded tee slow < /dev/null; } &
 kill -STOP "$threaded"
