@@ -207,6 +207,7 @@ plugin_tests = \
 	space/test-thick.sh \
 	space/test-trims.sh \
 	space/test-upgrade.sh \
+	space/test-zeroes.sh \
 	succession/test-dead-claimant.sh \
 	succession/test-restored.sh \
 	succession/test-suspend.sh \

@@ -213,14 +213,16 @@ file_punch (struct block_device *bdev, uint64_t offset, uint64_t length)
 }
 
 /* XFS zeroes a range by freeing it and allocating it again.  When it is nearly full, the second step can fail, and a
- * range that had its room has lost it (E10).
+ * range that had its room has lost it (E10).  ext4 needs room to split an extent.  If it has none, it fails after it
+ * has zeroed the ends of the range in the cache, where they hide what the medium has.
  */
 static bool
-may_lose_room (int fd, uint64_t length)
+may_fail_half_way (int fd, uint64_t length)
 {
   struct statfs fs;
 
-  return fstatfs (fd, &fs) == 0 && (unsigned long) fs.f_type == XFS_SUPER_MAGIC &&
+  return fstatfs (fd, &fs) == 0 &&
+    ((unsigned long) fs.f_type == XFS_SUPER_MAGIC || (unsigned long) fs.f_type == EXT4_SUPER_MAGIC) &&
     fs.f_bavail * fs.f_frsize < length + NEARLY_FULL;
 }
 
@@ -232,7 +234,7 @@ file_zero (struct block_device *bdev, uint64_t offset, uint64_t length)
 
   if (r < 0)
     return r;
-  if (may_lose_room (f->fd, length))
+  if (may_fail_half_way (f->fd, length))
     return -EOPNOTSUPP;
   r = fd_allocate (f->fd, FALLOC_FL_ZERO_RANGE, offset, length);
   known_data_forget (&f->known, offset, length);
