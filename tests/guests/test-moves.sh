@@ -44,12 +44,13 @@ host one
 [ "$(status vol .term)" = "$term" ]
 guest_is 'one two'
 
-# G1: reads and writes fetch it to and fro.  The source repeats what it has not flushed.
+# G1: reads and writes fetch it to and fro.  The source repeats what it has not flushed, and its
+# own flush of that may fetch the server at any time.
 put "$(disk one)" 9 4
 reads two 9 4
-wait_for has_no_server one
 writes one 9 5
 reads two 9 5
+wait_for has_no_server one
 
 # The migration is given up.  The volume is not free then, and the idle source takes it back (G4).
 host two
