@@ -644,7 +644,7 @@ change (const struct connection *c, enum dm_io_op op, const void *buf,
   if (!check_aligned (failure_log_op_name (op), count, offset))
     return -1;
   if (!device_admits_writes (dmio.volume, c->pid)) {
-    nbdkit_error ("a write is refused, since the volume belongs to a guest on another host; see 'dmioctl status'");
+    report_error ("a write is refused, since the volume belongs to a guest on another host; see 'dmioctl status'");
     nbdkit_set_error (EPERM);
     return -1;
   }
