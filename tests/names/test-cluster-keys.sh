@@ -78,6 +78,8 @@ kill_named w
 exits 1 'needs all machines' key rotate
 cmp key.psk n/etc/dmio/key.psk
 machine w
+# The first connection makes it tidy its key file, by way of the file whose name is taken below.
+dmioctl list "$(at w)"
 
 # The last machine cannot store the key, which leaves what a killed command does.
 mkdir w/etc/dmio/key.psk.dmnew
