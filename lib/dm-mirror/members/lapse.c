@@ -41,12 +41,17 @@ find_files (const struct dm_mirror *m, unsigned long legs)
   return legs;
 }
 
-/* The checkpoint job goes on trying the copies meanwhile. */
+/* The checkpoint job goes on trying the copies meanwhile.  Mostly the file has failed with its copy
+ * of the log, as when its file system is gone or read-only.  A flush shows that, and spares the
+ * wait.
+ */
 static void
 record_in_files (struct dm_mirror *m, unsigned long legs)
 {
   uint64_t until;
 
+  if (dm_log_lapsed_legs (m->log, legs, &until) != 0 && !is_over (until))
+    leg_io_flush (m, legs & members_written (m));
   while ((legs = dm_log_lapsed_legs (m->log, legs & members_written (m), &until)) != 0 &&
          !is_over (until))
     g_usleep (PAUSE_USEC);
