@@ -364,11 +364,23 @@ refuse_unread (struct dm_sum *s, unsigned long unread, char **error)
   return false;
 }
 
+/* True if every copy of the log is there, and has usable checksums beside it. */
+static bool
+has_all_copies (const struct dm_sum *s)
+{
+  g_autofree char *missing = dm_log_missing_copies (s->log);
+  unsigned int all;
+
+  dm_log_copies (s->log, &all);
+  return missing == NULL &&
+         (unsigned int)__builtin_popcountl (sum_usable (s)) >= MAX (all, dm_log_voters (s->log));
+}
+
 /* A start that cannot write the copies keeps their token, so that they stay up to date; but not if
  * they are to be trusted less from now on.
  *
  * The start does not know which of the copies that it lacks have the old token.  They miss this
- * sync, so its headers say lapsed.
+ * sync, so its headers say lapsed.  If it lacks none, a crash between the headers costs no copy.
  */
 void
 sum_begin_run (struct dm_sum *s)
@@ -379,14 +391,18 @@ sum_begin_run (struct dm_sum *s)
     sum_reserve_duplicate (s, i);
   const uint64_t lapses = s->lapses;
 
-  s->token_is_stale = s->token_is_stale || sum_usable (s) != 0;
-  if (sum_usable (s) != 0 && sum_sync_headers (s, true)) {
+  const bool has_copy = sum_usable (s) != 0;
+
+  s->token_is_stale |= has_copy && (s->limited || s->upgraded || !has_all_copies (s));
+  if (has_copy && sum_sync_headers (s, true)) {
     s->lapses_repaired = lapses;
     s->token_is_stale = !sum_is_ready (s);
     if (s->upgraded)
       sum_end_upgrade (s);
+    return;
   }
-  else if (s->current != 0 && !s->limited)
+  s->token_is_stale |= has_copy;
+  if (s->current != 0 && !s->limited)
     s->token = s->token_before = dm_log_sums (s->log);
 }
 
