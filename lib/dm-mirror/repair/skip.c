@@ -50,6 +50,18 @@ reads_steadily (struct dm_mirror *m, unsigned int leg, sector_t sector, sector_t
   return true;
 }
 
+/* For a leg that has no data but the block at BAD.  A hole fails only if the whole leg does. */
+static bool
+reads_hole (struct dm_mirror *m, unsigned int leg, sector_t bad)
+{
+  sector_t at = bad < DM_SUM_SECTORS ? DM_SUM_SECTORS : 0, count = 1;
+
+  if (at >= mirror_sectors (m))
+    return true;
+  verify_whole_blocks (m, &at, &count);
+  return reads_steadily (m, leg, at, count);
+}
+
 /* True if the leg can read other data than the block at BAD.  Holes and caches answer through a bad
  * cable, too; so unless the medium has answered, most tries have to succeed.
  */
@@ -79,7 +91,7 @@ answers_elsewhere (struct dm_mirror *m, unsigned int leg, sector_t bad)
     else
       good++;
   }
-  return failed == 0 || good > failed;
+  return good + failed > 0 ? good > failed : reads_hole (m, leg, bad);
 }
 
 /* The block is read once more at the end, since an error of the whole leg may just have ended. */
