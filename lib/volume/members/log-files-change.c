@@ -468,6 +468,16 @@ remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, 
  * The user's commands
  */
 
+/* A copy that could not be opened under this name, which a leg's disk may have got since. */
+static struct copy *
+find_missing (struct log_files *f, const char *name)
+{
+  FOR_EACH_COPY (c, f)
+    if (!IS_OPEN (c) && strcmp (c->dev.spec->text, name) == 0)
+      return c;
+  return NULL;
+}
+
 /* The copy with this number, location or SPEC; or NULL. */
 static struct copy *
 find (struct log_files *f, const char *text)
@@ -485,7 +495,7 @@ find (struct log_files *f, const char *text)
   FOR_EACH_COPY (c, f) /* a labelled disk by its plain name */
     if (spec != NULL && !spec->has_sector && c->dev.spec->sector == DISK_LABEL_LOG_SECTOR &&
         spec_is_same_path (c->dev.spec, spec))
-      return c;
+      return is_on_leg_disk (c) ? find_missing (f, text) ?: c : c;
   return spec != NULL ? copies_find (f, spec) : NULL;
 }
 
