@@ -169,12 +169,14 @@ has_unknown_age (const struct inventory *all, const struct inventory_volume *v,
   return true;
 }
 
+/* A witness has only what its log shows.  It may obey a claimant that has never committed. */
 static bool
 is_log_retired (const struct inventory_volume *v, const struct survey_replica *r)
 {
   const struct log_description *own = r->description;
+  const struct term *last = own != NULL && r->leg.size == 0 ? &own->term : &r->log.report.term;
 
-  return r->log.report.term.number <= v->log->term.number &&
+  return last->number <= v->log->term.number &&
          (own == NULL || (own->copy >= 0 && !(v->log->super.seats >> own->copy & 1)));
 }
 
