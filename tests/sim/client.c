@@ -160,7 +160,8 @@ static bool
 is_trim_sure (void)
 {
   FOR_EACH_MEMBER (m)
-    if (!m->drive->can_punch)
+    if (!m->drive->can_punch ||
+        (m->kind == MEMBER_EXPORT && (m->drive->is_read_only || m->is_daemon_ending)))
       return false;
   return true;
 }

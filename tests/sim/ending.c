@@ -9,6 +9,8 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include "dmioctl.h"
 #include "guests.h"
 #include "oracle.h"
@@ -36,6 +38,13 @@ has_lost_its_last (const struct server *s)
   return false;
 }
 
+/* Such a refusal has found all members, so the user has no reason to name others. */
+static bool
+is_about_data (const struct server *s)
+{
+  return s != NULL && s->refusal != NULL && strstr (s->refusal, "differ in the block") != NULL;
+}
+
 /* The user follows what a refusal says about the members. */
 static struct server *
 start_at_last (void)
@@ -54,10 +63,10 @@ start_at_last (void)
     faults_end ();
     if (server_current () != NULL)
       return server_current ();
-    if (tries > 0) {
+    if (tries > 0)
       sim_sleep (15 * SECOND);
+    if (tries > 0 && !is_about_data (s))
       server_update_line ();
-    }
     s = server_start_as_user ();
     if (s != NULL && server_await_start (s))
       return server_current ();

@@ -77,7 +77,7 @@ choose_fault (const struct member *m)
  * Lies
  */
 
-/* VALUE 0: all of the block becomes a hole. */
+/* VALUE 0: all of the block becomes a hole.  A new file has nothing that could rot. */
 void
 fault_rot (struct member *m, uint32_t block, uint32_t value)
 {
@@ -87,7 +87,8 @@ fault_rot (struct member *m, uint32_t block, uint32_t value)
   unsigned char data[SECTOR];
 
   if (leg == NULL || leg->size < leg->leg->offset + (block + UINT64_C (1)) * BLOCK ||
-      (value == 0 && versions_may_match (block, zeroes)))
+      (value == 0 && versions_may_match (block, zeroes)) ||
+      ((!m->was_in_use || m->is_meddled) && medium_count_allocated (leg) == 0))
     return;
   sim_trace ("%s: block %u rots: sector %u is %u", leg->name, block, sector, value);
   versions_encode (data, value, sector);

@@ -76,7 +76,16 @@ void
 guests_note_write (const struct server *s, bool is_rollback)
 {
   FOR_EACH_GUEST_DEVICE (d)
-  d->may_fail |= is_rollback || d->server != s;
+  d->may_fail |= is_rollback || d->server != s || d->has_failed;
+}
+
+bool
+guests_is_on (const struct sim_machine *host)
+{
+  FOR_EACH_GUEST_DEVICE (d)
+  if (d->process->is_alive && d->process->machine == host && d->id != NULL && !d->has_failed)
+    return true;
+  return false;
 }
 
 void
@@ -232,6 +241,7 @@ run_request (struct server *s, void *request)
   const struct guest_device device = guests_describe (d);
   struct run *run = volume_run (s->volume);
 
+  r->order.block %= dm_mirror_sectors (volume_mirror (s->volume)) / BLOCK_SECTORS; /* it may grow */
   run_serve_guest (run, &device);
   if (g_strcmp0 (run_id (run), d->id) != 0)
     fail_for_good (d);

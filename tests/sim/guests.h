@@ -27,6 +27,9 @@ extern struct guest_device guests_describe (const struct sim_device *device);
 /* S is about to write or roll back, so devices with another server may fail from now on (D1). */
 extern void guests_note_write (const struct server *s, bool is_rollback);
 
+/* True if a working device is attached on that HOST.  Each server there sees its state file. */
+extern bool guests_is_on (const struct sim_machine *host);
+
 /* End the devices on that MACHINE; NULL: all. */
 extern void guests_kill (const struct sim_machine *machine);
 

@@ -44,9 +44,10 @@ static struct {
   bool has_silent_loss; /* older data was read, and no loss has been announced yet */
   uint32_t silent_since;
   bool
-    has_void_write;  /* one of a server that was taken over has failed, perhaps on some legs only */
-  uint64_t ended_at; /* when the last server did */
-  bool has_written_leg;              /* the last server that was started */
+    has_void_write; /* one of a server that was taken over has failed, perhaps on some legs only */
+  bool has_failed_stop; /* the last server with clients has not been able to flush at its end */
+  uint64_t ended_at;    /* when the last server did */
+  bool has_written_leg; /* the last server that was started */
   struct log_view logs[MAX_MEMBERS]; /* before that start */
   const struct member *hidden;       /* then, by a bad sector; or NULL */
   unsigned int names_changed;        /* then */
@@ -920,6 +921,18 @@ is_in_sight (const struct member *m)
   return member_is_present (m) && m != oracle.hidden;
 }
 
+/* A block that has rotted shows no write that the leg lacks. */
+static bool
+has_missed (const struct member *m, uint32_t b)
+{
+  const unsigned char *data = leg_block (m, b);
+
+  for (uint32_t i = 0; data != NULL && i < BLOCK_SECTORS; i++)
+    if (versions_decode (data + i * SECTOR, b * BLOCK_SECTORS + i) >= GARBAGE)
+      return false;
+  return !leg_has_right (m, b);
+}
+
 /* The members that were away during a start from an older state have the only newer data. */
 static void
 protect_newest_copies (const struct server *s)
@@ -933,7 +946,7 @@ protect_newest_copies (const struct server *s)
       bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
 
       FOR_EACH_MEMBER (other)
-        is_only &= !is_in_sight (other) || (!leg_has_right (other, b) && is_ahead (m, other));
+        is_only &= !is_in_sight (other) || (has_missed (other, b) && is_ahead (m, other));
       if (is_only) {
         sim_count ("a start goes back, and leaves a newer leg behind");
         if (!member_is_present (m)) /* or else the start may have used it after all */
@@ -1060,8 +1073,11 @@ oracle_end (const struct server *s, bool in_order)
       versions_lose (b); /* all legs have lost the write, as if with their caches */
   }
   /* A server without clients leaves it to the next one to announce a loss. */
-  const bool may_hide_loss = s->start.is_maintenance && limits_has_crashed ();
+  const bool may_hide_loss =
+    s->start.is_maintenance && (limits_has_crashed () || oracle.has_failed_stop);
 
+  if (!s->start.is_maintenance && s->serving != 0)
+    oracle.has_failed_stop = in_order && !status_suffices (s, s->stopped);
   if (in_order && s->serving != 0 && !s->is_contested && status_suffices (s, s->stopped) &&
       (s->losses == 0 || s->has_told) && !may_hide_loss) {
     versions_flushed (s->stopped);

@@ -479,7 +479,7 @@ run_stop (void *server)
 
   s->stopped = tick ();
   inside_watch (NULL);
-  if (!s->start.has_device)
+  if (!s->start.has_device && (s->start.is_maintenance || !guests_is_on (s->start.host)))
     run_note_stop (volume_run (volume));
   volume_free (volume);
   check_closed (s);

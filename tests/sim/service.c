@@ -35,6 +35,9 @@ is_due_since (const struct server *s, uint64_t since)
     if (!has_worked_since (s, m, since))
       continue;
     working += m->has_log;
+    if (m->successor != NULL && m->successor->leg_since != 0 &&
+        has_worked_since (s, m->successor, since))
+      continue; /* the two are one leg (Q2) */
     in_sync += m->leg_since != 0;
     stale += m->has_leg && m->leg_since == 0 && !m->was_commanded && !m->awaits_choice;
   }

@@ -183,9 +183,10 @@ find_leg (const struct dm_mirror_status *status, struct member *const *owners,
 }
 
 static void
-learn_leg (const struct server *s, const struct dm_mirror_status *status, struct member *m,
-           const struct dm_mirror_leg_status *leg)
+learn_leg (const struct server *s, const struct dm_mirror_status *status,
+           struct member *const *owners, struct member *m)
 {
+  const struct dm_mirror_leg_status *leg = find_leg (status, owners, m);
   const bool is_sound = leg != NULL && leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable &&
                         !leg->unflushed && !is_troubled (s, m) &&
                         (!m->is_meddled || !status->reconciling) &&
@@ -202,8 +203,12 @@ learn_leg (const struct server *s, const struct dm_mirror_status *status, struct
   m->is_set_aside = leg != NULL && leg->by_user;
   m->number = leg != NULL ? (int)leg->number : -1;
   m->is_leaving = false;
+  m->successor = NULL;
   for (unsigned int i = 0; leg != NULL && i < status->num_legs; i++)
-    m->is_leaving |= status->legs[i].replaces == m->number;
+    if (status->legs[i].replaces == m->number) {
+      m->is_leaving = true;
+      m->successor = owners[i];
+    }
   if (!is_sound)
     m->leg_since = 0;
   else if (m->leg_since == 0)
@@ -268,8 +273,9 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
 
   for (unsigned int i = 0; i < status->num_legs; i++) {
     owners[i] = find_member (s, status->legs[i].name);
-    if (owners[i] != NULL && !owners[i]->has_leg && status->legs[i].state == DM_MIRROR_MISSING)
-      owners[i] = NULL; /* the disk of a log has got its name */
+    if (owners[i] != NULL && status->legs[i].state == DM_MIRROR_MISSING &&
+        (!owners[i]->has_leg || (owners[i]->is_spare && !owners[i]->belongs)))
+      owners[i] = NULL; /* the disk of a log, or a spare, has got its name */
     has_one |= status->legs[i].state == DM_MIRROR_IN_SYNC;
   }
   if (!has_one)
@@ -278,7 +284,7 @@ learn (struct server *s, const struct dm_mirror_status *status, bool is_complete
     oracle_note_whole ();
   FOR_EACH_MEMBER (m) {
     if (m->has_leg)
-      learn_leg (s, status, m, find_leg (status, owners, m));
+      learn_leg (s, status, owners, m);
     if (m->has_log || m->kind == MEMBER_MACHINE)
       learn_copies (s, status, m, is_complete);
   }

@@ -124,6 +124,7 @@ add_again (struct server *s, struct member *m, bool full, bool overwrite)
   if (overwrite)
     world_forbid (m->drive, NULL);
   m->is_out = NULL;
+  m->is_added |= m->kind == MEMBER_MACHINE && (!m->belongs || m->is_leaving); /* it is drained */
   begin_change (m);
   return end_change (s, m,
                      COMMAND (s, volume_leg_add, .what = by_number ? number_of (m) : spec_of (m),
@@ -413,8 +414,11 @@ user_remove_copy (struct server *s, void *member)
   old->belongs &= !ok;
   if (m != NULL)
     m->is_changing = false;
-  if (end_change (s, old, ok))
-    sim_count ("dmioctl log remove, or move");
+  if (!end_change (s, old, ok))
+    return;
+  sim_count ("dmioctl log remove, or move");
+  if (!world.is_named && old->drive->is_read_only) /* it is still there, and log= would add it */
+    server_update_line ();
 }
 
 static void
@@ -562,8 +566,11 @@ find_machine (const char *address)
 static void
 expect_successor (struct member *old, struct member *m, const char *to)
 {
-  if (!m->belongs || !m->was_in_use) { /* or a crash has ended an earlier attempt */
-    m->has_leg = !g_str_has_suffix (to, ",witness");
+  const bool gets_leg = !g_str_has_suffix (to, ",witness");
+
+  /* A crash may have ended an earlier attempt, or another may be under way. */
+  if (!m->belongs || gets_leg || (!m->was_in_use && m->number < 0)) {
+    m->has_leg = gets_leg;
     m->kind = m->has_leg ? MEMBER_MACHINE : MEMBER_WITNESS;
   }
   m->belongs = m->has_log = true;
@@ -724,7 +731,7 @@ has_forked (const struct member *m)
 }
 
 static void
-renew_log_disk (struct server *s, struct member *m, char *known_as)
+renew_log (struct server *s, struct member *m, char *known_as)
 {
   begin_change (m);
   end_change (s, m,
@@ -747,21 +754,45 @@ give_up_forked_logs (struct server *s)
       sim_trace ("$ %s is given up", path);
       limit_use (limits_has_forked () ? LIMIT_DEGRADED : LIMIT_STATE_LAGS);
       if (m->kind == MEMBER_DISK)
-        renew_log_disk (s, m, spec_of (m));
+        renew_log (s, m, spec_of (m));
       else
         names_put (path, NULL);
       m->was_left_behind = false;
     }
 }
 
-/* An image from before 'log add' is a blank disk, which is written only on the user's word (L3). */
+static bool
+has_lost_labels (const struct member *m)
+{
+  return m->belongs && !m->is_dead && m->kind == MEMBER_DISK && m->has_log && m->was_in_use &&
+         !member_has_label (m, false) && !member_has_label (m, true);
+}
+
+/* Nothing on such a disk says whose it is (L3), and the server has said to replace it. */
 static void
-renew_blank_log_disks (struct server *s)
+replace_unlabelled_legs (struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && !m->has_leg && m->kind == MEMBER_DISK && m->is_added && m->is_restored &&
-        !m->is_dead && !logs_read (m, false).is_valid)
-      renew_log_disk (s, m, status_find_unused_copy (s) ?: spec_of (m));
+    if (m->has_leg && m->leg_since == 0 && !m->is_leaving && has_lost_labels (m))
+      user_replace (s, m, false);
+}
+
+/* An image from before 'log add' is a blank disk, and a file from it may have been deleted. */
+static bool
+has_lost_added_log (const struct member *m)
+{
+  return m->is_added && (m->kind == MEMBER_DISK ? m->is_restored : m->is_meddled) &&
+         !logs_read (m, false).is_valid;
+}
+
+/* Such a place is written only on the user's word (L3, L7). */
+static void
+renew_lost_logs (struct server *s)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && !m->has_leg && !member_is_remote (m) && !m->is_dead &&
+        (has_lost_added_log (m) || has_lost_labels (m)))
+      renew_log (s, m, status_find_unused_copy (s) ?: spec_of (m));
 }
 
 /* If it was to replace another, that is cancelled. */
@@ -833,7 +864,8 @@ user_mend (struct server *s, void *is_done)
       choose_among_peers (s);
     if (round > 2) {
       give_up_forked_logs (s);
-      renew_blank_log_disks (s);
+      renew_lost_logs (s);
+      replace_unlabelled_legs (s);
       snapshot_give_up_rollback (s);
       snapshot_give_up_dead (s);
       finish_interrupted_add (s);

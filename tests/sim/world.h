@@ -106,19 +106,20 @@ struct member {
   const char *is_out;    /* NULL, or why it cannot be a member until a command names it */
 
   /* What the status has said of it. */
-  bool belongs;           /* to the mirror, perhaps */
-  bool is_on_line;        /* the configuration names it */
-  bool is_listed;         /* among the copies of the log, which may outlast its leg */
-  bool was_in_use;        /* ever */
-  bool is_set_aside;      /* by 'dmioctl fail', so no start uses its leg */
-  bool is_added;          /* by a command */
-  bool is_removed;        /* or the user has tried to */
-  bool is_spare;          /* it may come to belong without a command */
-  bool is_leaving;        /* another is to replace it */
-  bool has_seen_leg_join; /* while it was leaving */
-  int number;             /* of its leg, or -1 */
-  uint32_t leg_since;     /* tick from which its leg is in sync, and nothing is wrong with it */
-  uint32_t copies_since;  /* the same of its log and checksums */
+  bool belongs;                   /* to the mirror, perhaps */
+  bool is_on_line;                /* the configuration names it */
+  bool is_listed;                 /* among the copies of the log, which may outlast its leg */
+  bool was_in_use;                /* ever */
+  bool is_set_aside;              /* by 'dmioctl fail', so no start uses its leg */
+  bool is_added;                  /* by a command */
+  bool is_removed;                /* or the user has tried to */
+  bool is_spare;                  /* it may come to belong without a command */
+  bool is_leaving;                /* another is to replace it */
+  const struct member *successor; /* that one, once the status has shown it; or NULL */
+  bool has_seen_leg_join;         /* while it was leaving */
+  int number;                     /* of its leg, or -1 */
+  uint32_t leg_since;    /* tick from which its leg is in sync, and nothing is wrong with it */
+  uint32_t copies_since; /* the same of its log and checksums */
 };
 
 /* A command line.  Without these it is the configuration that 'dmioctl create' writes. */
@@ -198,7 +199,7 @@ struct world {
   bool omits_takeover;    /* as a refusal has said */
   bool has_wrong_clock;   /* somebody has set that of the host */
   uint64_t away_until;    /* no machine is announced as away after it */
-  bool keeps_damage;      /* the last scrub has listed blocks that it cannot repair */
+  bool keeps_damage;      /* the last scrub has found blocks that it cannot repair */
   bool is_ending;         /* nothing goes wrong any more */
   bool is_over;           /* nothing more is promised */
   bool is_doomed;         /* the user has begun to destroy the volume */

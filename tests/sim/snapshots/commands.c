@@ -120,12 +120,18 @@ choose (struct server *s, unsigned int which)
 }
 
 static bool
-is_making (const struct snapshots_status *status)
+has_state (const struct snapshots_status *status, const char *state)
 {
   for (guint i = 0; i < status->list->len; i++)
-    if (strcmp (g_array_index (status->list, struct snapshot_status, i).state, "making") == 0)
+    if (strcmp (g_array_index (status->list, struct snapshot_status, i).state, state) == 0)
       return true;
   return false;
+}
+
+static bool
+is_making (const struct snapshots_status *status)
+{
+  return has_state (status, "making");
 }
 
 static bool
@@ -375,4 +381,9 @@ snapshot_read_all (struct server *s)
   for (unsigned int i = 0; i < snapshot_oracle_count_listed (); i++)
     snapshot_read (s, &(struct snapshot_order){ .which = i });
   snapshot_oracle_scrubbed ();
+
+  struct snapshots_status status = look (s);
+
+  world.keeps_damage |= has_state (&status, "damaged");
+  snapshots_status_clear (&status);
 }
