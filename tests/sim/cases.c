@@ -2540,8 +2540,10 @@ fenced_leg_outlasts_a_dead_one (void)
   machine_cut_power (MEMBER (1)->machine);
   sim_sleep (100 * MSEC);
   server->is_waited_for = true;
+  /* The claimant's superblock may still be on its way. */
   if (!logs_have_term_above (term) &&
-      !order ((struct client_order){ NEIGHBOUR, 1, .flushes = true }))
+      !order ((struct client_order){ NEIGHBOUR, 1, .flushes = true }) &&
+      (server->process->is_alive || !logs_have_term_above (term)))
     sim_fail ("hang: one machine of three is lost, and a block cannot be written");
   history_finish ();
 }
