@@ -92,6 +92,8 @@
   "maintenance=yes\n"                                                   \
   "               Use only machines, and give way to any other start.\n"\
   "keep-legs=yes  Refuse a start that would put a leg out of sync.\n"   \
+  "min-version=VERSION\n"                                               \
+  "               Refuse a start by an earlier release of dmio.\n"      \
   "chunk=SIZE     The log records changes in chunks of SIZE, a power\n" \
   "               of two (default 1M, more for large volumes).  Only\n" \
   "               with init=.\n"                                        \

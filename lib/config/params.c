@@ -323,6 +323,15 @@ set_owner (struct params *p, const char *value, char **error)
   return account_parse (value, &account, error);
 }
 
+static bool
+set_min_version (struct params *p, const char *value, char **error)
+{
+  if (!g_regex_match_simple ("^[0-9]+(\\.[0-9]+)*$", value, 0, 0))
+    return refuse (error, "give a version of dmio, such as " PACKAGE_VERSION);
+  return strverscmp (value, PACKAGE_VERSION) <= 0 ||
+         refuse (error, "this is dmio " PACKAGE_VERSION "; install that release or a later one");
+}
+
 #define FLAG(field) .flag = offsetof (struct params, field)
 
 static const struct parameter {
@@ -365,8 +374,9 @@ static const struct parameter {
   { "size", set_size, .of_log = true },
   { "owner", set_owner, .is_setting = true },
   { "journal", set_journal, .of_log = false },
+  { PARAMS_MIN_VERSION, set_min_version, .of_log = false },
 };
-G_STATIC_ASSERT (G_N_ELEMENTS (known) <= 32); /* the bits of "given" */
+G_STATIC_ASSERT (G_N_ELEMENTS (known) <= 64); /* the bits of "given" */
 
 static bool
 set_value (const struct parameter *which, struct params *p, const char *value, char **error)
@@ -396,14 +406,14 @@ params_set (struct params *p, const char *key, const char *value, char **error)
       "reconnect-window=TIME, slow=auto|drop|keep, owner=USER[:GROUP], "
       "quorum=N, resync-rate=SIZE, integrity=on|off, integrity-cache=SIZE, journal=FILE, "
       "control=SOCKET, config=FILE, readonly=yes, maintenance=yes, keep-legs=yes, "
-      "read=balance|first and timeout=SECONDS (a file with '=' in its "
+      "min-version=VERSION, read=balance|first and timeout=SECONDS (a file with '=' in its "
       "name needs region= before it)",
       key);
   if (known[i].is_spec)
     return set_value (&known[i], p, value, error);
-  if (p->given & 1U << i)
+  if (p->given & UINT64_C (1) << i)
     return refuse (error, "%s= is given twice", key);
-  p->given |= 1U << i;
+  p->given |= UINT64_C (1) << i;
   if (known[i].is_setting) {
     p->settings = p->settings ?: record_new ();
     record_add (p->settings, record_key_of (known[i].key), value);
@@ -460,7 +470,7 @@ params_check (const struct params *p, char **error)
         are_present (p->logs, p->num_logs, error)))
     return false;
   for (unsigned int i = 0; p->log_none && i < G_N_ELEMENTS (known); i++)
-    if (known[i].of_log && p->given & 1U << i)
+    if (known[i].of_log && p->given & UINT64_C (1) << i)
       return refuse (error, "%s= has no meaning with log=none; leave out one of them",
                      known[i].key);
   if (p->log_quorum == LOG_QUORUM_MAJORITY && p->num_logs < 3)
@@ -502,7 +512,7 @@ void
 params_inherit (struct params *p, const struct record *record, const struct volume_owner *owner)
 {
   for (unsigned int i = 0; i < G_N_ELEMENTS (known); i++) {
-    const bool is_open = known[i].is_setting && !(p->given & 1U << i);
+    const bool is_open = known[i].is_setting && !(p->given & UINT64_C (1) << i);
     const char *value = is_open ? record_get (record, record_key_of (known[i].key)) : NULL;
     g_autofree char *why = NULL;
     struct params trial = { .given = 0 };

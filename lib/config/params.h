@@ -11,6 +11,9 @@
 #include "dm-mirror/dm-mirror.h"
 #include "config/spec.h"
 
+/* "dmioctl upgrade" writes this parameter into a configuration. */
+#define PARAMS_MIN_VERSION "min-version"
+
 enum params_init {
   INIT_NOT_SAID,
   INIT_CLEAN, /* the legs are identical */
@@ -22,7 +25,7 @@ enum params_log_quorum { LOG_QUORUM_NOT_SAID, LOG_QUORUM_ANY, LOG_QUORUM_MAJORIT
 
 /* All zero before the first parameter. */
 struct params {
-  unsigned int given; /* a bit for each known parameter: it was given */
+  uint64_t given; /* a bit for each known parameter: it was given */
   unsigned int num_regions;
   struct spec *regions[DM_IO_MAX_REGIONS];
   bool log_none;

@@ -9,7 +9,9 @@
 
 #include "base/value.h"
 #include "config/config-file.h"
+#include "config/params.h"
 #include "config/refuse.h"
+#include "host/files.h"
 #include "host/mirrors.h"
 
 #define SOCKET_SUFFIX ".sock"
@@ -162,6 +164,29 @@ bool
 mirror_is_of (const struct mirror *mirror, const char *uuid)
 {
   return mirror_names (mirror, "volume", uuid);
+}
+
+bool
+mirror_require_this_release (const struct mirror *mirror, char **error)
+{
+  g_autoptr (GPtrArray) entries = config_file_read (mirror->config, error);
+  g_auto (GStrv) lines = entries != NULL ? config_file_lines (mirror->config, error) : NULL;
+  g_autoptr (GString) text = g_string_new (NULL);
+  unsigned int old_line = 0;
+
+  if (lines == NULL)
+    return false;
+  for (unsigned int i = 0; i < entries->len; i++) {
+    const struct config_entry *entry = entries->pdata[i];
+
+    if (strcmp (entry->key, PARAMS_MIN_VERSION) == 0)
+      old_line = entry->line;
+  }
+  for (unsigned int i = 0; lines[i] != NULL; i++)
+    if (i + 1 != old_line && (lines[i][0] != '\0' || lines[i + 1] != NULL))
+      g_string_append_printf (text, "%s\n", lines[i]);
+  g_string_append (text, PARAMS_MIN_VERSION "=" PACKAGE_VERSION "\n");
+  return host_write_file (mirror->config, text->str, error);
 }
 
 bool

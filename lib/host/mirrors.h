@@ -60,6 +60,9 @@ extern bool mirror_is_of (const struct mirror *mirror, const char *uuid);
 /* True if its configuration has log-quorum=majority: other hosts can serve it, too. */
 extern bool mirror_is_shared (const struct mirror *mirror);
 
+/* Make the configuration refuse all releases before this one. */
+extern bool mirror_require_this_release (const struct mirror *mirror, char **error);
+
 /* Returns the URI for NBD clients, to be freed with g_free. */
 extern char *mirror_uri (const struct mirror *mirror);
 

@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+#include "config/params.h"
+#include "host/mirrors.h"
 #include "tool/options.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
@@ -33,6 +35,18 @@ print_features (const GPtrArray *features)
   fflush (stdout);
 }
 
+/* Release 0.2.0 takes an upgraded log for a lost one, but names a parameter that it does not know.
+ */
+static void
+keep_earlier_releases_out (void)
+{
+  const struct mirror *mirror = server_mirror ();
+  g_autofree char *error = NULL;
+
+  if (mirror != NULL && !mirror_require_this_release (mirror, &error))
+    note ("%s; add the line " PARAMS_MIN_VERSION "=" PACKAGE_VERSION " yourself", error);
+}
+
 void
 command_upgrade (char **arguments)
 {
@@ -50,6 +64,8 @@ command_upgrade (char **arguments)
   g_autoptr (GVariant) status =
     options.dry_run ? g_variant_ref (before) : call (stream, "upgrade", no_params ());
 
+  if (features->len > 0 && !options.dry_run)
+    keep_earlier_releases_out ();
   if (options.as_json)
     value_print (status);
   else if (features->len > 0)

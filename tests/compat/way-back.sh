@@ -126,10 +126,21 @@ is_refused_by_earlier ()
   ! named start vol --takeover 2> said.text || die "$earlier starts the volume"
   cat said.text
   # With a configuration, it passes over logs that it cannot read.
-  grep -E 'format version 5.*newer program|no member of mirror|none of the 3 copies .* valid' said.text
+  grep -E 'format version 5.*newer program|min-version|no member of mirror|none of the 3 copies .* valid' said.text
   diff <(echo "$before") <(members_fingerprint)
   use_release today
   on_host "${root##*/}"
+}
+
+# On the host that has upgraded the volume, 43df8f5 does not call it lost.
+names_the_release ()
+{
+  named stop vol
+  use_release $earlier
+  ! named start vol 2> said.text || die "$earlier starts the volume"
+  grep min-version said.text
+  use_release today
+  named start vol
 }
 
 # After a crash and after a stop, 43df8f5 refuses it, and today's release has all of it.
@@ -184,6 +195,7 @@ check_way_back ()
   named upgrade vol --yes | grep 'no way back'
   end_load
   dmioctl upgrade --yes
+  names_the_release
   check_new_format
 
   # A new volume, on leg servers of 43df8f5.

@@ -58,6 +58,8 @@ means 'a.img\nb.img\nlog=/no/where' 'a.img|b.img' log=none
 wrong 'a.img\n\n# so\ntimeout = never' 'm.conf:4: timeout=never: '
 wrong 'a.img\ntimeout= # none' 'm.conf:2: timeout=: '
 wrong 'a.img\r\ntimeot=5\r\n' "m.conf:2: unknown parameter 'timeot'"
+wrong 'a.img\nmin-version=999.0' 'm.conf:2: min-version=999.0: this is dmio '
+wrong 'a.img\nmin-version=new' 'm.conf:2: min-version=new: give a version'
 wrong 'a.img\nread=first\nread=first' 'm.conf:3: read= is given twice'
 wrong 'a.img\n"b.img' 'm.conf:2: the closing " is missing'
 wrong '"a.img" "b.img"' "m.conf:1: '\"b.img\"' follows the closing"
