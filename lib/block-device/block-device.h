@@ -297,6 +297,7 @@ struct block_device {
   bool given_up;                /* atomic: see bdev_is_given_up */
   bool shrunk;                  /* atomic: see bdev_is_truncated */
   unsigned int losses;          /* atomic: see window_tell_loss */
+  unsigned int reopenings;      /* atomic: see bdev_reopenings */
   bool cannot_flush;            /* atomic: see bdev_cannot_flush */
   bool cannot_zero;             /* atomic: see bdev_cannot_zero */
 
@@ -689,6 +690,13 @@ static inline bool
 bdev_is_pulled (const struct block_device *bdev)
 {
   return __atomic_load_n (&bdev_whole (bdev)->pulled, __ATOMIC_ACQUIRE);
+}
+
+/* How often a file or disk has been opened anew.  While that stays the same, its lock has kept other servers out. */
+static inline unsigned int
+bdev_reopenings (const struct block_device *bdev)
+{
+  return __atomic_load_n (&bdev_whole (bdev)->reopenings, __ATOMIC_ACQUIRE);
 }
 
 /* Connect, for reading, to what the server of BDEV has under the name of its export with SUFFIX (replica.h).

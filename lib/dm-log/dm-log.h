@@ -283,6 +283,7 @@ struct dm_log_copy_status {
   const char *leg;              /* id of the leg beside which it is, the log's own; or NULL */
   int leg_number;               /* of that leg, or of one on its machine; or -1 */
   bool in_use;                  /* and not on a file that was deleted or replaced */
+  bool rejoins;                 /* see dm_log_current_places */
   bool is_slow;                 /* that is why it is not in use */
   bool is_key_refused;          /* by its server */
   uint64_t timed_out_at;        /* clock_now, if it is out of use by dm_log_watch_witnesses; else 0 */
@@ -615,6 +616,9 @@ extern void dm_log_clean_sums (struct dm_log *log, uint64_t token);
  * or to NULL.  These are the copies in use; if there are none, the last that were.  A copy keeps its i,
  * and its string, which is the log's own, has an address that no other ever has.  So this is the first
  * place of a copy that has moved.  dm_log_place_now returns its present one; NULL if it is removed.
+ *
+ * A crash during the commit of a new epoch can leave one copy in use.  The others rejoin in dm_log_start, and count
+ * until then: the checksums beside them may be up to date, which their token shows.
  */
 extern void dm_log_current_places (struct dm_log *log, const char **places);
 extern const char *dm_log_place_now (struct dm_log *log, const char *first_place);

@@ -94,6 +94,12 @@ log_unused_copies (struct dm_log *log)
   return log->dead ? log_revivers (log, copies) : copies & ~copies_away (log);
 }
 
+unsigned long
+log_rejoining (struct dm_log *log)
+{
+  return log->starting && log->rejoining != 0 ? log->rejoining & log_unused_copies (log) : 0;
+}
+
 /* True if this copy is beside the leg, or on the leg's device BDEV. */
 static bool
 is_of_leg (const struct dm_log *log, const struct log_copy *copy,
@@ -185,6 +191,23 @@ is_evidence (struct dm_log *log, const struct log_copy *copy, const struct log_f
     log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) < log->g.chunks;
 }
 
+void
+log_note_use (struct log_copy *copy)
+{
+  copy->was_used = true;
+  copy->reopenings = bdev_reopenings (copy->region.bdev);
+}
+
+/* True if a bad sector can hide only what this server has written: it has held the lock since it used the copy. */
+static bool
+hides_nothing (const struct dm_log *log, const struct log_copy *copy, const struct log_find *find)
+{
+  const struct block_device *bdev = copy->region.bdev;
+
+  return log->voters == 0 && copy->was_used && !copy->displaced && !bdev_is_on_server (bdev) &&
+    log_has_bad_sector (&copy->region, find) && copy->reopenings == bdev_reopenings (bdev);
+}
+
 /* True if this copy may be overwritten: it is blank, or a copy of this log that has recorded
  * nothing which this log has not.  Late writes of the last server do not count as that, since
  * nobody was told of their success.  A copy without a valid superblock may be overwritten, too,
@@ -197,6 +220,8 @@ may_overwrite (struct dm_log *log, struct log_copy *copy)
   bool may, later, forked;
 
   find_there (copy, &find);
+  if (hides_nothing (log, copy, &find))
+    find = (struct log_find) { .what = LOG_FIND_CORRUPT };
   pthread_mutex_lock (&log->lock);
   log_wait_to_lead (log);       /* the leader owns log->super */
   may = find.what == LOG_FIND_BLANK ||

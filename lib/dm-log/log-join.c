@@ -182,6 +182,8 @@ log_bring_in (struct dm_log *log, unsigned long copies,
   if (copies != 0) {
     log_wait_to_lead (log);
     copies = join_copies (log, &writer, log_findable (log, copies, placed), blocks);
+    for (unsigned long left = copies; left != 0; left &= left - 1)
+      log_note_use (&log->copies[__builtin_ctzl (left)]);
     if (seats != 0 && log->seats != seats)
       log_reserve_locations (log);
     log_end_to_lead (log);

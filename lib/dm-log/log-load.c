@@ -164,6 +164,13 @@ must_join_again (const struct dm_log *log, const struct log_find *find)
   return log->seats != 0 && !find->labelled && log->current != 0;
 }
 
+static bool
+lacks_one_super (const struct log_find *find, const struct log_super *ruling)
+{
+  return find->what == LOG_FIND_VALID && !find->forked && find->super.sequence + 1 == ruling->sequence &&
+    log_knows_no_more (&find->super, ruling);
+}
+
 static void
 add_copies (struct log_finds *f, struct dm_log *log)
 {
@@ -199,6 +206,7 @@ add_copies (struct log_finds *f, struct dm_log *log)
       else if (f->find[i].current && !must_join_again (log, &f->find[i]) && keep_layout (f, c, &f->find[i])) {
         c->newest = f->find[i].newest;
         c->superseded = false;
+        log_note_use (c);
         log->current |= 1UL << (log->num_copies - 1);
         if (pass > 0 || f->find[i].label != LOG_VALID)
           log->unlabelled |= 1UL << (log->num_copies - 1);
@@ -213,6 +221,8 @@ add_copies (struct log_finds *f, struct dm_log *log)
           log->torn |= 1UL << (log->num_copies - 1);
         found |= UINT64_C (1) << c->number;
       }
+      else if (lacks_one_super (&f->find[i], &log->super))
+        log->rejoining |= 1UL << (log->num_copies - 1);
     }
   log->copy_missing = (log->super.copies & ~found) != 0;
   for (i = 0; i < f->n; i++)

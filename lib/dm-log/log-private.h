@@ -101,6 +101,8 @@ struct log_copy {
   bool unread;                  /* what it holds has not been seen since the start */
   bool foreign;                 /* it must not be overwritten: warn only once */
   bool displaced;               /* another file may be in its place */
+  bool was_used;                /* by this server; then: */
+  unsigned int reopenings;      /* bdev_reopenings when it last came into use */
   /* Owned by log->lock: see dm_log_release. */
   bool released;                /* it must not come into use */
   struct log_pace pace;
@@ -167,6 +169,7 @@ struct dm_log {
    * holds a torn one.
    */
   unsigned long behind, torn;
+  unsigned long rejoining;      /* out of use at the start, but have missed only the last superblock */
   unsigned long rolled_back;    /* legs: see dm_log_rolled_back */
   uint64_t next_rollback_check; /* clock_now: see dm_log_check_rollbacks */
   unsigned long away;           /* legs: see dm_log_set_away */
@@ -733,6 +736,10 @@ extern bool log_rules_over (const struct log_super *a, const struct log_super *b
 
 /* Locked.  The copies that may come into use; if none is in use, see log_revivers. */
 extern unsigned long log_unused_copies (struct dm_log *log);
+/* Locked.  Until dm_log_start has ended: the copies that it will bring back into use, and that lack one superblock. */
+extern unsigned long log_rejoining (struct dm_log *log);
+/* COPY has come into use. */
+extern void log_note_use (struct log_copy *copy);
 /* The copies that the start has found to have forked (Q7). */
 extern unsigned long log_forked (const struct dm_log *log);
 /* Locked.  Wait until no other thread examines copies that are not in use, and set restoring. */

@@ -358,7 +358,7 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
   find->label = find_label (buffer + LOG_LABEL_AT * LOG_BLOCK, checksum, find, &label);
   use_duplicates (&h, find, &label);
   if (h.lost != 0 && !may_do_without (&h, find)) {
-    *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error };
+    *find = (struct log_find) { .what = LOG_FIND_UNREADABLE, .error = error, .unread = h.unread };
     return;
   }
   /* It may have forgotten a commit, so it loses its number, and with that its vote (T4). */
@@ -369,6 +369,13 @@ log_find_copy (const struct io_region *region, unsigned char *buffer,
       ((find->labelled && label == LOG_LABEL_NEW) || find->removed ||
        is_blank (region, buffer)))
     find->what = LOG_FIND_BLANK;
+}
+
+bool
+log_has_bad_sector (const struct io_region *region, const struct log_find *find)
+{
+  return find->unread != 0 && salvage_is_bad_sector (region->bdev, sector_of (region, __builtin_ctz (find->unread)),
+                                                     sector_of (region, __builtin_ctz (~find->unread)));
 }
 
 struct tasks {

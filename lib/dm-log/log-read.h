@@ -21,6 +21,7 @@ enum log_found {
 struct log_find {
   enum log_found what;
   int error;                    /* UNREADABLE: errno, positive */
+  unsigned int unread;          /* UNREADABLE: the set of the first blocks that cannot be read, unless that is all */
   uint32_t version;             /* UNKNOWN */
 
   /* VALID: the newer valid superblock, and its slot.  If it is the duplicate of a damaged one, the other slot. */
@@ -38,6 +39,9 @@ struct log_find {
   enum log_verdict supers[2], label; /* of the originals */
   bool current, set_back, doubtful, forked; /* for log-choose.c */
 };
+
+/* True if FIND is UNREADABLE because of a bad sector, and not because the device fails.  Reads REGION again. */
+extern bool log_has_bad_sector (const struct io_region *region, const struct log_find *find);
 
 /* Read N blocks, as salvage_read does.  Returns 0 or a positive errno: EFBIG if the region is too short; then the
  * blocks beyond it are blank.

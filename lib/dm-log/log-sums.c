@@ -50,7 +50,7 @@ dm_log_current_places (struct dm_log *log, const char **places)
   unsigned int i;
 
   pthread_mutex_lock (&log->lock);
-  copies = log->dead ? log->before_death : log->current;
+  copies = log->dead ? log->before_death : log->current | log_rejoining (log);
   for (i = 0; i < LOG_MAX_COPIES; i++)
     places[i] = copies & 1UL << i ? log->copies[i].first_place : NULL;
   pthread_mutex_unlock (&log->lock);

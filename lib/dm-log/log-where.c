@@ -194,6 +194,7 @@ dm_log_get_copy (struct dm_log *log, unsigned int i,
       .timed_out_at = copy->pace.timed_out_at,
       .in_use = !log->dead && working & 1UL << slot && !copy->displaced &&
         !bdev_shares_failure (copy->region.bdev),
+      .rejoins = log_rejoining (log) & 1UL << slot,
       .on_server = bdev_is_on_server (copy->region.bdev),
       .old_server = bdev_is_on_old_server (copy->region.bdev),
       .reach = bdev_reach (copy->region.bdev),

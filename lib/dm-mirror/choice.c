@@ -277,10 +277,21 @@ may_leave_unreadable (const struct chooser *s, unsigned int source, unsigned int
                                    (!e->lacks_copy && e->legs[leg].samples_hung & 1UL << source));
 }
 
+/* A few wrong samples on a leg whose age is known are local damage.  The leg may be the only one
+ * that has another block right, so it stays in sync if checksums can tell its good blocks.
+ */
+static bool
+is_only_damaged (const struct chooser *s, unsigned int source, unsigned int leg, unsigned int wrong)
+{
+  return s->e->legs[leg].samples_few & 1UL << source &&
+         s->e->legs[wrong].facts & (FACT_OWN_LOG | FACT_REPLICA) && sums_decide (s);
+}
+
 static enum choice_refusal
 follow_samples (struct chooser *s, unsigned int source, unsigned int leg)
 {
   const enum sampling found = s->e->legs[leg].samples[source];
+  const unsigned int wrong = found == SAMPLES_LEG_WRONG ? leg : source;
 
   switch (found) {
   case SAMPLES_NOT_ASKED:
@@ -293,7 +304,10 @@ follow_samples (struct chooser *s, unsigned int source, unsigned int leg)
     return s->c->unverified & s->changed ? REFUSAL_ALL_CHANGED : REFUSAL_DIFFERENT;
   case SAMPLES_LEG_WRONG:
   case SAMPLES_SOURCE_WRONG:
-    s->outvoted |= 1UL << (found == SAMPLES_LEG_WRONG ? leg : source);
+    if (is_only_damaged (s, source, leg, wrong))
+      s->c->damaged |= 1UL << wrong;
+    else
+      s->outvoted |= 1UL << wrong;
     break;
   case SAMPLES_LEG_UNREADABLE:
   case SAMPLES_SOURCE_UNREADABLE:
@@ -503,6 +517,8 @@ choice_make (const struct evidence *e, struct choice *c)
   c->current = c->in_sync | s.outvoted | s.unreadable;
   prefer_kept_caches (e, c);
   choose_doubtful (e, c);
+  c->lost |= c->damaged & ~c->in_sync;
+  c->damaged &= c->in_sync;
   protect_unknown_ages (&s);
   c->past = past_of (&s);
   FOR_EACH_LEG (i, e->all)

@@ -67,6 +67,7 @@ struct leg_evidence {
   enum answer is_blank, is_equal;
   uint8_t samples[DM_IO_MAX_REGIONS]; /* enum sampling, by source */
   unsigned long samples_hung;         /* the sources with which a leg hung during that */
+  unsigned long samples_few;          /* those from which it differs in only a few samples */
 };
 
 struct evidence {
@@ -125,6 +126,7 @@ struct choice {
   unsigned long in_sync;
   unsigned long current;    /* they have missed no write */
   unsigned long unverified; /* taken as sources, since no leg is verified (L4) */
+  unsigned long damaged;    /* in a few samples; they stay in sync, and are compared in full */
   unsigned long lost;       /* they may differ anywhere */
   unsigned long distrusted; /* perhaps written without the copies of the log that are there */
   unsigned long foreign;    /* to be recorded as such (L8) */

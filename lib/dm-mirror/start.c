@@ -309,6 +309,17 @@ find_decisive_sample (struct dm_mirror *m, unsigned int source, unsigned int leg
   return r;
 }
 
+/* SOURCE and LEG differ at AT.  True if they do so in no more than DAMAGED_SAMPLES. */
+static bool
+differ_in_few (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t at)
+{
+  int r = 1;
+
+  for (unsigned int n = 0; r > 0 && n < DAMAGED_SAMPLES; n++)
+    r = examine_samples (m, source, leg, &members_leg (m, leg)->region, at + 1, &at);
+  return r == 0;
+}
+
 static bool
 is_unreadable (struct dm_mirror *m, unsigned int leg)
 {
@@ -337,6 +348,8 @@ take_samples (struct dm_mirror *m, struct findings *f, const struct question *q,
       return false;
     r = find_decisive_sample (m, q->source, q->leg, &f->sampled.at, &right);
   }
+  if (right != 0 && differ_in_few (m, q->source, q->leg, f->sampled.at))
+    l->samples_few |= 1UL << q->source;
   if (bdev_is_given_up (members_bdev (m, q->source)) || bdev_is_given_up (members_bdev (m, q->leg)))
     l->samples_hung |= 1UL << q->source;
   if (r < 0 && r != -EIO)
@@ -614,11 +627,14 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
   members_start_leg (m, i, state, state != DM_MIRROR_IN_SYNC ? reason : NULL, is_new);
 }
 
-/* A leg in sync that did not contribute to the recent set may have a write that no other has. */
+/* A leg in sync that did not contribute to the recent set may have a write that no other has.  A
+ * damaged one may differ anywhere.
+ */
 static void
 check_recent (struct dm_mirror *m, const struct findings *f)
 {
-  if ((f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_KNOWS_RECENT)) == 0)
+  if ((f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_KNOWS_RECENT)) == 0 &&
+      f->choice.damaged == 0)
     return;
   recent_forget (m);
   if (f->sums_loaded)
@@ -680,7 +696,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
     dm_sum_start (m->sums);
   note_caches (m, f);
   take_over (m, f);
-  if (f->choice.unverified != 0)
+  if ((f->choice.unverified | f->choice.damaged) != 0)
     dm_log_set_unproven (m->log);
   FOR_EACH_LEG (i, f->choice.foreign)
     dm_log_disown (m->log, i);
@@ -732,6 +748,10 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
         "; the checksums decide: blocks that were edited on all of them cannot be read "
         "until 'dmioctl scrub start --repair-from LEG' takes them" :
         "");
+  FOR_EACH_LEG (i, f->choice.damaged)
+    members_notify (m, i, NOTICE_LEG_CHANGED,
+                    " is damaged, since a sample of it does not have its checksum: each chunk is "
+                    "compared before it is read");
   if (!dm_log_is_dirty (m->log) ||
       f->choice.unverified & evidence_legs (&f->evidence, FACT_CHANGED))
     checkpoint_stamp (m);

@@ -57,19 +57,19 @@ read_header (struct dm_sum *s, struct found *f, unsigned int copy)
     f->damaged |= 1UL << copy;
 }
 
-/* Read the headers of the copies whose copies of the log are IN_USE, or of the other copies. */
+/* Read the headers of the copies whose copies of the log are IN_USE or rejoin, or of the others. */
 static void
 read_headers (struct dm_sum *s, struct found *f, bool in_use)
 {
   struct dm_log_copy_status status;
 
   for (unsigned int n = 0; dm_log_get_copy (s->log, n, &status); n++) {
-    const bool wanted = status.place != NULL && status.in_use == in_use;
+    const bool wanted = status.place != NULL && (status.in_use || status.rejoins) == in_use;
     const int copy = wanted ? sum_find_copy (s, status.first_place) : -1;
 
     if (copy < 0)
       continue;
-    f->in_use |= in_use ? 1UL << copy : 0;
+    f->in_use |= status.in_use ? 1UL << copy : 0;
     read_header (s, f, copy);
   }
 }

@@ -279,6 +279,7 @@ fail_requests (void)
   sim_count ("requests to a member fail");
   fault->has_failed = act_mark ();
   m->has_had_errors = m->may_be_rewritten = m->has_lost_cache = true;
+  m->has_failed_reads |= (fault->kinds & SIM_READS) != 0;
   m->fails_until = MAX (m->fails_until, until);
   status_doubt (m, until);
 }

@@ -245,7 +245,9 @@ limits_review_block (uint32_t b, const struct member *misread)
   const bool is_lost = count_right (b, misread) == 0;
 
   block->was_lost |= is_lost;
-  if (block->is_lied && block->is_bare)
+  if (block->is_edited && block->has_old_sum)
+    excuse (b, LIMIT_SUMS_DESTROYED);
+  else if (block->is_lied && block->is_bare)
     excuse (b, block->is_destroyed ? LIMIT_SUMS_DESTROYED : LIMIT_NO_CHECKSUM);
   else if (block->is_lied && block->is_doubted &&
            (is_lost || !versions_is_flushed (b) || is_needed_hole (b)))
@@ -559,6 +561,8 @@ find_rollback (const struct server *s)
 
   if (world.setup == SETUP_MACHINES)
     return find_rollback_of_machines ();
+  if (s->start.is_source && s->start.seed->was_left_behind && logs_has_own_changes (s->start.seed))
+    return LIMIT_STATE_LAGS;
   FOR_EACH_MEMBER (m) /* nobody has seen how new that was */
     is_deleted |= m->belongs && m->has_log && m->is_meddled && !logs_read (m, false).is_valid;
   FOR_EACH_MEMBER (m) {
@@ -667,10 +671,10 @@ limits_start (const struct server *s)
   oracle_note_logs ();
   note_dirty_chunks ();
   note_older_sums ();
-  if ((s->start.degraded || (server_has_state (s) && limits.state_lags)) && lacks_newest_log ()) {
+  if (lacks_newest_log ()) {
     limits.has_forked |= s->start.degraded;
     FOR_EACH_MEMBER (m)
-      m->was_left_behind |= !member_is_present (m);
+      m->was_left_behind |= !member_is_present (m) || m->troubled_until > sim_now;
   }
   limits.may_be_weak |= lacks_log_of_others ();
   limits.may_have_lapsed |= limits.may_be_weak;

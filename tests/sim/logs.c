@@ -138,3 +138,12 @@ logs_knows_more (const struct member *m, const struct member *other)
   return log != NULL && other_log != NULL && find_super (log, offset, false, &a) &&
          find_super (other_log, other_offset, false, &b) && !log_knows_no_more (&a, &b);
 }
+
+bool
+logs_has_own_changes (const struct member *m)
+{
+  FOR_EACH_MEMBER (other)
+    if (other->belongs && other->has_log && logs_knows_more (m, other))
+      return true;
+  return false;
+}

@@ -25,6 +25,8 @@ extern struct log_view logs_read (const struct member *m, bool stable);
 
 /* The copy of M has recorded changes of the legs that the copy of OTHER has not (S2). */
 extern bool logs_knows_more (const struct member *m, const struct member *other);
+/* The same for the copy of any other member. */
+extern bool logs_has_own_changes (const struct member *m);
 
 /* Some copy has a superblock with a higher term. */
 extern bool logs_have_term_above (uint64_t term);

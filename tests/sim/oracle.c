@@ -737,13 +737,14 @@ oracle_flush_end (const struct request *flush, struct answer answer, bool is_unt
  */
 
 /* If the older half has not been written, there is no split brain, and the newer half rules at the
- * next start (S2).  Then its log is written, and check_overwrite guards its data.
+ * next start (S2).  So it may with degraded=yes.  Then its log is written, and check_overwrite
+ * guards its data.
  */
 static void
-admit_newest_copies (void)
+admit_newest_copies (const struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if (oracle.newest & 1U << (m - world.members) && !oracle.has_diverged &&
+    if (oracle.newest & 1U << (m - world.members) && (!oracle.has_diverged || s->start.degraded) &&
         world.setup != SETUP_MACHINES && member_is_present (m) && member_leg (m) != NULL)
       member_leg (m)->off_limits = NULL;
 }
@@ -762,7 +763,7 @@ void
 oracle_start (struct server *s)
 {
   s->begun = tick ();
-  admit_newest_copies ();
+  admit_newest_copies (s);
   oracle.has_written_leg = false;
   oracle.names_changed = sim_names_changed;
   oracle.hidden = NULL;
@@ -946,7 +947,8 @@ protect_newest_copies (const struct server *s)
       bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
 
       FOR_EACH_MEMBER (other)
-        is_only &= !is_in_sight (other) || (has_missed (other, b) && is_ahead (m, other));
+        is_only &= (!is_in_sight (other) && other->pulled_at <= s->begun_at) ||
+                   (has_missed (other, b) && is_ahead (m, other));
       if (is_only) {
         sim_count ("a start goes back, and leaves a newer leg behind");
         if (!member_is_present (m)) /* or else the start may have used it after all */
@@ -1172,7 +1174,8 @@ oracle_scrubbed (const struct damage_list *damage, uint32_t size)
 
     if (limits_excuse (b, tick ()) != LIMIT_NONE || !versions_is_certain (b, tick ()) ||
         (is_listed && (blocks[b].is_undecided || blocks[b].has_old_sum ||
-                       blocks[b].was_lost_at_crash || (blocks[b].is_bad && blocks[b].was_lost))))
+                       blocks[b].was_lost_at_crash || (blocks[b].is_bad && blocks[b].was_lost) ||
+                       (blocks[b].was_lost && limits_has_crashed () && do_two_agree_wrongly (b)))))
       continue;
     if (right < legs && (right > 0 || !is_listed))
       sim_fail ("wrong data: after a scrub %u of %u legs have block %u right", right, legs, b);

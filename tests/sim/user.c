@@ -695,9 +695,12 @@ static void
 write_unreadable_blocks (struct server *s, struct damage_list *damage)
 {
   struct damage_range range;
+  unsigned int legs = 0;
 
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->has_leg && m->leg_since == 0)
+    legs += m->belongs && m->has_leg;
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_leg && m->leg_since == 0 && legs > 1)
       return;
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   for (uint32_t b = 0; b < world.blocks; b++)
@@ -720,16 +723,6 @@ lacks_half_of_the_voters (void)
   return world.setup == SETUP_MACHINES && 2 * replaced >= voters;
 }
 
-static bool
-has_forked (const struct member *m)
-{
-  FOR_EACH_MEMBER (other)
-    if (other->belongs && other->has_log && logs_knows_more (m, other) &&
-        logs_knows_more (other, m))
-      return true;
-  return false;
-}
-
 static void
 renew_log (struct server *s, struct member *m, char *known_as)
 {
@@ -740,23 +733,24 @@ renew_log (struct server *s, struct member *m, char *known_as)
 }
 
 /* A newer copy of the log that a start has missed is left untouched as split brain (limits 6, 7).
- * If no leg waits for 'dmioctl add --overwrite', the server says to move a file away, or to remove
- * a disk and add it again.
+ * The server says to use 'dmioctl add --overwrite', to move a file away, or to remove a disk and
+ * add it again.
  */
 static void
 give_up_forked_logs (struct server *s)
 {
   FOR_EACH_MEMBER (m)
-    if (m->belongs && !m->has_leg && !member_is_remote (m) && m->was_left_behind &&
-        has_forked (m)) {
-      g_autofree char *path = member_spec (m, "");
+    if (m->belongs && !member_is_remote (m) && m->was_left_behind && logs_has_own_changes (m)) {
+      g_autofree char *path = member_spec (m, ""), *sidecar = g_strconcat (path, ".dmlog", NULL);
 
       sim_trace ("$ %s is given up", path);
       limit_use (limits_has_forked () ? LIMIT_DEGRADED : LIMIT_STATE_LAGS);
-      if (m->kind == MEMBER_DISK)
+      if (m->has_leg && m->leg_since == 0)
+        add_again (s, m, true, true);
+      else if (m->kind == MEMBER_DISK)
         renew_log (s, m, spec_of (m));
       else
-        names_put (path, NULL);
+        names_put (m->has_leg ? sidecar : path, NULL);
       m->was_left_behind = false;
     }
 }

@@ -96,6 +96,7 @@ struct member {
   bool has_lapsed;         /* these have, under a server that was being taken over */
   bool was_left_behind;    /* by a degraded start, with a newer log; and not in use since */
   bool has_had_errors;     /* ever */
+  bool has_failed_reads;   /* likewise */
   bool may_be_foreign;     /* ever: the mirror may want the user's word for it (L3) */
   uint64_t full_until;
   bool was_full;         /* its file system, since the mirror was last whole */

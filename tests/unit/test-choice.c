@@ -37,14 +37,14 @@ enum volume_fact {
 struct leg {
   uint32_t facts;
   int written; /* seconds after its stamp */
-  bool is_unverified, is_twin, is_no_source, is_blank;
+  bool is_unverified, is_twin, is_no_source, is_blank, differs_in_few;
   enum sampling samples; /* with leg 0; by default they are alike */
   enum answer is_equal;  /* by default that must not be asked */
 };
 
 /* STATES has a letter for each leg: S in sync, U the same but unverified, D the same but in doubt,
- * o out of sync, O the same in all chunks, F failed, X newly foreign, M missing.  REASON is a part
- * of the first reason that any leg has.
+ * R the same but damaged, o out of sync, O the same in all chunks, F failed, X newly foreign,
+ * M missing.  REASON is a part of the first reason that any leg has.
  */
 static const struct row {
   const char *name;
@@ -162,6 +162,25 @@ static const struct row {
   { "samples/leg-wrong",
     0,
     { { .facts = DISK }, { DISK, .samples = SAMPLES_LEG_WRONG } },
+    "SO",
+    .reason = "checksum" },
+  { "samples/damaged",
+    SUMS_DECIDE,
+    { { .facts = DISK }, { DISK, .samples = SAMPLES_LEG_WRONG, .differs_in_few = true } },
+    .states = "SR" },
+  { "samples/damaged-widely",
+    SUMS_DECIDE,
+    { { .facts = DISK }, { DISK, .samples = SAMPLES_LEG_WRONG } },
+    "SO",
+    .reason = "checksum" },
+  { "samples/damaged-or-old",
+    SUMS_DECIDE,
+    { { .facts = DISK }, { BARE, .samples = SAMPLES_LEG_WRONG, .differs_in_few = true } },
+    "SO",
+    .reason = "checksum" },
+  { "samples/damaged-beyond-checksums",
+    0,
+    { { .facts = DISK }, { DISK, .samples = SAMPLES_LEG_WRONG, .differs_in_few = true } },
     "SO",
     .reason = "checksum" },
   { "samples/source-wrong",
@@ -316,6 +335,7 @@ describe (const struct row *row, struct evidence *e)
     e->legs[i] = (struct leg_evidence){
       .facts = l->facts,
       .rank = i,
+      .samples_few = l->differs_in_few,
       .then = { .valid = is_file, .mtime = 100 * NSEC_PER_SEC },
       .now = { .valid = is_file, .mtime = (100 + l->written) * NSEC_PER_SEC },
     };
@@ -359,6 +379,8 @@ letter_of (const struct choice *c, unsigned int i)
 {
   switch (c->legs[i].state) {
   case DM_MIRROR_IN_SYNC:
+    if (c->damaged & 1UL << i)
+      return 'R';
     return c->unverified & 1UL << i ? 'U' : c->in_doubt & 1UL << i ? 'D' : 'S';
   case DM_MIRROR_OUT_OF_SYNC:
     return (c->lost | c->distrusted) & 1UL << i ? 'O' : 'o';

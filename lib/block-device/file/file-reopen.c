@@ -80,6 +80,7 @@ why_unlike (struct file_bdev *f, int fd, bool asked)
 static int
 take_fd (struct file_bdev *f, int fd)
 {
+  __atomic_add_fetch (&f->common.reopenings, 1, __ATOMIC_RELEASE);
   fd_unpin (f);
   if (dup3 (fd, f->fd, O_CLOEXEC) == -1)
     return -errno;

@@ -382,12 +382,14 @@ static unsigned long
 find_legs (struct write *w)
 {
   struct dm_mirror *m = w->mirror;
+  uint64_t since = 0;
 
   for (;;) {
     /* A leg that has joined before dm_log_begin is not absent, and must not miss this write. */
     const unsigned long legs = without_dropped (m, (w->legs | members_written (m)) & ~w->absent);
 
-    const enum lapse_verdict lapse = m->log != NULL ? lapse_before_write (m, legs) : LAPSE_NONE;
+    const enum lapse_verdict lapse =
+      m->log != NULL ? lapse_before_write (m, legs, &since) : LAPSE_NONE;
 
     if (m->log == NULL ||
         (lapse == LAPSE_NONE && clock_date () - w->window_checked_at < WINDOW_LEFT_NSEC))

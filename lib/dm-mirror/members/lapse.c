@@ -18,6 +18,11 @@
 #include "dm-mirror/members/members.h"
 
 #define LAPSED_LABEL "the copy of the log in its label cannot be written"
+#define LAPSED_SIDECAR "the copy of the log beside it cannot be written"
+
+/* A write that has waited for so long does not wait for a further mtime window, if it can help it.
+ */
+#define PATIENCE_NSEC (DM_LOG_LEASE / 2)
 
 /* The times of files come from a clock that may be a tick behind. */
 #define MARGIN_NSEC (NSEC_PER_SEC / 20)
@@ -76,7 +81,7 @@ try_hung_disks (struct dm_mirror *m, unsigned long disks)
 }
 
 static enum lapse_verdict
-deal_with (struct dm_mirror *m, unsigned long legs)
+deal_with (struct dm_mirror *m, unsigned long legs, uint64_t since)
 {
   uint64_t until;
 
@@ -90,13 +95,15 @@ deal_with (struct dm_mirror *m, unsigned long legs)
   FOR_EACH_LEG (i, disks)
     if (!members_drop_lapsed (m, i, ~disks, LAPSED_LABEL))
       return LAPSE_REFUSED;
+  FOR_EACH_LEG (i, clock_now () - since > PATIENCE_NSEC && !is_over (until) ? files : 0)
+    members_drop_lapsed (m, i, ~disks, LAPSED_SIDECAR);
   record_in_files (m, files);
   return members_await_drops (m) == 0 && dm_log_keep_lease (m->log) == 0 ? LAPSE_CHANGED :
                                                                            LAPSE_REFUSED;
 }
 
 enum lapse_verdict
-lapse_before_write (struct dm_mirror *m, unsigned long legs)
+lapse_before_write (struct dm_mirror *m, unsigned long legs, uint64_t *since)
 {
   uint64_t until;
   const unsigned long lapsed = dm_log_lapsed_legs (m->log, legs, &until);
@@ -105,10 +112,11 @@ lapse_before_write (struct dm_mirror *m, unsigned long legs)
     return LAPSE_NONE;
   if ((legs & members_written (m)) == 0)
     return LAPSE_REFUSED;
+  *since = *since ?: clock_now ();
 
   /* A takeover handler could not take over the locks. */
   struct timeout_handler *handler = timeout_set_handler (NULL);
-  const enum lapse_verdict verdict = deal_with (m, lapsed);
+  const enum lapse_verdict verdict = deal_with (m, lapsed, *since);
 
   timeout_set_handler (handler);
   return verdict;

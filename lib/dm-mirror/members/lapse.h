@@ -18,8 +18,11 @@ enum lapse_verdict {
   LAPSE_REFUSED, /* a leg that is needed must not be written */
 };
 
-/* Call this before a client's write is sent to LEGS.  May wait for I/O or the mtime window. */
-extern enum lapse_verdict lapse_before_write (struct dm_mirror *m, unsigned long legs);
+/* Call this before a client's write is sent to LEGS.  May wait for I/O or the mtime window.  *SINCE
+ * is 0 in the first call for a write, and keeps the time at which it began to wait.
+ */
+extern enum lapse_verdict lapse_before_write (struct dm_mirror *m, unsigned long legs,
+                                              uint64_t *since);
 
 /* False if the resync of the leg must not begin yet. */
 extern bool lapse_allows_recovery (struct dm_mirror *m, unsigned int leg);

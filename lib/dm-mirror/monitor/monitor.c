@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "dm-mirror/io/leg-io.h"
+#include "dm-mirror/io/verify.h"
 #include "dm-mirror/jobs.h"
 #include "dm-mirror/members/examine.h"
 #include "dm-mirror/members/lapse.h"
@@ -277,6 +278,19 @@ find_difference (struct dm_mirror *m, unsigned int leg, bool in_use)
   return r == -EIO ? 1 : r;
 }
 
+/* Neither a replica label nor samples say anything about dirty chunks.  A plain NBD server does not
+ * even show that its disk was set back, so only checksums can vouch for those chunks.
+ */
+static bool
+may_lack_dirty_chunks (struct dm_mirror *m, unsigned int leg)
+{
+  if (!dm_log_is_dirty (m->log))
+    return false;
+  if (members_bdev (m, leg)->leg_server == NULL && !verify_decides_all (m))
+    return true;
+  return m->has_majority && members_has_other_cache (m, leg);
+}
+
 /* If the server of a written leg was away and is back, use the leg again or drop it.  In an outage
  * there is nothing to compare it with, and the watch job accepts it.
  */
@@ -288,8 +302,7 @@ check_reconnected (struct dm_mirror *m, unsigned int leg)
   STORE (bdev_whole (bdev)->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
   if (!bdev_has_returned (bdev) || members_is_outage (m))
     return;
-  /* Neither its replica label nor samples say anything about dirty chunks. */
-  if (m->has_majority && members_has_other_cache (m, leg) && dm_log_is_dirty (m->log)) {
+  if (may_lack_dirty_chunks (m, leg)) {
     if (members_reject (m, leg, REJECT_FOR_NOW, "its server was restarted"))
       members_report (m, leg, NOTICE_LEG_FAILED, "is recovered, as its server was restarted");
     bdev_revive (bdev);

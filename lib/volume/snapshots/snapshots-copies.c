@@ -681,7 +681,7 @@ repair_everywhere (struct snapshots *s, const struct catalog_entry *e, uint64_t 
 
     if (err == 0 && found.repaired > 0)
       notice (&s->v->owner.notices, NOTICE_SCRUB_DIFFERENCE, -1, e->name,
-              "a reader has met damage in the copy of snapshot '%s' at %s; %" PRIu64
+              "a reader has met damage or a read error in the copy of snapshot '%s' at %s; %" PRIu64
               " bytes are repaired",
               e->name, p->location, found.repaired);
     is_lost |= found.lost > 0 || (err != 0 && found.repaired > 0);

@@ -47,6 +47,9 @@ copies_disturb_directory (struct sim_fault fault)
 bool
 copies_was_unreadable (const struct catalog_entry *e)
 {
+  FOR_EACH_MEMBER (m)
+    if (m->has_failed_reads && copies_image (m - world.members, e) != NULL)
+      return true;
   return has_failed_reads && copies_image (DIRECTORY_PLACE, e) != NULL;
 }
 

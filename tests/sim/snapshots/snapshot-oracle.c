@@ -185,13 +185,18 @@ find_status (const struct sim_snapshot *p, const GArray *list)
   return NULL;
 }
 
-/* On a full file system, a deletion may remove the files before it is recorded. */
+/* On a full file system, a deletion may remove the files before it is recorded (limit 15). */
+static bool
+may_be_half_deleted (const struct sim_snapshot *p, unsigned int place)
+{
+  return place != DIRECTORY_PLACE && p->deleting != 0 && world.members[place].full_until != 0;
+}
+
 static bool
 may_have_lost_files (const struct sim_snapshot *p, unsigned int place)
 {
-  const struct member *m = &world.members[place];
-
-  return place != DIRECTORY_PLACE && (m->was_replaced || (p->deleting != 0 && m->full_until != 0));
+  return may_be_half_deleted (p, place) ||
+         (place != DIRECTORY_PLACE && world.members[place].was_replaced);
 }
 
 static void
@@ -346,7 +351,7 @@ snapshot_oracle_unreadable (const struct sim_snapshot *p, struct attempt a, uint
     const struct sim_medium *image = copies_image (place, &p->entry);
 
     if (image != NULL && image->mtime <= sim_date () - (sim_now - a.begun_at) &&
-        copies_is_in_reach (place, a.begun, a.begun_at) &&
+        !may_be_half_deleted (p, place) && copies_is_in_reach (place, a.begun, a.begun_at) &&
         (!(known->is_exposed || known->is_lost) || has_right (p, image, extent)))
       sim_fail ("extent %u of snapshot %s cannot be read, although no fault has met %s: %s", extent,
                 p->entry.name, image->name, why);
@@ -369,8 +374,12 @@ bool
 snapshot_oracle_has_damage (const char *name)
 {
   FOR_EACH_KNOWN (p)
-    if (g_strcmp0 (p->entry.name, name) == 0)
+    if (g_strcmp0 (p->entry.name, name) == 0) {
+      for (unsigned int place = 0; place < PLACES; place++)
+        if (may_be_half_deleted (p, place))
+          return true;
       return p->has_rot || copies_was_unreadable (&p->entry);
+    }
   return false;
 }
 
