@@ -561,6 +561,7 @@ libdmio_volume_la_SOURCES = \
 	volume/members/log-files-return.c \
 	volume/members/log-files-room.c \
 	volume/members/log-files-start.c \
+	volume/members/log-files-voters.c \
 	volume/members/log-files.h \
 	volume/machines/guest.c \
 	volume/machines/guest.h \

@@ -20,6 +20,7 @@ A flush follows each.
 
 import errno
 import mmap
+import os
 import random
 import sys
 
@@ -100,7 +101,7 @@ h.connect_uri(sys.argv[1])
 with open(sys.argv[2], "a+b") as file:
     file.truncate(h.get_size())
     model = mmap.mmap(file.fileno(), 0)
-seed = random.randrange(1 << 32)
+seed = int(os.environ.get("DMIO_SEED") or random.randrange(1 << 32))
 print("seed", seed, flush=True)
 random.seed(seed)
 for step in sys.argv[3:]:

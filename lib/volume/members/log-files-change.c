@@ -35,9 +35,8 @@
 /* A copy with a request that is older than this is not asked for its history. */
 #define HANG_NSEC (5 * NSEC_PER_SEC)
 
-/* The log's status of a copy.  The number is UINT_MAX if the log does not know the copy. */
-static struct dm_log_copy_status
-status_of (const struct log_files *f, const struct copy *c)
+struct dm_log_copy_status
+copy_status (const struct log_files *f, const struct copy *c)
 {
   struct dm_log_copy_status status;
 
@@ -72,8 +71,8 @@ leg_of_sidecar (const struct log_files *f, const char *path)
   return NULL;
 }
 
-static bool
-may_add (struct log_files *f, const struct spec *spec, char **error)
+bool
+copies_may_add (struct log_files *f, const struct spec *spec, char **error)
 {
   const struct copy *same = copies_find (f, spec);
 
@@ -101,8 +100,8 @@ zero_start (const struct device *d, char **error)
   return r == 0 || spec_refuse (error, d->spec, "cannot be written; name another place");
 }
 
-static bool
-prepare (struct log_files *f, struct copy *c, char **error)
+bool
+copy_prepare (struct log_files *f, struct copy *c, char **error)
 {
   const struct spec *spec = c->dev.spec;
   g_autofree char *lost = NULL;
@@ -118,9 +117,8 @@ prepare (struct log_files *f, struct copy *c, char **error)
   return lost == NULL || zero_start (&c->dev, error);
 }
 
-/* C could not be brought into use.  True if the log keeps it all the same. */
-static bool
-keep_or_refuse (struct log_files *f, const struct copy *c, char **error)
+bool
+copy_keep_or_refuse (struct log_files *f, const struct copy *c, char **error)
 {
   const struct spec *spec = c->dev.spec;
   struct block_device *bdev = c->dev.region.bdev;
@@ -143,10 +141,10 @@ keep_or_refuse (struct log_files *f, const struct copy *c, char **error)
 static bool
 begin_to_use (struct log_files *f, struct copy *c, char **error)
 {
-  if (!prepare (f, c, error))
+  if (!copy_prepare (f, c, error))
     return false;
   copy_give_to_log (f, c);
-  return dm_log_restore_copy (f->log, c->dev.region.bdev) || keep_or_refuse (f, c, error);
+  return dm_log_restore_copy (f->log, c->dev.region.bdev) || copy_keep_or_refuse (f, c, error);
 }
 
 /* Returns the new copy; or NULL, and then no new file is left. */
@@ -154,7 +152,7 @@ static struct copy *
 add (struct log_files *f, struct spec *spec, char **error)
 {
   g_autofree char *leg = leg_of_sidecar (f, spec->device);
-  struct copy *c = may_add (f, spec, error) ? copies_append (f, spec, leg) : NULL;
+  struct copy *c = copies_may_add (f, spec, error) ? copies_append (f, spec, leg) : NULL;
   bool used;
 
   if (c == NULL)
@@ -185,7 +183,8 @@ struct removal {
 static bool
 can_be_linked (const struct removal *r, const struct copy *c)
 {
-  return c != NULL && c != r->copy && is_whole_file (c->dev.spec) && status_of (r->files, c).in_use;
+  return c != NULL && c != r->copy && is_whole_file (c->dev.spec) &&
+         copy_status (r->files, c).in_use;
 }
 
 /* What is at the location of a copy now: anything may have replaced it while it was closed. */
@@ -202,7 +201,7 @@ enum occupant {
 static enum occupant
 find_on_server (const struct log_files *f, const struct copy *c, uint64_t *epoch)
 {
-  const struct dm_log_copy_status status = status_of (f, c);
+  const struct dm_log_copy_status status = copy_status (f, c);
 
   if (status.in_use || !status.reachable || status.oldest_request > HANG_NSEC)
     return OCCUPANT_COPY;
@@ -235,10 +234,10 @@ find_occupant (const struct log_files *f, const struct copy *c)
       (!identity_is_same (&disk.identity, &seen->identity) ||
        identity_differs (&disk.hardware, &seen->medium->hardware)))
     return OCCUPANT_OTHER;
-  if (inspection_is (seen, LOCATION_DISK) && !status_of (f, c).in_use &&
+  if (inspection_is (seen, LOCATION_DISK) && !copy_status (f, c).in_use &&
       (seen->medium->overlay != NULL || (seen->uuid[0] == '\0' && !seen->is_unreadable)))
     return OCCUPANT_OTHER;
-  if (seen->is_unreadable && f->cmd == NULL && !status_of (f, c).in_use)
+  if (seen->is_unreadable && f->cmd == NULL && !copy_status (f, c).in_use)
     return OCCUPANT_OTHER; /* it may have a history of its own (L8) */
   if (seen->log == NULL)
     return !IS_OPEN (c) || c->dev.region.bdev->file->st.st_ino == seen->medium->st.st_ino ||
@@ -251,7 +250,7 @@ find_occupant (const struct log_files *f, const struct copy *c)
     if ((int)other.number == seen->log->log.copy && other.bdev != c->dev.region.bdev)
       return OCCUPANT_OTHER;
 
-  g_autoptr (Membership) log = status_of (f, c).in_use ? NULL : membership_of_log (f->log);
+  g_autoptr (Membership) log = copy_status (f, c).in_use ? NULL : membership_of_log (f->log);
 
   return log != NULL && !log_description_knows_no_more (&seen->log->log, &log->log) ?
            OCCUPANT_HISTORY :
@@ -331,7 +330,7 @@ remove_from_log (struct removal *r)
   char *why = NULL;
   int err;
 
-  if (!r->may_erase && !status_of (r->files, r->copy).in_use)
+  if (!r->may_erase && !copy_status (r->files, r->copy).in_use)
     r->copy->is_closed_here |= !bdev_is_released (bdev) && bdev_release (bdev) >= 0;
   else if (r->may_erase && bdev_is_released (bdev) && bdev_reopen (bdev, &why) < 0)
     shortfall (r->files,
@@ -419,11 +418,11 @@ mark_split_brain (struct log_files *f, const struct copy *c, uint64_t epoch)
     shortfall (f, "%s; save the data of that replica before any 'dmioctl machine prune'", why);
 }
 
-/* See struct removal for SUCCESSOR and LEG_GOES.  The last copy is refused by the log, with a
- * better message than the check of the checksums would give.
+/* The last copy is refused by the log, with a better message than the check of the checksums would
+ * give.
  */
-static bool
-remove_copy (struct log_files *f, struct copy *c, const struct copy *successor, bool leg_goes,
+bool
+copy_remove (struct log_files *f, struct copy *c, const struct copy *successor, bool leg_goes,
              char **error)
 {
   unsigned int all;
@@ -487,7 +486,7 @@ find (struct log_files *f, const char *text)
 
   if (g_ascii_string_to_unsigned (text, 10, 0, DM_IO_MAX_REGIONS, &number, NULL)) {
     FOR_EACH_COPY (c, f)
-      if (status_of (f, c).number == number)
+      if (copy_status (f, c).number == number)
         return c;
     return NULL;
   }
@@ -497,178 +496,6 @@ find (struct log_files *f, const char *text)
         spec_is_same_path (c->dev.spec, spec))
       return is_on_leg_disk (c) ? find_missing (f, text) ?: c : c;
   return spec != NULL ? copies_find (f, spec) : NULL;
-}
-
-/* R is the result of a change of the voters. */
-static bool
-explain (int r, const char *from, char **error)
-{
-  switch (-r) {
-  case 0:
-    return true;
-  case ENODEV:
-    return refuse (error, "log copy '%s': has no vote; 'dmioctl log list' shows the copies", from);
-  case EBUSY:
-    return refuse (error, "too few voters are in use for a majority after that change; bring back "
-                          "one that is away, or replace it");
-  case EDOM:
-    return refuse (
-      error, "of fewer than %d voters none could fail; replace this one, or add another first",
-      DM_LOG_LEAST_VOTERS);
-  case ENOSPC:
-    return refuse (error, "there are as many voters as there can be; remove one first");
-  case EFBIG:
-    return refuse (error, "a copy of the log has no room to record where the voters are; give each "
-                          "68 MiB, or start the mirror with other log=, the same on all hosts");
-  case EDQUOT:
-    return refuse (error, "most voters cannot record where the new one is, as their file systems "
-                          "are full or fail; free some space there");
-  case EIO:
-    return refuse (error, "no majority of the copies of the log can be written; see 'dmioctl log "
-                          "list' when it can, since the change may have been made");
-  default:
-    return refuse (error, "the voters cannot be changed: %s", g_strerror (-r));
-  }
-}
-
-static bool
-change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
-{
-  return explain (dm_log_change_voters (f->log, from, to, only_check), from, error);
-}
-
-bool
-log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
-{
-  return change_voters (f, from, to, true, error);
-}
-
-static bool
-has_vote (const struct log_files *f, const struct copy *c)
-{
-  g_auto (GStrv) locations = dm_log_voter_places (f->log);
-
-  return g_strv_contains ((const char *const *)locations, c->dev.id);
-}
-
-static bool
-is_answering (const struct log_files *f, const struct copy *c)
-{
-  const struct dm_log_copy_status status = status_of (f, c);
-
-  return status.in_use || (status.is_slow && status.reachable);
-}
-
-/* A witness that was timed out early counts as gone only after the whole of timeout=. */
-static bool
-is_gone (struct log_files *f, const struct copy *c)
-{
-  const uint64_t since = status_of (f, c).timed_out_at;
-
-  while (since != 0 && !dm_log_restore_copy (f->log, c->dev.region.bdev) && !is_answering (f, c) &&
-         clock_now () < since + f->params->timeout * NSEC_PER_SEC)
-    g_usleep (G_USEC_PER_SEC / 10);
-  return !is_answering (f, c);
-}
-
-/* C becomes one more voter, once it has the log.  If this fails, the log does not know it. */
-static bool
-add_voter (struct log_files *f, struct copy *c, char **error)
-{
-  if (!explain (dm_log_offer_vote (f->log, c->dev.id), NULL, error))
-    return false;
-  copy_give_to_log (f, c);
-  dm_log_restore_copy (f->log, c->dev.region.bdev);
-  dm_log_end_offer (f->log);
-  return has_vote (f, c) || keep_or_refuse (f, c, error);
-}
-
-/* C takes the vote of the voter at FROM, which is gone, or a vacant one that waits for it.  A
- * change that could not be committed takes effect when the log is back: then this is true, with
- * *ERROR.
- */
-static bool
-swap_voter (struct log_files *f, const char *from, struct copy *c, char **error)
-{
-  if (!change_voters (f, from, c->dev.id, false, error) && !has_vote (f, c))
-    return false;
-  copy_give_to_log (f, c);
-  dm_log_restore_copy (f->log, c->dev.region.bdev);
-  return true;
-}
-
-/* Give a vote to a new copy at SPEC.  OLD, which may be NULL, keeps its own if it answers (Q4). */
-static bool
-give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char **error)
-{
-  const char *from = old != NULL ? old->dev.id : NULL;
-  struct copy *c = may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
-
-  if (c == NULL)
-    return false;
-  c->mode = S_IRUSR | S_IWUSR;
-
-  const bool is_ready = change_voters (f, from, c->dev.id, true, error) && prepare (f, c, error);
-  const bool swaps = has_vote (f, c) || (old != NULL && is_gone (f, old));
-  const bool is_kept =
-    is_ready && (swaps ? swap_voter (f, from, c, error) : add_voter (f, c, error));
-
-  copy_settle (c, is_kept);
-  if (!is_kept)
-    copies_drop (f, c);
-  else if (!status_of (f, c).in_use)
-    shortfall (f, "log copy '%s': cannot be written now, and is used when it can", c->dev.id);
-  return is_kept && *error == NULL;
-}
-
-/* OLD or SPEC may be NULL.  A failure does not undo a step that was made, and the same command goes
- * on from there.
- */
-static bool
-change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
-{
-  struct copy *same = spec != NULL && old != NULL ? copies_find (f, spec) : NULL;
-  const bool is_known = same != NULL && same != old;
-  const bool has_begun =
-    is_known && has_vote (f, same) && dm_log_voters (f->log) > DM_LOG_LEAST_VOTERS;
-  g_autofree char *why = NULL;
-
-  /* The vote may return to a replica whose retired copy could not be removed yet. */
-  if (is_known && spec->is_uri && IS_OPEN (same) && !has_vote (f, same) &&
-      !remove_copy (f, same, NULL, false, error))
-    return false;
-  if (spec != NULL && !has_begun && !give_vote (f, old, spec, error))
-    return false;
-  if (old == NULL)
-    return true;
-  if ((spec == NULL || has_vote (f, old)) && !change_voters (f, old->dev.id, NULL, false, error))
-    return false;
-  if (!remove_copy (f, old, NULL, false, &why))
-    shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
-  return true;
-}
-
-/* If the copies in use hold all votes, an unused copy has none. */
-static bool
-is_retired (const struct log_files *f, const struct copy *c)
-{
-  const unsigned int voters = dm_log_voters (f->log);
-  unsigned int all;
-
-  return voters != 0 && IS_OPEN (c) && !status_of (f, c).in_use && !has_vote (f, c) &&
-         dm_log_copies (f->log, &all) == voters && all > voters;
-}
-
-void
-log_files_remove_retired (struct log_files *f)
-{
-  LOCK_COPIES (f, NULL);
-  FOR_EACH_COPY (c, f) {
-    g_autofree char *why = NULL;
-
-    if (is_retired (f, c) && !remove_copy (f, c, NULL, false, &why))
-      owner_debug (f->owner, "%s", why);
-  }
 }
 
 /* As add, for a copy that replaces OLD, which may be NULL.  An added copy that is away can be made
@@ -711,27 +538,27 @@ log_files_change (struct log_files *f, const char *from, const char *to,
                    "or a place",
                    from);
   if (to == NULL && dm_log_voters (f->log) != 0)
-    return change_voter (f, old, NULL, error);
+    return copies_change_voter (f, old, NULL, error);
   if (to == NULL)
-    return old != NULL && remove_copy (f, old, NULL, false, error);
+    return old != NULL && copy_remove (f, old, NULL, false, error);
   spec = spec_parse_log (to, error);
   if (spec == NULL)
     return false;
   if (dm_log_voters (f->log) != 0)
-    return change_voter (f, old, spec, error);
+    return copies_change_voter (f, old, spec, error);
 
   /* The server may have died when the copy was being moved there. */
   added = old != NULL ? copies_find (f, spec) : NULL;
-  if (added != NULL && added != old && status_of (f, added).in_use)
-    return remove_copy (f, old, added, false, error);
+  if (added != NULL && added != old && copy_status (f, added).in_use)
+    return copy_remove (f, old, added, false, error);
   added = add_by_command (f, old, spec, error);
-  if (added == NULL || old == NULL || remove_copy (f, old, added, false, error))
+  if (added == NULL || old == NULL || copy_remove (f, old, added, false, error))
     return added != NULL;
   /* The log would be left with a working copy less, and perhaps depend on a single one. */
-  if (!status_of (f, old).in_use)
+  if (!copy_status (f, old).in_use)
     return refuse (error, "%s; the new copy '%s' stays in use: the same command ends the move",
                    *error, added->dev.spec->text);
-  remove_copy (f, added, NULL, false, &ignored);
+  copy_remove (f, added, NULL, false, &ignored);
   return false;
 }
 
@@ -744,7 +571,7 @@ static bool
 remove_sidecar (struct log_files *f, const char *id, char **error)
 {
   FOR_EACH_COPY (c, f)
-    if (g_strcmp0 (c->leg, id) == 0 && !remove_copy (f, c, NULL, true, error))
+    if (g_strcmp0 (c->leg, id) == 0 && !copy_remove (f, c, NULL, true, error))
       return false;
   if (!f->in_sidecars)
     return true;
@@ -800,7 +627,7 @@ log_files_remove_left (struct log_files *f, const char *id, struct command_conte
     if (g_strcmp0 (c->leg, id) != 0 || !copy_is_left_behind (f, c))
       continue;
     found = true;
-    if (!status_of (f, c).in_use && !remove_copy (f, c, NULL, true, &why))
+    if (!copy_status (f, c).in_use && !copy_remove (f, c, NULL, true, &why))
       owner_error (f->owner, "%s", why);
   }
   return found;

@@ -132,6 +132,30 @@ extern void copy_offer_to_sums (struct log_files *f, struct copy *c);
 /* With checksums: report if the copy has no room for them. */
 extern void copy_report_no_sums (struct log_files *f, struct copy *c);
 
+/* From log-files-change.c, for a running mirror. */
+
+/* The log's status of a copy.  The number is UINT_MAX if the log does not know the copy. */
+extern struct dm_log_copy_status copy_status (const struct log_files *f, const struct copy *c);
+/* False if there can be no further copy at SPEC. */
+extern bool copies_may_add (struct log_files *f, const struct spec *spec, char **error);
+/* Open or create a new copy, check what it would overwrite, and claim it. */
+extern bool copy_prepare (struct log_files *f, struct copy *c, char **error);
+/* C could not be brought into use.  True if the log keeps it all the same. */
+extern bool copy_keep_or_refuse (struct log_files *f, const struct copy *c, char **error);
+/* Links to C are to lead to SUCCESSOR, or to any copy if that is NULL.  LEG_GOES: C is the sidecar
+ * of a leg that is removed, too.
+ */
+extern bool copy_remove (struct log_files *f, struct copy *c, const struct copy *successor,
+                         bool leg_goes, char **error);
+
+/* From log-files-voters.c. */
+
+/* OLD or SPEC may be NULL.  A failure does not undo a step that was made, and the same command goes
+ * on from there.
+ */
+extern bool copies_change_voter (struct log_files *f, struct copy *old, struct spec *spec,
+                                 char **error);
+
 static inline bool
 is_log_disk (const struct copy *c)
 {

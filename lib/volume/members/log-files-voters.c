@@ -1,0 +1,183 @@
+/* dmio
+ * Copyright the dmio authors
+ * SPDX-License-Identifier: BSD-3-Clause
+ */
+
+/* Voters that are added, removed or replaced while the mirror runs (Q4). */
+
+#include <config.h>
+
+#include <errno.h>
+
+#include "base/clock.h"
+#include "volume/members/log-files-private.h"
+
+/* R is the result of a change of the voters. */
+static bool
+explain (int r, const char *from, char **error)
+{
+  switch (-r) {
+  case 0:
+    return true;
+  case ENODEV:
+    return refuse (error, "log copy '%s': has no vote; 'dmioctl log list' shows the copies", from);
+  case EBUSY:
+    return refuse (error, "too few voters are in use for a majority after that change; bring back "
+                          "one that is away, or replace it");
+  case EDOM:
+    return refuse (
+      error, "of fewer than %d voters none could fail; replace this one, or add another first",
+      DM_LOG_LEAST_VOTERS);
+  case ENOSPC:
+    return refuse (error, "there are as many voters as there can be; remove one first");
+  case EFBIG:
+    return refuse (error, "a copy of the log has no room to record where the voters are; give each "
+                          "68 MiB, or start the mirror with other log=, the same on all hosts");
+  case EDQUOT:
+    return refuse (error, "most voters cannot record where the new one is, as their file systems "
+                          "are full or fail; free some space there");
+  case EIO:
+    return refuse (error, "no majority of the copies of the log can be written; see 'dmioctl log "
+                          "list' when it can, since the change may have been made");
+  default:
+    return refuse (error, "the voters cannot be changed: %s", g_strerror (-r));
+  }
+}
+
+static bool
+change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
+{
+  return explain (dm_log_change_voters (f->log, from, to, only_check), from, error);
+}
+
+bool
+log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
+{
+  return change_voters (f, from, to, true, error);
+}
+
+static bool
+has_vote (const struct log_files *f, const struct copy *c)
+{
+  g_auto (GStrv) locations = dm_log_voter_places (f->log);
+
+  return g_strv_contains ((const char *const *)locations, c->dev.id);
+}
+
+static bool
+is_answering (const struct log_files *f, const struct copy *c)
+{
+  const struct dm_log_copy_status status = copy_status (f, c);
+
+  return status.in_use || (status.is_slow && status.reachable);
+}
+
+/* A witness that was timed out early counts as gone only after the whole of timeout=. */
+static bool
+is_gone (struct log_files *f, const struct copy *c)
+{
+  const uint64_t since = copy_status (f, c).timed_out_at;
+
+  while (since != 0 && !dm_log_restore_copy (f->log, c->dev.region.bdev) && !is_answering (f, c) &&
+         clock_now () < since + f->params->timeout * NSEC_PER_SEC)
+    g_usleep (G_USEC_PER_SEC / 10);
+  return !is_answering (f, c);
+}
+
+/* C becomes one more voter, once it has the log.  If this fails, the log does not know it. */
+static bool
+add_voter (struct log_files *f, struct copy *c, char **error)
+{
+  if (!explain (dm_log_offer_vote (f->log, c->dev.id), NULL, error))
+    return false;
+  copy_give_to_log (f, c);
+  dm_log_restore_copy (f->log, c->dev.region.bdev);
+  dm_log_end_offer (f->log);
+  return has_vote (f, c) || copy_keep_or_refuse (f, c, error);
+}
+
+/* C takes the vote of the voter at FROM, which is gone, or a vacant one that waits for it.  A
+ * change that could not be committed takes effect when the log is back: then this is true, with
+ * *ERROR.
+ */
+static bool
+swap_voter (struct log_files *f, const char *from, struct copy *c, char **error)
+{
+  if (!change_voters (f, from, c->dev.id, false, error) && !has_vote (f, c))
+    return false;
+  copy_give_to_log (f, c);
+  dm_log_restore_copy (f->log, c->dev.region.bdev);
+  return true;
+}
+
+/* Give a vote to a new copy at SPEC.  OLD, which may be NULL, keeps its own if it answers (Q4). */
+static bool
+give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char **error)
+{
+  const char *from = old != NULL ? old->dev.id : NULL;
+  struct copy *c = copies_may_add (f, spec, error) ? copies_append (f, spec, NULL) : NULL;
+
+  if (c == NULL)
+    return false;
+  c->mode = S_IRUSR | S_IWUSR;
+
+  const bool is_ready =
+    change_voters (f, from, c->dev.id, true, error) && copy_prepare (f, c, error);
+  const bool swaps = has_vote (f, c) || (old != NULL && is_gone (f, old));
+  const bool is_kept =
+    is_ready && (swaps ? swap_voter (f, from, c, error) : add_voter (f, c, error));
+
+  copy_settle (c, is_kept);
+  if (!is_kept)
+    copies_drop (f, c);
+  else if (!copy_status (f, c).in_use)
+    shortfall (f, "log copy '%s': cannot be written now, and is used when it can", c->dev.id);
+  return is_kept && *error == NULL;
+}
+
+bool
+copies_change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
+{
+  struct copy *same = spec != NULL && old != NULL ? copies_find (f, spec) : NULL;
+  const bool is_known = same != NULL && same != old;
+  const bool has_begun =
+    is_known && has_vote (f, same) && dm_log_voters (f->log) > DM_LOG_LEAST_VOTERS;
+  g_autofree char *why = NULL;
+
+  /* The vote may return to a replica whose retired copy could not be removed yet. */
+  if (is_known && spec->is_uri && IS_OPEN (same) && !has_vote (f, same) &&
+      !copy_remove (f, same, NULL, false, error))
+    return false;
+  if (spec != NULL && !has_begun && !give_vote (f, old, spec, error))
+    return false;
+  if (old == NULL)
+    return true;
+  if ((spec == NULL || has_vote (f, old)) && !change_voters (f, old->dev.id, NULL, false, error))
+    return false;
+  if (!copy_remove (f, old, NULL, false, &why))
+    shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
+  return true;
+}
+
+/* If the copies in use hold all votes, an unused copy has none. */
+static bool
+is_retired (const struct log_files *f, const struct copy *c)
+{
+  const unsigned int voters = dm_log_voters (f->log);
+  unsigned int all;
+
+  return voters != 0 && IS_OPEN (c) && !copy_status (f, c).in_use && !has_vote (f, c) &&
+         dm_log_copies (f->log, &all) == voters && all > voters;
+}
+
+void
+log_files_remove_retired (struct log_files *f)
+{
+  LOCK_COPIES (f, NULL);
+  FOR_EACH_COPY (c, f) {
+    g_autofree char *why = NULL;
+
+    if (is_retired (f, c) && !copy_remove (f, c, NULL, false, &why))
+      owner_debug (f->owner, "%s", why);
+  }
+}
