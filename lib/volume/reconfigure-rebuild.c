@@ -31,7 +31,8 @@ follow_leg (struct volume *v, const struct inventory_member *leg, const char *to
 {
   AUTO_SPEC *spec = spec_parse_region (to, error);
 
-  if (spec == NULL || !legs_follow_machine (v->legs, leg->slot, leg->spec, spec, error))
+  if (spec == NULL || !legs_follow_machine (v->legs, leg->slot, leg->spec, spec,
+                                            leg->place.replica->leg.report.replica.id, error))
     return false;
   log_files_pair (v->log);
   registry_update (v->registry);

@@ -106,3 +106,28 @@ dmioctl start vol
 are_whole n s f
 dmioctl stop vol
 stop_named n s f
+
+# The leg at the new address takes the replica there, while the server's search for the machines
+# waits for the old address.  If the server then followed the machine as well, the two legs would
+# have each other's addresses, and 'replace' would pick the wrong one.  Witnesses keep the majority.
+on two
+for m in a b c x y; do
+  boot $m
+done
+dmioctl create vol --size 1M "$(at a)" "$(at b)" "$(at c)" "$(at x),witness" "$(at y),witness"
+fill
+signal_server STOP vol
+kill_named a c
+swap a c
+rm a.sock
+launch_named hung -U "$tmp/a.sock" null
+await_named hung
+kill -STOP "${named_pid[hung]}"
+boot c --filter=delay delay-open=800ms
+signal_server CONT vol
+fill
+! grep -E '/a.sock\) is (being recovered|in sync)' two/var/lib/dmio/vol.messages ||
+  die "a leg is in use under the address of the machine that is down"
+kill_named hung
+dmioctl stop vol
+stop_named b c x y

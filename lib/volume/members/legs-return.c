@@ -468,10 +468,26 @@ move_leg (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec
   return dm_log_move_leg (legs->log, slot, id) == 0 && redirect (legs, slot, row, spec);
 }
 
-/* The same if the leg in OTHER is at TO.  No two legs may have one id meanwhile. */
+/* True if the leg of ROW has taken REPLICA for its own, at its present location; the two legs then
+ * swap their identities instead (Q1).  Otherwise it cannot any more, since it connects to SPEC.
+ */
+static bool
+has_taken_replica (struct leg_row *row, uint64_t replica, const struct spec *spec)
+{
+  struct block_device *bdev = row != NULL ? row->dev.region.bdev : NULL;
+
+  if (bdev == NULL)
+    return false;
+  nbdev_redirect (bdev, spec->absolute);
+  return bdev_replica (bdev) == replica;
+}
+
+/* The same if the leg in OTHER is at TO, where REPLICA was seen.  No two legs may have one id
+ * meanwhile.
+ */
 static bool
 trade_locations (struct legs *legs, unsigned int slot, struct leg_row *row, unsigned int other,
-                 struct spec *to)
+                 struct spec *to, uint64_t replica)
 {
   const char *id = dm_mirror_leg_id (legs->mirror, other);
   struct leg_row *other_row = legs_find_id (legs, id);
@@ -485,20 +501,23 @@ trade_locations (struct legs *legs, unsigned int slot, struct leg_row *row, unsi
   AUTO_SPEC *spec = moved_spec (row, to);
   AUTO_SPEC *other_spec = moved_spec (other_row, from);
   g_autofree char *new_id = spec_id (spec), *other_id = spec_id (other_spec);
-  if (dm_log_move_two_legs (legs->log, (unsigned int[]){ slot, other },
-                            (const char *[]){ new_id, other_id }) == 0) {
+  const bool is_taken = has_taken_replica (other_row, replica, other_spec);
+  if (!is_taken && dm_log_move_two_legs (legs->log, (unsigned int[]){ slot, other },
+                                         (const char *[]){ new_id, other_id }) == 0) {
     set_id (legs, other, other_row, nowhere, nowhere);
     ok = redirect (legs, slot, row, spec);
     ok &= redirect (legs, other, other_row, other_spec);
   }
+  else if (other_row != NULL && other_row->dev.region.bdev != NULL)
+    nbdev_redirect (other_row->dev.region.bdev, other_row->dev.spec->absolute);
   if (other_row != NULL)
     legs_set (legs, &other_row->held, false);
-  return ok;
+  return ok || is_taken;
 }
 
 bool
 legs_follow_machine (struct legs *legs, unsigned int slot, const char *from, struct spec *spec,
-                     char **error)
+                     uint64_t replica, char **error)
 {
   LOCK_CHANGES (legs);
   g_autofree char *id = spec_id (spec);
@@ -511,8 +530,8 @@ legs_follow_machine (struct legs *legs, unsigned int slot, const char *from, str
       (row != NULL && !legs_await_row (legs, row)))
     return refuse (error, "its leg is just being changed");
 
-  const bool ok =
-    other >= 0 ? trade_locations (legs, slot, row, other, spec) : move_leg (legs, slot, row, spec);
+  const bool ok = other >= 0 ? trade_locations (legs, slot, row, other, spec, replica) :
+                               move_leg (legs, slot, row, spec);
   if (row != NULL)
     legs_set (legs, &row->held, false);
   return ok || refuse (error, "the new address cannot be recorded now");

@@ -166,11 +166,12 @@ extern bool legs_follow_disk (struct legs *legs, unsigned int slot, struct spec 
                               const struct inspection *seen, bool is_command, legs_follower *follow,
                               void *context);
 
-/* The leg in SLOT, which had the id FROM, was seen on a leg server at SPEC.  It keeps its state,
- * and returns as after any outage.  Another leg that had this location gets FROM.
+/* The leg in SLOT, which had the id FROM, was seen as REPLICA on a leg server at SPEC.  It keeps
+ * its state, and returns as after any outage.  Another leg that had this location gets FROM, unless
+ * it has already taken that replica.
  */
 extern bool legs_follow_machine (struct legs *legs, unsigned int slot, const char *from,
-                                 struct spec *spec, char **error);
+                                 struct spec *spec, uint64_t replica, char **error);
 
 /* legs_find_displaced returns the slot of an unused leg whose device name now belongs to another
  * labelled disk; or -1. SPEC is the region on that disk. legs_vacate takes the location from that
