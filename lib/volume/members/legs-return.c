@@ -468,18 +468,23 @@ move_leg (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec
   return dm_log_move_leg (legs->log, slot, id) == 0 && redirect (legs, slot, row, spec);
 }
 
-/* True if the leg of ROW has taken REPLICA for its own, at its present location; the two legs then
- * swap their identities instead (Q1).  Otherwise it cannot any more, since it connects to SPEC.
+/* True if the leg of ROW has taken REPLICA for its own, at its present location, and has a source
+ * for its resync; the two legs then swap their identities instead (Q1).  The leg is first sent to
+ * SPEC, so that it cannot take the replica after this check.
  */
 static bool
-has_taken_replica (struct leg_row *row, uint64_t replica, const struct spec *spec)
+has_taken_replica (struct legs *legs, struct leg_row *row, uint64_t replica,
+                   const struct spec *spec)
 {
   struct block_device *bdev = row != NULL ? row->dev.region.bdev : NULL;
 
-  if (bdev == NULL)
+  if (bdev == NULL || bdev_is_released (bdev))
     return false;
   nbdev_redirect (bdev, spec->absolute);
-  return bdev_replica (bdev) == replica;
+
+  AUTO_HELD *source = legs_hold_source (legs);
+
+  return bdev_replica (bdev) == replica && source != NULL;
 }
 
 /* The same if the leg in OTHER is at TO, where REPLICA was seen.  No two legs may have one id
@@ -501,7 +506,7 @@ trade_locations (struct legs *legs, unsigned int slot, struct leg_row *row, unsi
   AUTO_SPEC *spec = moved_spec (row, to);
   AUTO_SPEC *other_spec = moved_spec (other_row, from);
   g_autofree char *new_id = spec_id (spec), *other_id = spec_id (other_spec);
-  const bool is_taken = has_taken_replica (other_row, replica, other_spec);
+  const bool is_taken = has_taken_replica (legs, other_row, replica, other_spec);
   if (!is_taken && dm_log_move_two_legs (legs->log, (unsigned int[]){ slot, other },
                                          (const char *[]){ new_id, other_id }) == 0) {
     set_id (legs, other, other_row, nowhere, nowhere);
