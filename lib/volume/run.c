@@ -437,13 +437,16 @@ restart_prefix (const struct volume *v)
   return g_strconcat (digest, " ", NULL);
 }
 
-/* This host has no device any more.  False if a guest's device on another host needs the volume. */
+/* This host has no device any more; but maintenance cannot know that.  False if a guest's device on
+ * another host needs the volume.
+ */
 static bool
 release_guest (struct run *run)
 {
   g_autofree char *why = NULL;
 
-  if (guest_is_id (run_id (run)) && !run_end_guest (run, run_id (run), &why))
+  if (!run->v->params.maintenance && guest_is_id (run_id (run)) &&
+      !run_end_guest (run, run_id (run), &why))
     owner_debug (&run->v->owner, "the run: %s", why);
   pthread_mutex_lock (&run->lock);
 
