@@ -94,12 +94,6 @@ log_unused_copies (struct dm_log *log)
   return log->dead ? log_revivers (log, copies) : copies & ~copies_away (log);
 }
 
-unsigned long
-log_rejoining (struct dm_log *log)
-{
-  return log->starting && log->rejoining != 0 ? log->rejoining & log_unused_copies (log) : 0;
-}
-
 /* True if this copy is beside the leg, or on the leg's device BDEV. */
 static bool
 is_of_leg (const struct dm_log *log, const struct log_copy *copy,
@@ -189,13 +183,6 @@ is_evidence (struct dm_log *log, const struct log_copy *copy, const struct log_f
   return leg >= 0 && log->absent & 1UL << leg && !log->dead && find->what == LOG_FIND_VALID &&
     !log->legs[leg].info.stamp.valid && find->super.sequence < log->legs[leg].info.label &&
     log_count_bits (log->out_of_sync[leg].disk, log->g.map_words) < log->g.chunks;
-}
-
-void
-log_note_use (struct log_copy *copy)
-{
-  copy->was_used = true;
-  copy->reopenings = bdev_reopenings (copy->region.bdev);
 }
 
 /* True if a bad sector can hide only what this server has written: it has held the lock since it used the copy. */

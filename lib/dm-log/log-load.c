@@ -221,7 +221,7 @@ add_copies (struct log_finds *f, struct dm_log *log)
           log->torn |= 1UL << (log->num_copies - 1);
         found |= UINT64_C (1) << c->number;
       }
-      else if (lacks_one_super (&f->find[i], &log->super))
+      else if (lacks_one_super (&f->find[i], &log->super) && !f->find[i].doubtful && !c->region.bdev->read_only)
         log->rejoining |= 1UL << (log->num_copies - 1);
     }
   log->copy_missing = (log->super.copies & ~found) != 0;

@@ -736,10 +736,22 @@ extern bool log_rules_over (const struct log_super *a, const struct log_super *b
 
 /* Locked.  The copies that may come into use; if none is in use, see log_revivers. */
 extern unsigned long log_unused_copies (struct dm_log *log);
+
 /* Locked.  Until dm_log_start has ended: the copies that it will bring back into use, and that lack one superblock. */
-extern unsigned long log_rejoining (struct dm_log *log);
+static inline unsigned long
+log_rejoining (const struct dm_log *log)
+{
+  return log->starting ? log->rejoining : 0;
+}
+
 /* COPY has come into use. */
-extern void log_note_use (struct log_copy *copy);
+static inline void
+log_note_use (struct log_copy *copy)
+{
+  copy->was_used = true;
+  copy->reopenings = bdev_reopenings (copy->region.bdev);
+}
+
 /* The copies that the start has found to have forked (Q7). */
 extern unsigned long log_forked (const struct dm_log *log);
 /* Locked.  Wait until no other thread examines copies that are not in use, and set restoring. */
