@@ -23,6 +23,9 @@
 #define CALL_ANSWERED "answered " /* and the reply */
 #define CALL_ALONE " alone"
 
+/* The code of JSON-RPC with which a server answers a call that it has taken, but cannot run. */
+#define CALL_NOT_RUN (-32001)
+
 /* A call is fresh for so long after its sender was last heard, and again after it was taken. */
 #define CALL_FRESH_SECONDS 10
 

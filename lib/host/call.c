@@ -229,7 +229,7 @@ callee_refusal_kind (GVariant *error)
 }
 
 static GVariant *
-parse_reply (const struct host *host, const char *text, char **error)
+parse_reply (const struct host *host, const char *text, bool *is_gone, char **error)
 {
   GVariant *parsed = json_gvariant_deserialize_data (text, -1, NULL, NULL);
   g_autoptr (GVariant) reply = parsed != NULL ? g_variant_take_ref (parsed) : NULL;
@@ -238,7 +238,10 @@ parse_reply (const struct host *host, const char *text, char **error)
   g_autofree char *said = callee_refusal (refusal);
   g_autofree char *message = escape_line (said ?: "its server has given a wrong answer");
   GVariant *result = is_object ? value_get_object (reply, "result") : NULL;
+  gint64 code;
 
+  *is_gone =
+    refusal != NULL && g_variant_lookup (refusal, "code", "x", &code) && code == CALL_NOT_RUN;
   if (host != NULL && host->ops->answered != NULL)
     host->ops->answered (callee_refusal_kind (refusal));
   if (result == NULL)
@@ -313,7 +316,7 @@ call_elsewhere (struct callee *c, const char *method, GVariant *params, bool *is
   const enum call_outcome outcome = send_through_voters (c, request, &text);
 
   if (outcome == CALL_OK)
-    return parse_reply (c->host, text, error);
+    return parse_reply (c->host, text, is_gone, error);
   *is_gone = outcome == CALL_NO_SERVER || (outcome == CALL_FAILED && changes_nothing (method));
   refuse (error, "%s", outcome == CALL_NO_SERVER ? "its server keeps ending; try again" : text);
   return NULL;

@@ -17,6 +17,7 @@
 
 #include <json-glib/json-glib.h>
 
+#include "cluster/calls.h"
 #include "config/rebuild-after.h"
 #include "control/control-private.h"
 #include "control/control.h"
@@ -132,15 +133,19 @@ admit (struct volume *volume, const char *text, char **name, char **error)
   return g_steal_pointer (&params);
 }
 
+enum passing { NOT_PASSED_ON, NO_RESULT, HAS_RESULT };
+
 /* Returns the reply of the control socket at PATH; or NULL, also after SECONDS unless they are 0.
+ * A server that is ending has closed that socket, and may still have taken a call.
  */
 static char *
-pass_on (const char *path, const char *method, GVariant *params, time_t seconds, bool *has_result,
-         char **error)
+pass_on (const char *path, const char *method, GVariant *params, time_t seconds,
+         enum passing *outcome, char **error)
 {
   const int fd = request_connect (path, 0);
 
   if (fd == -1) {
+    *outcome = NOT_PASSED_ON;
     refuse (error, "%s on host %s: %s; restart the mirror there", path, g_get_host_name (),
             g_strerror (errno));
     return NULL;
@@ -156,8 +161,9 @@ pass_on (const char *path, const char *method, GVariant *params, time_t seconds,
   else
     refuse (error, "the server on host %s is ending%s; try again", g_get_host_name (),
             seconds != 0 ? " or busy" : "");
-  *has_result = r.message != NULL && g_variant_is_of_type (r.message, G_VARIANT_TYPE_VARDICT) &&
-                g_variant_lookup (r.message, "result", "*", NULL);
+  if (r.message != NULL && g_variant_is_of_type (r.message, G_VARIANT_TYPE_VARDICT) &&
+      g_variant_lookup (r.message, "result", "*", NULL))
+    *outcome = HAS_RESULT;
   request_clear (&r);
   close (fd);
   return reply;
@@ -172,22 +178,22 @@ handle (void *volume, const char *text)
   g_autofree char *why = NULL, *method = NULL;
   g_autoptr (GVariant) params = admit (volume, text, &method, &why);
   const bool is_snapshot = g_strcmp0 (method, "snapshot_create") == 0;
-  bool has_result = false;
+  enum passing outcome = NO_RESULT;
   g_autofree char *unwritten = is_snapshot ? write_back_device (control, WRITE_BACK_SECONDS) : NULL;
   const time_t left = SNAPSHOT_SECONDS - (g_get_monotonic_time () - begun) / G_USEC_PER_SEC;
   g_autofree char *reply =
     params != NULL ?
-      pass_on (control, method, params, is_snapshot ? MAX (left, 1) : 0, &has_result, &why) :
+      pass_on (control, method, params, is_snapshot ? MAX (left, 1) : 0, &outcome, &why) :
       NULL;
 
-  if (reply != NULL && (unwritten == NULL || !has_result))
+  if (reply != NULL && (unwritten == NULL || outcome != HAS_RESULT))
     return g_steal_pointer (&reply);
   if (reply != NULL)
     refuse (&why, "the snapshot is being made, but %s", unwritten);
 
   g_autoptr (GVariant) refusal = g_variant_ref_sink (g_variant_new_parsed (
-    "{'jsonrpc': <'2.0'>, 'id': <1>, 'error': <{'code': <%i>, 'message': %v}>}", RPC_FAILED,
-    message_string (why)));
+    "{'jsonrpc': <'2.0'>, 'id': <1>, 'error': <{'code': <%i>, 'message': %v}>}",
+    outcome == NOT_PASSED_ON ? CALL_NOT_RUN : RPC_FAILED, message_string (why)));
   return json_gvariant_serialize_data (refusal, NULL);
 }
 

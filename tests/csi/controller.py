@@ -128,7 +128,12 @@ def exit_codes():
                 env = os.environ | {"DMIO_ROOT": str(HERE / root), "DMIO_EXIT_CODES": mode}
                 assert subprocess.call([DMIOCTL, *argv], env=env, timeout=PATIENCE) == wanted, argv
 
+    def is_stopped():
+        listed = json.loads(dmioctl("c", "list", "--json"))
+        return [each["served"] for each in listed if each["name"] == "a"] == ["nowhere"]
+
     c.call("CreateSnapshot", volume_id="a", name="taken")
+    wait_for(is_stopped)
     check("c")
     serve("a")
     check("c")

@@ -82,5 +82,14 @@ on one
 signal_server CONT vol
 replies '"uuid"' status '{}'
 [ ! -e e/vol ]
+
+# A server that is ending may take a call after it has closed its control socket.  That call has not
+# run, so dmioctl waits for the end and repeats it.  This server does not end.
+mv one/run/dmio/vol/control control.away
+on two
+exits 1 'restart the mirror there' machine drain "$(at w)"
+grep 'waiting until its last server' said.text
+on one
+mv control.away one/run/dmio/vol/control
 dmioctl stop vol
 stop_named n s w e
