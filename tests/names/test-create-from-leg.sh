@@ -138,6 +138,13 @@ for (( at = 4096; at < $(stat -c %s image); at += 65536 )); do
   rot_quietly n/vol/leg.img $at
 done
 rot_quietly n/vol/leg.img 0
+exits 0 'taken from another leg' create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1
+serves n image
+forget_copy
+# In many samples: then the leg is out of sync.
+for (( at = 65536; at < $(stat -c %s image); at += 65536 )); do
+  rot_quietly n/vol/leg.img $at
+done
 exits 0 'sample of it' create n --from "nbds+unix:///vol/leg?socket=$tmp/n.sock" legs/n1
 serves n image
 forget_copy
