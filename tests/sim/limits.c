@@ -108,6 +108,17 @@ count_right (uint32_t block, const struct member *without)
   return n;
 }
 
+bool
+do_two_agree_wrongly (uint32_t b)
+{
+  FOR_EACH_MEMBER (m)
+    for (const struct member *other = world.members; other < m; other++)
+      if (leg_block (m, b) != NULL && leg_block (other, b) != NULL && !leg_has_right (m, b) &&
+          memcmp (leg_block (m, b), leg_block (other, b), BLOCK) == 0)
+        return true;
+  return false;
+}
+
 /* Durably, and no leg is about to lie. */
 static bool
 is_right_everywhere (uint32_t block)
@@ -739,7 +750,8 @@ limits_end (const struct server *s, bool in_order)
   for (uint32_t b = 0; b < world.blocks; b++) {
     blocks[b].requests = blocks[b].zeroing = 0;
     blocks[b].rewritten = 0;
-    blocks[b].was_lost_at_crash |= blocks[b].was_lost && !in_order && is_recent (&blocks[b]);
+    blocks[b].was_lost_at_crash |=
+      blocks[b].was_lost && !in_order && (is_recent (&blocks[b]) || do_two_agree_wrongly (b));
     blocks[b].is_lied |= blocks[b].is_edited && limits.has_fresh_edit && !in_order; /* unnoticed */
   }
   limits.has_fresh_edit = false;

@@ -82,6 +82,7 @@ extern bool leg_has_right (const struct member *m, uint32_t block);
 
 /* How many legs in sync have it right, without one that may be NULL. */
 extern unsigned int count_right (uint32_t block, const struct member *without);
+extern bool do_two_agree_wrongly (uint32_t b);
 
 extern void limits_reset (void);
 

@@ -242,17 +242,6 @@ check_intent (const struct member *m, uint32_t b)
   }
 }
 
-static bool
-do_two_agree_wrongly (uint32_t b)
-{
-  FOR_EACH_MEMBER (m)
-    for (const struct member *other = world.members; other < m; other++)
-      if (leg_block (m, b) != NULL && leg_block (other, b) != NULL && !leg_has_right (m, b) &&
-          memcmp (leg_block (m, b), leg_block (other, b), BLOCK) == 0)
-        return true;
-  return false;
-}
-
 /* Legs that have lost their caches may have missed a write that another has kept (E2). */
 static bool
 may_majority_have_missed (uint32_t b)
@@ -1174,8 +1163,7 @@ oracle_scrubbed (const struct damage_list *damage, uint32_t size)
 
     if (limits_excuse (b, tick ()) != LIMIT_NONE || !versions_is_certain (b, tick ()) ||
         (is_listed && (blocks[b].is_undecided || blocks[b].has_old_sum ||
-                       blocks[b].was_lost_at_crash || (blocks[b].is_bad && blocks[b].was_lost) ||
-                       (blocks[b].was_lost && limits_has_crashed () && do_two_agree_wrongly (b)))))
+                       blocks[b].was_lost_at_crash || (blocks[b].is_bad && blocks[b].was_lost))))
       continue;
     if (right < legs && (right > 0 || !is_listed))
       sim_fail ("wrong data: after a scrub %u of %u legs have block %u right", right, legs, b);
