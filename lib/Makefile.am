@@ -482,7 +482,6 @@ libdmio_volume_la_SOURCES = \
 	inspect/contents.h \
 	inspect/disk-label.c \
 	inspect/disk-label.h \
-	inspect/disks.c \
 	inspect/foreign.c \
 	inspect/foreign.h \
 	inspect/inspect-private.h \

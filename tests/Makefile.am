@@ -161,6 +161,7 @@ plugin_tests = \
 	device/test-file.sh \
 	device/test-fuse.sh \
 	device/test-late-open.sh \
+	device/test-searches.sh \
 	device/test-points.sh \
 	device/test-snapshot.sh \
 	integrity/test-disks.sh \

@@ -12,8 +12,12 @@
 
 struct udev_device;
 
+/* A search must not open DEVICE unless MAY_READ is true: it may wait for one of our servers. */
+typedef bool disk_filter (struct udev_device *device, bool may_read, const void *context);
+
 /* The nodes of those that are not empty and that IS_WANTED accepts; to be freed with g_strfreev. */
-extern char **disk_list (bool (*is_wanted) (struct udev_device *device, const void *context),
-                         const void *context);
+extern char **disk_list (disk_filter *is_wanted, const void *context);
+/* Likewise, those that a search may read. */
+extern char **disk_list_readable (void);
 
 #endif /* DMIO_VOLUME_DISK_LIST_H */

@@ -52,16 +52,14 @@ wanted_value (const struct tag_kind *kind, const char *text)
 }
 
 /* Returns the encoded value that DEVICE has, or NULL.  What udev has recorded may be out of date,
- * so it serves only for devices that cannot be read, and for those of NBD: their server may be the
- * one that is starting.
+ * so it serves only for devices that cannot or must not be read.
  */
 static char *
-value_of (const struct tag_kind *kind, struct udev_device *device)
+value_of (const struct tag_kind *kind, struct udev_device *device, bool may_read)
 {
   const char *node = udev_device_get_devnode (device), *value = NULL;
-  blkid_probe probe = g_str_has_prefix (node, "/dev/nbd") || timeout_path_hangs (node, NULL) ?
-                        NULL :
-                        blkid_new_probe_from_filename (node);
+  blkid_probe probe =
+    !may_read || timeout_path_hangs (node, NULL) ? NULL : blkid_new_probe_from_filename (node);
   char *encoded = NULL;
 
   if (probe == NULL)
@@ -82,10 +80,10 @@ struct tag {
 };
 
 static bool
-has_tag (struct udev_device *device, const void *context)
+has_tag (struct udev_device *device, bool may_read, const void *context)
 {
   const struct tag *tag = context;
-  char *value = value_of (tag->kind, device);
+  char *value = value_of (tag->kind, device, may_read);
   const bool has = value != NULL && (tag->kind->is_uuid ? value_is (value, tag->value) :
                                                           strcmp (value, tag->value) == 0);
 

@@ -13,11 +13,6 @@
 /* One MiB, in sectors. */
 #define MIB ((sector_t)2048)
 
-/* disks.c: The disks of this machine that a search may read.  Any thread can call this. */
-
-/* Their paths, to be freed with g_strfreev. */
-extern char **disks_to_search (void);
-
 /* partition-table.c: Partition tables with one partition, of a type that nothing mounts.  They only
  * show blkid, lsblk and installers that a disk is in use (L10).
  */

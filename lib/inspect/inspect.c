@@ -17,6 +17,7 @@
 #include "block-device/file/open-file.h"
 #include "block-device/file/timeout/probe.h"
 #include "block-device/file/timeout/timeout.h"
+#include "config/disk-list.h"
 #include "dm-log/record.h"
 #include "inspect/contents.h"
 #include "inspect/inspect-private.h"
@@ -591,7 +592,7 @@ begin_disks (struct inspections *all)
 const GPtrArray *
 inspect_disks (struct inspections *all)
 {
-  g_auto (GStrv) paths = all->disks == NULL ? disks_to_search () : NULL;
+  g_auto (GStrv) paths = all->disks == NULL ? disk_list_readable () : NULL;
 
   for (char **path = paths; path != NULL && *path != NULL; path++) {
     struct spec *disk = spec_of_path (*path, false);

@@ -86,6 +86,7 @@ extern void attach_kill_nbdfuse (const struct mirror *mirror);
 
 /* openers.c: Returns a process other than SUPERVISOR that has DEVICE open, or 0. */
 extern pid_t attach_find_opener (const char *device, pid_t supervisor);
+extern char *attach_name_of_process (pid_t pid);
 
 /* How libvirt has started the qemu that has DEVICE open, which may be NULL.  Of several, the last
  * kind counts. */

@@ -482,6 +482,17 @@ find_ending (const struct mirror *mirror)
   return a.is_served && block_find (mirror->name, &a) != NULL ? g_strdup (a.device) : NULL;
 }
 
+/* Or 0.  The time counts from the end of the first search, which is slow on a busy host. */
+static pid_t
+find_lasting_opener (const struct mirror *mirror, const char *device)
+{
+  pid_t pid = attach_find_opener (device, attach_find_supervisor (mirror, NULL));
+
+  for (const int64_t end = in_seconds (UDEV_SECONDS); pid != 0 && pause_until (end);)
+    pid = attach_find_opener (device, attach_find_supervisor (mirror, NULL));
+  return pid;
+}
+
 static void
 refuse_if_in_use (const struct mirror *mirror)
 {
@@ -489,8 +500,6 @@ refuse_if_in_use (const struct mirror *mirror)
   g_autofree char *found = attach_find_device (mirror);
   g_autofree char *device = found != NULL ? realpath (found, NULL) : find_ending (mirror);
   const char *link = found ?: device;
-  const int64_t end = in_seconds (UDEV_SECONDS);
-  pid_t pid;
 
   if (device == NULL)
     return;
@@ -498,11 +507,14 @@ refuse_if_in_use (const struct mirror *mirror)
     die ("%s is in use: unmount it first; 'lsblk %s' shows what is on it; if its server hangs, "
          "use 'dmioctl restart %s'; if that will not return, 'dmioctl detach --force %s'",
          link, link, origin->name, mirror->name);
-  while ((pid = attach_find_opener (device, attach_find_supervisor (mirror, NULL))) != 0)
-    if (!pause_until (end))
-      die ("%s is in use: process %d has it open; if that waits for a server that will not return, "
-           "use 'dmioctl detach --force %s'",
-           link, (int)pid, mirror->name);
+
+  const pid_t pid = find_lasting_opener (mirror, device);
+  g_autofree char *program = pid != 0 ? attach_name_of_process (pid) : NULL;
+
+  if (pid != 0)
+    die ("%s is in use: process %d (%s) has it open; if that waits for a server that will not "
+         "return, use 'dmioctl detach --force %s'",
+         link, (int)pid, program, mirror->name);
 }
 
 static void

@@ -55,6 +55,15 @@ attach_find_opener (const char *device, pid_t supervisor)
   return 0;
 }
 
+char *
+attach_name_of_process (pid_t pid)
+{
+  g_autofree char *path = g_strdup_printf ("/proc/%d/comm", (int)pid);
+  char *name = NULL;
+
+  return g_file_get_contents (path, &name, NULL, NULL) ? g_strchomp (name) : g_strdup ("ended");
+}
+
 /* libvirt gives each qemu the arguments "-name guest=NAME", whatever the program is called. */
 static enum qemu_kind
 kind_of_process (const char *pid)

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# No search for a disk opens an attached device.  A read could wait for the server that searches,
+# would take a guest's volume from its host, and keeps the device from being detached.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=names/device.sh
+. "$srcdir/names/device.sh"
+requires strace strace
+set -x
+
+# finds_nothing MESSAGE COMMAND...
+finds_nothing ()
+{
+  ! bounded strace -f -o calls -P "$dev" -e trace=openat -E ASAN_OPTIONS=detect_leaks=0 \
+    "${@:2}" 2> said || die "something was found"
+  grep "$1" said
+  ! grep openat calls || die "$dev was opened"
+}
+
+dmioctl create m --size 8M legs/a legs/b
+dev=$(realpath "$(dmioctl attach m)")
+absent=$(< /proc/sys/kernel/random/uuid)
+
+for tag in UUID LABEL PARTUUID PARTLABEL; do
+  finds_nothing 'no block device has this tag' "$DMIOCTL" create new legs/c "$tag=$absent"
+done
+finds_nothing "$absent" "$DMIOCTL" import "$absent"
+
+# A program that does have it open is named.
+sleep 180 7< "$dev" &
+sleeper=$!
+at_exit "kill $sleeper 2> /dev/null"
+wait_for grep -x sleep "/proc/$sleeper/comm"
+exits 1 "process $sleeper .sleep. has it open" detach m
+kill $sleeper
+wait $sleeper || true
+
+dmioctl detach m
+dmioctl stop m
