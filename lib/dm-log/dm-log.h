@@ -227,6 +227,7 @@ extern void dm_log_listen (struct dm_log *log, void (*changed) (void *context), 
 struct dm_log_progress {
   uint64_t generation, epoch, sequence;
   char owner[TERM_OWNER];       /* of this server's term */
+  unsigned long in_sync;        /* the legs that it records as in sync */
 };
 extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 

@@ -447,7 +447,8 @@ dm_log_progress (struct dm_log *log)
   struct dm_log_progress progress;
 
   pthread_mutex_lock (&log->lock);
-  progress = (struct dm_log_progress) { log->known.generation, log->durable_epoch, log->durable_sequence, "" };
+  progress = (struct dm_log_progress) { log->known.generation, log->durable_epoch, log->durable_sequence, "",
+                                        log->recorded };
   g_strlcpy (progress.owner, log->term.owner, sizeof progress.owner);
   pthread_mutex_unlock (&log->lock);
   return progress;

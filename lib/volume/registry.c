@@ -18,7 +18,9 @@
 #include "volume/volume-private.h"
 
 #define RETRY_NSEC (10 * NSEC_PER_SEC)
-/* A new sequence number alone causes at most one write of the state file in this time. */
+/* While the same legs are in sync, a new sequence number causes at most one write of the state file
+ * in this time.  Only the sequence exposes an older image of the log, which has other legs in sync.
+ */
 #define SEQUENCE_NSEC (30 * NSEC_PER_SEC)
 
 struct registry {
@@ -37,6 +39,7 @@ struct registry {
   pthread_mutex_t file_lock;      /* owns the next; held while the file is written */
   char *written;                  /* its text, or NULL */
   uint64_t sequence, sequence_at; /* the sequence in the file; when it may change next */
+  unsigned long in_sync;          /* the legs in sync at that sequence */
 
   pthread_mutex_t watch_lock; /* after file_lock; owns the rest */
   struct dm_mirror *mirror;   /* whose health shows a failure; or NULL */
@@ -402,8 +405,9 @@ write_file (struct registry *r, bool exactly)
 
   pthread_mutex_lock (&r->file_lock);
   progress = dm_log_progress (r->log);
-  if (exactly || clock_now () >= r->sequence_at) {
+  if (exactly || progress.in_sync != r->in_sync || clock_now () >= r->sequence_at) {
     r->sequence = progress.sequence;
+    r->in_sync = progress.in_sync;
     r->sequence_at = clock_now () + SEQUENCE_NSEC;
   }
   next = r->sequence != progress.sequence ? r->sequence_at : JOB_NEVER;
