@@ -10,6 +10,7 @@
 #include <json-glib/json-glib.h>
 #include <string.h>
 
+#include "cluster/calls.h"
 #include "cluster/predecessor.h"
 #include "config/dictionary.h"
 #include "control/clients.h"
@@ -34,6 +35,7 @@ struct dmioctl {
 
 /* The last command of each machine, and of all; or NULL. */
 static struct dmioctl *commands[SIM_MAX_MACHINES], *latest;
+static uint64_t calls_fresh_until; /* those of the last command that was killed */
 
 /*----------------------------------------------------------------------
  * Its own server
@@ -224,6 +226,7 @@ dmioctl_reset (void)
 {
   memset ((void *)commands, 0, sizeof commands);
   latest = NULL;
+  calls_fresh_until = 0;
   rebuilds_reset ();
 }
 
@@ -261,10 +264,21 @@ end (struct dmioctl *d, int status)
 {
   sim_trace ("**** dmioctl ends: %d", status);
   d->status = status;
+  if (status == DMIOCTL_KILLED)
+    calls_fresh_until = sim_now + CALL_FRESH_SECONDS * SECOND;
   if (d->own != NULL)
     sim_detach (sim_spawn (NULL, stop_once_started, d->own, "nbdkit"));
   sim_kill (d->process);
   sim_wake (d, true);
+}
+
+bool
+dmioctl_await_stale_calls (void)
+{
+  if (sim_now >= calls_fresh_until)
+    return false;
+  sim_sleep (calls_fresh_until - sim_now);
+  return true;
 }
 
 void

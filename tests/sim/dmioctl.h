@@ -26,6 +26,9 @@ extern bool dmioctl_has_failed (const struct host *host);
 extern bool dmioctl_runs (const struct sim_machine *machine);
 extern void dmioctl_kill (const struct sim_machine *machine);
 
+/* Wait until no call of a killed command can be taken any more.  False if that took no time. */
+extern bool dmioctl_await_stale_calls (void);
+
 /* Wait for the last command on MACHINE; if that is NULL, for the one that was started last. Returns
  * its exit status, and sets *SAID to its last message.
  */

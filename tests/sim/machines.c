@@ -645,17 +645,22 @@ has_leftover (const struct member *m)
   return is_member (m) ? !is_leg (m) && has_data (m) : has_replica (m);
 }
 
+static bool
+has_any_leftover (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (has_leftover (m))
+      return true;
+  return false;
+}
+
 /* Replicas without a label are no leftovers, and neither are restored ones that may know more,
  * or legs that may have the only right copy of a block (Q13).
  */
 static void
 prune_at_last (void)
 {
-  bool has_any = false;
-
-  FOR_EACH_MEMBER (m)
-    has_any |= has_leftover (m);
-  if (!has_any)
+  if (!has_any_leftover ())
     return;
   await_end_of_dead_connections ();
   begin_prune (pick_host (NULL));
@@ -683,6 +688,8 @@ machines_finish (struct server *s)
   FOR_EACH_MEMBER (m)
     if (m->is_out != NULL && (m->is_out == leg_is_deleted ? is_leg (m) : is_member (m)))
       sim_fail ("lost copy: %s is a member, although %s", m->machine->name, m->is_out);
+  if (has_any_leftover () && dmioctl_await_stale_calls ())
+    return false; /* a replace that begins now would rightly hold up the prune */
   if (world.has_grown)
     server_call (s, check_size, NULL);
   if (chance (30)) {

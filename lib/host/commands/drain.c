@@ -32,8 +32,9 @@
 /* A volume needs at most these: cancel a replace, move a leg, move a vote, forget a spare. */
 #define MAX_STEPS 4
 
-/* Between two inventories, while a voter returns. */
+/* Between two inventories, while a voter returns or joins. */
 #define POLL_USEC 500000
+#define JOIN_USEC (INT64_C (10) * G_USEC_PER_SEC)
 
 struct drain {
   const struct host *host;
@@ -297,9 +298,39 @@ do_step (struct step *s, char **error)
 static unsigned int
 shape_of (const struct drain *d, const struct inventory_volume *v)
 {
-  return v->legs->len << 16 | v->voters->len << 8 |
+  return inventory_count (v, v->voters, NULL) << 24 | v->legs->len << 16 | v->voters->len << 8 |
          (placement_member_on (v->legs, d->machine) != NULL) << 1 |
          (placement_member_on (v->voters, d->machine) != NULL);
+}
+
+/* True if the server of the volume uses a copy of the log that does not count as a voter yet. */
+static bool
+has_joining_voter (const struct drain *d, const char *uuid)
+{
+  const struct inventory_volume *v = inventory_volume (d->all, uuid);
+
+  for (unsigned int i = 0; v != NULL && i < v->replicas->len; i++) {
+    const struct inventory_place at = g_array_index (v->replicas, struct inventory_place, i);
+    const struct inventory_member *voter = placement_member_on (v->voters, at.machine);
+
+    if (inventory_has_living_server (v) && at.replica->log.report.in_use &&
+        (voter == NULL || !voter->works))
+      return true;
+  }
+  return false;
+}
+
+static bool
+await_joining_voter (struct drain *d, const char *uuid, char **error)
+{
+  const int64_t end = g_get_monotonic_time () + JOIN_USEC;
+
+  while (has_joining_voter (d, uuid) && g_get_monotonic_time () < end) {
+    g_usleep (POLL_USEC);
+    if (!take_inventory (d, error))
+      return false;
+  }
+  return true;
 }
 
 /* The call of a command that was killed may still run, and do the step first.  WAS is as below.
@@ -313,7 +344,7 @@ try_step (struct drain *d, const struct inventory_volume *was, char **to, char *
   struct step s = { d, v, .to = to };
   const bool ok = do_step (&s, why);
 
-  if (!take_inventory (d, error))
+  if (!take_inventory (d, error) || (!ok && !await_joining_voter (d, was->uuid, error)))
     return false;
   v = inventory_volume (d->all, was->uuid);
   if (!ok && !s.has_waited && v != NULL && shape_of (d, v) != shape)
