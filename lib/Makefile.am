@@ -95,6 +95,8 @@ libdmio_core_la_SOURCES = \
 	block-device/file/regular-file.c \
 	block-device/file/ring.c \
 	block-device/file/ring.h \
+	block-device/file/beneath.c \
+	block-device/file/beneath.h \
 	block-device/file/storage.c \
 	block-device/file/storage.h \
 	block-device/file/timeout/closer.c \
@@ -397,6 +399,8 @@ libdmio_volume_la_SOURCES = \
 	backup/retention.h \
 	backup/old-blocks.c \
 	backup/old-blocks.h \
+	backup/periods.c \
+	backup/periods.h \
 	backup/point.c \
 	backup/point.h \
 	backup/replicas.c \

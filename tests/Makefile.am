@@ -142,6 +142,10 @@ plugin_tests = \
 	backup/test-stopped.sh \
 	backup/test-mistakes.sh \
 	backup/test-media.sh \
+	backup/test-nested.sh \
+	backup/test-stale-volume.sh \
+	backup/test-two-freezes.sh \
+	names/test-ipv6.sh \
 	backup/test-schedules.sh \
 	backup/test-targets.sh \
 	backup/test-rollback.sh \
@@ -162,6 +166,7 @@ plugin_tests = \
 	device/test-fuse.sh \
 	device/test-late-open.sh \
 	device/test-searches.sh \
+	device/test-beneath.sh \
 	device/test-points.sh \
 	device/test-snapshot.sh \
 	integrity/test-disks.sh \

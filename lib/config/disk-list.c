@@ -5,55 +5,37 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include <glib.h>
 #include <libudev.h>
 
+#include "block-device/file/beneath.h"
 #include "config/disk-list.h"
 
-/* Devices are stacked no deeper. */
-#define MAX_DEPTH 8
-
 static bool
-has_value (struct udev_device *device, const char *attribute, const char *pattern)
+is_waiting_layer (const struct layer *layer)
 {
-  const char *value = udev_device_get_sysattr_value (device, attribute);
+  if (!layer->is_disk)
+    return strstr (layer->path, ".dmio-device") != NULL;
 
-  return value != NULL && g_pattern_match_simple (pattern, value);
+  g_autofree char *suspended = beneath_attribute (layer->path, "dm/suspended");
+
+  return g_str_has_prefix (strrchr (layer->path, '/'), "/nbd") || g_strcmp0 (suspended, "1") == 0;
 }
 
-static bool may_wait_for_us (struct udev_device *device, unsigned int depth);
-
-static bool
-has_waiting_slave (struct udev_device *device, unsigned int depth) /* NOLINT(misc-no-recursion) */
-{
-  g_autofree char *path = g_build_filename (udev_device_get_syspath (device), "slaves", NULL);
-  g_autoptr (GDir) slaves = g_dir_open (path, 0, NULL);
-  const char *name;
-  bool has = false;
-
-  while (!has && slaves != NULL && (name = g_dir_read_name (slaves)) != NULL) {
-    struct udev_device *slave =
-      udev_device_new_from_subsystem_sysname (udev_device_get_udev (device), "block", name);
-
-    has = slave != NULL && may_wait_for_us (slave, depth + 1);
-    udev_device_unref (slave);
-  }
-  return has;
-}
-
-/* A device of 'dmioctl attach', and anything stacked on it, may wait for this very server.  So may
- * a suspended device.
+/* A device of 'dmioctl attach', and anything that rests on it, may wait for this very server.  So
+ * may a suspended device.
  */
 static bool
-may_wait_for_us (struct udev_device *device, unsigned int depth) /* NOLINT(misc-no-recursion) */
+may_wait_for_us (struct udev_device *device)
 {
-  struct udev_device *disk =
-    udev_device_get_parent_with_subsystem_devtype (device, "block", "disk");
+  g_autoptr (GArray) layers = beneath_device (udev_device_get_syspath (device));
+  bool may_wait = false;
 
-  disk = disk != NULL ? disk : device;
-  return depth > MAX_DEPTH || g_str_has_prefix (udev_device_get_sysname (disk), "nbd") ||
-         has_value (disk, "loop/backing_file", "*.dmio-device*") ||
-         has_value (disk, "dm/suspended", "1") || has_waiting_slave (disk, depth);
+  for (guint i = 0; i < layers->len; i++)
+    may_wait |= is_waiting_layer (&g_array_index (layers, struct layer, i));
+  return may_wait;
 }
 
 char **
@@ -72,7 +54,7 @@ disk_list (disk_filter *is_wanted, const void *context)
 
     if (device != NULL && udev_device_get_devnode (device) != NULL &&
         g_strcmp0 (udev_device_get_sysattr_value (device, "size"), "0") != 0 &&
-        is_wanted (device, !may_wait_for_us (device, 0), context))
+        is_wanted (device, !may_wait_for_us (device), context))
       g_strv_builder_add (nodes, udev_device_get_devnode (device));
     udev_device_unref (device);
   }

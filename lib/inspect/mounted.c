@@ -22,26 +22,15 @@
 
 #include <glib.h>
 
+#include "block-device/file/beneath.h"
 #include "block-device/file/storage.h"
 #include "block-device/file/timeout/probe.h"
 #include "inspect/mounted.h"
 
-/* The line in a file of sysfs, to be freed with g_free; or NULL. */
-static char *
-attribute (const char *directory, const char *name)
-{
-  g_autofree char *path = g_build_filename (directory, name, NULL);
-  char *text = NULL;
-
-  if (g_file_get_contents (path, &text, NULL, NULL) && g_str_has_suffix (text, "\n"))
-    text[strlen (text) - 1] = '\0';
-  return text;
-}
-
 static uint64_t
 number (const char *directory, const char *name)
 {
-  g_autofree char *text = attribute (directory, name);
+  g_autofree char *text = beneath_attribute (directory, name);
 
   return text != NULL ? g_ascii_strtoull (text, NULL, 10) : 0;
 }
@@ -67,7 +56,7 @@ mounted_backing_file (const struct spec *spec)
 {
   g_autofree char *disk = spec->is_uri ? NULL : disk_in_sysfs (spec->absolute);
 
-  return disk != NULL ? attribute (disk, "loop/backing_file") : NULL;
+  return disk != NULL ? beneath_attribute (disk, "loop/backing_file") : NULL;
 }
 
 /* Where all of the file or block device at PATH is. */
@@ -309,7 +298,7 @@ add_loops (const struct users *users, const char *disk)
   while (disks != NULL && (name = g_dir_read_name (disks)) != NULL) {
     g_autofree char *directory = g_build_filename ("/sys/block", name, NULL);
     g_autofree char *device = g_build_filename ("/dev", name, NULL);
-    g_autofree char *file = attribute (directory, "loop/backing_file");
+    g_autofree char *file = beneath_attribute (directory, "loop/backing_file");
 
     if (file == NULL || (disk != NULL && strcmp (strrchr (disk, '/') + 1, name) == 0))
       continue;
@@ -392,9 +381,6 @@ mounted_how (const struct spec *spec, sector_t count, char **idle)
  * The devices of 'dmioctl attach'
  */
 
-/* Devices are stacked no deeper. */
-#define MAX_DEPTH 8
-
 #define FUSE_SUFFIX ".dmio-device"
 
 /* Add the socket of root's mirror whose name is NAME without SUFFIX. */
@@ -405,59 +391,33 @@ add_socket (GPtrArray *sockets, const char *name, const char *suffix)
                                              (int)(strlen (name) - strlen (suffix)), name));
 }
 
-static void find_below_path (const char *path, GPtrArray *sockets, unsigned int depth);
-
-/* DIRECTORY is that of a block device in sysfs. */
-static void
-find_below (const char *directory, GPtrArray *sockets,
-            unsigned int depth) /* NOLINT(misc-no-recursion) */
-{
-  g_autofree char *start = attribute (directory, "start");
-  g_autofree char *disk = g_build_filename (directory, start != NULL ? ".." : ".", NULL);
-  g_autofree char *file = attribute (disk, "loop/backing_file"),
-                  *backend = attribute (disk, "backend");
-  g_autofree char *pattern = g_build_filename (disk, "slaves", "*", NULL);
-  glob_t slaves;
-
-  if (file != NULL)
-    find_below_path (file, sockets, depth + 1);
-  if (backend != NULL && g_str_has_prefix (backend, "dmio/"))
-    add_socket (sockets, backend + strlen ("dmio/"), "");
-  if (depth < MAX_DEPTH && glob (pattern, 0, NULL, &slaves) == 0) {
-    for (size_t i = 0; i < slaves.gl_pathc; i++)
-      find_below (slaves.gl_pathv[i], sockets, depth + 1);
-    globfree (&slaves);
-  }
-}
-
 /* The FUSE file is below RUNTIME/NAME@attach, and the socket is RUNTIME/NAME.sock.  That of a
  * loop device has been unmounted, so it has only its own name.
  */
 static void
-find_below_path (const char *path, GPtrArray *sockets,
-                 unsigned int depth) /* NOLINT(misc-no-recursion) */
+add_socket_of_file (GPtrArray *sockets, const char *path, bool is_behind_device)
 {
-  const char *attach = g_str_has_suffix (path, FUSE_SUFFIX) ? g_strrstr (path, "@attach/") : NULL;
-  struct stat st;
+  const char *attach = g_strrstr (path, "@attach/");
 
   if (attach != NULL)
     g_ptr_array_add (sockets, g_strdup_printf ("%.*s.sock", (int)(attach - path), path));
-  else if (depth > 0 && g_str_has_suffix (path, FUSE_SUFFIX))
+  else if (is_behind_device)
     add_socket (sockets, strrchr (path, '/') + 1, FUSE_SUFFIX);
-  else if (depth < MAX_DEPTH && stat (path, &st) == 0) {
-    const dev_t device = S_ISBLK (st.st_mode) ? st.st_rdev : st.st_dev;
-    g_autofree char *directory =
-      g_strdup_printf ("/sys/dev/block/%u:%u", major (device), minor (device));
-
-    find_below (directory, sockets, depth);
-  }
 }
 
 void
 mounted_find_mirrors (const char *path, GPtrArray *sockets)
 {
   g_autofree char *real = realpath (path, NULL);
+  g_autoptr (GArray) layers = real != NULL ? beneath_path (real) : NULL;
 
-  if (real != NULL)
-    find_below_path (real, sockets, 0);
+  for (guint i = 0; layers != NULL && i < layers->len; i++) {
+    const struct layer *layer = &g_array_index (layers, struct layer, i);
+    g_autofree char *backend = layer->is_disk ? beneath_attribute (layer->path, "backend") : NULL;
+
+    if (backend != NULL && g_str_has_prefix (backend, "dmio/"))
+      add_socket (sockets, backend + strlen ("dmio/"), "");
+    if (!layer->is_disk && g_str_has_suffix (layer->path, FUSE_SUFFIX))
+      add_socket_of_file (sockets, layer->path, i > 0);
+  }
 }

@@ -35,6 +35,16 @@ for tag in UUID LABEL PARTUUID PARTLABEL; do
 done
 finds_nothing "$absent" "$DMIOCTL" import "$absent"
 
+# Nor does it open a loop device whose file lies on the volume.
+mkfs.ext4 -q "$dev"
+mount "$dev" mnt
+truncate -s 1M mnt/image
+image=$(losetup --find --show mnt/image)
+at_exit "losetup -nO NAME -j $tmp/mnt/image | xargs -r losetup --detach"
+dev=$image finds_nothing "$absent" "$DMIOCTL" import "$absent"
+losetup --detach "$image"
+wait_for umount mnt
+
 # A program that does have it open is named.
 sleep 180 7< "$dev" &
 sleeper=$!

@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A volume holds a disk of another mirror, as that of a guest may.  Its backup on a disk is a backup
+# all the same.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=disks/disks.sh
+. "$srcdir/disks/disks.sh"
+set -x
+
+new_disks inner vault
+dmioctl create inner --size 4M "${dev[inner]}"
+dmioctl destroy inner
+enlarge +16M vault
+dmioctl create m --size "$(stat -c %s inner.disk)" legs/a legs/b
+bounded nbdcopy --flush inner.disk "$(dmioctl uri m)"
+
+dmioctl -m m backup "${dev[vault]}"
+dmioctl -m m backup "${dev[vault]}"
+dmioctl backup verify "${dev[vault]}"
+for point in '' @latest; do
+  dmioctl create restored --from "${dev[vault]}$point" legs/restored
+  serves restored inner.disk
+  dmioctl destroy --data --yes restored
+done
+dmioctl stop m

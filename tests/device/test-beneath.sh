@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A mirror takes no snapshot directory, backup or spare that lies on itself, whichever file system is
+# in between.
+
+# shellcheck source=lib/own-mounts.sh
+. "$(dirname "$0")/../lib/own-mounts.sh"
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+# shellcheck source=names/device.sh
+. "$srcdir/names/device.sh"
+requires mkfs.btrfs btrfs-progs
+set -x
+
+# is_refused DIRECTORY
+is_refused ()
+{
+  truncate -s 128M "$1/spare"
+  exits 1 'lies on this mirror itself' snapshot create --dir "$1" m@s
+  exits 1 'lies on it' -m m backup "$1/backup"
+  exits 1 "'.*spare'.*(itself|this mirror)" -m m spare add "$tmp/$1/spare"
+}
+
+dmioctl create m --size 128M legs/a legs/b
+dev=$(dmioctl attach m)
+
+mkfs.btrfs -qK "$dev"
+mount "$dev" mnt
+is_refused mnt
+btrfs subvolume create mnt/sub
+is_refused mnt/sub
+umount mnt
+
+mkfs.ext4 -qF "$dev"
+mount "$dev" mnt
+is_refused mnt
+mkdir lower merged mnt/{upper,work}
+mount -t overlay -o "lowerdir=$tmp/lower,upperdir=$tmp/mnt/upper,workdir=$tmp/mnt/work" none merged
+at_exit "umount -ql $tmp/merged"
+is_refused merged
+umount merged mnt
+
+dmioctl detach m
+dmioctl stop m
