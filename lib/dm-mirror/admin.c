@@ -90,10 +90,27 @@ is_needed_for_damage (struct dm_mirror *m, unsigned int leg)
   return r.needs_leaving;
 }
 
+/* Damage is listed only when the comparison reaches it (L4). */
+static bool
+is_needed_for_comparison (struct dm_mirror *m, unsigned int leg)
+{
+  const unsigned long reachable = members_reachable (m);
+
+  return reachable & 1UL << leg && COUNT (reachable) > 1 && m->log != NULL &&
+         dm_log_is_unproven (m->log, 0, mirror_sectors (m));
+}
+
 /* A leg that cannot be repaired fails, so this one may be the last afterwards. */
 bool
 dm_mirror_hand_over (struct dm_mirror *m, unsigned int leg, char **error)
 {
+  if (is_needed_for_comparison (m, leg))
+    return REFUSE (
+      error,
+      "region %u (%s) may have the only right copy of blocks that have not been compared since a "
+      "leg was found damaged or changed; run 'dmioctl wait' first, or give them up with 'dmioctl "
+      "fail'",
+      dm_mirror_leg_number (m, leg), members_leg (m, leg)->name);
   if (is_needed_for_damage (m, leg))
     return REFUSE (
       error,
@@ -186,7 +203,7 @@ may_be_new (struct dm_mirror *m, const struct dm_mirror_leg *leg, int *replaced,
   if (leg->region.count < mirror_sectors (m))
     return REFUSE (error,
                    "region '%s' has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
-                   "; make it larger, or name another",
+                   " bytes; make it larger, or name another",
                    leg->name, BYTES (leg->region.count), BYTES (mirror_sectors (m)));
   return examine_geometry (m, leg->name, &leg->region, leg->region.count, error);
 }

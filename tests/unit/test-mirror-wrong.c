@@ -83,11 +83,13 @@ static void
 test_failed (struct volume *v, unsigned int unused)
 {
   begin (v, 2, 1);
-  leg_set (v, 0, WRONG, SIZE - 1, 1);
   find_wrong (v, 0, WRONG_RANGES_LIMIT - 1);
+  scrub (v, true);
   assert_after_watch (v, DM_MIRROR_IN_SYNC);
   find_wrong (v, WRONG_RANGES_LIMIT - 1, WRONG_RANGES_LIMIT);
+  scrub (v, true);
   assert_after_watch (v, DM_MIRROR_FAILED);
+  leg_set (v, 0, WRONG, SIZE - 1, 1);
   assert_condemned (v);
   log_lines_await ("region 0 (leg0) has failed, as it has returned wrong data in 128 places*");
 
@@ -115,6 +117,7 @@ test_no_retry (struct volume *v, unsigned int unused)
   volume_stop (v);
   volume_start (v);
   find_wrong (v, 0, WRONG_RANGES_LIMIT);
+  scrub (v, true);
   volume_await_state (v, 0, DM_MIRROR_FAILED);
   g_usleep (120UL * G_USEC_PER_SEC);
   assert_condemned (v);
@@ -137,6 +140,8 @@ test_quorum (struct volume *v, unsigned int num_legs)
 {
   begin (v, num_legs, 2);
   find_wrong (v, 0, WRONG_RANGES_LIMIT);
+  if (num_legs == 2)
+    scrub (v, true);
   assert_after_watch (v, num_legs > 2 ? DM_MIRROR_FAILED : DM_MIRROR_IN_SYNC);
 }
 
@@ -171,7 +176,21 @@ test_all_wrong (struct volume *v, unsigned int unused)
     leg_set (v, 1, WRONG, i * APART, 1);
   scrub (v, true);
   find_wrong (v, 0, WRONG_RANGES_LIMIT);
+  scrub (v, true);
   assert_after_watch (v, DM_MIRROR_IN_SYNC);
+}
+
+/* Nobody knows yet that leg 1 lacks a block that leg 0 has. */
+static void
+test_hidden_damage (struct volume *v, unsigned int unused)
+{
+  begin (v, 2, 1);
+  leg_set (v, 1, WRONG, SIZE - 1, 1);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
+  assert_after_watch (v, DM_MIRROR_IN_SYNC);
+  scrub (v, true);
+  assert_after_watch (v, DM_MIRROR_FAILED);
+  g_assert_cmpint (volume_read (v, SIZE - 1), ==, RIGHT);
 }
 
 static void
@@ -199,6 +218,7 @@ static const struct volume_test tests[] = {
   { "quorum/kept", test_quorum, 3, &volume_plain },
   { "last", test_last, 0, &volume_plain },
   { "damage", test_damage, 0, &volume_plain },
+  { "hidden-damage", test_hidden_damage, 0, &volume_plain },
   { "all-wrong", test_all_wrong, 0, &volume_plain },
   { "places", test_places, 0, &volume_plain },
 };

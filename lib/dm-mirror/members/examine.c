@@ -23,11 +23,12 @@ examine_geometry (struct dm_mirror *m, const char *name, const struct io_region 
   const unsigned int block = dm_bdev_block_size (region->bdev);
 
   if (region->count < mirror_sectors (m))
-    return REFUSE (error,
-                   "region '%s' has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
-                   "; give it its size back, unless it was truncated: then start without it, and "
-                   "use 'dmioctl add --full'",
-                   name, BYTES (region->count), BYTES (mirror_sectors (m)));
+    return REFUSE (
+      error,
+      "region '%s' has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
+      " bytes; give it its size back, unless it was truncated: then start without it, and "
+      "use 'dmioctl add --full'",
+      name, BYTES (region->count), BYTES (mirror_sectors (m)));
   if (bdev_has_shrunk (region, before))
     return REFUSE (
       error, "region '%s' had %" PRIu64 " bytes and has %" PRIu64 " now; give it its size back",

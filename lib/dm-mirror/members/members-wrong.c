@@ -45,7 +45,22 @@ find_with_wrong_ranges (const struct members *ms, unsigned int at_least)
   return legs;
 }
 
-/* Called with the lock.  While legs are compared or copied, each may supply a block. */
+void
+members_note_scrub_end (struct dm_mirror *m)
+{
+  struct members *ms = members_lock_now (m);
+  const unsigned long wrong = find_with_wrong_ranges (ms, WRONG_RANGES_LIMIT);
+
+  FOR_EACH_LEG (i, ms->in_sync)
+    ms->legs[i].has_outlasted_scrub = wrong & 1UL << i;
+  if (wrong != 0)
+    jobs_wake (m, JOB_WATCH);
+  members_unlock (m);
+}
+
+/* Called with the lock.  While legs are compared or copied, each may supply a block.  A single
+ * other leg may have damage that nobody has found yet, so a scrub has to reach its end first.
+ */
 static bool
 is_needed (const struct dm_mirror *m, unsigned int leg)
 {
@@ -53,6 +68,7 @@ is_needed (const struct dm_mirror *m, unsigned int leg)
   const unsigned long others = ms->in_sync & ~(1UL << leg | ms->unflushed | members_offline (m));
 
   return mirror_count (m, others) < mirror_quorum (m) ||
+         (COUNT (others) < 2 && !ms->legs[leg].has_outlasted_scrub) ||
          (others & ~find_with_wrong_ranges (ms, DOUBTFUL_RANGES)) == 0 || ms->may_differ ||
          ms->recovering != 0 || (ms->in_doubt & others) != 0;
 }
@@ -67,6 +83,7 @@ condemn (struct dm_mirror *m, unsigned int leg)
 
   members_set_failed (m, 1UL << leg, REASON_CONDEMNED);
   l->stuck = l->by_user = true;
+  l->has_outlasted_scrub = false;
   g_clear_pointer (&l->wrong_ranges, g_free);
   dm_log_condemn (m->log, leg);
 }
