@@ -32,11 +32,15 @@
 #define XFS_KNOWN_TO_WRITE UINT32_C (0x0f)
 #define XFS_KNOWN_TO_READ UINT32_C (0x0f)
 
+/* In the first block of ext4. */
+#define EXT4_FEATURES_AT (1024 + 0x60)
+#define EXT4_NEEDS_RECOVERY 0x04
+
 static const char mark[BLOCK] = "dmio-csi is making a file system on this volume\n";
 
 struct disk {
   struct call *call;
-  const char *name, *device;
+  const char *name, *device, *path;
   int fd;
   uint64_t size;
   char *buffer; /* of CHUNK bytes */
@@ -203,10 +207,38 @@ probe_type (const struct disk *d)
   return type;
 }
 
+/* Of the ext4 whose first block is in the buffer. */
+static bool
+needs_recovery (const struct disk *d)
+{
+  return d->buffer[EXT4_FEATURES_AT] & EXT4_NEEDS_RECOVERY;
+}
+
+/* e2fsck would empty the journal even if it could not write what that holds, as on full machines.
+ * The kernel keeps it then.
+ */
+static bool
+replay_journal (const struct disk *d)
+{
+  if (!needs_recovery (d))
+    return true;
+  return process_must (d->call, CALL_UNAVAILABLE,
+                       ARGV ("mount", "-n", "--mkdir=0750", "-t", "ext4", d->device, d->path)) &&
+         mounts_unmount (d->call, d->path) && get (d, d->buffer, BLOCK, 0) &&
+         (!needs_recovery (d) ||
+          call_fail (d->call, CALL_UNAVAILABLE,
+                     "the journal of volume '%s' cannot be replayed yet; see whether its nodes "
+                     "have room",
+                     d->name));
+}
+
 /* The status is 1 if something was repaired. */
 static bool
 check_ext4 (const struct disk *d)
 {
+  if (!replay_journal (d))
+    return false;
+
   AUTO_RESULT r = process_run (ARGV ("e2fsck", "-p", d->device));
 
   if (r.status == 0 || r.status == 1)
@@ -261,7 +293,7 @@ filesystem_mount (struct call *c, const char *name, const char *device, const ch
                   const struct access *a)
 {
   g_autofree char *buffer = memory_new (CHUNK);
-  struct disk d = { c, name, device, open (device, O_RDWR | O_CLOEXEC), .buffer = buffer };
+  struct disk d = { c, name, device, path, open (device, O_RDWR | O_CLOEXEC), .buffer = buffer };
 
   if (d.fd == -1)
     return check (&d, false, "opened");

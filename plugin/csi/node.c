@@ -214,7 +214,8 @@ stage (struct call *c, struct local *l, const char *path, const struct access *a
   if (a->is_block ?
         !mounts_hold_device (c, l->name, l->device) :
         !mounts_at (path).exists && !filesystem_mount (c, l->name, l->device, path, a)) {
-    unstage (c, l, path);
+    if (!unstage (c, l, path))
+      c->code = CALL_UNAVAILABLE;
     return false;
   }
   if (has_stopped (l, path))

@@ -102,6 +102,45 @@ def ext4():
         assert (use.path / "file").read_bytes() == DATA
 
 
+def failed_stage():
+    """A program holds the device, so the clean-up fails, too.  kubelet must be told to unstage."""
+    create("held", mount())
+    with Use(a, "held", mount()):
+        pass
+    use = Use(a, "held", mount(flags=["nosuchoption"]))
+    a.call("NodeStageVolume", **use.stage | {"access": mount()})
+    run("umount", use.staging)
+    with open("a/dev/dmio/held", "rb"):
+        a.refuses("UNAVAILABLE", "NodeStageVolume", **use.stage)
+    a.call("NodeUnstageVolume", volume_id="held", path=str(use.staging))
+    with Use(b, "held", mount()):
+        pass
+
+
+def full_nodes():
+    """The journal of ext4 outlasts a stage while its contents cannot be written to their places."""
+    disks = [Path(machine, "full") for machine in "xyz"]
+    for disk in disks:
+        disk.mkdir()
+        run("mount", "-t", "tmpfs", "-o", "size=64M", "none", disk)
+    create("full", mount())
+    with Use(a, "full", mount()) as use:
+        for n in range(50):
+            (use.path / str(n)).mkdir()
+            (use.path / f"{n}/file").write_bytes(DATA)
+            run("sync", use.path / f"{n}/file", use.path / str(n), use.path)
+        for disk in disks:
+            subprocess.run(["cp", "/dev/zero", disk / "filler"], check=False)
+    a.refuses("UNAVAILABLE", "NodeStageVolume", **use.stage)
+    a.call("NodeUnstageVolume", volume_id="full", path=str(use.staging))
+    for disk in disks:
+        (disk / "filler").unlink()
+    with Use(a, "full", mount()) as use:
+        assert all((use.path / f"{n}/file").read_bytes() == DATA for n in range(50))
+    for disk in disks:
+        run("umount", "--lazy", disk)
+
+
 def block():
     """What is not blank is not formatted, unless it has the mark of an interrupted format."""
     create("raw", BLOCK)
@@ -191,6 +230,6 @@ def lingering_socket():
     assert a.process.poll() is None
 
 
-LONG = [] if SHORT else [stopped, unreadable, xfs, takeover]
+LONG = [] if SHORT else [stopped, failed_stage, full_nodes, unreadable, xfs, takeover]
 for case in [lingering_socket, identity, ext4, block] + LONG:
     case()
