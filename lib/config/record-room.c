@@ -20,6 +20,9 @@
 #define LOAN 128
 /* The configuration that 'dmioctl create' has written names the first locations. */
 #define KEPT_LOCATIONS 16
+/* The targets that were updated last.  Others give way, as a script may name a new one each night.
+ */
+#define KEPT_BACKUPS 8
 
 /* A rollback may need the new path of a directory. */
 static size_t
@@ -55,6 +58,28 @@ record_room_trim (struct record *record)
   drop_deleted (record, DM_LOG_MAX_ID - LARGE_RESERVE + record_length_of (record, RECORD_RETIRED));
 }
 
+/* Drop the lines of all but KEPT targets, while RECORD is longer than MOST.  The line of the target
+ * that was updated last comes last.  MESSAGES may be NULL.
+ */
+static void
+drop_backups (struct record *record, guint kept, size_t most, GPtrArray *messages)
+{
+  g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
+
+  for (guint i = 0; i + kept < g_strv_length (lines) && record_length (record) > most; i++) {
+    g_auto (GStrv) words = g_strsplit (lines[i], " ", 3);
+    const char *target = g_strv_length (words) == 3 ? words[2] : lines[i];
+
+    record_remove (record, RECORD_BACKUP, lines[i]);
+    record_set_identity (record, RECORD_BACKUP, target, NULL);
+    if (messages != NULL)
+      g_ptr_array_add (messages,
+                       g_strdup_printf ("the log has no room to list the backup %s until its next "
+                                        "update; delete a snapshot, or forget another backup",
+                                        target));
+  }
+}
+
 /* Without the lines that give way to all others. */
 static struct record *
 copy_lasting (const struct record *record)
@@ -62,6 +87,7 @@ copy_lasting (const struct record *record)
   struct record *rest = record_copy (record);
 
   drop_deleted (rest, 0);
+  drop_backups (rest, KEPT_BACKUPS, 0, NULL);
   record_forget_identities (rest, RECORD_SNAPSHOT);
   record_remove (rest, RECORD_RETIRED, NULL);
   record_remove (rest, RECORD_SCRUB, NULL);
@@ -159,30 +185,13 @@ drop_locations (struct record *record, const struct record *old, const struct re
                                          "legs; name only the present legs at a start"));
 }
 
-/* The line of the target that was updated last comes last. */
-static void
-drop_backups (struct record *record, GPtrArray *messages)
-{
-  g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
-
-  for (char **line = lines; *line != NULL && !fits (record); line++) {
-    g_auto (GStrv) words = g_strsplit (*line, " ", 3);
-
-    record_remove (record, RECORD_BACKUP, *line);
-    g_ptr_array_add (
-      messages,
-      g_strdup_printf (
-        "the log has no room to list the backup %s until its next update; delete a snapshot",
-        g_strv_length (words) == 3 ? words[2] : *line));
-  }
-}
-
 char **
 record_room_make (struct record *record, const struct record *old, const struct record *present)
 {
   GPtrArray *messages = g_ptr_array_new ();
 
   drop_deleted (record, DM_LOG_MAX_ID);
+  drop_backups (record, KEPT_BACKUPS, DM_LOG_MAX_ID, messages);
   drop_leases (record, messages);
   drop_retired (record, messages);
   drop_scrub (record, messages);
@@ -190,7 +199,7 @@ record_room_make (struct record *record, const struct record *old, const struct 
   if (!fits (record))
     record_forget_identities (record, RECORD_BACKUP);
   if (count_values (record, RECORD_BACKUP) <= count_values (old, RECORD_BACKUP))
-    drop_backups (record, messages);
+    drop_backups (record, 0, DM_LOG_MAX_ID, messages);
   g_ptr_array_add (messages, NULL);
   return (char **)g_ptr_array_free (messages, FALSE);
 }

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "backup/periods.h"
 #include "backup/retention.h"
 #include "base/clock.h"
 #include "config/record-room.h"
@@ -34,16 +35,6 @@
 #define DELETED_TARGET "deleted target"
 #define DELETED_HINTS "deleted hints"
 
-#define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
-
-/* In milliseconds since 1970; the newest period comes first. */
-#define PERIODS 8
-struct periods {
-  struct period {
-    uint64_t first, last;
-  } each[PERIODS];
-};
-
 struct backup {
   struct backups *all;
   struct backup_status status; /* only the thread that has set is_running changes it */
@@ -56,8 +47,8 @@ struct backup {
 
 struct backups {
   struct volume *v;
-  bool has_period;      /* this server has begun its own; under the lock of the record */
-  pthread_mutex_t lock; /* owns the rest, and each status; a leaf */
+  struct backup_clock clock; /* under the lock of the record */
+  pthread_mutex_t lock;      /* owns the rest, and each status; a leaf */
   pthread_cond_t ended;
   GPtrArray *list;             /* struct backup */
   char *failure;               /* the last one that has no recorded target, or NULL */
@@ -194,6 +185,17 @@ store (const struct backup *b, const struct backup_status *new, char **error)
   return registry_end (b->all->v->registry, record, error);
 }
 
+static void
+note_gap (struct volume *v)
+{
+  struct record *record = registry_begin (v->registry);
+  g_autofree char *why = NULL;
+
+  backup_periods_add_gap (record, clock_date ());
+  if (!registry_end (v->registry, record, &why))
+    owner_message (&v->owner, "a backup may be newer than this volume, but %s", why);
+}
+
 struct backups *
 backups_new (struct volume *v)
 {
@@ -208,6 +210,8 @@ backups_new (struct volume *v)
   clock_cond_init (&all->ended);
   for (char **line = lines; *line != NULL; line++)
     load_line (all, record, *line);
+  if (v->may_be_older && !v->params.readonly)
+    note_gap (v);
   return all;
 }
 
@@ -337,50 +341,13 @@ backup_record (struct backup *b, uint64_t instant, char **error)
   return true;
 }
 
-static struct periods
-parse_periods (const char *history)
-{
-  struct periods p;
-  char *rest = (char *)(history ?: "");
-
-  for (size_t i = 0; i < PERIODS; i++) {
-    p.each[i].first = g_ascii_strtoull (rest, &rest, 16);
-    p.each[i].last = g_ascii_strtoull (rest, &rest, 16);
-  }
-  return p;
-}
-
 bool
 backup_note_instant (struct backup *b, uint64_t instant, char **error)
 {
-  const struct period now = { instant / NSEC_PER_MSEC, instant / NSEC_PER_MSEC };
   struct record *record = registry_begin (b->all->v->registry);
-  const char *old = record_get (record, RECORD_BACKUP_HISTORY);
-  g_autoptr (GString) text = g_string_new (NULL);
-  struct periods p = parse_periods (old);
 
-  if (!b->all->has_period) {
-    memmove (p.each + 1, p.each, sizeof p.each - sizeof *p.each);
-    p.each[0] = now;
-  }
-  p.each[0] = (struct period){ MIN (p.each[0].first, now.first), MAX (p.each[0].last, now.last) };
-  for (size_t i = 0; i < PERIODS; i++)
-    g_string_append_printf (text, "%011" PRIx64 " %011" PRIx64 " ", p.each[i].first,
-                            p.each[i].last);
-  record_set (record, RECORD_BACKUP_HISTORY, g_strchomp (text->str));
-  b->all->has_period = true;
+  backup_periods_add (record, &b->all->clock, instant);
   return registry_end (b->all->v->registry, record, error);
-}
-
-bool
-backups_history_has (const char *history, uint64_t instant, uint64_t recorded)
-{
-  const struct periods p = parse_periods (history);
-
-  for (size_t i = 0; i < PERIODS; i++)
-    if (p.each[i].first <= instant / NSEC_PER_MSEC && instant / NSEC_PER_MSEC <= p.each[i].last)
-      return true;
-  return instant < recorded && instant / NSEC_PER_MSEC < p.each[PERIODS - 1].first;
 }
 
 /* A target that was refused does not stay in the list. */

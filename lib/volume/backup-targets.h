@@ -93,13 +93,8 @@ extern bool backup_record (struct backup *b, uint64_t instant, char **error);
 extern struct backup_hints backup_hints (const struct volume *v, const char *target);
 extern void backup_set_hints (struct backup *b, const struct backup_hints *hints);
 
-/* The history of the volume is the periods in which it has handed out snapshots for backups, one
- * for each server (B8).  An older state of the log lacks the later ones.  The first adds INSTANT,
- * durably, before a target can have it.  The second tests the text of RECORD_BACKUP_HISTORY; an
- * instant from before all periods must also be older than what is RECORDED for its target.
- */
+/* Add INSTANT to the periods of the volume (periods.h), durably, before a target can have it. */
 extern bool backup_note_instant (struct backup *b, uint64_t instant, char **error);
-extern bool backups_history_has (const char *history, uint64_t instant, uint64_t recorded);
 
 /* Report a backup that has failed before it began here.  WHY NULL: the reason is not known, and
  * nothing is reported if a failure just has been.

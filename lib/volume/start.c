@@ -173,7 +173,10 @@ adopt_log (struct volume *v, const struct findings *found, char **error)
   const struct dm_log_rules rules = rules_of (&v->params);
   const struct membership *last = found->members.plan->log;
   const struct term loaded = dm_log_loaded_term (v->log);
-  const struct term *continued = last != NULL && !may_be_older (v, found) ? &loaded : NULL;
+
+  v->may_be_older = last != NULL && may_be_older (v, found);
+
+  const struct term *continued = last != NULL && !v->may_be_older ? &loaded : NULL;
 
   if (!check_guest_after_claim (v, continued, error))
     return false;

@@ -31,6 +31,7 @@ struct volume {
   struct params_source *source;
   char *guest;            /* the id of the device for which it is fetched (G1), or NULL */
   bool is_guest_incoming; /* of that device */
+  bool may_be_older;      /* only the user's word says that its members are the newest */
   struct scheduler *scheduler;
   struct events *events;
   struct stats *stats;

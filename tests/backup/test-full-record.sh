@@ -19,7 +19,7 @@ for n in {1..50}; do
 done
 grep 'no room for another snapshot' said
 for n in {1..20}; do
-  dmioctl backup "$n" 2> said || break
+  dmioctl backup "$long$n" 2> said || break
 done
 grep 'no room' said
 
@@ -35,3 +35,32 @@ dmioctl wait
 dmioctl restart m
 [ "$(status m '.legs | length')" -eq 3 ]
 snapshot_is "${long}2" first
+dmioctl destroy m
+
+# A script names a new target each night.  The oldest give way to new ones, and to snapshots.
+dmioctl create m --from first d e
+for n in {1..40}; do
+  dmioctl backup "night$long$n"
+done
+for n in {1..5}; do
+  dmioctl snapshot create "$long$n"
+done
+dmioctl restart m
+status m '.backups[].target' | grep "night${long}40"
+dmioctl destroy m
+
+# A block is lost, so each new snapshot of a rule is damaged.  The schedule goes on.
+dmioctl create m --from first f g
+for n in {1..35}; do
+  dmioctl snapshot create --keep 35
+done
+printf X | dd of=f bs=1 seek=5000 conv=notrunc status=none
+printf Y | dd of=g bs=1 seek=5001 conv=notrunc status=none
+! bounded nbdcopy "$(dmioctl uri m)" null: || die "the block can be read"
+for n in {1..35}; do
+  dmioctl snapshot create --keep 35 &> said || grep damaged said
+  ! grep 'no room' said || die "the schedule has ended"
+done
+[ "$(status m '.snapshots.list | map(select(.state == "whole")) | length')" -eq 35 ]
+[ "$(status m '.snapshots.list | length')" -eq 48 ]
+dmioctl stop m

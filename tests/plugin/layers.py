@@ -111,6 +111,7 @@ MAY_CALL = {
     "plugin/tool/attach/mount.c": "open",
     "plugin/tool/attach/sysfs.c": "open",
     "plugin/tool/attach/state.c": "open unlink",
+    "plugin/tool/backup/hook.c": "open",
     "plugin/tool/backup/serve.c": "unlink",
     "plugin/tool/backup/spool.c": "g_mkstemp unlink",
     "plugin/tool/service/daemon.c": "open rename unlink",

@@ -468,11 +468,10 @@ archive_find_at (const char *text)
 
 /* The last second of the day, minute or second that TEXT names; or -1. */
 static int64_t
-parse_time (const char *text)
+parse_time (const char *text, GTimeZone *zone)
 {
   static const char *const rests[] = { "", ":59", " 23:59:59" };
   const size_t n = strnlen (text, strlen ("2000-01-01T00:00"));
-  g_autoptr (GTimeZone) zone = g_time_zone_new_local ();
 
   for (size_t i = 0; i < G_N_ELEMENTS (rests); i++) {
     g_autofree char *whole = g_strdup_printf ("%.*s%s%s", (int)n, text, rests[i], text + n);
@@ -482,6 +481,29 @@ parse_time (const char *text)
       return g_date_time_to_unix (time);
   }
   return -1;
+}
+
+static int32_t
+offset_at (GTimeZone *zone, int64_t time)
+{
+  return g_time_zone_get_offset (zone,
+                                 g_time_zone_find_interval (zone, G_TIME_TYPE_UNIVERSAL, time));
+}
+
+/* True if TEXT, which means TIME, also means another, since the clocks of ZONE were set back. */
+static bool
+is_ambiguous (const char *text, GTimeZone *zone, int64_t time)
+{
+  const int64_t day = G_TIME_SPAN_DAY / G_TIME_SPAN_SECOND;
+
+  for (int64_t near = time - day; near <= time + day; near += 2 * day) {
+    g_autoptr (GTimeZone) fixed = g_time_zone_new_offset (offset_at (zone, near));
+    const int64_t other = parse_time (text, fixed);
+
+    if (other != time && offset_at (zone, other) == offset_at (zone, near))
+      return true;
+  }
+  return false;
 }
 
 /* The last point until TIME.  A clock was wrong if a point before it has a later time, and then
@@ -510,13 +532,28 @@ find_by_time (const struct archive *a, int64_t time)
 }
 
 static const struct history_entry *
+find_by_text (const struct archive *a, const char *text)
+{
+  g_autoptr (GTimeZone) zone = g_time_zone_new_local ();
+  const int64_t time = parse_time (text, zone);
+
+  if (time == -1 || !is_ambiguous (text, zone, time))
+    return find_by_time (a, time);
+  task_fail (a->task,
+             "%s: the time %s has come twice, as summer time ended; name a point by its number in "
+             "'dmioctl backup list'",
+             a->spec->text, text);
+  return NULL;
+}
+
+static const struct history_entry *
 find_entry (const struct archive *a, const char *text)
 {
   const bool is_latest = value_is (text, "latest");
   uint64_t number = 0;
 
   if (!is_latest && !g_ascii_string_to_unsigned (text, 10, 0, UINT64_MAX, &number, NULL))
-    return find_by_time (a, parse_time (text));
+    return find_by_text (a, text);
   for (guint i = a->entries->len; i-- > 0;)
     if (is_latest || ENTRY (a->entries, i)->number == number)
       return ENTRY (a->entries, i);

@@ -132,18 +132,34 @@ backup_is_replica (const struct io_region *image)
   return bdev != NULL && bdev->leg_server != NULL && bdev->leg_server->replica.id != 0;
 }
 
+/* The volume in a backup may be a guest's disk, and begin with the disk label of the guest's
+ * mirror. The header then lies behind all of that LEG.  Any other header is only data in the leg.
+ */
+static bool
+is_leg_in_backup (const struct backup_metadata *m, struct inspections *all, const struct spec *leg,
+                  const struct spec *log)
+{
+  const struct membership *inner = inspect (all, log)->log;
+  struct backup_header h;
+
+  return leg->has_sector && !m->spec->has_sector && m->region.bdev != NULL && read_header (m, &h) &&
+         (inner != NULL ? leg->sector + inner->log.volume <= h.extents.volume :
+                          disk_label_tail (&inspect (all, leg)->medium->label) > 0);
+}
+
 bool
 backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
              const struct io_region *image)
 {
   g_autoptr (Inspections) all = inspections_new ();
-  AUTO_SPEC *log = member_find_log (all, spec, NULL);
+  AUTO_SPEC *leg = NULL;
+  AUTO_SPEC *log = member_find_log (all, spec, &leg);
   g_autofree char *sidecar = log == NULL ? find_sidecar (task, spec) : NULL, *why = NULL;
 
   *m = (struct backup_metadata){ task, *image, .is_sidecar = sidecar != NULL, .spec = spec };
   if (sidecar != NULL && (m->region = inspect_open (sidecar, &why)).bdev == NULL)
     return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
-  m->is_leg = log != NULL || backup_is_replica (image);
+  m->is_leg = (log != NULL && !is_leg_in_backup (m, all, leg, log)) || backup_is_replica (image);
   return task_is_ok (task) && !m->is_leg && m->region.bdev != NULL && read_header (m, &m->header);
 }
 

@@ -14,11 +14,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/periods.h"
 #include "backup/target/target-private.h"
 #include "base/clock.h"
 #include "cluster/machine.h"
 #include "inspect/contents.h"
-#include "volume/backup-targets.h"
 
 struct extents
 target_planned_extents (const struct target *t)
@@ -93,7 +93,7 @@ why_foreign (const struct target *t)
     return g_strdup ("is larger than the volume is now");
   if (h->flags & BACKUP_IS_RECORDED && t->o.history != NULL &&
       !t->o.has_made (t->o.context, h->instant) &&
-      !backups_history_has (t->o.history, h->instant, t->o.recorded))
+      !backup_periods_have (t->o.history, h->instant, t->o.recorded))
     return g_strdup ("holds a backup that this volume does not continue, as after the import of a "
                      "stale leg, so it may have the only copy of later writes");
   return NULL;

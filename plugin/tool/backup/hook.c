@@ -10,9 +10,11 @@
 #include <config.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -30,10 +32,12 @@
 #define DEFAULT_SECONDS 120
 /* The shell takes so long to end a freeze. */
 #define ENDING_SECONDS 8
+#define TURN_POLL_USEC 20000
 
-/* $0 is the command, and stdin the socket.  The shell sends "y" when it is ready, and "n" before it
- * thaws.  It receives the process group of the freeze, a line when the freeze has ended, and the
- * end of the file when it is time to thaw.  No signal to all processes of a unit stops the thaw.
+/* $0 is the command, stdin the socket, and descriptor 3 the lock, if any.  The shell sends "y" when
+ * it is ready, and "n" before it thaws.  It receives the process group of the freeze, a line when
+ * the freeze has ended, and the end of the file when it is time to thaw.  No signal to all
+ * processes of a unit stops the thaw.
  *
  * A freeze that is cut short is ended first, or it could freeze after the thaw.  A freeze that is
  * blocked in the kernel may be waiting for the thaw, or still be freezing: so there is one thaw at
@@ -42,7 +46,7 @@
 static const char thaw_script[] =
   "exec >&2\n"
   "trap '' HUP INT QUIT TERM PIPE\n"
-  "thaw () { /bin/sh -c \"$0\" dmioctl thaw < /dev/null; }\n"
+  "thaw () { /bin/sh -c \"$0\" dmioctl thaw < /dev/null 3<&-; }\n"
   "ends_within () {\n"
   "  left=$1\n"
   "  while kill -0 \"-$group\" 2> /dev/null; do\n"
@@ -118,22 +122,49 @@ script_of (const char *command)
   return quoted != NULL ? g_strconcat (quoted, " \"$1\"", NULL) : g_strdup (command);
 }
 
+/* The thaw of one command would end the freeze of another, so those of a volume take turns. Returns
+ * the locked directory of the control socket, or 0 if this user cannot open that.
+ */
+static int
+await_turn (void)
+{
+  g_autofree char *real = socket_path != NULL ? realpath (socket_path, NULL) : NULL;
+  g_autofree char *directory = real != NULL ? g_path_get_dirname (real) : NULL;
+  const int fd = directory != NULL ? open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+  const uint64_t end = clock_now () + hook_timeout () * NSEC_PER_SEC;
+
+  watchdog_excuse (true);
+  while (fd != -1 && flock (fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK) {
+    if (clock_now () > end)
+      die (
+        "--exec: another snapshot or backup has not thawed within %u seconds, so no new image is "
+        "made; try again",
+        hook_timeout ());
+    g_usleep (TURN_POLL_USEC);
+  }
+  watchdog_excuse (false);
+  return MAX (fd, 0);
+}
+
 /* In a session of its own, it outlives a SIGKILL for the process group of dmioctl. */
 static void
 start_thaw_shell (struct hook *h, const char *script)
 {
   const char *const argv[] = { "/bin/sh", "-c", thaw_script, script, NULL };
+  const int lock = await_turn ();
   g_autofree char *error = NULL;
   int fds[2];
   char ready;
 
   if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) == -1)
     die ("--exec: %m");
-  h->pid =
-    program_start (&(struct program){ argv, .input = fds[1], .leads_session = true }, &error);
+  h->pid = program_start (
+    &(struct program){ argv, .input = fds[1], .listener = lock, .leads_session = true }, &error);
   if (h->pid == 0)
     die ("--exec: %s", error);
   close (fds[1]);
+  if (lock != 0)
+    close (lock);
   h->fd = fds[0];
   die_add_undo (undo_freeze, h);
   if (read (h->fd, &ready, 1) != 1)

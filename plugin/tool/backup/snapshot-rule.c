@@ -182,6 +182,26 @@ choose (GArray *list, const struct backup_keep *keep)
   }
 }
 
+/* The rule keeps damaged ones besides its whole ones.  All but the newest give way if they would
+ * fill the log, and so end the schedule.
+ */
+static void
+limit_damaged (GArray *list, const struct backup_keep *keep)
+{
+  unsigned int kept = 0, damaged = 0;
+
+  for (guint i = 0; i < list->len; i++) {
+    kept += TIMED (list, i)->is_kept;
+    damaged += TIMED (list, i)->is_kept && TIMED (list, i)->state == DAMAGED;
+  }
+  for (guint i = 0; damaged > 1 && kept > MAX (MOST_SNAPSHOTS, retention_total (keep)); i++)
+    if (TIMED (list, i)->is_kept && TIMED (list, i)->state == DAMAGED) {
+      TIMED (list, i)->is_kept = false;
+      kept--;
+      damaged--;
+    }
+}
+
 /* Move those that the rule does not keep from LIST to UNWANTED. */
 static void
 apply_rule (GArray *list, GArray *unwanted)
@@ -189,6 +209,7 @@ apply_rule (GArray *list, GArray *unwanted)
   g_autofree struct backup_keep *keep = backup_parse_keep ();
 
   choose (list, keep);
+  limit_damaged (list, keep);
   for (guint i = 0; i < list->len;)
     if (TIMED (list, i)->is_kept)
       i++;
