@@ -129,6 +129,11 @@ extern bool inventory_is_certain (const struct inventory_volume *v);
 /* True if a create has ended before it was filled, so that it has never been served. */
 extern bool inventory_is_abandoned (const struct inventory_volume *v);
 
+/* True if R is all that is left of such a create: most of its machines have given it up, or have
+ * been taken by the next attempt.  R then belongs to no volume.
+ */
+extern bool inventory_is_remnant (const struct inventory *all, const struct survey_replica *r);
+
 /* True if a member is on M, or ought to be. */
 extern bool inventory_has_member (const struct inventory_volume *v,
                                   const struct inventory_machine *m);

@@ -296,6 +296,8 @@ is_destroyed (const struct inventory *all, struct inventory_place at)
 
   if (uuid == NULL || (is_in_use (r) && !leftover_may_be_fenced (r)))
     return false;
+  if (inventory_is_remnant (all, r))
+    return true;
 
   g_autofree char *destroyed = r->description == NULL && inventory_volume (all, uuid) == NULL ?
                                  tombstone_ended (all->surveys, uuid) :

@@ -21,7 +21,8 @@
 enum leftover_kind {
   LEFTOVER_NONE,      /* a member, a backup, a half of a split brain, in use, or not known */
   LEFTOVER_RETIRED,   /* a majority of the voters records that it has left a whole volume */
-  LEFTOVER_DESTROYED, /* a majority of the voters records that its volume is destroyed */
+  LEFTOVER_DESTROYED, /* a majority of the voters records that its volume is destroyed; or it was
+                         never finished */
 };
 
 extern enum leftover_kind leftover_kind (const struct inventory *all, struct inventory_place at);

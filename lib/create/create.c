@@ -167,6 +167,11 @@ choose_size (struct creation *c)
   if (c->wanted != 0 && c->wanted < c->image.size)
     return task_fail (c->task, "--size %s is less than the image, which has %" PRIu64 " bytes",
                       c->size_text, c->image.size);
+  if (c->image.spec != NULL && !c->image.has_4k_sectors && unit > DM_IO_SECTOR_SIZE)
+    c->task->report (
+      "the new volume has sectors of %" PRIu64 " bytes, as one of its legs has; a "
+      "partition table or an XFS that was made for smaller sectors will not work on it",
+      unit);
   least = (asked + unit - 1) / unit * unit;
   if (fixed != NULL && (room < MAX (least, unit) || MAX (least, ample) < unit))
     return task_fail (c->task,
@@ -295,9 +300,10 @@ creation_make (const struct creation *c)
 
   if (!own_volume_open (&own, parameters))
     task_fail (c->task, "%s", own.error);
-  else if (!own.fills ||
-           (fill (c, own.volume) && volume_filled (own.volume, c->is_thick, c->image.has_4k_sectors,
-                                                   c->snapshot, &c->task->error)))
+  else if ((!own.fills && !c->image.has_4k_sectors) ||
+           ((!own.fills || fill (c, own.volume)) &&
+            volume_filled (own.volume, c->is_thick, c->image.has_4k_sectors, c->snapshot,
+                           &c->task->error)))
     uuid = g_strdup (dm_log_uuid (volume_log (own.volume)));
   g_clear_pointer (&own.volume, volume_free);
   for (unsigned int i = 0; i < own.messages->len && uuid == NULL; i++)

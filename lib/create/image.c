@@ -19,11 +19,16 @@
 
 /* A labelled disk stands for the volume on it, which is as large as its log says, if readable. */
 static struct spec *
-parse_image (const char *text, char **error)
+parse_image (const struct task *task, const char *text, char **error)
 {
   AUTO_SPEC *given = spec_parse_region (text, error);
   g_autoptr (Inspections) all = inspections_new ();
   AUTO_SPEC *leg = given != NULL ? member_expand (all, given) : NULL;
+  struct backup_header header;
+
+  if (leg != NULL && archive_peek (task, text, &header)) /* of a volume that holds such a disk */
+    return g_steal_pointer (&given);
+
   const struct membership *log =
     leg != NULL && !leg->has_count ? inspect (all, inspect (all, leg)->own_log)->log : NULL;
 
@@ -163,7 +168,7 @@ source_image_open (struct source_image *image, const char *text, char *const *ta
 
     return use_archive (image, text) && source_image_of_point (image, target, image->point);
   }
-  image->spec = parse_image (text, &error);
+  image->spec = parse_image (task, text, &error);
   if (image->spec == NULL)
     return task_fail (task, "--from: %s", error);
   if (!open_locked (image, &error)) {

@@ -59,11 +59,12 @@ is_marked (const struct copy *copy)
 }
 
 /* True if the leg in SLOT of LOG has had no outside write.  For an export, only a leg server can
- * show that.  IMAGE is what the image of this command holds.
+ * show that.  The leg may hold what the IMAGE of this command does, which is not known of a restore
+ * point.
  */
 static bool
 is_untouched (struct inspections *all, const struct location *l, const struct membership *log,
-              unsigned int slot, const char *image)
+              unsigned int slot, const struct source_image *image)
 {
   if (l->is_zero)
     return true;
@@ -78,7 +79,7 @@ is_untouched (struct inspections *all, const struct location *l, const struct me
   const struct inspection *seen = inspect (all, spec);
 
   if (identity_differs (&seen->identity, &log->legs[slot].identity) ||
-      (holds != NULL && g_strcmp0 (holds, image) != 0))
+      (holds != NULL && image->point == NULL && g_strcmp0 (holds, image->holds) != 0))
     return false;
   return spec->is_uri ? identity_is_replica (&seen->identity) :
                         leg->stamp.valid && inspection_mtime (seen) >= leg->stamp.mtime &&
@@ -87,7 +88,7 @@ is_untouched (struct inspections *all, const struct location *l, const struct me
 
 static bool
 is_leg_of (struct inspections *all, const struct location *l, const struct membership *log,
-           const char *image)
+           const struct source_image *image)
 {
   const struct spec *spec = l->dev.spec;
   const struct medium *medium = inspect (all, spec)->medium;
@@ -134,7 +135,7 @@ unfinished_reclaim (const struct creation *c)
 
     for (guint k = 0;
          k < c->locations->len && !is_log && (copies[i].log == NULL || is_marked (&copies[i])); k++)
-      is_left |= is_marked (&copies[k]) && is_leg_of (all, l, copies[k].log, c->image.holds);
+      is_left |= is_marked (&copies[k]) && is_leg_of (all, l, copies[k].log, &c->image);
     if (l->type == WHOLE_DISK)
       is_left = (is_left || inspect_has_text (l->dev.region.bdev, DISK_LABEL_UNFINISHED)) &&
                 !is_overlaid (all, l);

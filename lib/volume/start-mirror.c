@@ -104,7 +104,7 @@ start_make_mirror (struct volume *v, const struct findings *found, char **error)
   struct dm_mirror_leg legs[DM_IO_MAX_REGIONS];
   struct dm_mirror_options options = {
     .policy = p->read,
-    .slow = p->slow,
+    .slow = v->owner.fills ? DM_MIRROR_SLOW_KEEP : p->slow, /* a create needs all its legs */
     .track_write = track_write,
     .log = v->log,
     .degraded = p->degraded || p->degraded_auto,

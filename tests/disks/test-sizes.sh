@@ -82,4 +82,13 @@ write_new data
 plug b
 has_checksums
 disks_hold data a b
+
+# A backup that is served in place keeps that sector size.  A copy that cannot keep its own says so.
+dmioctl backup point.img
+dmioctl destroy m
+dmioctl import point.img m
+[ "$(sector_size_of_volume)" -eq 4096 ]
+dmioctl destroy m
+dmioctl create m --overwrite --from data "${dev[b]}" 2> said
+grep 'sectors of 4096 bytes' said
 dmioctl stop

@@ -121,6 +121,17 @@ scattered_blocks ()
   stop_named e
 }
 
+# A create needs all its legs, so it waits for a slow one.
+slow_restore ()
+{
+  random_file image 24M
+  boot r --filter=rate rate=24M burstiness=0.1
+  dmioctl create restored --from image "$(at n)" "$(at s)" "$(at r)"
+  cmp image r/restored/leg.img
+  dmioctl stop restored
+  stop_named r
+}
+
 for m in n s w; do
   boot $m
 done
@@ -128,7 +139,8 @@ done
 at_exit "kill $!"
 wait_for test -S far.sock
 on one
-for case in ${DMIO_CASES:-scattered_blocks slow_witness fail_of_stopped_machine backup_without_majority}; do
+cases='scattered_blocks slow_witness fail_of_stopped_machine backup_without_majority slow_restore'
+for case in ${DMIO_CASES:-$cases}; do
   $case
 done
 stop_named n s w

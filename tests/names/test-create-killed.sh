@@ -118,4 +118,31 @@ touch -d yesterday image
 cp -p image older
 mv older legs/a
 refused 'say --overwrite' create m --from image --size 8M legs/a
-stop_named n s w
+
+# A restore of a file system is killed when the legs hold the start of that.
+begin_anew
+random_file image 16M
+mkfs.ext4 -qF -E nodiscard image
+dmioctl create source --from image legs/source
+dmioctl -m source backup point.img
+dmioctl stop source
+stop_named w
+boot w --filter=rate rate=8M burstiness=0.1
+"$DMIOCTL" create m --from point.img@latest "$(at n)" "$(at s)" "$(at w)" &
+wait_for cmp -sn 4096 image w/m/leg.img
+kill -KILL $!
+wait $! || true
+stop_named w
+boot w
+wait_for is_free n
+wait_for is_free s
+check_not_whole "$(at n)" || die "the restore has ended"
+
+# The second attempt takes two of its machines.  A prune frees the third.
+boot e
+dmioctl create m --from point.img@latest "$(at n)" "$(at s)" "$(at e)"
+dmioctl machine prune --yes "$(at w)"
+[ ! -e w/m/leg.img ]
+serves m image
+dmioctl stop m
+stop_named n s w e

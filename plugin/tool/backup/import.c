@@ -120,12 +120,15 @@ adopt (const char *text, struct mirror *mirror)
   struct adoption a = { .devices = devices_new (0, false) };
 
   open_image (&a, text);
+
+  const bool has_4k_sectors = a.meta.header.flags & BACKUP_HAS_4K_SECTORS;
+
   name_members (&a, mirror, &r);
   must (location_claim (a.image) && backup_attach (&a.meta, a.path, &a.image->dev.region) &&
         backup_erase (&a.meta));
   location_close (a.image, a.devices);
   tool_task_add_undo (undo, &a);
-  create_as_it_is (mirror, &r);
+  create_as_it_is (mirror, &r, has_4k_sectors);
   note ("%s is no backup any more, but the only leg of a new mirror; 'dmioctl -m %s add SPEC' adds "
         "another",
         text, mirror->name);

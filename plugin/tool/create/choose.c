@@ -48,7 +48,8 @@ is_unfinished (const struct inventory *all, const struct inventory_machine *m,
                const struct survey_replica *r)
 {
   if (r == NULL || r->hangs ||
-      leftover_kind (all, (struct inventory_place){ m, r }) != LEFTOVER_NONE)
+      (leftover_kind (all, (struct inventory_place){ m, r }) != LEFTOVER_NONE &&
+       !inventory_is_remnant (all, r)))
     return false;
   return r->description != NULL ? record_has (r->description->record, RECORD_CREATE, NULL) :
                                   g_hash_table_size (r->notes) == 0;

@@ -239,10 +239,11 @@ make_and_start (const struct mirror *mirror, struct creation *c, struct registra
 }
 
 void
-create_as_it_is (const struct mirror *mirror, struct registration *r)
+create_as_it_is (const struct mirror *mirror, struct registration *r, bool has_4k_sectors)
 {
   struct creation c = new_creation (mirror, r);
 
+  c.image.has_4k_sectors = has_4k_sectors;
   make_and_start (mirror, &c, r);
   g_ptr_array_unref (c.locations);
 }
