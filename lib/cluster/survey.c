@@ -311,17 +311,41 @@ open_survey (const char *address, unsigned int timeout, struct block_device **bd
   }
 }
 
-struct survey *
-survey_take (const char *address, unsigned int timeout, struct machine_error *error)
+/* NULL, with *IS_SILENT false, if the machine is down or has no such export. */
+static struct survey *
+ask_at_once (const char *address, unsigned int timeout, bool *is_silent)
 {
   struct block_device *bdev;
-  bool is_silent;
-  g_autoptr (GKeyFile) keys = open_survey (address, timeout, &bdev, &is_silent);
+  g_autoptr (GKeyFile) keys = open_survey (address, timeout, &bdev, is_silent);
   struct survey *s = keys != NULL ? parse (keys, bdev, timeout) : NULL;
 
   dm_bdev_close (bdev);
-  if (keys == NULL && !is_silent)
-    return ask_each_export (address, timeout, error);
+  *is_silent |= keys != NULL;
+  return s;
+}
+
+/* A leg server that has just started is no earlier release, although only the second way works. */
+static struct survey *
+ask_earlier_release (const char *address, unsigned int timeout, struct machine_error *error)
+{
+  struct survey *earlier = ask_each_export (address, timeout, error);
+  bool is_silent;
+  struct survey *s = earlier != NULL ? ask_at_once (address, timeout, &is_silent) : NULL;
+
+  if (s == NULL)
+    return earlier;
+  survey_free (earlier);
+  return s;
+}
+
+struct survey *
+survey_take (const char *address, unsigned int timeout, struct machine_error *error)
+{
+  bool is_silent;
+  struct survey *s = ask_at_once (address, timeout, &is_silent);
+
+  if (s == NULL && !is_silent)
+    return ask_earlier_release (address, timeout, error);
   if (s == NULL) {
     error->code = MACHINE_SILENT;
     refuse (&error->text, "%s: does not answer within %u s", address, timeout);

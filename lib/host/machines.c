@@ -182,8 +182,14 @@ host_find_machine (const struct host *host, const struct inventory *all, const c
   for (unsigned int i = 0; list != NULL && m == NULL && i < list->len; i++) {
     const struct known_machine *k = list->pdata[i];
 
-    if (g_strcmp0 (k->id, text) == 0)
-      m = inventory_machine (all, k->address);
+    if (g_strcmp0 (k->id, text) != 0)
+      continue;
+    m = inventory_machine (all, k->address);
+    if (m != NULL && m->survey != NULL && m->survey->id != NULL)
+      return refuse (error,
+                     "machine %s does not answer, and another has its address %s now; see 'dmioctl "
+                     "list', and use 'dmioctl heal' or 'dmioctl replace' for what is missing",
+                     text, k->address);
   }
   *found = m;
   return list != NULL;

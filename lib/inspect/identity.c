@@ -256,6 +256,16 @@ identity_of_export (const char *uri, sector_t sector, uint64_t replica)
 }
 
 struct identity
+identity_moved_to (const struct identity *replica, const char *uri, sector_t sector)
+{
+  const struct identity location = identity_of_export (uri, sector, 0);
+
+  if (location.kind == IDENTITY_NONE)
+    return *replica;
+  return take (g_strconcat (location.text, replica->text + replica->tail, NULL));
+}
+
+struct identity
 identity_of_label (const char *id)
 {
   return take (g_strconcat (LABEL_PREFIX, id, NULL));

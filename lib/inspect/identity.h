@@ -59,6 +59,9 @@ identity_is_replica (const struct identity *identity)
 extern struct identity identity_of_path (const char *path, const struct stat *st, sector_t sector);
 /* REPLICA is the id in the replica label of its leg server, or 0. */
 extern struct identity identity_of_export (const char *uri, sector_t sector, uint64_t replica);
+/* The identity that REPLICA has at another address. */
+extern struct identity identity_moved_to (const struct identity *replica, const char *uri,
+                                          sector_t sector);
 extern struct identity identity_of_label (const char *id);
 /* The id in the disk label, or NULL for other kinds of identity. */
 extern const char *identity_label (const struct identity *identity);

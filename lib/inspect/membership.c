@@ -14,6 +14,19 @@
  */
 #define MOST_AHEAD 3
 
+/* A running server follows a replica to another address without recording its identity anew.  But
+ * an export without a label at the former address is not that replica.
+ */
+static struct identity
+identity_of_leg (const char *text, const struct spec *place)
+{
+  const struct identity recorded = identity_parse (text);
+
+  return identity_is_replica (&recorded) && place != NULL && place->is_uri ?
+           identity_moved_to (&recorded, place->absolute, place->sector) :
+           recorded;
+}
+
 struct membership *
 membership_new (struct log_description *d)
 {
@@ -25,7 +38,7 @@ membership_new (struct log_description *d)
 
     if (!g_str_has_suffix (names->id, MEMBERSHIP_NOWHERE))
       r->legs[i].place = spec_parse_region (names->id, NULL);
-    r->legs[i].identity = identity_parse (names->identity);
+    r->legs[i].identity = identity_of_leg (names->identity, r->legs[i].place);
   }
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
     r->copies[i] = d->places[i] != NULL ? spec_parse_log (d->places[i], NULL) : NULL;

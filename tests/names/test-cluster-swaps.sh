@@ -204,6 +204,38 @@ serves_without_one
 offer_e
 ends_on 3 x s e
 
+# The new machine of a rebuild loses its disk.  It gets its vote all the same.
+begin ten
+dmioctl -m vol pause
+offer_e
+wait_for test -e e/vol/log.img
+wait_for eval 'status vol .legs[].spec | grep e.sock'
+dmioctl -m vol set rebuild-after=off
+kill_named e
+rm -r e
+boot e
+dmioctl -m vol resume
+ends_on 3 n w e
+
+# A leg and the witness trade addresses.  The server follows them, and so does the start after that.
+begin nine '' ,witness
+mv dead s
+boot s
+wait_for is_in_state 1 'in sync'
+dmioctl stop vol
+stop_named n w
+swap n w
+boot n
+boot w
+for _ in 1 2; do
+  dmioctl start vol
+  ends_on 2 w s n
+  for m in n s w; do
+    boot $m
+  done
+done
+stop_named n s w
+
 # A witness at the address of a dead leg gets a new leg, and another machine becomes the witness.
 begin eight '' ,witness
 dmioctl stop vol

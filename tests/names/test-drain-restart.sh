@@ -57,7 +57,24 @@ dmioctl start vol
 ask vol "read 0 65536 1"
 dmioctl stop vol
 
+# A drain with --to ends a replace that has begun to another machine.
+boot y
+boot z
+rm -r w
+boot w
+dmioctl start vol
+wait_for has vol 3 3
+dmioctl -m vol pause
+dmioctl -m vol replace "$(at e)" "$(at y)"
+dmioctl machine drain "$(at e)" --to "$(at z)" &
+drain=$!
+wait_for test -e z/vol/leg.img
+dmioctl -m vol resume
+wait $drain
+is_on vol 3 z
+dmioctl stop vol
+
 mv voters "$voters"
 dmioctl destroy vol
 [ ! -e "$voters" ]
-stop_named e x
+stop_named e x y z w

@@ -96,8 +96,10 @@ dmioctl stop a
 # A new disk has a new id at the old address.
 stop_named e
 machine_has e '.reachable, .id' "false $(< e/.machine)"
+former=$(< e/.machine)
 rm -r e
 boot e
+exits 1 'another has its address' machine drain "$former"
 dmioctl machine add "$(at e)"
 [ "$(grep -F "$(at e)" "$list")" = "$(at e) $(< e/.machine)" ]
 exits 0 'is off' machine remove --force "$(< e/.machine)"

@@ -26,6 +26,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -47,6 +48,8 @@
 #include "block-device/nbd/nbd-connect.h"
 #include "block-device/nbd/nbd-uri.h"
 #include "dm-io.h"
+
+#define DEFAULT_PORT 10809
 
 /* Bytes of a command that a server has to support if it names no maximum. */
 #define MAX_TRANSFER (32 * 1024 * 1024)
@@ -180,6 +183,30 @@ set_key (const struct nbdev_attempt *a, struct nbd_handle *nbd)
   return a->key_file == NULL || (nbd_set_tls_psk_file (nbd, path) == 0 && nbd_set_tls_username (nbd, a->key_user) == 0);
 }
 
+/* libnbd sends the host of a URI as the server's name in the TLS handshake, and GnuTLS refuses an IPv6 address there.  A
+ * pre-shared key needs no name, so libnbd then gets only the address.
+ */
+static int
+begin_connect (const struct nbdev_attempt *a, struct nbd_handle *nbd)
+{
+  g_autoptr (GUri) uri = a->keyless_uri != NULL ? g_uri_parse (a->keyless_uri, G_URI_FLAGS_NON_DNS, NULL) : NULL;
+  const char *host = uri != NULL && strcmp (g_uri_get_scheme (uri), "nbds") == 0 ? g_uri_get_host (uri) : NULL;
+  const struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_family = AF_INET6, .ai_socktype = SOCK_STREAM };
+  struct addrinfo *found;
+
+  if (host == NULL || strchr (host, ':') == NULL || getaddrinfo (host, NULL, &hints, &found) != 0)
+    return nbd_aio_connect_uri (nbd, a->keyless_uri != NULL ? a->keyless_uri : a->uri);
+
+  struct sockaddr_in6 address = *(const struct sockaddr_in6 *) found->ai_addr;
+  const char *path = g_uri_get_path (uri);
+
+  freeaddrinfo (found);
+  address.sin6_port = htons (g_uri_get_port (uri) > 0 ? g_uri_get_port (uri) : DEFAULT_PORT);
+  if (nbd_set_tls (nbd, LIBNBD_TLS_REQUIRE) == -1 || nbd_set_export_name (nbd, path + (*path == '/')) == -1)
+    return -1;
+  return nbd_aio_connect (nbd, (const struct sockaddr *) &address, sizeof address);
+}
+
 static struct nbd_handle *
 begin_one (struct nbdev_attempt *a)
 {
@@ -189,7 +216,7 @@ begin_one (struct nbdev_attempt *a)
       nbd_set_uri_allow_local_file (nbd, true) == -1 ||
       nbd_set_full_info (nbd, true) == -1 || !set_key (a, nbd) ||
       nbd_add_meta_context (nbd, LIBNBD_CONTEXT_BASE_ALLOCATION) == -1 ||
-      nbd_aio_connect_uri (nbd, a->keyless_uri != NULL ? a->keyless_uri : a->uri) == -1) {
+      begin_connect (a, nbd) == -1) {
     failed_in_libnbd (a);
     nbd_close (nbd);
     return NULL;

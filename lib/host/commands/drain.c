@@ -240,7 +240,8 @@ await_replace (struct step *s, char **error)
   return open_callee (s, error) && resync_await (s->callee, resync_has_replaced, NULL, error);
 }
 
-/* A replace that has begun goes on, unless its new leg is on this machine or on a silent one. */
+/* A replace that has begun goes on, unless its new leg is on this machine, on a silent one, or on
+ * one that --to leaves out. */
 static bool
 move_leg (struct step *s, const struct inventory_member *leg, char **error)
 {
@@ -251,7 +252,8 @@ move_leg (struct step *s, const struct inventory_member *leg, char **error)
       return change_member (s, "replace", other, NULL, error);
     if (!replaces (s->v, other, leg))
       continue;
-    if (other->place.machine != NULL && other->place.machine->survey == NULL)
+    if (other->place.machine != NULL &&
+        (other->place.machine->survey == NULL || !is_allowed (s->drain, other->place.machine)))
       return change_member (s, "replace", leg, NULL, error);
     if (!open_callee (s, error))
       return false;

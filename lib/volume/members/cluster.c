@@ -509,6 +509,21 @@ cluster_reservations (const struct cluster *c)
   return c != NULL ? c->reservations : NULL;
 }
 
+/* The new machine of a replace may have lost its disk since the replace began.  The job renews its
+ * leg, but only the logs of voters.  The next attempt to pass the vote reports any failure.
+ */
+static void
+renew_future_voter (struct cluster *c, const char *location)
+{
+  uint64_t size = machine_log_size (size_of_volume (c));
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+  uint32_t token;
+
+  if (dm_log_may_read (c->v->log, 0, 0) && create (c, location, JOB_TIMEOUT, &size, &token, &why) &&
+      token != 0)
+    owner_message (&c->v->owner, "%s: did not exist any more, and is made anew", location);
+}
+
 bool
 cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct command_context *cmd,
                    char **error)
@@ -524,7 +539,11 @@ cluster_pass_vote (struct cluster *c, const char *from, const char *to, struct c
             from, DM_LOG_LEAST_VOTERS);
     return true;
   }
-  return (from == NULL && to == NULL) || log_files_change (c->v->files, from, to, cmd, error);
+  if ((from == NULL && to == NULL) || log_files_change (c->v->files, from, to, cmd, error))
+    return true;
+  if (to != NULL)
+    renew_future_voter (c, to);
+  return false;
 }
 
 static bool

@@ -459,13 +459,28 @@ redirect (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec
   return true;
 }
 
+/* REPLICA was seen at TO.  But the leg may just have taken a new one at its present location, and
+ * then stays.  It is first sent to TO, so that it cannot do that after this check.
+ */
 static bool
-move_leg (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec *to)
+move_leg (struct legs *legs, unsigned int slot, struct leg_row *row, struct spec *to,
+          uint64_t replica)
 {
+  struct block_device *bdev = row != NULL ? row->dev.region.bdev : NULL;
+  const bool is_open = bdev != NULL && !bdev_is_released (bdev);
   AUTO_SPEC *spec = moved_spec (row, to);
   g_autofree char *id = spec_id (spec);
 
-  return dm_log_move_leg (legs->log, slot, id) == 0 && redirect (legs, slot, row, spec);
+  if (is_open)
+    nbdev_redirect (bdev, spec->absolute);
+
+  const bool stays = is_open && bdev_replica (bdev) != 0 && bdev_replica (bdev) != replica;
+
+  if (!stays && dm_log_move_leg (legs->log, slot, id) == 0)
+    return redirect (legs, slot, row, spec);
+  if (is_open)
+    nbdev_redirect (bdev, row->dev.spec->absolute);
+  return false;
 }
 
 /* True if the leg of ROW has taken REPLICA for its own, at its present location, and has a source
@@ -536,7 +551,7 @@ legs_follow_machine (struct legs *legs, unsigned int slot, const char *from, str
     return refuse (error, "its leg is just being changed");
 
   const bool ok = other >= 0 ? trade_locations (legs, slot, row, other, spec, replica) :
-                               move_leg (legs, slot, row, spec);
+                               move_leg (legs, slot, row, spec, replica);
   if (row != NULL)
     legs_set (legs, &row->held, false);
   return ok || refuse (error, "the new address cannot be recorded now");

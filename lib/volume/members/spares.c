@@ -159,7 +159,7 @@ has_room (const struct spares *s, const struct device *d, char **error)
   if (d->region.count < needed)
     return spec_refuse (error, d->spec,
                         "has %" PRIu64 " bytes, less than the volume, which has %" PRIu64
-                        "; make it larger, or name another",
+                        " bytes; make it larger, or name another",
                         d->region.count * DM_IO_SECTOR_SIZE, needed * DM_IO_SECTOR_SIZE);
   return block <= dm_mirror_block_size (s->v->mirror) ||
          spec_refuse (error, d->spec, "has sectors of %u bytes, and the volume of %u; name another",
