@@ -174,6 +174,53 @@ run_qemu two -incoming
 ! hook started vol idle || die "an old copy of the guest arrives"
 end_qemu
 hook release vol idle
+
+# Nor if the volume has a server all the same, or if the guest's host has died.
+for case in served dead; do
+  host three
+  if [ $case = served ]; then
+    dmioctl import "$(at n)" vol
+    dmioctl start vol
+  else
+    hook prepare vol
+    # shellcheck disable=SC2046
+    kill -KILL $(processes_of three)
+  fi
+  host two
+  hook migrate vol
+  hook prepare vol
+  "$python" -c 'import signal; signal.pause()' -name guest=g -incoming 7< "$(disk two)" &
+  qemu=$!
+  wait_for grep -qa guest=g /proc/$qemu/cmdline
+  ! hook started vol || die "an old copy of the guest arrives ($case)"
+  end_qemu
+  hook release vol
+  host three
+  dmioctl stop vol
+done
+
+# libvirt gives up the restore of a saved guest without a word.  The guest then runs elsewhere, and a
+# migration to this host fails.  The image is outdated all the same.
+mount -t tmpfs none /var/lib
+mkdir -p /var/lib/libvirt/qemu/save
 host one
+hook prepare vol
+touch /var/lib/libvirt/qemu/save/g.save
+hook release vol
+hook restore vol
+host two
+dmioctl attach --guest vol
+writes two 0 4
+host one
+for operation in migrate prepare release; do
+  hook $operation vol
+done
+host two
+dmioctl stop vol
+host one
+! hook restore vol 2> said || die "old memory is resumed on a disk that has changed"
+grep managedsave-remove said
+umount /var/lib
+
 dmioctl stop local
 stop_named n s w

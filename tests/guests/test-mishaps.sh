@@ -162,15 +162,40 @@ exec 7<&-
 stops_quietly three
 stops_quietly two
 
+# A host is taken for dead, so a drain starts a server for maintenance.  The host returns, and its idle
+# guest cannot be started a second time.
+host one
+dmioctl attach --guest vol
+writes one 9 2
+dmioctl -m vol set resync-rate=1K
+mapfile -t hung < <(processes_of one)
+kill -STOP "${hung[@]}"
+signal_server KILL vol
+boot x
+host three
+dmioctl machine drain "$(at w)" --to "$(at x)" &
+drain=$!
+wait_for test -e x/vol/leg.img
+kill -CONT "${hung[@]}" 2> /dev/null || true
+wait_for has_server one
+host two
+exits 1 'in use by a guest on host one' attach --guest vol
+host one
+writes one 9 2
+dmioctl -m vol set resync-rate=0
+dmioctl -m vol rate 0
+wait $drain || dmioctl machine drain "$(at w)" --to "$(at x)"
+stops_quietly one
+
 # Another host has replaced all machines, and the idle source still takes its server back.
 host one
 dmioctl attach --guest vol
 host two
-for pair in 'n e' 's f' 'w h'; do
+for pair in 'n e' 's f' 'x h'; do
   boot "${pair#* }"
   dmioctl machine drain "$(at "${pair% *}")" --to "$(at "${pair#* }")"
 done
-stop_named n s w
+stop_named n s w x
 wait_for grep h.sock one/var/lib/dmio/vol.voters
 dmioctl attach --incoming vol
 reads two 9 2
@@ -182,6 +207,30 @@ for name in one two; do
   host $name
   dmioctl machine add "$(at e)" "$(at f)" "$(at h)"
 done
+
+# Two machines have traded addresses with others.
+boot n
+boot s
+host one
+dmioctl machine add "$(at n)" "$(at s)"
+stop_named n s e f
+rm -rf n/vol s/vol
+swap n e
+swap s f
+for name in n s e f; do
+  boot $name
+done
+dmioctl attach --guest vol
+reads one 9 2
+stops_quietly one
+stop_named n s e f
+swap n e
+swap s f
+boot e
+boot f
+dmioctl start vol
+dmioctl stop vol
+host two
 
 # A host still knows the last volume of this name.
 dmioctl destroy --data --yes vol

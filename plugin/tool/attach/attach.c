@@ -28,6 +28,7 @@
 #include "tool/confirm.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
+#include "tool/machines/known.h"
 #include "tool/options.h"
 #include "tool/service/service.h"
 #include "tool/rpc-client.h"
@@ -248,7 +249,7 @@ start_server (const struct mirror *mirror)
 {
   g_autoptr (Mirror) origin = attach_origin (mirror);
 
-  service_start (origin, TAKEOVER_NO);
+  service_start_or_follow (origin, TAKEOVER_NO, known_follow_machines);
 }
 
 /* The messages of a unit do not reach the user. */
@@ -459,7 +460,9 @@ command_attach (char **arguments)
   else if (has_unit (mirror))
     systemctl ("enable", mirror);
   else if (geteuid () == 0 && attach_snapshot_name (mirror) != NULL)
-    note ("it is read-only; mount ext4 with '-o ro,norecovery', and XFS with ',nouuid' too");
+    note ("it is read-only; mount ext4 with '-o ro,norecovery'; XFS lacks its last changes unless "
+          "it was frozen, so copy that with 'dmioctl create NEW --from %s'",
+          mirror->name);
   else if (geteuid () == 0)
     fprintf (stderr, "dmioctl: without systemd, attach it again after a reboot\n");
   else

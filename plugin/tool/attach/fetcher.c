@@ -168,16 +168,16 @@ has_to_grow (const struct fetcher *f, const struct attachment *a, uint64_t size)
 }
 
 /* A volume without a server is not resynced or backed up.  It would also count as free (Q12), so
- * the device that has the run does not wait until a silent server is dead.  That device also needs
- * a server to grow.  But an incoming device leaves the volume to the source, as long as that may
- * live.
+ * the device that has the run does not wait until a silent server is dead, or maintenance has
+ * ended.  That device also needs a server to grow.  But an incoming device leaves the volume to the
+ * source, as long as that may live.
  */
 static bool
 should_have_server (const struct fetcher *f, const struct guest_volume *g,
                     const struct attachment *a)
 {
   if (strcmp (g->run.id, a->run_id) == 0)
-    return g->run.is_handed_over || g->v->server == NULL ||
+    return g->run.is_handed_over || g->v->server == NULL || term_is_maintenance (g->v->server) ||
            inventory_is_silent (g->v, SILENT_MSEC) ||
            has_to_grow (f, a, g->v->log->volume * DM_IO_SECTOR_SIZE);
   return !inventory_has_living_server (g->v) && (g->run.has_ended || guest_volume_is_free (g));

@@ -13,6 +13,7 @@
 #include "tool/dmioctl-server.h"
 #include "tool/dmioctl-value.h"
 #include "tool/machines/import.h"
+#include "tool/machines/known.h"
 #include "tool/rpc-client.h"
 #include "tool/service/service.h"
 
@@ -162,7 +163,7 @@ guest_start (const struct mirror *mirror)
   if (rpc_client_is_stopped (mirror))
     await_free_volume (&g, mirror);
   await_arrival (&g, mirror);
-  service_start (mirror, TAKEOVER_IF_DEAD);
+  service_start_or_follow (mirror, TAKEOVER_IF_DEAD, known_follow_machines);
   guest_begin_run (mirror);
 }
 

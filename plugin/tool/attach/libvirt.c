@@ -39,6 +39,8 @@
 #define NO_MARK INT64_MAX
 /* libvirt goes from "migrate" to "prepare" within one call. */
 #define MIGRATE_SECONDS 30
+/* In this time the device of a running guest has started a server, if it had none. */
+#define SOURCE_USEC (INT64_C (4) * G_USEC_PER_SEC)
 
 struct guest {
   const char *name;
@@ -158,13 +160,15 @@ check_disk (const struct guest *guest, const struct mirror *disk)
       disk->name, a.owner != NULL ? "the guest " : "another guest", a.owner ?: "", disk->name);
 }
 
-/* A guest that stays where it is would lose the disk to another, or to an old copy of itself. */
-static void
+/* True if the server of the guest's host answers.  A guest that stays where it is would lose the
+ * disk to another, or to an old copy of itself.
+ */
+static bool
 check_source (const struct guest_volume *g)
 {
   g_autofree char *error = NULL;
-  g_autoptr (GVariant) status =
-    inventory_has_living_server (g->v) ? callee_remote_status (g->v, &error) : NULL;
+  const bool is_served = inventory_has_living_server (g->v) && !term_is_maintenance (g->v->server);
+  g_autoptr (GVariant) status = is_served ? callee_remote_status (g->v, &error) : NULL;
   g_autoptr (GVariant) owner = value_get_object (status, "guest");
   const char *resident = value_get_string (owner, "resident");
 
@@ -172,25 +176,32 @@ check_source (const struct guest_volume *g)
     die ("'%s' is in use by a guest on host %s, %s, which is not being migrated; if a host that "
          "was taken for dead has a copy of that guest, use 'virsh destroy' there",
          g->v->name, term_host (g->v->server), resident);
+  return status != NULL;
 }
 
-/* For a disk that had the mark of a migration.  False if no guest has it on any host.  If its guest
- * has ended, the mark stays for on_started: what arrives then can only be an old copy.
+/* For a disk that had the mark of a migration.  False if no guest has it on any host.  Unless the
+ * guest's host vouches for the migration, the mark stays for on_started: what arrives then may be
+ * an old copy.
  */
 static bool
 may_be_arriving (const struct mirror *disk)
 {
-  g_autofree char *error = NULL;
-  AUTO_GUEST_VOLUME g = { .all = NULL };
+  for (const int64_t end = g_get_monotonic_time () + SOURCE_USEC;; g_usleep (SOURCE_USEC / 16)) {
+    g_autofree char *error = NULL;
+    AUTO_GUEST_VOLUME g = { .all = NULL };
 
-  if (!guest_volume_ask (&g, disk, &error))
-    return true;
-  check_source (&g);
-  if ((g.run.id != NULL && !g.run.has_ended) || inventory_has_living_server (g.v))
-    return true;
-  if (g.run.has_ended)
-    make_mark (disk, MIGRATE_MARK);
-  return false;
+    if (!guest_volume_ask (&g, disk, &error))
+      return true;
+
+    const bool is_running = g.run.id != NULL && !g.run.has_ended;
+    const bool is_vouched = check_source (&g) && is_running;
+
+    if (is_running && !is_vouched && g_get_monotonic_time () < end)
+      continue;
+    if (g.run.id != NULL && !is_vouched)
+      make_mark (disk, MIGRATE_MARK);
+    return is_running || inventory_has_living_server (g.v);
+  }
 }
 
 /* The guest would go on with other data. */
@@ -272,6 +283,22 @@ check_managed_save (const struct guest *guest, const struct mirror *disk)
          disk->name, guest->name, guest->name);
 }
 
+/* libvirt says nothing if it gives up between "restore" and "prepare", so the mark may be older
+ * than another run.
+ */
+static void
+review_restore_mark (const struct guest *guest, const struct mirror *disk)
+{
+  const uint64_t saved = date_of_save (guest);
+  g_autofree char *error = NULL;
+  AUTO_GUEST_VOLUME g = { .all = NULL };
+
+  if (take_mark (disk, RESTORE_MARK) != NO_MARK &&
+      (saved == 0 ||
+       (guest_volume_ask (&g, disk, &error) && fits_saved_guest (disk, g.run.id, saved))))
+    make_mark (disk, RESTORE_MARK);
+}
+
 /* The guest runs, and libvirt has deleted its image or is about to. */
 static void
 forget_saved_run (const struct mirror *disk)
@@ -320,8 +347,16 @@ on_prepare (struct guest *guest)
 
     lock_disk (disk);
     check_disk (guest, disk);
-    if (take_mark (disk, MIGRATE_MARK) < MIGRATE_SECONDS && may_be_arriving (disk))
+    if (take_mark (disk, MIGRATE_MARK) < MIGRATE_SECONDS)
       g_ptr_array_add (arriving, disk);
+  }
+  /* The machines may take seconds for each disk, which must not count as the age of a mark. */
+  for (guint i = 0; i < guest->disks->len; i++) {
+    struct mirror *disk = guest->disks->pdata[i];
+
+    review_restore_mark (guest, disk);
+    if (g_ptr_array_find (arriving, disk, NULL) && !may_be_arriving (disk))
+      g_ptr_array_remove (arriving, disk);
   }
   for (guint i = 0; i < guest->disks->len; i++) {
     const struct mirror *disk = guest->disks->pdata[i];
@@ -355,8 +390,10 @@ on_started (struct guest *guest)
            disk->name);
     if (take_mark (disk, MIGRATE_MARK) != NO_MARK &&
         attach_find_qemu (a.last_device) == QEMU_INCOMING)
-      die ("the guest of '%s' has been stopped, so this is a copy from a host that was taken for "
-           "dead; use 'virsh destroy' there.  To copy a disk into that volume, first use 'dmioctl "
+      die ("the guest of '%s' has been stopped, or its host does not answer, so this may be a copy "
+           "from a host that was taken for "
+           "dead; if so, use 'virsh destroy' there, and else try again.  To copy a disk into that "
+           "volume, first use 'dmioctl "
            "attach' and 'dmioctl stop' on it",
            disk->name);
   }

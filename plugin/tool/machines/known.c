@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include "host/follow.h"
+#include "offline/offline.h"
 #include "tool/die.h"
 #include "tool/dmioctl-server.h"
 #include "tool/machines/known.h"
@@ -138,4 +139,16 @@ known_mirror_elsewhere (void)
              (mirror_is_shared (mirror) && rpc_client_is_stopped (mirror)) ?
            g_steal_pointer (&mirror) :
            NULL;
+}
+
+void
+known_follow_machines (void)
+{
+  g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
+
+  inventory_ask_recorded (all, SHARED_TIMEOUT);
+
+  const int lock = known_lock ();
+  known_follow (all);
+  close (lock); /* the other starts of --all need it, too */
 }

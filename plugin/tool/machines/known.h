@@ -23,6 +23,8 @@ extern int known_lock (void);
 
 /* See follow_all. */
 extern void known_follow (const struct inventory *all);
+/* The same with a new inventory, for a start whose configuration names only former addresses. */
+extern void known_follow_machines (void);
 
 /* As mirrors_list_some, but a host that has added machines need have no mirror. */
 extern GPtrArray *known_mirrors (void);

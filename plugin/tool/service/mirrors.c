@@ -80,26 +80,13 @@ wanted_takeover (void)
                                     TAKEOVER_NO;
 }
 
-/* A configuration may name only machines that other hosts have drained. */
-static void
-follow_machines (void)
-{
-  g_autoptr (Inventory) all = known_inventory (NULL, SHARED_TIMEOUT);
-
-  inventory_ask_recorded (all, SHARED_TIMEOUT);
-
-  const int lock = known_lock ();
-  known_follow (all);
-  close (lock); /* the other starts of --all need it, too */
-}
-
 /* False if it was running already. */
 static bool
 serve (const struct mirror *mirror, enum takeover takeover)
 {
   attach_clean_up_all ();
 
-  const bool has_started = service_start_or_follow (mirror, takeover, follow_machines);
+  const bool has_started = service_start_or_follow (mirror, takeover, known_follow_machines);
 
   /* Its host is where it was started, or where its guest is. */
   if (mirror_is_shared (mirror) && mirrors_use_systemd () && !attach_is_for_guest (mirror))
