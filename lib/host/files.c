@@ -54,23 +54,23 @@ open_locked (const char *path)
 }
 
 static bool
-fill (int fd, const char *text)
+fill (int fd, const char *text, mode_t mode)
 {
   if (ftruncate (fd, 0) == -1)
     return false;
   for (ssize_t at = 0, n; text[at] != '\0'; at += n)
     if ((n = pwrite (fd, text + at, strlen (text + at), at)) == -1)
       return false;
-  return fchmod (fd, 0644) == 0 && fsync (fd) == 0;
+  return fchmod (fd, mode) == 0 && fsync (fd) == 0;
 }
 
 /* The new file has a fixed name, so the next writer uses up what a killed one has left. */
-bool
-host_write_file (const char *path, const char *text, char **error)
+static bool
+replace_file (const char *path, const char *text, mode_t mode, char **error)
 {
   g_autofree char *new = g_strconcat (path, ".dmnew", NULL);
   const int fd = open_locked (new);
-  const bool ok = fd != -1 && fill (fd, text) && rename (new, path) == 0;
+  const bool ok = fd != -1 && fill (fd, text, mode) && rename (new, path) == 0;
   const int err = ok ? -open_file_sync_directory (path) : errno;
 
   if (fd != -1 && !ok)
@@ -78,6 +78,23 @@ host_write_file (const char *path, const char *text, char **error)
   if (fd != -1)
     close (fd);
   return err == 0 || refuse (error, "%s: cannot be written: %s", path, g_strerror (err));
+}
+
+bool
+host_write_file (const char *path, const char *text, char **error)
+{
+  return replace_file (path, text, 0644, error);
+}
+
+bool
+host_edit_file (const char *path, const char *text, char **error)
+{
+  g_autofree char *real = realpath (path, NULL);
+  struct stat st;
+
+  if (real == NULL || stat (real, &st) == -1)
+    return host_write_file (path, text, error);
+  return replace_file (real, text, st.st_mode & 0777, error);
 }
 
 bool

@@ -159,7 +159,7 @@ write_lines (const struct mirror *mirror, const GPtrArray *lines, char **error)
   for (unsigned int i = 0; i < lines->len; i++)
     if (lines->pdata[i] != NULL)
       g_string_append_printf (text, "%s\n", (const char *)lines->pdata[i]);
-  return host_write_file (mirror->config, text->str, error);
+  return host_edit_file (mirror->config, text->str, error);
 }
 
 static void

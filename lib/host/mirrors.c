@@ -186,7 +186,7 @@ mirror_require_this_release (const struct mirror *mirror, char **error)
     if (i + 1 != old_line && (lines[i][0] != '\0' || lines[i + 1] != NULL))
       g_string_append_printf (text, "%s\n", lines[i]);
   g_string_append (text, PARAMS_MIN_VERSION "=" PACKAGE_VERSION "\n");
-  return host_write_file (mirror->config, text->str, error);
+  return host_edit_file (mirror->config, text->str, error);
 }
 
 bool

@@ -12,6 +12,7 @@
 #include "config/params.h"
 #include "host/mirrors.h"
 #include "tool/options.h"
+#include "tool/terminal.h"
 #include "tool/confirm.h"
 #include "tool/dmioctl-server.h"
 #include "tool/tool-private.h"
@@ -29,9 +30,10 @@ print_features (const GPtrArray *features)
     g_autofree char *name = value_get_line (features->pdata[i], "feature");
     g_autofree char *text = value_get_line (features->pdata[i], "brings");
 
-    printf ("  %s: %s\n", name, text);
+    terminal_row ("  %s: %s", name, text);
   }
-  printf ("there is no way back: earlier releases cannot start the volume or take it over then\n");
+  terminal_row (
+    "there is no way back: earlier releases cannot start the volume or take it over then");
   fflush (stdout);
 }
 

@@ -192,7 +192,12 @@ check_way_back ()
   change_leg_servers today
   go_on_with today
   start_crash_load -a -c 2 -d 4 -t 2
+  local config=$DMIO_ROOT/etc/dmio/vol.conf
+  mv "$config" "$config.managed"
+  chmod 600 "$config.managed"
+  ln -s vol.conf.managed "$config"
   named upgrade vol --yes | grep 'no way back'
+  [[ -L $config && $(stat -Lc %a "$config") = 600 ]]
   end_load
   dmioctl upgrade --yes
   names_the_release

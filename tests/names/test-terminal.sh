@@ -103,6 +103,9 @@ grep -F 'waiting, as leg 2 (c) is to replace leg 0' screen
 grep -E 'resync \[#* *\] +[0-9]+ %  .*/s, about .* left' screen
 dmioctl wait m --legs --timeout 0
 
+# A relative size is not to be repeated blindly.
+exits 1 'only with --size [0-9]+' -m m grow --yes --size +8191P
+
 # The names of the table.
 dmioctl -m m fail c
 grep -Fx "region $tmp/legs/c" "$DMIO_ROOT/etc/dmio/m.places"

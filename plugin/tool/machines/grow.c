@@ -5,6 +5,7 @@
 
 #include <config.h>
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "host/call.h"
@@ -21,10 +22,21 @@
 #include "tool/rpc-client.h"
 #include "tool/task.h"
 
-/* STATUS is NULL after the error WHY. */
-static void
-report (GVariant *status, const char *why)
+static bool
+is_relative (void)
 {
+  return options.size[strspn (options.size, " \t")] == '+';
+}
+
+/* STATUS is NULL after the error WHY.  The volume may get its new SIZE even then, so the same
+ * command could add to it twice.
+ */
+static void
+report (GVariant *status, const char *why, uint64_t size)
+{
+  if (status == NULL && is_relative ())
+    die ("%s; the volume may have grown all the same, so repeat this only with --size %" PRIu64,
+         why, size);
   if (status == NULL)
     die ("%s", why);
 
@@ -75,9 +87,8 @@ static uint64_t
 wanted_size (uint64_t now)
 {
   const uint64_t size = MIN (create_parse_size (), INT64_MAX);
-  const bool adds = options.size[strspn (options.size, " \t")] == '+';
 
-  return adds ? MIN (now + size, INT64_MAX) : size;
+  return is_relative () ? MIN (now + size, INT64_MAX) : size;
 }
 
 static GVariant *
@@ -99,7 +110,7 @@ grow_elsewhere (const struct mirror *mirror)
   g_autoptr (Callee) callee = callee_open (this_host (), v, &why);
   GVariant *status =
     callee != NULL ? callee_call (callee, "enlarge", params_of (size), &why) : NULL;
-  report (status, why);
+  report (status, why, size);
   if (callee_is_own (callee)) { /* no other server would finish the new part */
     if (!resync_await (callee, is_filled, NULL, &why))
       note ("the new part is compared at the next start: %s", why);
@@ -129,6 +140,6 @@ grow_to_size (void)
   g_autofree char *why = NULL;
   GVariant *status = try_to_call (stream, "enlarge", params_of (size), &why);
 
-  report (status, why);
+  report (status, why, size);
   return status;
 }

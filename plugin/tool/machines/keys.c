@@ -103,7 +103,8 @@ add_machine (struct ring *r, const struct inventory_machine *m)
     return;
   }
   if (m->survey == NULL && m->same == NULL)
-    die ("%s" NEEDS_ALL ": bring it back, or remove it as a member, spare or backup",
+    die ("%s" NEEDS_ALL ": bring it back, or remove it as a member, spare or backup; if it is none "
+         "of these, use 'dmioctl machine remove'",
          m->error.text);
 
   uint32_t token;

@@ -396,9 +396,10 @@ void
 service_enable (const struct mirror *mirror)
 {
   if (!mirrors_use_systemd ()) {
-    note ("without %sthe units for systemd, nothing starts the mirror after a reboot or "
-          "scrubs it: run 'dmioctl start %s' and 'dmioctl -m %s scrub start', as from cron",
-          geteuid () == 0 ? "" : "root and ", mirror->name, mirror->name);
+    note (
+      "without %sthe units for systemd, nothing starts the mirror after a reboot or "
+      "scrubs it: run 'dmioctl start %s' and 'dmioctl -m %s scrub start --repair', as from cron",
+      geteuid () == 0 ? "" : "root and ", mirror->name, mirror->name);
     return;
   }
   must_systemctl ("enable", mirror, SOCKET | SERVICE | TIMER);

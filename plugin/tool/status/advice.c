@@ -23,8 +23,7 @@ static const struct {
   { "leg-not-in-sync",
     { "The volume has one copy less.",
       "If it returns, it gets what it has missed by itself.  Or replace it:", REPLACE } },
-  { "leg-unreachable",
-    { "It fails if that lasts.", "Check its server and the network, then:", "wait" } },
+  { "leg-unreachable", { "It fails if that lasts.", "Check its disk or server, then:", "wait" } },
   { "leg-unflushed",
     { NULL, "That data is written again.  If this recurs, replace it:", REPLACE } },
   { "leg-hanging", { "Writes may wait for it.", "Take it out until it answers:", "fail LEG" } },
@@ -76,6 +75,17 @@ is_being_replaced (GVariant *status, GVariant *leg)
         (uint64_t)old == value_get_number (leg, "number"))
       return true;
   return false;
+}
+
+/* The new leg of a replace that cannot go on. */
+static bool
+is_dead_replacement (GVariant *leg)
+{
+  const char *state = value_get_string (leg, "state") ?: "";
+  gint64 old;
+
+  return g_variant_lookup (leg, "replaces", "x", &old) && !value_get_bool (leg, "by_user") &&
+         (strcmp (state, "failed") == 0 || strcmp (state, "missing") == 0);
 }
 
 /* True if an object in this LIST of the status has that VALUE. */
@@ -133,6 +143,11 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
   const struct advice resume = { "Recovery is paused.", "Let it go on:", "resume" };
   g_autoptr (GVariant) guest = value_get_object (status, "guest");
 
+  if (leg != NULL && is_dead_replacement (leg))
+    return (struct advice){ "The replace waits for it.",
+                            "Bring it back, or give the old leg to 'dmioctl replace --cancel', and "
+                            "begin another replace.",
+                            NULL };
   if (is_paused && (strcmp (cause, "replacing") == 0 || strcmp (cause, "reconciling") == 0))
     return resume;
   if (!is_paused && is_held_up (status, cause, leg))
