@@ -124,10 +124,10 @@ scattered_blocks ()
 # A create needs all its legs, so it waits for a slow one.
 slow_restore ()
 {
-  random_file image 24M
+  random_file large 24M
   boot r --filter=rate rate=24M burstiness=0.1
-  dmioctl create restored --from image "$(at n)" "$(at s)" "$(at r)"
-  cmp image r/restored/leg.img
+  dmioctl create restored --from large "$(at n)" "$(at s)" "$(at r)"
+  cmp large r/restored/leg.img
   dmioctl stop restored
   stop_named r
 }
