@@ -41,7 +41,7 @@ mount "$dev" mnt
 truncate -s 1M mnt/image
 image=$(losetup --find --show mnt/image)
 at_exit "losetup -nO NAME -j $tmp/mnt/image | xargs -r losetup --detach"
-dev=$image finds_nothing "$absent" "$DMIOCTL" import "$absent"
+dev=$image finds_nothing 'no block device has this tag' "$DMIOCTL" create new legs/c "UUID=$absent"
 losetup --detach "$image"
 wait_for umount mnt
 

@@ -257,6 +257,8 @@ dying_leg ()
   touch -r time a.img
   start
   client "read 0 $size 1"
+  has_state 0 'in sync' # until a scrub has shown that the other leg does not need it
+  repair
   told leg-failed
   [ "$(status '.legs[0].reason')" = "it has returned wrong data too often" ]
   [ "$(dmioctl status --check > /dev/null || echo $?)" -eq 2 ]
