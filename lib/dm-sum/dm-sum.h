@@ -124,7 +124,8 @@ extern void dm_sum_forget_legs (struct dm_sum *sums);
 /* Call this after dm_sum_load, just before dm_log_start. */
 extern void dm_sum_start (struct dm_sum *sums);
 /* Call this when dm_log_start has succeeded.  From then on the copies are not up to date for an
- * older state of the log, which may be restored from a backup with its legs.
+ * older state of the log, which may be restored from a backup with its legs.  If no copy that is up
+ * to date can be written, another is filled now, since no write could succeed before that.
  */
 extern void dm_sum_confirm (struct dm_sum *sums);
 

@@ -457,6 +457,27 @@ test_copies_fail (struct volume *v, unsigned int copies)
   assert_proved (v, 0, 2);
 }
 
+/* The only copy that is up to date cannot be written at a start.  The other has been filled by the
+ * end of the start, so that no status says that writes are refused.
+ */
+static void
+test_start_hands_over (struct volume *v, unsigned int unused)
+{
+  const unsigned char no_header[SUM_PAGE] = { 0 };
+
+  begin (v);
+  volume_stop (v);
+  mock_set (v->sum_copies[1], 0, no_header, SUM_PAGE);
+  mock_set (v->sum_copies[1], (1 + SUM_DUPLICATE_AT) * SUM_PAGE, no_header, SUM_PAGE);
+  mock_fault (v->sum_copies[0], &(struct mock_fault) { .ops = MOCK_WRITE, .error = EROFS });
+  volume_start_quiet (v);
+  g_assert_cmpuint (count_sum_copies (v), ==, 1);
+  assert_proved (v, 0, 1);
+  g_assert_true (volume_write (v, 2, 0, BLOCK));
+  g_assert_true (volume_flush (v));
+  log_lines_clear ();
+}
+
 /* No copy can be read for a moment, and a part of a block is written meanwhile. */
 static void
 test_copies_unread (struct volume *v, unsigned int unused)
@@ -824,6 +845,7 @@ static const struct volume_test tests[] = {
   { "copy/damaged", test_copy_is_old, 2, &volume_plain },
   { "copy/one-fails", test_copies_fail, 1, &volume_plain },
   { "copy/all-fail", test_copies_fail, 2, &volume_plain },
+  { "copy/start-hands-over", test_start_hands_over, 0, &volume_plain },
   { "copy/unread", test_copies_unread, 0, &volume_plain },
   { "copy/hangs", test_copy_hangs, 0, &volume_plain },
   { "restored", test_restored, 0, &volume_plain },
