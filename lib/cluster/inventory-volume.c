@@ -7,6 +7,8 @@
 
 #include <config.h>
 
+#include <string.h>
+
 #include "cluster/inventory.h"
 #include "cluster/predecessor.h"
 #include "dm-log/record.h"
@@ -161,10 +163,59 @@ inventory_is_certain (const struct inventory_volume *v)
   return found > v->log->voters / 2;
 }
 
+static bool
+is_being_filled (const struct log_description *log)
+{
+  return log != NULL && record_has (log->record, RECORD_CREATE, RECORD_CREATE_BEGUN);
+}
+
+/* True if the machine of the voter at PLACE answers, and has nothing of the volume of R. */
+static bool
+has_given_up (const struct inventory *all, const char *place, const struct survey_replica *r)
+{
+  g_autofree char *address = place != NULL ? machine_address_of (place, REPLICA_LOG) : NULL;
+  const struct inventory_machine *m = address != NULL ? inventory_machine (all, address) : NULL;
+
+  if (m == NULL || m->survey == NULL)
+    return false;
+
+  const struct survey_replica *there = survey_find (m->survey, r->name);
+
+  return there == NULL ||
+         (!there->hangs && g_strcmp0 (survey_uuid (there), r->description->uuid) != 0);
+}
+
+static bool
+is_filled_anywhere (const struct inventory *all, const struct survey_replica *r)
+{
+  for (unsigned int i = 0; i < all->surveys->len; i++) {
+    const struct survey_replica *other = survey_find (all->surveys->pdata[i], r->name);
+    const struct log_description *log = other != NULL ? other->description : NULL;
+
+    if (log != NULL && strcmp (log->uuid, r->description->uuid) == 0 && !is_being_filled (log))
+      return true;
+  }
+  return false;
+}
+
+bool
+inventory_is_remnant (const struct inventory *all, const struct survey_replica *r)
+{
+  const struct log_description *log = r->description;
+  unsigned int gone = 0;
+
+  if (!is_being_filled (log) || log->voters == 0 || r->leg.report.in_use || r->log.report.in_use ||
+      MAX (r->leg.report.term.number, r->log.report.term.number) > log->term.number)
+    return false;
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
+    gone += log->super.seats >> i & 1 && has_given_up (all, log->places[i], r);
+  return gone > log->voters / 2 && !is_filled_anywhere (all, r);
+}
+
 bool
 inventory_is_abandoned (const struct inventory_volume *v)
 {
-  return v->server == NULL && record_has (v->log->record, RECORD_CREATE, RECORD_CREATE_BEGUN);
+  return v->server == NULL && is_being_filled (v->log);
 }
 
 bool
