@@ -15,13 +15,17 @@
 /* A clock that is off by more has been set. */
 #define JUMP_NSEC (60 * NSEC_PER_SEC)
 
+#define TAGS_MARK " t"
+#define TAG_DIGITS 5
+
 /* In milliseconds since 1970; the newest period comes first. */
 #define PERIODS 8
 struct periods {
   struct period {
     uint64_t first, last;
   } each[PERIODS];
-  struct period gap; /* spans all times for which this log may lack a period; or 0 and 0 */
+  uint32_t tags[PERIODS]; /* the nanoseconds beyond the millisecond in each instant; or 0 for any */
+  struct period gap;      /* spans all times for which this log may lack a period; or 0 and 0 */
 };
 
 static struct period
@@ -32,15 +36,24 @@ parse_period (char **rest)
   return (struct period){ first, g_ascii_strtoull (*rest, rest, 16) };
 }
 
+static void
+parse_tags (const char *text, uint32_t tags[PERIODS])
+{
+  for (size_t i = 0; i < (size_t)PERIODS * TAG_DIGITS && g_ascii_isxdigit (text[i]); i++)
+    tags[i / TAG_DIGITS] = 16 * tags[i / TAG_DIGITS] + (uint32_t)g_ascii_xdigit_value (text[i]);
+}
+
 static struct periods
 parse (const char *history)
 {
-  struct periods p;
+  struct periods p = { .tags = { 0 } };
   char *rest = (char *)(history ?: "");
 
   for (size_t i = 0; i < PERIODS; i++)
     p.each[i] = parse_period (&rest);
   p.gap = parse_period (&rest);
+  if (g_str_has_prefix (rest, TAGS_MARK))
+    parse_tags (rest + strlen (TAGS_MARK), p.tags);
   return p;
 }
 
@@ -59,7 +72,10 @@ store (struct record *record, const struct periods *p)
     append_period (text, p->each[i]);
   if (p->gap.last != 0)
     append_period (text, p->gap);
-  record_set (record, RECORD_BACKUP_HISTORY, g_strchomp (text->str));
+  g_string_append (g_string_truncate (text, text->len - 1), TAGS_MARK);
+  for (size_t i = 0; i < PERIODS; i++)
+    g_string_append_printf (text, "%0*" PRIx32, TAG_DIGITS, p->tags[i]);
+  record_set (record, RECORD_BACKUP_HISTORY, text->str);
 }
 
 static bool
@@ -77,6 +93,18 @@ continues_period (const struct backup_clock *clock, uint64_t date, uint64_t upti
   return clock->date != 0 && MAX (date, expected) - MIN (date, expected) <= JUMP_NSEC;
 }
 
+static uint32_t
+tag_of (uint64_t instant)
+{
+  return instant % NSEC_PER_MSEC;
+}
+
+uint64_t
+backup_periods_instant (uint64_t now, uint64_t first)
+{
+  return now - tag_of (now) + tag_of (first);
+}
+
 void
 backup_periods_add (struct record *record, struct backup_clock *clock, uint64_t instant)
 {
@@ -86,7 +114,9 @@ backup_periods_add (struct record *record, struct backup_clock *clock, uint64_t 
 
   if (!continues_period (clock, date, uptime)) {
     memmove (p.each + 1, p.each, sizeof p.each - sizeof *p.each);
+    memmove (p.tags + 1, p.tags, sizeof p.tags - sizeof *p.tags);
     p.each[0] = now;
+    p.tags[0] = tag_of (instant);
   }
   p.each[0] = (struct period){ MIN (p.each[0].first, now.first), MAX (p.each[0].last, now.last) };
   store (record, &p);
@@ -98,8 +128,6 @@ backup_periods_add_gap (struct record *record, uint64_t now)
 {
   struct periods p = parse (record_get (record, RECORD_BACKUP_HISTORY));
 
-  if (p.each[0].last == 0) /* no backup was made before */
-    return;
   if (p.gap.last == 0)
     p.gap.first = p.each[0].last + 1;
   p.gap.last = MAX (p.gap.last, now / NSEC_PER_MSEC);
@@ -112,7 +140,7 @@ backup_periods_have (const char *history, uint64_t instant, uint64_t recorded)
   const struct periods p = parse (history);
 
   for (size_t i = 0; i < PERIODS; i++)
-    if (has (p.each[i], instant))
+    if (has (p.each[i], instant) && (p.tags[i] == 0 || p.tags[i] == tag_of (instant)))
       return true;
   return instant < recorded && instant / NSEC_PER_MSEC < p.each[PERIODS - 1].first &&
          !has (p.gap, instant);

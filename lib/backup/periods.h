@@ -18,6 +18,12 @@ struct backup_clock {
   uint64_t date, uptime; /* when it has last added an instant */
 };
 
+/* The instant of a backup that is made NOW, by a server that has made its FIRST one then.  All
+ * instants of one server agree below the millisecond.  That tells them from those of a copy of the
+ * volume that runs at the same time, or whose clock differs.
+ */
+extern uint64_t backup_periods_instant (uint64_t now, uint64_t first);
+
 extern void backup_periods_add (struct record *record, struct backup_clock *clock,
                                 uint64_t instant);
 

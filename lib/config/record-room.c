@@ -20,9 +20,9 @@
 #define LOAN 128
 /* The configuration that 'dmioctl create' has written names the first locations. */
 #define KEPT_LOCATIONS 16
-/* The targets that were updated last.  Others give way, as a script may name a new one each night.
- */
+/* Further targets give way, as a script may name a new one each night. */
 #define KEPT_BACKUPS 8
+#define DIGITS "0123456789"
 
 /* A rollback may need the new path of a directory. */
 static size_t
@@ -58,25 +58,62 @@ record_room_trim (struct record *record)
   drop_deleted (record, DM_LOG_MAX_ID - LARGE_RESERVE + record_length_of (record, RECORD_RETIRED));
 }
 
-/* Drop the lines of all but KEPT targets, while RECORD is longer than MOST.  The line of the target
- * that was updated last comes last.  MESSAGES may be NULL.
+static const char *
+target_of (const char *line)
+{
+  const char *state = strchr (line, ' ');
+  const char *target = state != NULL ? strchr (state + 1, ' ') : NULL;
+
+  return target != NULL ? target + 1 : line;
+}
+
+/* True if the targets differ only in their digits, as names with a date do. */
+static bool
+are_of_one_series (const char *a, const char *b)
+{
+  for (;; a++, b++) {
+    a += strspn (a, DIGITS);
+    b += strspn (b, DIGITS);
+    if (*a != *b || *a == '\0')
+      return *a == *b;
+  }
+}
+
+/* The oldest of the longest series.  The line of the target that was updated last comes last. */
+static const char *
+choose_backup (char *const *lines)
+{
+  const char *chosen = NULL;
+  unsigned int longest = 0;
+
+  for (char *const *line = lines; *line != NULL; line++) {
+    unsigned int length = 0;
+
+    for (char *const *later = line; *later != NULL; later++)
+      length += are_of_one_series (target_of (*line), target_of (*later));
+    chosen = length > longest ? *line : chosen;
+    longest = MAX (longest, length);
+  }
+  return chosen;
+}
+
+/* Drop the lines of all but KEPT targets, while RECORD is longer than MOST.  MESSAGES may be NULL.
  */
 static void
 drop_backups (struct record *record, guint kept, size_t most, GPtrArray *messages)
 {
-  g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
+  for (guint n = count_values (record, RECORD_BACKUP); n > kept && record_length (record) > most;
+       n--) {
+    g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
+    const char *line = choose_backup (lines);
 
-  for (guint i = 0; i + kept < g_strv_length (lines) && record_length (record) > most; i++) {
-    g_auto (GStrv) words = g_strsplit (lines[i], " ", 3);
-    const char *target = g_strv_length (words) == 3 ? words[2] : lines[i];
-
-    record_remove (record, RECORD_BACKUP, lines[i]);
-    record_set_identity (record, RECORD_BACKUP, target, NULL);
+    record_remove (record, RECORD_BACKUP, line);
+    record_set_identity (record, RECORD_BACKUP, target_of (line), NULL);
     if (messages != NULL)
       g_ptr_array_add (messages,
                        g_strdup_printf ("the log has no room to list the backup %s until its next "
                                         "update; delete a snapshot, or forget another backup",
-                                        target));
+                                        target_of (line)));
   }
 }
 
@@ -103,6 +140,14 @@ record_room_admits (const struct record *record, enum record_key key)
     reserve_of (key) == SMALL_RESERVE ? record_length_of (rest, RECORD_BACKUP) : 0;
 
   return record_length (rest) - yielding + reserve_of (key) <= DM_LOG_MAX_ID;
+}
+
+bool
+record_room_is_full (const struct record *record)
+{
+  g_autoptr (Record) rest = copy_lasting (record);
+
+  return record_length (rest) + LARGE_RESERVE + LOAN / 2 > DM_LOG_MAX_ID;
 }
 
 bool

@@ -21,6 +21,8 @@ extern bool record_room_admits (const struct record *record, enum record_key key
 
 /* The same for a snapshot after which an older one is pruned.  It may borrow from the reserve. */
 extern bool record_room_lends (const struct record *record);
+/* True if RECORD would not admit one more snapshot of a rule. */
+extern bool record_room_is_full (const struct record *record);
 
 /* Drop the lines of deleted snapshots while RECORD does not leave the reserve of snapshots. */
 extern void record_room_trim (struct record *record);

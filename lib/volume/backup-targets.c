@@ -50,6 +50,7 @@ struct backups {
   struct backup_clock clock; /* under the lock of the record */
   pthread_mutex_t lock;      /* owns the rest, and each status; a leaf */
   pthread_cond_t ended;
+  uint64_t first_instant;      /* or 0 */
   GPtrArray *list;             /* struct backup */
   char *failure;               /* the last one that has no recorded target, or NULL */
   uint64_t failed_at;          /* clock_now of the last of any kind, or 0 */
@@ -339,6 +340,17 @@ backup_record (struct backup *b, uint64_t instant, char **error)
   b->status = new;
   pthread_mutex_unlock (&b->all->lock);
   return true;
+}
+
+uint64_t
+backup_new_instant (const struct backup *b)
+{
+  const uint64_t now = clock_date ();
+
+  pthread_mutex_lock (&b->all->lock);
+  const uint64_t first = b->all->first_instant = b->all->first_instant ?: now;
+  pthread_mutex_unlock (&b->all->lock);
+  return backup_periods_instant (now, first);
 }
 
 bool

@@ -93,6 +93,8 @@ extern bool backup_record (struct backup *b, uint64_t instant, char **error);
 extern struct backup_hints backup_hints (const struct volume *v, const char *target);
 extern void backup_set_hints (struct backup *b, const struct backup_hints *hints);
 
+/* The present time, as the instant of a backup. */
+extern uint64_t backup_new_instant (const struct backup *b);
 /* Add INSTANT to the periods of the volume (periods.h), durably, before a target can have it. */
 extern bool backup_note_instant (struct backup *b, uint64_t instant, char **error);
 

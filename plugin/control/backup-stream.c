@@ -158,7 +158,7 @@ freeze (struct stream *s, char **error)
 {
   struct delta *delta = backup_delta (s->backup);
 
-  s->snapshot_time = clock_date ();
+  s->snapshot_time = backup_new_instant (s->backup);
   s->stage = DRAINED;
   return delta_freeze (delta, error) && answer (s, s->snapshot_time, 0, error) &&
          delta_drain (delta, send_extent, s, error) &&

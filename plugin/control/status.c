@@ -335,6 +335,7 @@ snapshots_as_variant (struct volume *volume)
   message_put (&all, "to_copy", g_variant_new_uint64 (status.to_copy));
   message_put (&all, "to_verify", g_variant_new_uint64 (status.to_verify));
   message_put (&all, "verified", g_variant_new_uint64 (status.verified));
+  message_put (&all, "full", g_variant_new_boolean (status.is_full));
   message_put (&all, "revision", g_variant_new_uint64 (1));
   return g_variant_builder_end (&all);
 }

@@ -25,25 +25,27 @@ lose_newer_leg ()
   dmioctl import b
 }
 
-# Two disks are used in turn.
-mkdir usb
-dmioctl create m --size 1M a b
-dmioctl backup usb/image
-mv usb daily
-mkdir usb
-lose_newer_leg
-mv usb safe
-mv daily usb
-for _ in {1..9}; do
-  dmioctl restart m
-  dmioctl backup usb/image
+# Two disks are used in turn.  The stale leg knows of one backup, or of none.
+for known in one none; do
+  mkdir usb
+  dmioctl create m --size 1M a b
+  [ $known = none ] || dmioctl backup usb/image
+  mv usb daily
+  mkdir usb
+  lose_newer_leg
+  mv usb safe
+  mv daily usb
+  for _ in {1..9}; do
+    dmioctl restart m
+    dmioctl backup usb/image
+  done
+  rm -r usb
+  mv safe usb
+  exits 1 'does not continue' backup usb/image
+  dmioctl destroy --data --yes m
+  rm -r usb
 done
-rm -r usb
-mv safe usb
-exits 1 'does not continue' backup usb/image
-dmioctl destroy --data --yes m
 
-rm -r usb
 mkdir usb
 dmioctl create m --size 1M a b
 dmioctl stop m
@@ -57,10 +59,33 @@ for offset in +0 +1d +0; do
 done
 lose_newer_leg
 exits 1 'does not continue' backup usb/image
+dmioctl stop m
+
+# A copy is served beside its original.  The backup of the one falls between two of the other.
+dmioctl create v --size 1M c d
+dmioctl backup -m v vault
+dmioctl stop v
+mkdir standby away
+cp -a c c.* d d.* standby
+mv c c.* d d.* away
+standby () { DMIO_ROOT=$tmp/standby/root "$@"; }
+standby dmioctl import standby/c
+at_exit "standby dmioctl stop v &> /dev/null"
+mv away/* .
+dmioctl start v
+standby dmioctl backup standby/image
+dmioctl backup -m v vault
+sleep 1 # times in the status have whole seconds
+standby dmioctl backup standby/image
+standby exits 1 'does not continue' backup vault
+standby dmioctl stop v
+dmioctl stop v
 
 # Nor is a point chosen by a time that has come twice.
 export TZ=CET-1CEST,M3.5.0,M10.5.0/3
 exits 1 'has come twice' create new --from usb/image@2100-10-31T02:30 new
 dmioctl create new --from usb/image@2100-10-31T02:30+01:00 new
 dmioctl stop new
-dmioctl stop m
+# A date names the end of its day, even where the last hour comes twice.
+TZ='<-04>4<-03>,M9.1.6/24,M4.1.6/24' dmioctl create dated --from usb/image@2100-04-03 dated
+dmioctl stop dated

@@ -94,8 +94,9 @@ why_foreign (const struct target *t)
   if (h->flags & BACKUP_IS_RECORDED && t->o.history != NULL &&
       !t->o.has_made (t->o.context, h->instant) &&
       !backup_periods_have (t->o.history, h->instant, t->o.recorded))
-    return g_strdup ("holds a backup that this volume does not continue, as after the import of a "
-                     "stale leg, so it may have the only copy of later writes");
+    return g_strdup ("holds a backup that this volume does not continue, or that is too old for "
+                     "its log to tell; after the import of a "
+                     "stale leg, it may have the only copy of later writes");
   return NULL;
 }
 

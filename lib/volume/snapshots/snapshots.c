@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "config/record-room.h"
 #include "volume/snapshots/snapshots-private.h"
 
 GArray *
@@ -356,6 +357,8 @@ snapshots_get_status (struct snapshots *s)
   status.failure = g_strdup (s->failure);
   status.rollback = g_strdup (record_get (record, RECORD_ROLLBACK) ?: s->ending);
   pthread_mutex_unlock (&s->lock);
+
+  status.is_full = status.list->len > 0 && record_room_is_full (record);
 
   const uint64_t copied = __atomic_load_n (&s->copied, __ATOMIC_RELAXED);
   status.to_copy -= copied < status.to_copy ? copied : 0;

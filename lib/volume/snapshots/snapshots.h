@@ -75,6 +75,7 @@ struct snapshots_status {
   uint64_t left;      /* bytes that either has to go through */
   uint64_t to_copy;   /* bytes, for places that lack a copy */
   uint64_t to_verify; /* bytes, in copies that are being verified or repaired */
+  bool is_full;       /* the log has no room for another snapshot of a rule */
   uint64_t verified;  /* such bytes since the start, without attempts that follow a failure */
 };
 

@@ -182,26 +182,6 @@ choose (GArray *list, const struct backup_keep *keep)
   }
 }
 
-/* The rule keeps damaged ones besides its whole ones.  All but the newest give way if they would
- * fill the log, and so end the schedule.
- */
-static void
-limit_damaged (GArray *list, const struct backup_keep *keep)
-{
-  unsigned int kept = 0, damaged = 0;
-
-  for (guint i = 0; i < list->len; i++) {
-    kept += TIMED (list, i)->is_kept;
-    damaged += TIMED (list, i)->is_kept && TIMED (list, i)->state == DAMAGED;
-  }
-  for (guint i = 0; damaged > 1 && kept > MAX (MOST_SNAPSHOTS, retention_total (keep)); i++)
-    if (TIMED (list, i)->is_kept && TIMED (list, i)->state == DAMAGED) {
-      TIMED (list, i)->is_kept = false;
-      kept--;
-      damaged--;
-    }
-}
-
 /* Move those that the rule does not keep from LIST to UNWANTED. */
 static void
 apply_rule (GArray *list, GArray *unwanted)
@@ -209,7 +189,6 @@ apply_rule (GArray *list, GArray *unwanted)
   g_autofree struct backup_keep *keep = backup_parse_keep ();
 
   choose (list, keep);
-  limit_damaged (list, keep);
   for (guint i = 0; i < list->len;)
     if (TIMED (list, i)->is_kept)
       i++;
@@ -236,12 +215,29 @@ list_unwanted (GArray *list, const struct timed *next)
   return unwanted;
 }
 
+/* The rule keeps damaged ones besides its whole ones.  If they have filled the log, the schedule
+ * would end, so the oldest of LIST joins the UNWANTED.  The newest stays.
+ */
 static void
-preview (GArray *list, const struct timed *next)
+relieve_log (snapshot_ask *ask, const struct server *s, GArray *list, GArray *unwanted)
+{
+  g_autoptr (GVariant) snapshots = get_snapshots (ask, s);
+  const struct timed *oldest = NULL;
+
+  for (guint i = 0; unwanted->len == 0 && value_get_bool (snapshots, "full") && i < list->len; i++)
+    if (TIMED (list, i)->state == DAMAGED && oldest == NULL)
+      oldest = TIMED (list, i);
+    else if (TIMED (list, i)->state == DAMAGED)
+      g_array_append_vals (unwanted, oldest, 1);
+}
+
+static void
+preview (snapshot_ask *ask, const struct server *s, GArray *list, const struct timed *next)
 {
   g_autoptr (GArray) unwanted = list_unwanted (list, next);
   g_auto (GVariantBuilder) json = MESSAGE_LIST;
 
+  relieve_log (ask, s, list, unwanted);
   for (guint i = 0; i < unwanted->len; i++)
     if (options.as_json)
       g_variant_builder_add_parsed (&json, "{'name': <%s>}", TIMED (unwanted, i)->name);
@@ -306,6 +302,7 @@ prune (snapshot_ask *ask, const struct server *s, GArray *list)
 {
   g_autoptr (GArray) unwanted = list_unwanted (list, NULL);
 
+  relieve_log (ask, s, list, unwanted);
   for (guint i = 0; i < unwanted->len; i++) {
     const struct timed *t = TIMED (unwanted, i);
     g_autoptr (GVariant) status =
@@ -378,7 +375,7 @@ snapshot_rule_begin (snapshot_ask *ask, const struct server *s)
   if (!is_set_back) /* the new one has to come last */
     next.point.time = MAX (next.point.time, last.point.time + 1);
   if (options.dry_run)
-    preview (list, &next);
+    preview (ask, s, list, &next);
   else {
     confirm_narrowing (list, &next);
     prune (ask, s, list);
