@@ -82,7 +82,10 @@ use_backup (struct source_image *image)
   if (found && !backup_is_consistent (&meta, &image->region, true))
     flaw = backup_flaw (&meta.header);
   backup_close (&meta);
-  if (task_is_ok (image->task) && (is_interrupted || (found && flaw == NULL)))
+  /* A disk label is left in the spec only if parse_image has found a backup on an enlarged disk. */
+  const bool is_enlarged = !found && meta.leg_end != 0;
+
+  if (task_is_ok (image->task) && (is_interrupted || is_enlarged || (found && flaw == NULL)))
     return use_archive (image, image->spec->text);
   if (flaw != NULL && (!image->salvage || !task_is_ok (image->task)))
     return image_fail (image,
@@ -92,6 +95,7 @@ use_backup (struct source_image *image)
                        flaw);
   if (flaw != NULL)
     image_report (image, "is a backup that is not whole: %s", flaw);
+  image->has_4k_sectors = found && meta.header.flags & BACKUP_HAS_4K_SECTORS;
   if (found && !meta.is_sidecar) {
     image->region.count = meta.header.extents.volume;
     image->size = image->region.count * DM_IO_SECTOR_SIZE;

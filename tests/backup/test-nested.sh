@@ -22,9 +22,15 @@ bounded nbdcopy --flush inner.disk "$(dmioctl uri m)"
 dmioctl -m m backup "${dev[vault]}"
 dmioctl -m m backup "${dev[vault]}"
 dmioctl backup verify "${dev[vault]}"
-for point in '' @latest; do
-  dmioctl create restored --from "${dev[vault]}$point" legs/restored
+for point in '' @latest enlarged; do
+  [ "$point" != enlarged ] || enlarge +16M vault
+  dmioctl create restored --from "${dev[vault]}${point#enlarged}" legs/restored
   serves restored inner.disk
   dmioctl destroy --data --yes restored
 done
+dmioctl -m m backup "${dev[vault]}"
 dmioctl stop m
+dmioctl import "${dev[vault]}" imported
+dmioctl restart imported
+serves imported inner.disk
+dmioctl stop imported

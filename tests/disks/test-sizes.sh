@@ -85,10 +85,20 @@ disks_hold data a b
 
 # A backup that is served in place keeps that sector size.  A copy that cannot keep its own says so.
 dmioctl backup point.img
+dmioctl backup rotten.img
+dmioctl destroy m
+printf X | dd of=rotten.img bs=1 seek=100 conv=notrunc status=none
+dmioctl create m --salvage --from rotten.img salvaged
+[ "$(sector_size_of_volume)" -eq 4096 ]
 dmioctl destroy m
 dmioctl import point.img m
 [ "$(sector_size_of_volume)" -eq 4096 ]
 dmioctl destroy m
 dmioctl create m --overwrite --from data "${dev[b]}" 2> said
 grep 'sectors of 4096 bytes' said
-dmioctl stop
+dmioctl destroy m
+dmioctl create m --size 1M small
+dmioctl backup --overwrite "${dev[b]}"
+dmioctl destroy m
+dmioctl import --dry-run "${dev[b]}" m 2> said
+grep 'larger sectors' said

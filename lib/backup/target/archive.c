@@ -80,6 +80,7 @@ find_in_enlarged (struct archive *a)
   if (is_found) {
     a->image = a->meta.region = m.region;
     a->meta.header = m.header;
+    a->meta.is_leg = false;
   }
   backup_close (&m);
   return is_found;
@@ -537,7 +538,7 @@ find_by_text (const struct archive *a, const char *text)
   g_autoptr (GTimeZone) zone = g_time_zone_new_local ();
   const int64_t time = parse_time (text, zone);
 
-  if (time == -1 || !is_ambiguous (text, zone, time))
+  if (time == -1 || strlen (text) <= strlen ("2000-01-01") || !is_ambiguous (text, zone, time))
     return find_by_time (a, time);
   task_fail (a->task,
              "%s: the time %s has come twice, as summer time ended; name a point by its number in "

@@ -97,7 +97,7 @@ history_may_be_enlarged (const struct backup_metadata *m)
 {
   const struct spec *spec = m->spec;
 
-  return task_is_ok (m->task) && m->region.bdev != NULL && !m->is_leg &&
+  return task_is_ok (m->task) && m->region.bdev != NULL && (!m->is_leg || m->leg_end != 0) &&
          (spec->is_uri || spec->has_sector || spec->has_count ||
           !g_file_test (spec->absolute, G_FILE_TEST_IS_REGULAR)) &&
          !history_has_lost_label (m);
@@ -106,7 +106,7 @@ history_may_be_enlarged (const struct backup_metadata *m)
 const char *
 history_why_no_backup (const struct backup_metadata *m)
 {
-  return history_may_be_enlarged (m) ?
+  return !m->is_leg && history_may_be_enlarged (m) ?
            "is no backup, unless it has been enlarged; in that case make a backup to it, or add "
            "its former size as ,count=SECTORS" :
            "is no backup; 'dmioctl status' lists the backups of a mirror";

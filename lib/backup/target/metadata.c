@@ -133,18 +133,29 @@ backup_is_replica (const struct io_region *image)
 }
 
 /* The volume in a backup may be a guest's disk, and begin with the disk label of the guest's
- * mirror. The header then lies behind all of that LEG.  Any other header is only data in the leg.
+ * mirror.  The header then lies behind all of that LEG.  Any other header is only data in the leg.
  */
-static bool
-is_leg_in_backup (const struct backup_metadata *m, struct inspections *all, const struct spec *leg,
-                  const struct spec *log)
+static sector_t
+find_leg_end (struct inspections *all, const struct spec *given, const struct spec *leg,
+              const struct spec *log)
 {
+  if (log == NULL || !leg->has_sector || given->has_sector)
+    return 0;
+
   const struct membership *inner = inspect (all, log)->log;
+
+  if (inner != NULL)
+    return leg->sector + inner->log.volume;
+  return disk_label_tail (&inspect (all, leg)->medium->label) > 0 ? leg->sector : 0;
+}
+
+static bool
+is_leg_in_backup (const struct backup_metadata *m)
+{
   struct backup_header h;
 
-  return leg->has_sector && !m->spec->has_sector && m->region.bdev != NULL && read_header (m, &h) &&
-         (inner != NULL ? leg->sector + inner->log.volume <= h.extents.volume :
-                          disk_label_tail (&inspect (all, leg)->medium->label) > 0);
+  return m->leg_end != 0 && m->region.bdev != NULL && read_header (m, &h) &&
+         m->leg_end <= h.extents.volume;
 }
 
 bool
@@ -159,8 +170,20 @@ backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
   *m = (struct backup_metadata){ task, *image, .is_sidecar = sidecar != NULL, .spec = spec };
   if (sidecar != NULL && (m->region = inspect_open (sidecar, &why)).bdev == NULL)
     return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
-  m->is_leg = (log != NULL && !is_leg_in_backup (m, all, leg, log)) || backup_is_replica (image);
+  m->leg_end = find_leg_end (all, spec, leg, log);
+  m->is_leg = (log != NULL && !is_leg_in_backup (m)) || backup_is_replica (image);
   return task_is_ok (task) && !m->is_leg && m->region.bdev != NULL && read_header (m, &m->header);
+}
+
+/* A disk that has become a leg may still have the header of an earlier backup. */
+static bool
+has_backed_up_label (struct backup_metadata m)
+{
+  const bool has = is_leg_in_backup (&m) && backup_load_table (&m) && m.has_point &&
+                   !backup_start_differs (&m, &m.region);
+
+  backup_close (&m);
+  return has;
 }
 
 static bool
@@ -170,9 +193,11 @@ find_at_size (struct backup_metadata *m, const char *uuid, uint64_t blocks)
 
   smaller.region.count = blocks * BACKUP_SECTORS;
   if (!task_may_continue (m->task) || !read_header (&smaller, &smaller.header) ||
-      (uuid != NULL && strcmp (smaller.header.uuid, uuid) != 0))
+      (uuid != NULL && strcmp (smaller.header.uuid, uuid) != 0) ||
+      (m->is_leg && !has_backed_up_label (smaller)))
     return false;
   *m = smaller;
+  m->is_leg = false;
   return true;
 }
 

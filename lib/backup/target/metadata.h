@@ -16,7 +16,8 @@ struct backup_metadata {
   struct task *task;
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
   bool is_sidecar;
-  bool is_leg;             /* so backup_find has not looked for a header */
+  bool is_leg;      /* so backup_find has not looked for a header */
+  sector_t leg_end; /* of the leg behind its disk label, which may be a backup's data; or 0 */
   const struct spec *spec; /* from backup_find */
   struct backup_header header;
   uint64_t *digests;      /* one for each extent; changed by backup_set_digest */

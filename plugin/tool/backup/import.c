@@ -88,8 +88,9 @@ name_members (struct adoption *a, const struct mirror *mirror, struct registrati
     g_ptr_array_add (r->legs, spec_absolute_text (spec));
     return;
   }
-  g_ptr_array_add (r->legs,
-                   g_strdup_printf ("%s,count=%" PRIu64, id, a->meta.header.extents.volume));
+  g_ptr_array_add (r->legs, g_strdup_printf ("%s%s,count=%" PRIu64, id,
+                                             a->meta.leg_end != 0 ? ",sector=0" : "",
+                                             a->meta.header.extents.volume));
   g_ptr_array_add (r->logs, spec_quote (mirror->log, ""));
   must ((a->log = location_new (&tool_task, r->logs->pdata[0], true)) != NULL);
   if (!a->log->is_missing)
@@ -140,6 +141,23 @@ adopt (const char *text, struct mirror *mirror)
   g_free (a.path);
 }
 
+static void
+warn_of_larger_sectors (const char *text, const struct backup_header *h)
+{
+  AUTO_SPEC *spec = spec_parse_region (text, NULL);
+  const bool may_differ =
+    !(h->flags & BACKUP_HAS_4K_SECTORS) && !g_file_test (spec->device, G_FILE_TEST_IS_REGULAR);
+  const struct dm_bdev_options how = { .flags = spec->is_uri ? 0 : DM_BDEV_DIRECT };
+  struct block_device *bdev = may_differ ? inspect_open_with (spec->device, how, NULL) : NULL;
+
+  if (bdev != NULL && dm_bdev_block_size (bdev) > DM_IO_SECTOR_SIZE)
+    note (
+      "%s has larger sectors than the volume had, and so has the new volume; a partition table or "
+      "an XFS in it will only work in a copy that 'dmioctl create --from' makes on other legs",
+      text);
+  dm_bdev_close (bdev);
+}
+
 /* B8, L9. */
 static void
 check_stands_alone (const char *text)
@@ -170,6 +188,7 @@ backup_import (const char *given, const char *name)
   if (!peek (text, options.dry_run, &header))
     return false;
   check_stands_alone (text);
+  warn_of_larger_sectors (text, &header);
   if (name == NULL && mirror_check_name (header.name) != NULL)
     die ("%s: is a backup of a mirror without a name that dmioctl can use; give one: dmioctl "
          "import FILE NAME",
