@@ -22,4 +22,7 @@
 extern void stack_append (GString *uuids, const struct spec *spec, struct block_device *bdev,
                           unsigned int depth);
 
+/* True if PATH lies on the mirror with this SOCKET and UUID, also through other mirrors. */
+extern bool stack_lies_on (const char *path, const char *socket, const char *uuid);
+
 #endif /* DMIO_INSPECT_STACK_H */

@@ -37,13 +37,28 @@ is_refused mnt/sub
 umount mnt
 
 mkfs.ext4 -qF "$dev"
+mkdir mnt/hidden
+mount -t tmpfs none mnt/hidden
+at_exit "umount -ql $tmp/mnt/hidden"
 mount "$dev" mnt
 is_refused mnt
+mkdir mnt/hidden
+is_refused mnt/hidden
 mkdir lower merged mnt/{upper,work}
 mount -t overlay -o "lowerdir=$tmp/lower,upperdir=$tmp/mnt/upper,workdir=$tmp/mnt/work" none merged
 at_exit "umount -ql $tmp/merged"
 is_refused merged
-umount merged mnt
+umount merged
+
+# Another mirror lies on this one.
+dmioctl create n --size 16M mnt/n
+mkfs.ext4 -q "$(dmioctl attach n)"
+mount "$DMIO_ROOT/dev/dmio/n" merged
+is_refused merged
+umount merged
+dmioctl stop n
+umount mnt
+umount mnt/hidden
 
 dmioctl detach m
 dmioctl stop m

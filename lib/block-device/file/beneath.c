@@ -6,6 +6,7 @@
 #include <config.h>
 
 #include <glob.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -150,7 +151,59 @@ match_mount (const char *line, const char *path)
   return length == 1 || path[length] == '/' || path[length] == '\0' ? length : 0;
 }
 
-/* A later mount hides an earlier one in the same place. */
+struct mount {
+  const char *line;
+  uint64_t id, parent;
+  size_t length; /* of its mount point */
+};
+
+static bool
+has_parent (const GArray *mounts, const struct mount *m)
+{
+  for (guint i = 0; i < mounts->len; i++)
+    if (g_array_index (mounts, struct mount, i).id == m->parent && m->parent != m->id)
+      return true;
+  return false;
+}
+
+/* Of the MOUNTS on PARENT, the one nearest to the root hides the others.  PARENT may be NULL. */
+static const struct mount *
+find_child (const GArray *mounts, const struct mount *parent)
+{
+  const struct mount *found = NULL;
+
+  for (guint i = 0; i < mounts->len; i++) {
+    const struct mount *m = &g_array_index (mounts, struct mount, i);
+    const bool is_child =
+      parent != NULL ? m != parent && m->parent == parent->id : !has_parent (mounts, m);
+
+    if (is_child && (found == NULL || m->length <= found->length))
+      found = m;
+  }
+  return found;
+}
+
+/* The one of LINES at which a walk along PATH ends; or NULL. */
+static const char *
+find_mount (char *const *lines, const char *path)
+{
+  g_autoptr (GArray) mounts = g_array_new (FALSE, FALSE, sizeof (struct mount));
+  const struct mount *last = NULL;
+
+  for (char *const *line = lines; *line != NULL; line++) {
+    char *rest;
+    struct mount m = { *line, g_ascii_strtoull (*line, &rest, 10),
+                       .length = match_mount (*line, path) };
+
+    m.parent = g_ascii_strtoull (rest, NULL, 10);
+    if (m.length > 0)
+      g_array_append_val (mounts, m);
+  }
+  for (guint steps = 0; steps < mounts->len; steps++)
+    last = find_child (mounts, last) ?: last;
+  return last != NULL ? last->line : NULL;
+}
+
 static void
 add_file_system (GArray *layers, const char *path)
 {
@@ -160,17 +213,8 @@ add_file_system (GArray *layers, const char *path)
     return;
 
   g_auto (GStrv) lines = g_strsplit (text, "\n", 0);
-  const char *mount = NULL;
-  size_t longest = 1;
+  const char *mount = find_mount (lines, path);
 
-  for (char **line = lines; *line != NULL; line++) {
-    const size_t length = match_mount (*line, path);
-
-    if (length >= longest) {
-      mount = *line;
-      longest = length;
-    }
-  }
   if (mount == NULL)
     return;
 

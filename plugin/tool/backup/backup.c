@@ -17,7 +17,7 @@
 #include "block-device/nbd/nbd-uri.h"
 #include "cluster/machine.h"
 #include "control/message.h"
-#include "inspect/mounted.h"
+#include "inspect/stack.h"
 #include "tool/backup/backup.h"
 #include "tool/backup/resolve.h"
 #include "tool/backup/target-name.h"
@@ -109,14 +109,13 @@ check_not_volume (const struct run *r)
   g_autofree char *uri = mirror_uri (mirror), *own = identity_of_uri (uri);
   AUTO_SPEC *spec = export == NULL ? spec_parse_region (r->name, NULL) : NULL;
   g_autofree char *directory = spec != NULL ? g_path_get_dirname (spec->absolute) : NULL;
-  g_autoptr (GPtrArray) below = g_ptr_array_new_with_free_func (g_free);
+  const char *uuid = value_get_string (r->status, "uuid");
+  const char *path =
+    spec != NULL && g_file_test (spec->absolute, G_FILE_TEST_EXISTS) ? spec->absolute : directory;
 
-  if (spec != NULL)
-    mounted_find_mirrors (
-      g_file_test (spec->absolute, G_FILE_TEST_EXISTS) ? spec->absolute : directory, below);
   if ((g_strcmp0 (export, own) == 0 ||
-       g_ptr_array_find_with_equal_func (below, mirror->socket, g_str_equal, NULL)) &&
-      mirror_is_of (mirror, value_get_string (r->status, "uuid")))
+       (path != NULL && stack_lies_on (path, mirror->socket, uuid))) &&
+      mirror_is_of (mirror, uuid))
     die ("backup '%s': is this mirror itself, or lies on it; name the place for its image",
          r->name);
 }

@@ -16,7 +16,7 @@
 #include "base/escape.h"
 #include "control/message.h"
 #include "host/call.h"
-#include "inspect/mounted.h"
+#include "inspect/stack.h"
 #include "tool/backup/backup.h"
 #include "tool/backup/rollback-watch.h"
 #include "tool/backup/snapshot-rule.h"
@@ -179,19 +179,22 @@ named (const char *name)
 
 /* A write to the volume would wait for its own copy, if the directory were on it. */
 static GVariant *
-checked_directory (const char *option, const char *directory)
+checked_directory (const struct server *s, const char *option, const char *directory)
 {
   g_autofree char *given = path_absolute (directory, NULL), *spec = spec_quote (given, "");
-  g_autoptr (GPtrArray) below = g_ptr_array_new_with_free_func (g_free);
 
   probe_or_die (spec, 0);
 
   g_autofree char *path = realpath (given, NULL);
   if (*directory == '\0' || path == NULL || !g_file_test (path, G_FILE_TEST_IS_DIR))
     die ("%s%s: is no directory; make it, or name another", option, directory);
-  mounted_find_mirrors (path, below);
+
+  g_autofree char *why = NULL;
+  g_autoptr (GVariant) status = try_to_ask (s, "status", no_params (), &why);
+  if (status == NULL)
+    die ("%s", why);
   if (server_mirror () != NULL &&
-      g_ptr_array_find_with_equal_func (below, server_mirror ()->socket, g_str_equal, NULL))
+      stack_lies_on (path, server_mirror ()->socket, value_get_string (status, "uuid")))
     die ("%s%s: lies on this mirror itself; name another", option, directory);
   if (mirrors_use_systemd () && g_regex_match_simple ("^(/var)?/tmp(/|$)", path, G_REGEX_RAW, 0))
     die ("%s%s: the server has a private one, which is emptied when it ends; name another", option,
@@ -224,7 +227,7 @@ params_for_create (const struct server *s, const char *name)
   GVariant *params = named (name);
 
   if (options.directory != NULL)
-    params = message_with (params, "to", checked_directory ("--dir ", options.directory));
+    params = message_with (params, "to", checked_directory (s, "--dir ", options.directory));
   if (!snapshot_server_is_revised (try_to_ask, s))
     return params;
   if (options.keep != NULL && snapshot_rule_frees_room (try_to_ask, s, name))
@@ -358,7 +361,7 @@ command_snapshot_use (char **arguments)
   AUTO_SERVER s = { .stream = connect_to_server (0) };
   g_autoptr (GVariant) all =
     ask (&s, "snapshot_use",
-         g_variant_new_parsed ("{'directory': %v}", checked_directory ("", arguments[0])));
+         g_variant_new_parsed ("{'directory': %v}", checked_directory (&s, "", arguments[0])));
   const bool lacks_any = note_missing (all);
 
   if (options.as_json)
