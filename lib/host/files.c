@@ -53,24 +53,28 @@ open_locked (const char *path)
   }
 }
 
+/* OLD may be NULL.  Only root can give the new file to another user. */
 static bool
-fill (int fd, const char *text, mode_t mode)
+fill (int fd, const char *text, const struct stat *old)
 {
   if (ftruncate (fd, 0) == -1)
     return false;
   for (ssize_t at = 0, n; text[at] != '\0'; at += n)
     if ((n = pwrite (fd, text + at, strlen (text + at), at)) == -1)
       return false;
-  return fchmod (fd, mode) == 0 && fsync (fd) == 0;
+  if (old != NULL && fchown (fd, old->st_uid, old->st_gid) == -1 &&
+      fchown (fd, (uid_t)-1, old->st_gid) == -1)
+    g_debug ("the file cannot keep its group: %s", g_strerror (errno));
+  return fchmod (fd, old != NULL ? old->st_mode & 0777 : 0644) == 0 && fsync (fd) == 0;
 }
 
 /* The new file has a fixed name, so the next writer uses up what a killed one has left. */
 static bool
-replace_file (const char *path, const char *text, mode_t mode, char **error)
+replace_file (const char *path, const char *text, const struct stat *old, char **error)
 {
   g_autofree char *new = g_strconcat (path, ".dmnew", NULL);
   const int fd = open_locked (new);
-  const bool ok = fd != -1 && fill (fd, text, mode) && rename (new, path) == 0;
+  const bool ok = fd != -1 && fill (fd, text, old) && rename (new, path) == 0;
   const int err = ok ? -open_file_sync_directory (path) : errno;
 
   if (fd != -1 && !ok)
@@ -83,7 +87,7 @@ replace_file (const char *path, const char *text, mode_t mode, char **error)
 bool
 host_write_file (const char *path, const char *text, char **error)
 {
-  return replace_file (path, text, 0644, error);
+  return replace_file (path, text, NULL, error);
 }
 
 bool
@@ -94,7 +98,7 @@ host_edit_file (const char *path, const char *text, char **error)
 
   if (real == NULL || stat (real, &st) == -1)
     return host_write_file (path, text, error);
-  return replace_file (real, text, st.st_mode & 0777, error);
+  return replace_file (real, text, &st, error);
 }
 
 bool

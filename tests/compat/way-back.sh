@@ -194,10 +194,13 @@ check_way_back ()
   start_crash_load -a -c 2 -d 4 -t 2
   local config=$DMIO_ROOT/etc/dmio/vol.conf
   mv "$config" "$config.managed"
-  chmod 600 "$config.managed"
+  chmod 640 "$config.managed"
+  [ $UID -ne 0 ] || chgrp 4321 "$config.managed"
+  local access
+  access=$(stat -c '%a %u %g' "$config.managed")
   ln -s vol.conf.managed "$config"
   named upgrade vol --yes | grep 'no way back'
-  [[ -L $config && $(stat -Lc %a "$config") = 600 ]]
+  [[ -L $config && $(stat -Lc '%a %u %g' "$config") = "$access" ]]
   end_load
   dmioctl upgrade --yes
   names_the_release
