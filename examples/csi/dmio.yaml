@@ -145,8 +145,15 @@ spec:
         - name: metrics
           image: dmio:0.6.0
           imagePullPolicy: IfNotPresent
-          command: [dmioctl, metrics, "--listen=0.0.0.0:9728"]
-          env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          command:
+            - sh
+            - -fc
+            - |
+              case $IP in *:*) any=[::] ;; *) any=0.0.0.0 ;; esac
+              exec dmioctl metrics "--listen=$any:9728"
+          env:
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: DMIO_ROOT, value: /run/dmio-csi}
           resources: {"requests":{"cpu":"5m","memory":"16Mi"}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:

@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -36,11 +37,14 @@
 #define EXT4_FEATURES_AT (1024 + 0x60)
 #define EXT4_NEEDS_RECOVERY 0x04
 
+#define NEEDS_ROOM                                                                                 \
+  "a mount has to write, so if 'dmioctl machine list' shows full nodes, make room there"
+
 static const char mark[BLOCK] = "dmio-csi is making a file system on this volume\n";
 
 struct disk {
   struct call *call;
-  const char *name, *device, *path;
+  const char *name, *device;
   int fd;
   uint64_t size;
   char *buffer; /* of CHUNK bytes */
@@ -214,6 +218,25 @@ needs_recovery (const struct disk *d)
   return d->buffer[EXT4_FEATURES_AT] & EXT4_NEEDS_RECOVERY;
 }
 
+/* The kernel opens and closes the file system without a mount point.  So an interruption leaves
+ * nothing that could pass for a finished stage.  Returns 0 or an error number.
+ */
+static int
+open_ext4_once (const char *device)
+{
+  const int fs = fsopen ("ext4", FSOPEN_CLOEXEC);
+
+  if (fs == -1)
+    return errno;
+
+  const bool ok = fsconfig (fs, FSCONFIG_SET_STRING, "source", device, 0) == 0 &&
+                  fsconfig (fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) == 0;
+  const int error = ok ? 0 : errno;
+
+  close (fs);
+  return error;
+}
+
 /* e2fsck would empty the journal even if it could not write what that holds, as on full machines.
  * The kernel keeps it then.
  */
@@ -222,14 +245,14 @@ replay_journal (const struct disk *d)
 {
   if (!needs_recovery (d))
     return true;
-  return process_must (d->call, CALL_UNAVAILABLE,
-                       ARGV ("mount", "-n", "--mkdir=0750", "-t", "ext4", d->device, d->path)) &&
-         mounts_unmount (d->call, d->path) && get (d, d->buffer, BLOCK, 0) &&
-         (!needs_recovery (d) ||
+
+  const int error = open_ext4_once (d->device);
+
+  return get (d, d->buffer, BLOCK, 0) &&
+         ((error == 0 && !needs_recovery (d)) ||
           call_fail (d->call, CALL_UNAVAILABLE,
-                     "the journal of volume '%s' cannot be replayed yet; see whether its nodes "
-                     "have room",
-                     d->name));
+                     "the journal of volume '%s' cannot be replayed yet: %s; " NEEDS_ROOM, d->name,
+                     g_strerror (error ?: EIO)));
 }
 
 /* The status is 1 if something was repaired. */
@@ -293,7 +316,7 @@ filesystem_mount (struct call *c, const char *name, const char *device, const ch
                   const struct access *a)
 {
   g_autofree char *buffer = memory_new (CHUNK);
-  struct disk d = { c, name, device, path, open (device, O_RDWR | O_CLOEXEC), .buffer = buffer };
+  struct disk d = { c, name, device, open (device, O_RDWR | O_CLOEXEC), .buffer = buffer };
 
   if (d.fd == -1)
     return check (&d, false, "opened");
@@ -306,7 +329,10 @@ filesystem_mount (struct call *c, const char *name, const char *device, const ch
 
   g_autofree char *options = g_strconcat (strcmp (type, "xfs") == 0 ? "nouuid" : "defaults",
                                           a->options, a->is_read_only ? ",ro" : "", NULL);
-  return process_must (
-    c, CALL_INTERNAL,
-    ARGV ("mount", "-n", "--mkdir=0750", "-t", type, "-o", options, device, path));
+  AUTO_RESULT r =
+    process_run (ARGV ("mount", "-n", "--mkdir=0750", "-t", type, "-o", options, device, path));
+
+  return r.status == 0 ||
+         call_fail (c, CALL_INTERNAL, "volume '%s' cannot be mounted: %s; " NEEDS_ROOM, name,
+                    g_strstrip (r.err));
 }

@@ -6,6 +6,7 @@
 
 import hashlib
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -13,6 +14,13 @@ import threading
 from pathlib import Path
 
 from driver import BLOCK, HERE, MIB, PATIENCE, SHORT, Driver, dmioctl, mount, run, stop, wait_for
+
+# The arguments of each mount are noted.
+MOUNTS = HERE / "mounts"
+Path("bin").mkdir()
+Path("bin/mount").write_text(f'#!/bin/sh\necho "$*" >> {MOUNTS}\nexec {shutil.which("mount")} "$@"\n')
+Path("bin/mount").chmod(0o755)
+os.environ["PATH"] = f"{HERE}/bin:{os.environ['PATH']}"
 
 c = Driver("controller", "c")
 agents = [Driver("agent", root) for root in "ab"]
@@ -131,12 +139,16 @@ def full_nodes():
             run("sync", use.path / f"{n}/file", use.path / str(n), use.path)
         for disk in disks:
             subprocess.run(["cp", "/dev/zero", disk / "filler"], check=False)
-    a.refuses("UNAVAILABLE", "NodeStageVolume", **use.stage)
+    assert "make room" in a.refuses("UNAVAILABLE", "NodeStageVolume", **use.stage)
     a.call("NodeUnstageVolume", volume_id="full", path=str(use.staging))
     for disk in disks:
         (disk / "filler").unlink()
-    with Use(a, "full", mount()) as use:
+    # A mount for the replay alone could pass for the stage, if the driver were killed then.
+    MOUNTS.write_text("")
+    with Use(a, "full", mount(flags=["nosuid"])) as use:
         assert all((use.path / f"{n}/file").read_bytes() == DATA for n in range(50))
+    staged = [line for line in MOUNTS.read_text().splitlines() if line.endswith(str(use.staging))]
+    assert staged and all("nosuid" in line for line in staged), staged
     for disk in disks:
         run("umount", "--lazy", disk)
 

@@ -37,8 +37,15 @@ spec:
         - name: metrics
           image: {{ .Values.image }}
           imagePullPolicy: {{ $.Values.imagePullPolicy }}
-          command: [dmioctl, metrics, "--listen=0.0.0.0:{{ .Values.agent.metricsPort }}"]
-          env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
+          command:
+            - sh
+            - -fc
+            - |
+              case $IP in *:*) any=[::] ;; *) any=0.0.0.0 ;; esac
+              exec dmioctl metrics "--listen=$any:{{ .Values.agent.metricsPort }}"
+          env:
+            - {name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: DMIO_ROOT, value: /run/dmio-csi}
           resources: {{ toJson .Values.agent.metricsResources }}
           securityContext: {{ include "dmio.confined" . }}
           volumeMounts:
