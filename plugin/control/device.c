@@ -181,23 +181,55 @@ device_as_variant (const struct volume *volume, pid_t *relay)
   return g_variant_builder_end (&object);
 }
 
-/* The guest whose device on this host has the run ID, unless it is being migrated; or NULL.  No
- * hook runs on the source of a migration, but libvirt keeps the job in a file for its own restart.
- */
+/* What libvirt keeps of a running GUEST for its own restart; or NULL. */
 static char *
-find_resident (const struct volume *volume, const char *id)
+read_libvirt_status (const char *guest)
 {
+  g_autofree char *path = g_strconcat (LIBVIRT_STATUS, guest, ".xml", NULL), *text = NULL;
+
+  return g_file_get_contents (path, &text, NULL, NULL) && strstr (text, "<domstatus ") != NULL ?
+           g_steal_pointer (&text) :
+           NULL;
+}
+
+/* The guest that has the device of the mirror with this CONTROL socket plugged in; or NULL. */
+static char *
+find_plugged (const char *control)
+{
+  g_autofree char *runtime = g_path_get_dirname (control), *name = g_path_get_basename (runtime);
+  g_autofree char *source = g_strconcat ("/dev/dmio/", name, "'", NULL);
+  g_autoptr (GDir) directory = g_dir_open (LIBVIRT_STATUS, 0, NULL);
+  const char *file;
+
+  while (directory != NULL && (file = g_dir_read_name (directory)) != NULL) {
+    g_autofree char *guest =
+      g_str_has_suffix (file, ".xml") ? g_strndup (file, strlen (file) - strlen (".xml")) : NULL;
+    g_autofree char *text = guest != NULL ? read_libvirt_status (guest) : NULL;
+
+    if (text != NULL && strstr (text, source) != NULL)
+      return g_steal_pointer (&guest);
+  }
+  return NULL;
+}
+
+/* Who uses the device on this host that has the run ID.  No hook runs on the source of a migration,
+ * but libvirt has the job in the guest's status.
+ */
+static void
+put_user (GVariantBuilder *object, const struct volume *volume, const char *id)
+{
+  const char *control = volume_control_path (volume) ?: "";
   AUTO_ATTACHMENT a;
 
-  attachment_read (volume_control_path (volume) ?: "", &a);
-  if (!attachment_serves_guest (&a) || a.owner == NULL || strcmp (a.run_id, id) != 0)
-    return NULL;
+  attachment_read (control, &a);
 
-  g_autofree char *path = g_strconcat (LIBVIRT_STATUS, a.owner, ".xml", NULL), *text = NULL;
-  const bool stays = g_file_get_contents (path, &text, NULL, NULL) &&
-                     strstr (text, "<domstatus ") != NULL && strstr (text, "migration out") == NULL;
+  const bool is_here = attachment_serves_guest (&a) && strcmp (a.run_id, id) == 0;
+  g_autofree char *guest = !is_here ? NULL : g_strdup (a.owner) ?: find_plugged (control);
+  g_autofree char *text = guest != NULL ? read_libvirt_status (guest) : NULL;
+  const bool stays = text != NULL && strstr (text, "migration out") == NULL;
 
-  return stays ? g_steal_pointer (&a.owner) : NULL;
+  message_put (object, "resident", message_name (stays ? guest : NULL));
+  message_put (object, "unclaimed", g_variant_new_boolean (is_here && guest == NULL));
 }
 
 GVariant *
@@ -210,11 +242,9 @@ device_guest_as_variant (const struct volume *volume)
   if (guest.id == NULL || (guest.has_ended && incoming == NULL))
     return message_null ();
 
-  g_autofree char *resident = find_resident (volume, guest.id);
-
   message_put (&object, "host", message_string (guest.has_ended ? NULL : guest_host (guest.id)));
   message_put (&object, "incoming", message_string (guest_host (incoming)));
-  message_put (&object, "resident", message_name (resident));
+  put_user (&object, volume, guest.id);
   return g_variant_builder_end (&object);
 }
 

@@ -30,7 +30,7 @@ hook ()
 {
   local names=("${@:2}")
   describe none "${names[@]/#/$DMIO_ROOT/dev/dmio/}" > guest.xml
-  dmioctl libvirt-hook g "$1" begin - < guest.xml > printed && [ ! -s printed ]
+  dmioctl libvirt-hook "${guest:-g}" "$1" begin - < guest.xml > printed && [ ! -s printed ]
 }
 
 # run_qemu HOST [ARGUMENT]: a process that looks like the qemu of libvirt, and has both disks open.
@@ -175,12 +175,14 @@ run_qemu two -incoming
 end_qemu
 hook release vol idle
 
-# Nor if the volume has a server all the same, or if the guest's host has died.
-for case in served dead; do
+# Nor if the volume has a server all the same, if it is attached by hand, or if the guest's host has died.
+for case in served attached dead; do
   host three
   if [ $case = served ]; then
     dmioctl import "$(at n)" vol
     dmioctl start vol
+  elif [ $case = attached ]; then
+    dmioctl attach --guest vol
   else
     hook prepare vol
     # shellcheck disable=SC2046
@@ -220,7 +222,44 @@ dmioctl stop vol
 host one
 ! hook restore vol 2> said || die "old memory is resumed on a disk that has changed"
 grep managedsave-remove said
+
+# Another guest has had the disk in between, and is saved as well.
+rm /var/lib/libvirt/qemu/save/g.save
+for name in g other; do
+  guest=$name hook prepare vol
+  touch "/var/lib/libvirt/qemu/save/$name.save"
+  guest=$name hook release vol
+done
+! hook restore vol 2> said || die "old memory is resumed on the disk of another guest"
+grep managedsave-remove said
+guest=other hook restore vol
 umount /var/lib
+
+# The target of a migration still has a plain device, whose volume was taken over.
+host two
+dmioctl start vol
+dmioctl attach vol
+host one
+dmioctl start vol --takeover
+hook prepare vol
+host two
+! hook migrate vol 2> said || die "the guest would arrive on a dead device"
+grep 'dmioctl stop vol' said
+dmioctl detach --force --yes vol
+dmioctl stop vol
+host one
+hook release vol
+
+# A snapshot is in use on the host where the guest ends.  Only its server stays, and not the guest's device.
+hook prepare vol
+dmioctl snapshot create vol@monday
+dmioctl attach vol@monday
+exec 8< "$(disk one)@monday"
+! hook release vol 8<&- || die "the server of a snapshot in use has ended"
+[ ! -e "$(disk one)" ]
+[ "$(status vol .guest.host)" = null ]
+exec 8<&-
+dmioctl stop vol
 
 dmioctl stop local
 stop_named n s w

@@ -221,7 +221,7 @@ guest_list_disks (const char *owner)
 
   if (disks == NULL) {
     note ("%s", error);
-    return g_ptr_array_new ();
+    return g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
   }
   for (guint i = disks->len; i-- > 0;) {
     AUTO_ATTACHMENT a;

@@ -118,7 +118,7 @@ begin_command (struct guest *guest, const char *command, const char *flag,
 }
 
 static bool
-await_commands (const struct guest *guest)
+await_commands (struct guest *guest)
 {
   bool ok = true;
 
@@ -128,6 +128,7 @@ await_commands (const struct guest *guest)
     program_await (g_array_index (guest->children, GPid, i), PROGRAM_FOREVER, &status);
     ok &= status == 0;
   }
+  g_array_set_size (guest->children, 0);
   return ok;
 }
 
@@ -160,8 +161,8 @@ check_disk (const struct guest *guest, const struct mirror *disk)
       disk->name, a.owner != NULL ? "the guest " : "another guest", a.owner ?: "", disk->name);
 }
 
-/* True if the server of the guest's host answers.  A guest that stays where it is would lose the
- * disk to another, or to an old copy of itself.
+/* True if the server of the guest's host answers, and knows a guest of the disk.  A guest that
+ * stays where it is would lose the disk to another, or to an old copy of itself.
  */
 static bool
 check_source (const struct guest_volume *g)
@@ -176,7 +177,7 @@ check_source (const struct guest_volume *g)
     die ("'%s' is in use by a guest on host %s, %s, which is not being migrated; if a host that "
          "was taken for dead has a copy of that guest, use 'virsh destroy' there",
          g->v->name, term_host (g->v->server), resident);
-  return status != NULL;
+  return status != NULL && !value_get_bool (owner, "unclaimed");
 }
 
 /* For a disk that had the mark of a migration.  False if no guest has it on any host.  Unless the
@@ -204,7 +205,7 @@ may_be_arriving (const struct mirror *disk)
   }
 }
 
-/* The guest would go on with other data. */
+/* The guest would go on with other data, or on a device that cannot get the volume. */
 static gboolean
 check_namesake (void *name, void *cache, void *unused)
 {
@@ -214,6 +215,11 @@ check_namesake (void *name, void *cache, void *unused)
     die ("on this host, '%s' is another mirror than the guest's disk on the machines; copy it to "
          "another name with 'dmioctl create NEW --from', and destroy it",
          mirror->name);
+  if (attach_has_processes (mirror) && !attach_is_for_guest (mirror) &&
+      guest_volume_is_in_use (name))
+    die ("on this host, '%s' has a device that does not follow its guest; use 'dmioctl stop %s' "
+         "here first",
+         mirror->name, mirror->name);
   return FALSE;
 }
 
@@ -229,6 +235,13 @@ date_of_save (const struct guest *guest)
   struct stat saved;
 
   return stat (image, &saved) == 0 ? (uint64_t)saved.st_mtime : 0;
+}
+
+/* Guests can take turns on a disk, so the note of a run also names the guest. */
+static char *
+describe_save (const struct guest *guest, const char *run)
+{
+  return g_strconcat (run ?: "", "\n", guest->name, NULL);
 }
 
 /* The guest leaves DISK.  If it has just been saved, or its restore has failed, note the run. */
@@ -250,18 +263,22 @@ note_saved_run (const struct guest *guest, const struct mirror *disk)
                        guest_may_use (&(struct guest_device){ a.run_id, a.is_incoming }, g.run.id);
 
   g_clear_pointer (&error, g_free);
-  if (!host_write_file (disk->saved, has_run ? g.run.id : a.run_id, &error))
+
+  g_autofree char *text = describe_save (guest, has_run ? g.run.id : a.run_id);
+
+  if (!host_write_file (disk->saved, text, &error))
     note ("%s", error);
 }
 
 /* If the host has died before it could note the run, the dates decide. */
 static bool
-fits_saved_guest (const struct mirror *disk, const char *run, uint64_t saved)
+fits_saved_guest (const struct guest *guest, const struct mirror *disk, const char *run,
+                  uint64_t saved)
 {
-  g_autofree char *noted = NULL, *own = guest_make_id (0);
+  g_autofree char *noted = NULL, *own = guest_make_id (0), *wanted = describe_save (guest, run);
 
-  if (g_file_get_contents (disk->saved, &noted, NULL, NULL))
-    return g_strcmp0 (noted, run) == 0;
+  if (g_file_get_contents (disk->saved, &noted, NULL, NULL)) /* an earlier release names no guest */
+    return strcmp (noted, wanted) == 0 || g_strcmp0 (noted, run) == 0;
   return g_strcmp0 (guest_host (run), guest_host (own)) == 0 &&
          guest_date (run) / NSEC_PER_SEC <= saved;
 }
@@ -277,7 +294,7 @@ check_managed_save (const struct guest *guest, const struct mirror *disk)
     return;
   if (!guest_volume_ask (&g, disk, &error))
     die ("%s", error);
-  if (!fits_saved_guest (disk, g.run.id, saved))
+  if (!fits_saved_guest (guest, disk, g.run.id, saved))
     die ("the disk %s has been used elsewhere since guest %s was saved on this host; use 'virsh "
          "managedsave-remove %s' to boot it instead",
          disk->name, guest->name, guest->name);
@@ -295,7 +312,7 @@ review_restore_mark (const struct guest *guest, const struct mirror *disk)
 
   if (take_mark (disk, RESTORE_MARK) != NO_MARK &&
       (saved == 0 ||
-       (guest_volume_ask (&g, disk, &error) && fits_saved_guest (disk, g.run.id, saved))))
+       (guest_volume_ask (&g, disk, &error) && fits_saved_guest (guest, disk, g.run.id, saved))))
     make_mark (disk, RESTORE_MARK);
 }
 
@@ -399,6 +416,25 @@ on_started (struct guest *guest)
   }
 }
 
+/* 'stop' refuses while an attached snapshot is in use.  The guest has left all the same. */
+static void
+stop_disks (struct guest *guest, const GPtrArray *disks)
+{
+  for (guint i = 0; i < disks->len; i++) {
+    g_autoptr (GPtrArray) devices = attach_list (disks->pdata[i]);
+
+    if (devices->len > 1)
+      begin_command (guest, "detach", "--yes", disks->pdata[i]);
+  }
+
+  const bool are_detached = await_commands (guest);
+
+  for (guint i = 0; i < disks->len; i++)
+    begin_command (guest, "stop", "--yes", disks->pdata[i]);
+  if (!await_commands (guest) || !are_detached)
+    die ("a disk of guest %s is not stopped", guest->name);
+}
+
 /* The XML has the disks that were plugged in since the start, and lacks those that were unplugged.
  */
 static void
@@ -414,12 +450,9 @@ on_release (struct guest *guest)
     note_saved_run (guest, disk);
     attach_state_read (disk, &a);
     if (a.is_for_guest && a.owner == NULL)
-      begin_command (guest, "stop", "--yes", disk);
+      g_ptr_array_add (owned, mirror_new (disk->name));
   }
-  for (guint i = 0; i < owned->len; i++)
-    begin_command (guest, "stop", "--yes", owned->pdata[i]);
-  if (!await_commands (guest))
-    die ("a disk of guest %s is not stopped", guest->name);
+  stop_disks (guest, owned);
 }
 
 void
