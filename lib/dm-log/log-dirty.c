@@ -270,6 +270,7 @@ dm_log_set_unproven (struct dm_log *log)
     log->unreconciled[i / 64] |= log_bits (i, log->g.chunks);
   }
   log->unproven = true;
+  log->unproven_end = log->g.volume;
   log->super_wanted++;
   pthread_mutex_unlock (&log->lock);
 }
@@ -291,7 +292,7 @@ dm_log_is_unproven (struct dm_log *log, sector_t sector, sector_t count)
 
   log_get_chunks (log, sector, count, &first, &end);
   pthread_mutex_lock (&log->lock);
-  is = log->unproven && log_next_bit (log->unreconciled, first, end) < end;
+  is = log->unproven && sector < log->unproven_end && log_next_bit (log->unreconciled, first, end) < end;
   pthread_mutex_unlock (&log->lock);
   return is;
 }

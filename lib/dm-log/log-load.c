@@ -97,6 +97,7 @@ add_legs (struct dm_log *log)
   }
   log->legs[LOG_RECORD].info = log->super.legs[LOG_RECORD];
   log->unproven = log->super.unproven;
+  log->unproven_end = log->g.volume;
   log->features = log->super.features;
   log->absent = log->reusable = log->vacant;
   return true;

@@ -162,6 +162,7 @@ struct dm_log {
   unsigned long reusable;       /* those of them that nobody uses any more */
   struct log_leg legs[LOG_MAX_LEGS + 1]; /* and LOG_RECORD, whose text is names.id */
   bool unproven;                /* see dm_log_set_unproven; for the next superblock */
+  sector_t unproven_end;        /* what this server adds by growth has never had data */
   uint32_t features;            /* see dm_log_features; likewise */
   struct log_map dirty, out_of_sync[LOG_MAX_LEGS];
   unsigned long absent;         /* legs that writes are not sent to */

@@ -67,17 +67,19 @@ dm_mirror_write_off (struct dm_mirror *m, unsigned int leg, const char *reason)
  */
 #define MOST_COARSE_SECTORS (UINT64_C (1) << 21)
 
-/* Repair the listed blocks.  True if the leg may still be the only one with some of them. */
+/* Repair the listed blocks of these KINDS.  True if they are too many, or if some may still be only
+ * on the legs that are LEAVING.
+ */
 static bool
-is_needed_for_damage (struct dm_mirror *m, unsigned int leg)
+repair_leaves_some (struct dm_mirror *m, unsigned int kinds, unsigned long leaving)
 {
   JOBS_VISIT (m);
-  struct repair r = { m, REPAIR_READ, .leaving = 1UL << leg };
+  struct repair r = { m, REPAIR_READ, .leaving = leaving };
   struct damage_range d;
   sector_t coarse = 0;
 
-  for (sector_t at = 0; !r.needs_leaving && members_reachable (m) & r.leaving &&
-                        mirror_damage_find (m, at, mirror_sectors (m) - at, DAMAGE_ANY, &d);
+  for (sector_t at = 0; !r.needs_leaving && (members_reachable (m) & leaving) == leaving &&
+                        mirror_damage_find (m, at, mirror_sectors (m) - at, kinds, &d);
        at = d.sector + d.count) {
     coarse += d.exact ? 0 : d.count;
     r.needs_leaving = coarse > MOST_COARSE_SECTORS;
@@ -92,11 +94,9 @@ is_needed_for_damage (struct dm_mirror *m, unsigned int leg)
 
 /* Damage is listed only when the comparison reaches it (L4). */
 static bool
-is_needed_for_comparison (struct dm_mirror *m, unsigned int leg)
+is_comparing (struct dm_mirror *m)
 {
-  const unsigned long reachable = members_reachable (m);
-
-  return reachable & 1UL << leg && COUNT (reachable) > 1 && m->log != NULL &&
+  return COUNT (members_reachable (m)) > 1 && m->log != NULL &&
          dm_log_is_unproven (m->log, 0, mirror_sectors (m));
 }
 
@@ -104,14 +104,14 @@ is_needed_for_comparison (struct dm_mirror *m, unsigned int leg)
 bool
 dm_mirror_hand_over (struct dm_mirror *m, unsigned int leg, char **error)
 {
-  if (is_needed_for_comparison (m, leg))
+  if (members_reachable (m) & 1UL << leg && is_comparing (m))
     return REFUSE (
       error,
       "region %u (%s) may have the only right copy of blocks that have not been compared since a "
       "leg was found damaged or changed; run 'dmioctl wait' first, or give them up with 'dmioctl "
       "fail'",
       dm_mirror_leg_number (m, leg), members_leg (m, leg)->name);
-  if (is_needed_for_damage (m, leg))
+  if (repair_leaves_some (m, DAMAGE_ANY, 1UL << leg))
     return REFUSE (
       error,
       "region %u (%s) may have the only right copy of blocks that are listed as damaged; "
@@ -378,6 +378,27 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   remote_compare_disconnect (m); /* those connections have the old size */
   touch_after_growth (m);
   return 0;
+}
+
+/* Checksums that cannot be written stop all writes, so those can always be given up. */
+bool
+dm_mirror_may_end_integrity (struct dm_mirror *m, char **error)
+{
+  struct dm_sum_status sums = { 0 };
+
+  if (dm_sum_is_on (m->sums))
+    dm_sum_get_status (m->sums, &sums);
+  if (sums.copies == 0)
+    return true;
+  if (is_comparing (m))
+    return REFUSE (
+      error, "the legs are being compared, since one was found damaged or changed, and only the "
+             "checksums show which is right; run 'dmioctl wait' first, or 'dmioctl fail' that leg");
+  return !repair_leaves_some (m, 1U << DAMAGE_REPAIRABLE, 0) ||
+         REFUSE (
+           error,
+           "blocks are listed as damaged, and only the checksums show which leg is right; run "
+           "'dmioctl scrub start --repair' first");
 }
 
 int

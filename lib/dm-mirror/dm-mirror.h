@@ -547,6 +547,9 @@ extern void dm_mirror_set_rate (struct dm_mirror *mirror, uint64_t rate);
 extern void dm_mirror_set_paused (struct dm_mirror *mirror, bool paused);
 extern bool dm_mirror_is_paused (const struct dm_mirror *mirror);
 
+/* Before checksums are turned off: repair what only they can decide.  False if that would take long. */
+extern bool dm_mirror_may_end_integrity (struct dm_mirror *mirror, char **error);
+
 /* Turn checksums on or off; only for a mirror with sums, after dm_mirror_start.  A job of the mirror takes
  * them from the legs.  Returns what dm_sum_turn does.
  */

@@ -140,6 +140,8 @@ set_integrity (struct volume *v, bool on, struct command_context *cmd, char **er
 
   if (on && !log_files_check_sums (v->files, error))
     return refuse (error, "%s, or make another copy with 'dmioctl log add FILE'", *error);
+  if (!on && !dm_mirror_may_end_integrity (v->mirror, error))
+    return false;
   if (on)
     log_files_report_no_sums (v->files, cmd);
   const int r = dm_mirror_set_integrity (v->mirror, on);

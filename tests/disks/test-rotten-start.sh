@@ -23,8 +23,18 @@ zero_sectors a $(( offset / 512 + 1208 )) 8
 dmioctl start m
 wait_for has_told leg-changed 'is damaged'
 exits 1 'have not been compared' -m m remove 1
+exits 1 'only the checksums' -m m integrity off
+# What the disks happen to have in the room of a growth is no damage.
+enlarge +8M a b
+dmioctl -m m grow
 dmioctl -m m rate 0
 dmioctl -m m wait --timeout "$patience"
+dmioctl -m m scrub start --wait
+
+# Damage that a scrub has listed is repaired before the checksums go.
+zero_sectors a $(( offset / 512 + 1024 )) 8
+! dmioctl -m m scrub start --wait || die "the scrub has found nothing"
+dmioctl -m m integrity off
 dmioctl -m m remove 1
 serves m data
 dmioctl stop m

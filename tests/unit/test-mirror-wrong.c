@@ -193,6 +193,23 @@ test_hidden_damage (struct volume *v, unsigned int unused)
   g_assert_cmpint (volume_read (v, SIZE - 1), ==, RIGHT);
 }
 
+/* A scrub that has not read leg 1 shows nothing about it. */
+static void
+test_scrub_alone (struct volume *v, unsigned int unused)
+{
+  begin (v, 2, 1);
+  leg_set (v, 1, WRONG, SIZE - 1, 1);
+  find_wrong (v, 0, WRONG_RANGES_LIMIT);
+  g_assert_cmpint (dm_mirror_fail (v->mirror, 1), ==, 0);
+  scrub (v, true);
+  g_assert_cmpint (dm_mirror_start (v->mirror), ==, 0);
+  volume_add_leg (v, 1);
+  volume_await_state (v, 1, DM_MIRROR_IN_SYNC);
+  g_usleep (120UL * G_USEC_PER_SEC);
+  g_assert_cmpint (leg_state (v, 0), ==, DM_MIRROR_IN_SYNC);
+  g_assert_cmpint (volume_read (v, SIZE - 1), ==, RIGHT);
+}
+
 static void
 test_places (struct volume *v, unsigned int unused)
 {
@@ -219,6 +236,7 @@ static const struct volume_test tests[] = {
   { "last", test_last, 0, &volume_plain },
   { "damage", test_damage, 0, &volume_plain },
   { "hidden-damage", test_hidden_damage, 0, &volume_plain },
+  { "scrub-alone", test_scrub_alone, 0, &volume_plain },
   { "all-wrong", test_all_wrong, 0, &volume_plain },
   { "places", test_places, 0, &volume_plain },
 };

@@ -48,13 +48,15 @@ extern unsigned int wrong_ranges_count (const struct wrong_range *ranges, uint64
 
 struct leg {
   struct member member;
-  unsigned int number;      /* atomic: as the user knows it; changes if it replaces another leg */
-  unsigned int rank;        /* in the order in which legs were given */
-  bool given;               /* the user named it, so a MISSING leg may be reopened */
-  bool is_left_out;         /* see struct dm_mirror_leg */
-  bool has_outlasted_scrub; /* it had too many wrong_ranges when the last scrub ended */
-  char *label;              /* a name that the user gave it, or NULL */
-  int replaces;             /* the leg whose place it takes when it is in sync, or -1 */
+  unsigned int number;  /* atomic: as the user knows it; changes if it replaces another leg */
+  unsigned int rank;    /* in the order in which legs were given */
+  bool given;           /* the user named it, so a MISSING leg may be reopened */
+  bool is_left_out;     /* see struct dm_mirror_leg */
+  sector_t scrubbed_to; /* the present scrub has read all of it up to there */
+  unsigned long scrubbed_beside; /* the legs that the last scrub has read in full, if this one had
+                                    too many wrong_ranges at its end */
+  char *label;                   /* a name that the user gave it, or NULL */
+  int replaces;                  /* the leg whose place it takes when it is in sync, or -1 */
   char *why_not_replaced;
   const char *why_open; /* see dm_mirror_note_open */
 

@@ -45,21 +45,40 @@ find_with_wrong_ranges (const struct members *ms, unsigned int at_least)
   return legs;
 }
 
-void
-members_note_scrub_end (struct dm_mirror *m)
+/* Called with the lock. */
+static void
+note_scrub_end (struct dm_mirror *m)
 {
-  struct members *ms = members_lock_now (m);
+  struct members *ms = m->members;
   const unsigned long wrong = find_with_wrong_ranges (ms, WRONG_RANGES_LIMIT);
+  unsigned long scrubbed = 0;
 
   FOR_EACH_LEG (i, ms->in_sync)
-    ms->legs[i].has_outlasted_scrub = wrong & 1UL << i;
+    scrubbed |= ms->legs[i].scrubbed_to >= mirror_sectors (m) ? 1UL << i : 0;
+  FOR_EACH_LEG (i, ms->in_sync)
+    ms->legs[i].scrubbed_beside = wrong & 1UL << i ? scrubbed : 0;
   if (wrong != 0)
     jobs_wake (m, JOB_WATCH);
+}
+
+void
+members_note_scrubbed (struct dm_mirror *m, sector_t sector, sector_t count)
+{
+  struct members *ms = members_lock_now (m);
+  const unsigned long compared = ms->in_sync & ~members_offline (m);
+
+  for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++) {
+    struct leg *l = &ms->legs[i];
+
+    l->scrubbed_to = compared & 1UL << i && sector <= l->scrubbed_to ? sector + count : 0;
+  }
+  if (sector + count >= mirror_sectors (m))
+    note_scrub_end (m);
   members_unlock (m);
 }
 
 /* Called with the lock.  While legs are compared or copied, each may supply a block.  A single
- * other leg may have damage that nobody has found yet, so a scrub has to reach its end first.
+ * other leg may have damage that nobody has found yet, so a scrub has to read all of it first.
  */
 static bool
 is_needed (const struct dm_mirror *m, unsigned int leg)
@@ -68,7 +87,7 @@ is_needed (const struct dm_mirror *m, unsigned int leg)
   const unsigned long others = ms->in_sync & ~(1UL << leg | ms->unflushed | members_offline (m));
 
   return mirror_count (m, others) < mirror_quorum (m) ||
-         (COUNT (others) < 2 && !ms->legs[leg].has_outlasted_scrub) ||
+         (COUNT (others) < 2 && (others & ~ms->legs[leg].scrubbed_beside) != 0) ||
          (others & ~find_with_wrong_ranges (ms, DOUBTFUL_RANGES)) == 0 || ms->may_differ ||
          ms->recovering != 0 || (ms->in_doubt & others) != 0;
 }
@@ -83,7 +102,7 @@ condemn (struct dm_mirror *m, unsigned int leg)
 
   members_set_failed (m, 1UL << leg, REASON_CONDEMNED);
   l->stuck = l->by_user = true;
-  l->has_outlasted_scrub = false;
+  l->scrubbed_beside = 0;
   g_clear_pointer (&l->wrong_ranges, g_free);
   dm_log_condemn (m->log, leg);
 }

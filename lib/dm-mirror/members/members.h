@@ -297,8 +297,8 @@ extern bool members_drop_lapsed (struct dm_mirror *m, unsigned int leg, unsigned
  * stand in for them (I4).  They stay failed until the user acts.
  */
 extern void members_fail_wrong (struct dm_mirror *m);
-/* A scrub has compared the last block of the volume. */
-extern void members_note_scrub_end (struct dm_mirror *m);
+/* A scrub has gone through these sectors. */
+extern void members_note_scrubbed (struct dm_mirror *m, sector_t sector, sector_t count);
 
 /*----------------------------------------------------------------------
  * Legs that return: members-return.c

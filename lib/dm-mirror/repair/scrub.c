@@ -88,8 +88,7 @@ dm_mirror_scrub (struct dm_mirror *m, const struct dm_mirror_scrub *scrub, secto
   if (dm_sum_is_on (m->sums))
     dm_sum_verify (m->sums, sector / DM_SUM_SECTORS, dm_sum_blocks (*count));
   *count -= before;
-  if (result >= 0 && sector + *count >= mirror_sectors (m))
-    members_note_scrub_end (m);
+  members_note_scrubbed (m, sector, *count);
   return result;
 }
 
