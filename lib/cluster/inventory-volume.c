@@ -169,9 +169,13 @@ is_being_filled (const struct log_description *log)
   return log != NULL && record_has (log->record, RECORD_CREATE, RECORD_CREATE_BEGUN);
 }
 
-/* True if the machine of the voter at PLACE answers, and has nothing of the volume of R. */
+/* True if the machine of the voter at PLACE answers, and has nothing of the volume of R.  A volume
+ * that IS_COMPLETE may have been served and then have lost that disk, so only a later create shows
+ * that.
+ */
 static bool
-has_given_up (const struct inventory *all, const char *place, const struct survey_replica *r)
+has_given_up (const struct inventory *all, const char *place, const struct survey_replica *r,
+              bool is_complete)
 {
   g_autofree char *address = place != NULL ? machine_address_of (place, REPLICA_LOG) : NULL;
   const struct inventory_machine *m = address != NULL ? inventory_machine (all, address) : NULL;
@@ -181,18 +185,36 @@ has_given_up (const struct inventory *all, const char *place, const struct surve
 
   const struct survey_replica *there = survey_find (m->survey, r->name);
 
-  return there == NULL ||
-         (!there->hangs && g_strcmp0 (survey_uuid (there), r->description->uuid) != 0);
+  if (there != NULL && there->hangs)
+    return false;
+
+  const char *uuid = there != NULL ? survey_uuid (there) : NULL;
+
+  return uuid != NULL ? strcmp (uuid, r->description->uuid) != 0 : !is_complete;
 }
 
 static bool
-is_filled_anywhere (const struct inventory *all, const struct survey_replica *r)
+is_filled (const struct log_description *log)
+{
+  return !is_being_filled (log);
+}
+
+static bool
+was_started (const struct log_description *log)
+{
+  return !record_has (log->record, RECORD_CREATE, NULL);
+}
+
+/* True if any log of the volume of R passes the TEST. */
+static bool
+anywhere (const struct inventory *all, const struct survey_replica *r,
+          bool (*test) (const struct log_description *log))
 {
   for (unsigned int i = 0; i < all->surveys->len; i++) {
     const struct survey_replica *other = survey_find (all->surveys->pdata[i], r->name);
     const struct log_description *log = other != NULL ? other->description : NULL;
 
-    if (log != NULL && strcmp (log->uuid, r->description->uuid) == 0 && !is_being_filled (log))
+    if (log != NULL && strcmp (log->uuid, r->description->uuid) == 0 && test (log))
       return true;
   }
   return false;
@@ -204,12 +226,15 @@ inventory_is_remnant (const struct inventory *all, const struct survey_replica *
   const struct log_description *log = r->description;
   unsigned int gone = 0;
 
-  if (!is_being_filled (log) || log->voters == 0 || r->leg.report.in_use || r->log.report.in_use ||
-      MAX (r->leg.report.term.number, r->log.report.term.number) > log->term.number)
+  if (log == NULL || was_started (log) || log->voters == 0 || r->leg.report.in_use ||
+      r->log.report.in_use ||
+      MAX (r->leg.report.term.number, r->log.report.term.number) > log->term.number ||
+      anywhere (all, r, was_started))
     return false;
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)
-    gone += log->super.seats >> i & 1 && has_given_up (all, log->places[i], r);
-  return gone > log->voters / 2 && !is_filled_anywhere (all, r);
+    gone += log->super.seats >> i & 1 &&
+            has_given_up (all, log->places[i], r, anywhere (all, r, is_filled));
+  return gone > log->voters / 2;
 }
 
 bool

@@ -129,8 +129,8 @@ extern bool inventory_is_certain (const struct inventory_volume *v);
 /* True if a create has ended before it was filled, so that it has never been served. */
 extern bool inventory_is_abandoned (const struct inventory_volume *v);
 
-/* True if R is all that is left of such a create: most of its machines have given it up, or have
- * been taken by the next attempt.  R then belongs to no volume.
+/* True if R is all that is left of a volume that was never started: most of its machines have given
+ * it up, or have been taken by the next attempt.  R then belongs to no volume.
  */
 extern bool inventory_is_remnant (const struct inventory *all, const struct survey_replica *r);
 

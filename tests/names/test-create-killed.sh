@@ -141,8 +141,27 @@ check_not_whole "$(at n)" || die "the restore has ended"
 # The second attempt takes two of its machines.  A prune frees the third.
 boot e
 dmioctl create m --from point.img@latest "$(at n)" "$(at s)" "$(at e)"
+dmioctl import "$(at w)" 2> said || true
+grep 'machine prune' said
 dmioctl machine prune --yes "$(at w)"
 [ ! -e w/m/leg.img ]
 serves m image
-dmioctl stop m
+dmioctl destroy --data --yes m
+
+# The same if the legs are filled, and the host dies before the first server has started.
+mkdir slow
+printf '#!/bin/sh\ncase "$*" in *control=*) touch %s/starting; exec sleep 10;; esac\nexec %s "$@"\n' \
+  "$tmp" "$(command -v nbdkit)" > slow/nbdkit
+chmod +x slow/nbdkit
+PATH=$tmp/slow:$PATH "$DMIOCTL" create v --size 1M "$(at n)" "$(at s)" "$(at w)" &
+wait_for test -e starting
+kill -KILL $!
+wait $! || true
+stop_named w
+on other
+dmioctl create v --size 1M "$(at n)" "$(at s)" "$(at e)"
+boot w
+dmioctl machine prune --yes "$(at w)"
+[ ! -e w/v/leg.img ]
+dmioctl stop v
 stop_named n s w e

@@ -66,6 +66,8 @@ dmioctl start vol
 wait_for has vol 3 3
 dmioctl -m vol pause
 dmioctl -m vol replace "$(at e)" "$(at y)"
+! dmioctl machine drain "$(at e)" --to "$(at x)" || die "a machine has got a second leg"
+status vol '.legs[].spec' | grep -F y.sock # so the replace goes on
 dmioctl machine drain "$(at e)" --to "$(at z)" &
 drain=$!
 wait_for test -e z/vol/leg.img

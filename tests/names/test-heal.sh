@@ -47,6 +47,20 @@ cmp n/vol/leg.img s/vol/leg.img
 grep -qa run-quorum s/vol/log.img     # the quorum of host one is still on record
 exits 0 'all volumes are whole' heal
 
+# One machine is stale and another is dead.  The first gets its copy, and the second is not awaited.
+on one
+dmioctl start vol --takeover-if-dead
+kill_named s
+ask vol "write 65536 65536 2" flush
+dmioctl stop vol
+kill_named w
+boot s
+on two
+exits 1 'bring that machine back' heal
+cmp n/vol/leg.img s/vol/leg.img
+boot w
+dmioctl heal
+
 # Maintenance leaves a dead server dead.  It waits for one that may be alive, and then uses it (Q12).
 on one
 dmioctl start vol --takeover-if-dead

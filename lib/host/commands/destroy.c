@@ -107,6 +107,18 @@ check_named (const struct inventory *all, const struct inventory_volume *v, char
   return true;
 }
 
+static bool
+has_remnant (const struct inventory *all, const char *uuid)
+{
+  for (guint i = 0; i < all->strays->len; i++) {
+    const struct survey_replica *r = g_array_index (all->strays, struct inventory_place, i).replica;
+
+    if (inventory_is_remnant (all, r) && strcmp (r->description->uuid, uuid) == 0)
+      return true;
+  }
+  return false;
+}
+
 /* Check that the volume UUID can be destroyed, and set *LEFT to it; to NULL if it is destroyed
  * already.  With IS_HERE, this host may still be serving it.
  */
@@ -135,6 +147,11 @@ check_volume (const struct inventory *all, const char *name, const char *uuid, b
                      "");
   if (is_rescued)
     return v->is_rescue_done || refuse (error, "'%s' %s", name, v->rescue_advice);
+  if (v == NULL && has_remnant (all, uuid))
+    return refuse (
+      error,
+      "'%s' is left of a 'dmioctl create' that has failed; 'dmioctl machine prune' deletes it",
+      name);
   if (v == NULL || !votes_can_delete (all, v))
     return refuse (
       error,

@@ -240,6 +240,18 @@ await_replace (struct step *s, char **error)
   return open_callee (s, error) && resync_await (s->callee, resync_has_replaced, NULL, error);
 }
 
+/* A replace that works is not cancelled unless another machine can take the leg. */
+static bool
+redirect (struct step *s, const struct inventory_member *leg, char **error)
+{
+  const struct inventory_machine *target = choose (s, true, error);
+
+  if (target == NULL)
+    return false;
+  room_release (target->address, s->v->name, SHARED_TIMEOUT);
+  return change_member (s, "replace", leg, NULL, error);
+}
+
 /* A replace that has begun goes on, unless its new leg is on this machine, on a silent one, or on
  * one that --to leaves out. */
 static bool
@@ -252,9 +264,10 @@ move_leg (struct step *s, const struct inventory_member *leg, char **error)
       return change_member (s, "replace", other, NULL, error);
     if (!replaces (s->v, other, leg))
       continue;
-    if (other->place.machine != NULL &&
-        (other->place.machine->survey == NULL || !is_allowed (s->drain, other->place.machine)))
+    if (other->place.machine != NULL && other->place.machine->survey == NULL)
       return change_member (s, "replace", leg, NULL, error);
+    if (other->place.machine != NULL && !is_allowed (s->drain, other->place.machine))
+      return redirect (s, leg, error);
     if (!open_callee (s, error))
       return false;
     if (other->address == NULL && callee_is_own (s->callee))
@@ -349,8 +362,10 @@ try_step (struct drain *d, const struct inventory_volume *was, char **to, char *
   if (!take_inventory (d, error) || (!ok && !await_joining_voter (d, was->uuid, error)))
     return false;
   v = inventory_volume (d->all, was->uuid);
-  if (!ok && !s.has_waited && v != NULL && shape_of (d, v) != shape)
+  if (!ok && !s.has_waited && v != NULL && shape_of (d, v) != shape) {
     g_clear_pointer (why, g_free);
+    g_clear_pointer (to, g_free); /* another command has chosen the machine */
+  }
   return true;
 }
 

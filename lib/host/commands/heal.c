@@ -29,6 +29,7 @@ struct lack {
   const char *other; /* the SPEC of a member that is not on a machine; or NULL */
   /* Of struct inventory_member.  A server waits for that room, so nothing there is awaited. */
   const GPtrArray *without_room;
+  GPtrArray *absent; /* likewise, the members on silent and unwritable machines */
 };
 
 /* The legs of V for which their machines have no room. */
@@ -47,12 +48,12 @@ find_without_room (const struct inventory_volume *v)
 }
 
 static bool
-lacks_room (const struct lack *lack, const char *address)
+has_member_at (const GPtrArray *members, const char *address)
 {
-  for (unsigned int i = 0; address != NULL && i < lack->without_room->len; i++) {
-    const struct inventory_member *leg = lack->without_room->pdata[i];
+  for (unsigned int i = 0; address != NULL && i < members->len; i++) {
+    const struct inventory_member *m = members->pdata[i];
 
-    if (g_strcmp0 (leg->address, address) == 0)
+    if (g_strcmp0 (m->address, address) == 0)
       return true;
   }
   return false;
@@ -69,15 +70,19 @@ static void
 find_lack (const GArray *members, struct lack *lack)
 {
   for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
+    struct inventory_member *m = &g_array_index (members, struct inventory_member, i);
 
     if (m->spec != NULL && m->address == NULL)
       lack->other = m->spec;
-    else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL)
+    else if (!m->works && m->place.machine != NULL && m->place.machine->survey == NULL) {
       lack->silent = m->place.machine;
-    else if (cannot_store (m->place))
+      g_ptr_array_add (lack->absent, m);
+    }
+    else if (cannot_store (m->place)) {
       lack->unwritable = m->place.machine;
-    else if (!m->works && !lacks_room (lack, m->address))
+      g_ptr_array_add (lack->absent, m);
+    }
+    else if (!m->works && !has_member_at (lack->without_room, m->address))
       lack->can_resync = true;
   }
 }
@@ -96,7 +101,8 @@ is_awaited (const struct lack *lack, GVariant *member, const char *key, const ch
   const char *spec = value_get_string (member, key);
   g_autofree char *address = spec != NULL ? machine_address_of (spec, role) : NULL;
 
-  return address != NULL && !lacks_room (lack, address);
+  return address != NULL && !has_member_at (lack->without_room, address) &&
+         !has_member_at (lack->absent, address);
 }
 
 static bool
@@ -138,6 +144,16 @@ refuse_full (const struct lack *lack, char **error)
 }
 
 static bool
+refuse_absent (const struct lack *lack, char **error)
+{
+  if (lack->unwritable != NULL)
+    return refuse (error, "%s cannot write to its disk; mend that, or use 'dmioctl machine drain'",
+                   lack->unwritable->address);
+  return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",
+                 lack->silent->error.text);
+}
+
+static bool
 snapshots_need_server (const struct inventory_volume *v)
 {
   return replicas_differ_from_catalog (v) || replicas_may_mend_snapshot (v);
@@ -163,27 +179,27 @@ open_server (const struct host *host, const struct inventory_volume *v, char **e
 static bool
 heal (const struct host *host, const struct inventory_volume *v, char **error)
 {
-  g_autoptr (GPtrArray) without_room = find_without_room (v);
-  struct lack lack = { .without_room = without_room };
+  g_autoptr (GPtrArray) without_room = find_without_room (v), absent = g_ptr_array_new ();
+  struct lack lack = { .without_room = without_room, .absent = absent };
 
   find_lack (v->legs, &lack);
   find_lack (v->voters, &lack);
   if (lack.unwritable != NULL && !lack.can_resync)
-    return refuse (error, "%s cannot write to its disk; mend that, or use 'dmioctl machine drain'",
-                   lack.unwritable->address);
+    return refuse_absent (&lack, error);
   if (!resync_is_possible (v, error))
     return false;
   if (without_room->len > 0 && !lack.can_resync)
     return refuse_full (&lack, error);
   if (lack.silent != NULL && !lack.can_resync)
-    return refuse (error, "%s; bring that machine back, or use 'dmioctl machine drain'",
-                   lack.silent->error.text);
+    return refuse_absent (&lack, error);
   if (lack.other != NULL && !lack.can_resync && v->server == NULL)
     return refuse_other (&lack, error);
 
   g_autoptr (Callee) c = open_server (host, v, error);
   if (c != NULL && without_room->len > 0)
     return resync_await (c, is_complete_on_machines, &lack, error) && refuse_full (&lack, error);
+  if (c != NULL && absent->len > 0 && !rebuild_is_running (v))
+    return resync_await (c, is_complete_on_machines, &lack, error) && refuse_absent (&lack, error);
   if (c != NULL && lack.other != NULL && callee_is_own (c))
     return resync_await (c, is_complete_on_machines, &lack, error) && refuse_other (&lack, error);
   return c != NULL && resync_await (c, is_complete, NULL, error);
@@ -268,8 +284,8 @@ static bool
 is_resync_due (const struct inventory_volume *v)
 {
   g_autofree char *why = NULL;
-  g_autoptr (GPtrArray) without_room = find_without_room (v);
-  struct lack lack = { .without_room = without_room };
+  g_autoptr (GPtrArray) without_room = find_without_room (v), absent = g_ptr_array_new ();
+  struct lack lack = { .without_room = without_room, .absent = absent };
 
   if (!resync_is_possible (v, &why))
     return false;

@@ -69,6 +69,10 @@ volume_of (const struct inventory *all, const struct machine *m, const struct su
     note ("%s has no valid log of '%s', so that is left out; if the volume still exists, name "
           "another of its machines",
           m->address, r->name);
+  else if (inventory_is_remnant (all, r))
+    note ("'%s' is left of a 'dmioctl create' that has failed, so it is left out; 'dmioctl machine "
+          "prune' deletes it",
+          r->name);
   else if (v == NULL || strcmp (v->name, r->name) != 0)
     note ("%s has '%s' as a copy of a replica with another name, so it is left out; 'dmioctl "
           "create NEW --from' with its file leg.img makes a volume of it",
