@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 AC_PREREQ([2.71])
-AC_INIT([dmio], [0.6.0])
+AC_INIT([dmio], [0.7.0])
 AC_CONFIG_SRCDIR([lib/dm-io.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])

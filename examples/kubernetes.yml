@@ -14,7 +14,7 @@ metadata:
 spec:
   initContainers:
     - name: mirror
-      image: dmio:0.6.0
+      image: dmio:0.7.0
       restartPolicy: Always             # a sidecar: starts before the others, and ends after them
       command:
         - sh
@@ -38,7 +38,7 @@ spec:
         - {name: two, mountPath: /two}
   containers:
     - name: client
-      image: dmio:0.6.0
+      image: dmio:0.7.0
       command:
         - sh
         - -c

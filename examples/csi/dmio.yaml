@@ -130,7 +130,7 @@ spec:
       terminationGracePeriodSeconds: 86400 # it ends when no volume is staged
       containers:
         - name: agent
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command: [dmio-csi, agent, "--legs=dmio-legs.kube-system.svc:10809", --key=/key/key.psk]
           env: [{name: DMIO_ROOT, value: /run/dmio-csi}]
@@ -143,7 +143,7 @@ spec:
             - {name: modules, mountPath: /lib/modules, readOnly: true}
             - {name: key, mountPath: /key}
         - name: metrics
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -189,7 +189,7 @@ spec:
       serviceAccountName: dmio-zone
       initContainers:
         - name: zone
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command: [sh, -c, "dmio-csi zone --node-id=$NODE --zone-label=topology.kubernetes.io/zone > /tmp/zone"]
           env:
@@ -202,7 +202,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
       containers:
         - name: leg
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -274,7 +274,7 @@ spec:
       tolerations: [{"operator":"Exists"}]
       containers:
         - name: driver
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command:
             - dmio-csi
@@ -340,7 +340,7 @@ spec:
       terminationGracePeriodSeconds: 600 # for preStop
       containers:
         - name: guard
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -394,7 +394,7 @@ spec:
         - {key: node.kubernetes.io/not-ready, effect: NoExecute, tolerationSeconds: 10}
       containers:
         - name: driver
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           imagePullPolicy: IfNotPresent
           command:
             - dmio-csi

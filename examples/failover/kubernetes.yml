@@ -43,7 +43,7 @@ spec:
       terminationGracePeriodSeconds: 2  # nbdkit waits for its clients to leave; SIGKILL does no harm
       containers:
         - name: leg
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           command:
             - nbdkit
             - -f
@@ -106,7 +106,7 @@ spec:
       terminationGracePeriodSeconds: 5
       containers:
         - name: mirror
-          image: dmio:0.6.0
+          image: dmio:0.7.0
           # A pod takes over only until it has served.  Else one whose node is cut off from Kubernetes, but not from the
           # legs, would take the volume back from its successor whenever its container is restarted.
           command:

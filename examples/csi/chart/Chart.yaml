@@ -1,5 +1,5 @@
 apiVersion: v2
 name: dmio
 description: Volumes that are mirrored over the disks of the nodes
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0

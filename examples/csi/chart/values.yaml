@@ -1,5 +1,5 @@
 # From ../Containerfile.
-image: dmio:0.6.0
+image: dmio:0.7.0
 imagePullPolicy: IfNotPresent
 # For a registry that wants a password: [{name: SECRET}]
 imagePullSecrets: []
