@@ -380,6 +380,16 @@ dm_mirror_grow (struct dm_mirror *m, sector_t volume, const sector_t *sectors)
   return 0;
 }
 
+static bool
+may_have_wrong_blocks (struct dm_mirror *m)
+{
+  struct damage_range d;
+
+  return mirror_damage_find (m, 0, mirror_sectors (m), 1U << DAMAGE_REPAIRABLE | 1U << DAMAGE_LOST,
+                             &d) ||
+         dm_log_is_unproven (m->log, 0, mirror_sectors (m));
+}
+
 /* Checksums that cannot be written stop all writes, so those can always be given up. */
 bool
 dm_mirror_may_end_integrity (struct dm_mirror *m, char **error)
@@ -390,6 +400,11 @@ dm_mirror_may_end_integrity (struct dm_mirror *m, char **error)
     dm_sum_get_status (m->sums, &sums);
   if (sums.copies == 0)
     return true;
+  if (members_reachable (m) != members_all (m) && may_have_wrong_blocks (m))
+    return REFUSE (
+      error,
+      "a leg that is not in sync may have the only right copy of some blocks, which only the "
+      "checksums would show; bring it back and run 'dmioctl wait', or 'dmioctl remove' it");
   if (is_comparing (m))
     return REFUSE (
       error, "the legs are being compared, since one was found damaged or changed, and only the "

@@ -28,9 +28,24 @@ for point in '' @latest enlarged; do
   serves restored inner.disk
   dmioctl destroy --data --yes restored
 done
+exits 1 'has been enlarged' import "${dev[vault]}" imported
 dmioctl -m m backup "${dev[vault]}"
 dmioctl stop m
 dmioctl import "${dev[vault]}" imported
 dmioctl restart imported
 serves imported inner.disk
-dmioctl stop imported
+dmioctl destroy imported
+
+# A leg that is copied over a larger backup is a leg, although the header of that is left.
+dmioctl start m
+dmioctl -m m backup --overwrite "${dev[vault]}"
+dmioctl stop m
+new_disks dying
+dmioctl create dying --size 4M "${dev[dying]}"
+write_new data dying
+dmioctl destroy dying
+dd "if=${dev[dying]}" "of=${dev[vault]}" bs=1M conv=fsync status=none
+unplug dying
+dmioctl create rescued --from "${dev[vault]}" legs/rescued
+serves rescued data
+dmioctl stop rescued

@@ -18,7 +18,8 @@ from driver import BLOCK, HERE, MIB, PATIENCE, SHORT, Driver, dmioctl, mount, ru
 # The arguments of each mount are noted.
 MOUNTS = HERE / "mounts"
 Path("bin").mkdir()
-Path("bin/mount").write_text(f'#!/bin/sh\necho "$*" >> {MOUNTS}\nexec {shutil.which("mount")} "$@"\n')
+Path("bin/mount").write_text(
+    f'#!/bin/sh\necho "$*" >> {MOUNTS}\nexec {shutil.which("mount")} "$@"\n')
 Path("bin/mount").chmod(0o755)
 os.environ["PATH"] = f"{HERE}/bin:{os.environ['PATH']}"
 

@@ -34,6 +34,10 @@ dmioctl -m m scrub start --wait
 # Damage that a scrub has listed is repaired before the checksums go.
 zero_sectors a $(( offset / 512 + 1024 )) 8
 ! dmioctl -m m scrub start --wait || die "the scrub has found nothing"
+dmioctl -m m fail 1
+exits 1 'is not in sync' -m m integrity off
+dmioctl -m m add 1
+dmioctl -m m wait --timeout "$patience"
 dmioctl -m m integrity off
 dmioctl -m m remove 1
 serves m data

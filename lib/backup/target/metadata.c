@@ -149,13 +149,22 @@ find_leg_end (struct inspections *all, const struct spec *given, const struct sp
   return disk_label_tail (&inspect (all, leg)->medium->label) > 0 ? leg->sector : 0;
 }
 
+/* A leg may also have been copied over an earlier backup, and have left its header.  Then the
+ * backup has another first extent than that with the label.
+ */
 static bool
-is_leg_in_backup (const struct backup_metadata *m)
+is_leg_in_backup (struct backup_metadata m)
 {
-  struct backup_header h;
+  if (m.leg_end == 0 || m.region.bdev == NULL || !read_header (&m, &m.header) ||
+      m.leg_end > m.header.extents.volume)
+    return false;
 
-  return m->leg_end != 0 && m->region.bdev != NULL && read_header (m, &h) &&
-         m->leg_end <= h.extents.volume;
+  const bool is = backup_load_table (&m) &&
+                  (!m.has_point || m.digests[0] == DIGEST_UNKNOWN ||
+                   m.digests[0] == backup_io_digest (m.task, &m.region, m.header.extents, 0));
+
+  backup_close (&m);
+  return is;
 }
 
 bool
@@ -171,19 +180,8 @@ backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
   if (sidecar != NULL && (m->region = inspect_open (sidecar, &why)).bdev == NULL)
     return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
   m->leg_end = find_leg_end (all, spec, leg, log);
-  m->is_leg = (log != NULL && !is_leg_in_backup (m)) || backup_is_replica (image);
+  m->is_leg = (log != NULL && !is_leg_in_backup (*m)) || backup_is_replica (image);
   return task_is_ok (task) && !m->is_leg && m->region.bdev != NULL && read_header (m, &m->header);
-}
-
-/* A disk that has become a leg may still have the header of an earlier backup. */
-static bool
-has_backed_up_label (struct backup_metadata m)
-{
-  const bool has = is_leg_in_backup (&m) && backup_load_table (&m) && m.has_point &&
-                   !backup_start_differs (&m, &m.region);
-
-  backup_close (&m);
-  return has;
 }
 
 static bool
@@ -194,7 +192,7 @@ find_at_size (struct backup_metadata *m, const char *uuid, uint64_t blocks)
   smaller.region.count = blocks * BACKUP_SECTORS;
   if (!task_may_continue (m->task) || !read_header (&smaller, &smaller.header) ||
       (uuid != NULL && strcmp (smaller.header.uuid, uuid) != 0) ||
-      (m->is_leg && !has_backed_up_label (smaller)))
+      (m->is_leg && !is_leg_in_backup (smaller)))
     return false;
   *m = smaller;
   m->is_leg = false;

@@ -45,6 +45,11 @@ peek (const char *text, bool verified, struct backup_header *header)
   *header = meta.header;
   backup_close (&meta);
   dm_bdev_close (image.bdev);
+  /* It would pass for the disk of the mirror whose label it has saved. */
+  if (!is_backup && meta.leg_end != 0 && archive_peek (&tool_task, text, header))
+    die ("%s: is a backup on a disk that has been enlarged; make a backup to it first, or copy it "
+         "with 'dmioctl create NEW --from'",
+         text);
   return is_backup;
 }
 

@@ -215,8 +215,8 @@ list_unwanted (GArray *list, const struct timed *next)
   return unwanted;
 }
 
-/* The rule keeps damaged ones besides its whole ones.  If they have filled the log, the schedule
- * would end, so the oldest of LIST joins the UNWANTED.  The newest stays.
+/* The rule keeps damaged ones besides its whole ones.  If they have filled the log and none is
+ * UNWANTED, the schedule would end.  So the oldest of LIST becomes that.  The newest stays.
  */
 static void
 relieve_log (snapshot_ask *ask, const struct server *s, GArray *list, GArray *unwanted)
@@ -298,11 +298,12 @@ delete_unless_read (snapshot_ask *ask, const struct server *s, const char *name)
 
 /* The server makes an event of each deletion, and knows the readers. */
 static void
-prune (snapshot_ask *ask, const struct server *s, GArray *list)
+prune (snapshot_ask *ask, const struct server *s, GArray *list, bool needs_room)
 {
   g_autoptr (GArray) unwanted = list_unwanted (list, NULL);
 
-  relieve_log (ask, s, list, unwanted);
+  if (needs_room)
+    relieve_log (ask, s, list, unwanted);
   for (guint i = 0; i < unwanted->len; i++) {
     const struct timed *t = TIMED (unwanted, i);
     g_autoptr (GVariant) status =
@@ -377,8 +378,10 @@ snapshot_rule_begin (snapshot_ask *ask, const struct server *s)
   if (options.dry_run)
     preview (ask, s, list, &next);
   else {
+    g_autoptr (GArray) unwanted = list_unwanted (list, &next);
+
     confirm_narrowing (list, &next);
-    prune (ask, s, list);
+    prune (ask, s, list, unwanted->len == 0);
   }
   return name_of (&next);
 }
@@ -403,5 +406,6 @@ snapshot_rule_end (snapshot_ask *ask, const struct server *s, const char *name)
   parse_name (name, &made);
 
   g_autoptr (GArray) list = list_timed (ask, s, &made);
-  prune (ask, s, list);
+  /* A damaged one has not freed the place that the log has lent. */
+  prune (ask, s, list, list->len > 0 && TIMED (list, list->len - 1)->state == DAMAGED);
 }
