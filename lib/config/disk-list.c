@@ -5,8 +5,6 @@
 
 #include <config.h>
 
-#include <string.h>
-
 #include <glib.h>
 #include <libudev.h>
 
@@ -16,12 +14,10 @@
 static bool
 is_waiting_layer (const struct layer *layer)
 {
-  if (!layer->is_disk)
-    return strstr (layer->path, ".dmio-device") != NULL;
+  g_autofree char *suspended =
+    layer->is_disk ? beneath_attribute (layer->path, "dm/suspended") : NULL;
 
-  g_autofree char *suspended = beneath_attribute (layer->path, "dm/suspended");
-
-  return g_str_has_prefix (strrchr (layer->path, '/'), "/nbd") || g_strcmp0 (suspended, "1") == 0;
+  return beneath_is_attached (layer) || g_strcmp0 (suspended, "1") == 0;
 }
 
 /* A device of 'dmioctl attach', and anything that rests on it, may wait for this very server.  So

@@ -31,6 +31,13 @@ beneath_attribute (const char *directory, const char *name)
   return text;
 }
 
+bool
+beneath_is_attached (const struct layer *layer)
+{
+  return layer->is_disk ? g_str_has_prefix (strrchr (layer->path, '/'), "/nbd") :
+                          strstr (layer->path, ".dmio-device") != NULL;
+}
+
 static void
 add (GArray *layers, bool is_disk, const char *path)
 {

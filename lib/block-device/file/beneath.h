@@ -26,6 +26,9 @@ struct layer {
 extern GArray *beneath_device (const char *directory);
 extern GArray *beneath_path (const char *path);
 
+/* True if LAYER is a device of 'dmioctl attach', or may be. */
+extern bool beneath_is_attached (const struct layer *layer);
+
 /* The line in a disk's file NAME in sysfs, to be freed with g_free; or NULL. */
 extern char *beneath_attribute (const char *directory, const char *name);
 

@@ -175,6 +175,10 @@ extern void file_resume (struct block_device *bdev, const struct bdev_stamp *sta
 extern int file_touch (struct block_device *bdev);
 extern bool file_touched (struct block_device *bdev, uint64_t date);
 extern enum bdev_place file_place (struct block_device *bdev);
+/* True if an attached device has been mounted over the directory of the file OLD.  A file that is made there may wait
+ * for this very server.
+ */
+extern bool file_is_covered (const struct file_bdev *f, const struct stat *old);
 extern void file_grown (struct block_device *bdev);
 extern bool file_untruncate (struct block_device *bdev);
 

@@ -35,7 +35,7 @@
 static int
 remake (struct file_bdev *f, const struct stat *old)
 {
-  return open_file_create (f->path, bdev_size (&f->common), old);
+  return file_is_covered (f, old) ? -EDEADLK : open_file_create (f->path, bdev_size (&f->common), old);
 }
 
 /* With BDEV_REMAKE, give the regular file FD its size back.  True if it has that now. */

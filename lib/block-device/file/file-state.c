@@ -17,12 +17,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <glib.h>
 
 #include "base/clock.h"
+#include "block-device/file/beneath.h"
 #include "block-device/file/file-bdev.h"
 
 int
@@ -181,6 +183,22 @@ file_grown (struct block_device *bdev)
     __atomic_store_n (&bdev->size, size, __ATOMIC_RELAXED);
 }
 
+bool
+file_is_covered (const struct file_bdev *f, const struct stat *old)
+{
+  g_autofree char *directory = g_path_get_dirname (f->path), *real = realpath (directory, NULL);
+  g_autoptr (GArray) layers = NULL;
+  struct stat here;
+
+  if (real == NULL || stat (real, &here) == -1 || here.st_dev == old->st_dev)
+    return false;
+  layers = beneath_path (real);
+  for (guint i = 0; i < layers->len; i++)
+    if (beneath_is_attached (&g_array_index (layers, struct layer, i)))
+      return true;
+  return false;
+}
+
 /* True if the file OLD still exists, but its file system is no longer at the path, as after umount -l.  A new file
  * would be hidden when that returns, and OLD would then be outdated.  Another disk that is mounted there will do.
  */
@@ -192,7 +210,7 @@ is_unmounted (const struct file_bdev *f, const struct stat *old)
   struct stat here, above;
 
   return old->st_nlink > 0 && stat (directory, &here) == 0 && here.st_dev != old->st_dev &&
-    (stat (parent, &above) == -1 || above.st_dev == here.st_dev);
+    (stat (parent, &above) == -1 || above.st_dev == here.st_dev || file_is_covered (f, old));
 }
 
 enum bdev_place
