@@ -98,6 +98,30 @@ release (struct call *c, const char *name)
   return DMIOCTL (c, "destroy", "--yes", name);
 }
 
+/* The volumes whose detach had to wait.  A kubelet that restarts does not ask for it again. */
+static GHashTable *unwanted;
+G_LOCK_DEFINE_STATIC (unwanted);
+
+static void
+set_unwanted (const char *name, bool is)
+{
+  G_LOCK (unwanted);
+  if (is)
+    g_hash_table_add (unwanted, g_strdup (name));
+  else
+    g_hash_table_remove (unwanted, name);
+  G_UNLOCK (unwanted);
+}
+
+static bool
+is_unwanted (const char *name)
+{
+  G_LOCK (unwanted);
+  const bool is = g_hash_table_contains (unwanted, name);
+  G_UNLOCK (unwanted);
+  return is;
+}
+
 /* The driver has flushed or unmounted the device, but a file system may still have data for it. */
 static bool
 detach (struct call *c, const char *name)
@@ -105,7 +129,11 @@ detach (struct call *c, const char *name)
   AUTO_ATTACHMENT a;
 
   host_read_attachment (name, &a);
-  if (a.device != NULL && a.failure == NULL && mounts_have_device (a.device))
+
+  const bool is_held = a.device != NULL && a.failure == NULL && mounts_have_device (a.device);
+
+  set_unwanted (name, is_held);
+  if (is_held)
     return call_fail (c, CALL_UNAVAILABLE,
                       "the file system of volume '%s' is still being written, or a pod with a "
                       "hostPath uses it; wait, or end that pod",
@@ -137,6 +165,7 @@ attach (struct call *c, const char *name)
 {
   AUTO_ATTACHMENT a;
 
+  set_unwanted (name, false);
   host_read_attachment (name, &a);
 
   const bool has_device = a.device != NULL && a.failure == NULL;
@@ -186,7 +215,8 @@ find_chore (const char *name)
   host_read_attachment (name, &a);
   if (!host_has_volume (name))
     return CHORE_NONE;
-  if (a.device == NULL || a.failure != NULL)
+  if (a.device == NULL || a.failure != NULL ||
+      (is_unwanted (name) && !mounts_have_device (a.device)))
     return CHORE_RELEASE;
   return is_served (name) ? CHORE_NONE : CHORE_RESTART;
 }
@@ -262,6 +292,7 @@ agent_start (GSocket *listener)
 {
   GSocketService *service = g_threaded_socket_service_new (MAX_THREADS);
 
+  unwanted = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   g_signal_connect (service, "run", G_CALLBACK (on_request), NULL);
   g_socket_listener_add_socket (G_SOCKET_LISTENER (service), listener, NULL, NULL);
   g_object_unref (listener);

@@ -126,6 +126,19 @@ def failed_stage():
         pass
 
 
+def forgotten_unstage():
+    """An unstage has to wait, and is never repeated.  The volume is set free all the same."""
+    create("pinned", mount())
+    use = Use(a, "pinned", mount())
+    a.call("NodeStageVolume", **use.stage)
+    with open(use.staging / "file", "wb"):
+        run("umount", "--lazy", use.staging)
+        a.refuses("UNAVAILABLE", "NodeUnstageVolume", volume_id="pinned", path=str(use.staging))
+    wait_for(lambda: not Path("a/etc/dmio/pinned.conf").exists())
+    with Use(b, "pinned", mount()):
+        pass
+
+
 def full_nodes():
     """The journal of ext4 outlasts a stage while its contents cannot be written to their places."""
     disks = [Path(machine, "full") for machine in "xyz"]
@@ -243,6 +256,7 @@ def lingering_socket():
     assert a.process.poll() is None
 
 
-LONG = [] if SHORT else [stopped, failed_stage, full_nodes, unreadable, xfs, takeover]
+LONG = [] if SHORT else [stopped, failed_stage, forgotten_unstage, full_nodes, unreadable, xfs,
+                         takeover]
 for case in [lingering_socket, identity, ext4, block] + LONG:
     case()
