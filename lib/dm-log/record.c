@@ -50,6 +50,7 @@ static const char *const names[RECORD_KEYS] = {
   [RECORD_RUN] = "run",
   [RECORD_RUN_QUORUM] = "run-quorum",
   [RECORD_INCOMING] = "incoming",
+  [RECORD_HAD_GUEST] = "had-guest",
   [RECORD_STOPPED] = "stopped",
   [RECORD_RESTARTING] = "restarting",
   [RECORD_NO_CLIENTS] = "no-clients",

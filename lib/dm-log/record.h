@@ -58,6 +58,7 @@ enum record_key {
   RECORD_RUN,        /* see run.h */
   RECORD_RUN_QUORUM, /* the quorum= of the last server of a majority log, from whatever source */
   RECORD_INCOMING,   /* the id of a guest's device that has been announced (G4) */
+  RECORD_HAD_GUEST,  /* since the first run of a guest's device */
   RECORD_STOPPED,
   RECORD_RESTARTING,
   RECORD_NO_CLIENTS, /* the term of a server that has ended when no client could return */

@@ -57,8 +57,11 @@ static bool
 store (const struct run *run, const char *text, char **why)
 {
   struct record *record = registry_begin (run->v->registry);
+  g_autofree char *id = g_strndup (text, text != NULL ? strcspn (text, " ") : 0);
 
   record_set (record, RECORD_RUN, text);
+  if (guest_is_id (id))
+    record_set (record, RECORD_HAD_GUEST, "yes");
   note_quorum (run->v, record);
   return registry_end (run->v->registry, record, why);
 }

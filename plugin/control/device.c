@@ -192,7 +192,7 @@ read_libvirt_status (const char *guest)
            NULL;
 }
 
-/* The guest that has the device of the mirror with this CONTROL socket plugged in; or NULL. */
+/* The guest that has the device of the mirror with this CONTROL socket; or NULL. */
 static char *
 find_plugged (const char *control)
 {
@@ -224,12 +224,16 @@ put_user (GVariantBuilder *object, const struct volume *volume, const char *id)
   attachment_read (control, &a);
 
   const bool is_here = attachment_serves_guest (&a) && strcmp (a.run_id, id) == 0;
-  g_autofree char *guest = !is_here ? NULL : g_strdup (a.owner) ?: find_plugged (control);
+  g_autofree char *guest = is_here ? find_plugged (control) : NULL;
   g_autofree char *text = guest != NULL ? read_libvirt_status (guest) : NULL;
   const bool stays = text != NULL && strstr (text, "migration out") == NULL;
 
+  /* If libvirt keeps its files elsewhere, only the hook's word is left. */
+  const bool is_claimed =
+    guest != NULL || (a.owner != NULL && !g_file_test (LIBVIRT_STATUS, G_FILE_TEST_IS_DIR));
+
   message_put (object, "resident", message_name (stays ? guest : NULL));
-  message_put (object, "unclaimed", g_variant_new_boolean (is_here && guest == NULL));
+  message_put (object, "unclaimed", g_variant_new_boolean (is_here && !is_claimed));
 }
 
 GVariant *

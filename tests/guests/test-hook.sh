@@ -48,6 +48,8 @@ end_qemu ()
 }
 at_exit 'end_qemu 2> /dev/null'
 
+# The hosts share /run, where a libvirt of this machine may keep its guests.
+[ ! -d /run/libvirt ] || mount -t tmpfs none /run/libvirt
 begin three two one
 new_volume vol 4M
 new_volume idle 4M
@@ -175,12 +177,22 @@ run_qemu two -incoming
 end_qemu
 hook release vol idle
 
-# Nor if the volume has a server all the same, if it is attached by hand, or if the guest's host has died.
-for case in served attached dead; do
+# Nor if the volume has a server all the same, has had one, or is attached by hand; if its device has
+# outlasted the guest; or if the guest's host has died.
+for case in served used attached left dead; do
   host three
   if [ $case = served ]; then
     dmioctl import "$(at n)" vol
     dmioctl start vol
+  elif [ $case = used ]; then
+    dmioctl start vol
+    dmioctl attach vol
+    writes three 0 5
+    dmioctl stop vol
+  elif [ $case = left ]; then
+    mount -t tmpfs none /run
+    mkdir -p /run/libvirt/qemu
+    hook prepare vol
   elif [ $case = attached ]; then
     dmioctl attach --guest vol
   else
@@ -199,6 +211,7 @@ for case in served attached dead; do
   hook release vol
   host three
   dmioctl stop vol
+  [ $case != left ] || umount -l /run
 done
 
 # libvirt gives up the restore of a saved guest without a word.  The guest then runs elsewhere, and a
@@ -233,6 +246,13 @@ done
 ! hook restore vol 2> said || die "old memory is resumed on the disk of another guest"
 grep managedsave-remove said
 guest=other hook restore vol
+# Nor does a new date of the image help, after the first guest has run and ended.
+rm /var/lib/libvirt/qemu/save/g.save
+for operation in prepare started release; do
+  hook $operation vol
+done
+touch -d '1 minute' /var/lib/libvirt/qemu/save/other.save
+! guest=other hook restore vol || die "old memory is resumed after an edit of its image"
 umount /var/lib
 
 # The target of a migration still has a plain device, whose volume was taken over.

@@ -24,6 +24,7 @@
 #include "base/clock.h"
 #include "control/program.h"
 #include "devices/write-gate.h"
+#include "dm-log/record.h"
 #include "host/call.h"
 #include "host/files.h"
 #include "tool/attach/attach-private.h"
@@ -199,7 +200,7 @@ may_be_arriving (const struct mirror *disk)
 
     if (is_running && !is_vouched && g_get_monotonic_time () < end)
       continue;
-    if (g.run.id != NULL && !is_vouched)
+    if (!is_vouched && (g.run.id != NULL || record_has (g.v->log->record, RECORD_HAD_GUEST, NULL)))
       make_mark (disk, MIGRATE_MARK);
     return is_running || inventory_has_living_server (g.v);
   }
@@ -316,13 +317,18 @@ review_restore_mark (const struct guest *guest, const struct mirror *disk)
     make_mark (disk, RESTORE_MARK);
 }
 
-/* The guest runs, and libvirt has deleted its image or is about to. */
+/* The guest runs, and libvirt has deleted its image or is about to.  The note of another guest
+ * stays, to show that its image is outdated.
+ */
 static void
-forget_saved_run (const struct mirror *disk)
+forget_saved_run (const struct guest *guest, const struct mirror *disk)
 {
+  g_autofree char *noted = NULL;
+  const char *name =
+    g_file_get_contents (disk->saved, &noted, NULL, NULL) ? strchr (noted, '\n') : NULL;
   struct stat st;
 
-  if (lstat (disk->saved, &st) == 0)
+  if ((name == NULL || strcmp (name + 1, guest->name) == 0) && lstat (disk->saved, &st) == 0)
     write_gate_remove (disk->saved, &st);
 }
 
@@ -399,7 +405,7 @@ on_started (struct guest *guest)
     AUTO_ATTACHMENT a;
 
     if (take_mark (disk, RESTORE_MARK) != NO_MARK || date_of_save (guest) == 0)
-      forget_saved_run (disk);
+      forget_saved_run (guest, disk);
     attach_state_read (disk, &a);
     if (a.is_incoming && attach_find_qemu (a.last_device) == QEMU_BOOTED)
       die ("'%s' is in use by a guest on another host; migrate or stop that guest, or if that host "
@@ -408,10 +414,8 @@ on_started (struct guest *guest)
     if (take_mark (disk, MIGRATE_MARK) != NO_MARK &&
         attach_find_qemu (a.last_device) == QEMU_INCOMING)
       die ("the guest of '%s' has been stopped, or its host does not answer, so this may be a copy "
-           "from a host that was taken for "
-           "dead; if so, use 'virsh destroy' there, and else try again.  To copy a disk into that "
-           "volume, first use 'dmioctl "
-           "attach' and 'dmioctl stop' on it",
+           "from a host that was taken for dead; if so, use 'virsh destroy' there, and else try "
+           "again.  To copy a disk during a migration, make a new volume for it",
            disk->name);
   }
 }
