@@ -67,9 +67,17 @@ target_of (const char *line)
   return target != NULL ? target + 1 : line;
 }
 
-/* True if the targets differ only in their digits, as names with a date do. */
 static bool
-are_of_one_series (const char *a, const char *b)
+are_in_one_directory (const char *a, const char *b)
+{
+  const char *end_a = strrchr (a, '/'), *end_b = strrchr (b, '/');
+
+  return end_a != NULL && end_b != NULL && end_a - a == end_b - b && memcmp (a, b, end_a - a) == 0;
+}
+
+/* As names with a date do. */
+static bool
+differ_only_in_digits (const char *a, const char *b)
 {
   for (;; a++, b++) {
     a += strspn (a, DIGITS);
@@ -79,7 +87,8 @@ are_of_one_series (const char *a, const char *b)
   }
 }
 
-/* The oldest of the longest series.  The line of the target that was updated last comes last. */
+/* The oldest of the longest series of like targets.  The line of the target that was updated last
+ * comes last. */
 static const char *
 choose_backup (char *const *lines)
 {
@@ -90,7 +99,8 @@ choose_backup (char *const *lines)
     unsigned int length = 0;
 
     for (char *const *later = line; *later != NULL; later++)
-      length += are_of_one_series (target_of (*line), target_of (*later));
+      length += are_in_one_directory (target_of (*line), target_of (*later)) +
+                differ_only_in_digits (target_of (*line), target_of (*later));
     chosen = length > longest ? *line : chosen;
     longest = MAX (longest, length);
   }

@@ -39,9 +39,10 @@ dmioctl destroy m
 
 # A script names a new target each night.  The oldest give way to new ones, and to snapshots.
 dmioctl create m --from first d e
-dmioctl backup --keep 12m monthly
+mkdir usb
+dmioctl backup --keep 12m usb/monthly
 for n in {1..40}; do
-  dmioctl backup "night$long$n"
+  dmioctl backup "night$long$n-$(tr 0-9 a-j <<< "$n")"
 done
 for n in {1..5}; do
   dmioctl snapshot create "$long$n"

@@ -56,9 +56,21 @@ mkfs.ext4 -q "$(dmioctl attach n)"
 mount "$DMIO_ROOT/dev/dmio/n" merged
 is_refused merged
 umount merged
+dmioctl detach n
+exits 1 'lies on it' -m m backup --overwrite "$(dmioctl uri n)"
 dmioctl stop n
 umount mnt
 umount mnt/hidden
+
+# The volume is mounted over its own legs.  No log copy is made on it, and writes go on.
+mount "$dev" legs
+at_exit "umount -ql $tmp/legs"
+for _ in {1..15}; do
+  bounded dd if=/dev/zero of=legs/file bs=64K count=1 conv=fsync status=none
+  sleep 1
+done
+! compgen -G 'legs/[ab].*' || die "the mirror has made a file on itself"
+umount legs
 
 dmioctl detach m
 dmioctl stop m

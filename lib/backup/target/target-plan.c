@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "cluster/machine.h"
 #include "inspect/contents.h"
+#include "inspect/stack.h"
 
 struct extents
 target_planned_extents (const struct target *t)
@@ -209,8 +210,22 @@ static bool
 find_header (struct target *t)
 {
   return backup_find (&t->meta, t->task, t->location->dev.spec, t->image) ||
-         (t->o.recorded != 0 && history_may_be_enlarged (&t->meta) &&
+         (history_may_be_enlarged (&t->meta) &&
           backup_find_in_enlarged (&t->meta, t->o.uuid, t->o.hints.blocks));
+}
+
+/* The server of another mirror knows what that rests on. */
+static bool
+check_not_stacked (const struct target *t)
+{
+  const struct device *dev = &t->location->dev;
+  g_autoptr (GString) below = g_string_new (NULL);
+
+  if (dev->spec->is_uri && dev->region.bdev != NULL)
+    stack_append (below, dev->spec, dev->region.bdev, STACK_MOST_DEPTH);
+  return strstr (below->str, t->o.uuid) == NULL ||
+         location_fail (t->location,
+                        "is this mirror itself, or lies on it; name the place for its image");
 }
 
 bool
@@ -219,7 +234,7 @@ target_plan (struct target *t)
   g_autofree char *sidecar = t->path != NULL ? g_strconcat (t->path, BACKUP_SIDECAR, NULL) : NULL;
   g_autofree char *holds = NULL;
 
-  if (!location_lock (t->location, t->devices) ||
+  if (!location_lock (t->location, t->devices) || !check_not_stacked (t) ||
       (sidecar != NULL && !target_check_names (t->location, t->path, sidecar)))
     return false;
 
