@@ -118,7 +118,7 @@ request_collect (struct request *requests, unsigned int n, int64_t end)
     if (ready == 0 || (ready == -1 && errno != EINTR))
       break;
     for (unsigned int i = 0; i < n && ready > 0; i++)
-      if (fds[i].revents != 0 && receive (&requests[i])) {
+      if (requests[i].fd != -1 && fds[i].revents != 0 && receive (&requests[i])) {
         fds[i].fd = -1;
         waiting--;
       }

@@ -46,7 +46,7 @@ kill ()
     if ! is_ours "$pid"; then
       echo "kill: $pid: no such process of this test" >&2
     elif [ "$signal" = -STOP ]; then
-      "$srcdir/lib/stop.sh" "$pid" && status=0
+      "${srcdir:?}/lib/stop.sh" "$pid" && status=0
     elif builtin kill "$signal" "$pid"; then
       status=0
     fi

@@ -234,10 +234,11 @@ gather_zeroes (struct dm_mirror *m, struct resync_piece *piece, const struct fin
     if (both_have_room (walk_of (m, piece, f->source), walk_of (m, piece, i), f))
       keeping |= 1UL << i;
 
-  g_autofree void *zeroes = keeping != 0 ? g_malloc0 (BYTES (f->count)) : NULL;
+  void *zeroes = keeping != 0 ? g_malloc0 (BYTES (f->count)) : NULL;
   const int result =
     leg_io_burst_copy (m, &piece->burst, keeping, source, zeroes, f->sector, f->count);
 
+  g_free (zeroes);
   return worse_result (result, leg_io_burst_copy (m, &piece->burst, f->stale & ~keeping, source,
                                                   NULL, f->sector, f->count));
 }

@@ -263,8 +263,9 @@ heal_if_needed (const struct host *host, const struct inventory *all,
     refuse (&why, "%s; %s", why, rebuilt->rest);
 
   /* The resync may have lost blocks, or found some. */
-  g_autoptr (Inventory) after =
-    why == NULL && !is_whole (v) ? inventory_take_again (now ?: all, SHARED_TIMEOUT) : NULL;
+  g_autoptr (Inventory) after = v != NULL && why == NULL && !is_whole (v) ?
+                                  inventory_take_again (now ?: all, SHARED_TIMEOUT) :
+                                  NULL;
 
   if (after != NULL) {
     v = inventory_volume (after, was->uuid) ?: v;
