@@ -713,6 +713,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
     members_inherit_loss (m, true);
   if (dm_sum_is_on (m->sums)) {
     dm_sum_confirm (m->sums);
+    dm_sum_make_writable (m->sums);
     fill_make_sum_copies (m);
   }
   return true;

@@ -124,10 +124,11 @@ extern void dm_sum_forget_legs (struct dm_sum *sums);
 /* Call this after dm_sum_load, just before dm_log_start. */
 extern void dm_sum_start (struct dm_sum *sums);
 /* Call this when dm_log_start has succeeded.  From then on the copies are not up to date for an
- * older state of the log, which may be restored from a backup with its legs.  If no copy that is up
- * to date can be written, another is filled now, since no write could succeed before that.
+ * older state of the log, which may be restored from a backup with its legs.
  */
 extern void dm_sum_confirm (struct dm_sum *sums);
+/* If no copy that is up to date can be written, fill another, as the first write would have to. */
+extern void dm_sum_make_writable (struct dm_sum *sums);
 
 /* Turn checksums on, with none known, or off.  Durable when it returns 0; -ENOMEM: nothing has
  * changed; -EIO: the log cannot be written, and they are on.

@@ -291,6 +291,15 @@ dm_sum_maintain (struct dm_sum *s)
   return more;
 }
 
+void
+dm_sum_make_writable (struct dm_sum *s)
+{
+  pthread_mutex_lock (&s->lock);
+  if (sum_usable (s) == 0)
+    sum_await_ready (s);
+  pthread_mutex_unlock (&s->lock);
+}
+
 bool
 dm_sum_wants_maintenance (struct dm_sum *s)
 {

@@ -304,10 +304,7 @@ dm_sum_confirm (struct dm_sum *s)
 {
   sum_lock_both (s);
   confirm (s);
-  pthread_mutex_unlock (&s->maintenance);
-  if (sum_usable (s) == 0)
-    sum_await_ready (s);
-  pthread_mutex_unlock (&s->lock);
+  sum_unlock_both (s);
 }
 
 static bool

@@ -63,8 +63,8 @@ fill (int fd, const char *text, const struct stat *old)
     if ((n = pwrite (fd, text + at, strlen (text + at), at)) == -1)
       return false;
   if (old != NULL && fchown (fd, old->st_uid, old->st_gid) == -1 &&
-      fchown (fd, (uid_t)-1, old->st_gid) == -1)
-    g_debug ("the file cannot keep its group: %s", g_strerror (errno));
+      fchown (fd, (uid_t)-1, old->st_gid) == -1 && errno != EPERM && errno != EINVAL)
+    return false;
   return fchmod (fd, old != NULL ? old->st_mode & 0777 : 0644) == 0 && fsync (fd) == 0;
 }
 

@@ -224,13 +224,14 @@ put_user (GVariantBuilder *object, const struct volume *volume, const char *id)
   attachment_read (control, &a);
 
   const bool is_here = attachment_serves_guest (&a) && strcmp (a.run_id, id) == 0;
-  g_autofree char *guest = is_here ? find_plugged (control) : NULL;
+  /* The owner may spell the path in another way. */
+  g_autofree char *guest = is_here ? find_plugged (control) ?: g_strdup (a.owner) : NULL;
   g_autofree char *text = guest != NULL ? read_libvirt_status (guest) : NULL;
   const bool stays = text != NULL && strstr (text, "migration out") == NULL;
 
   /* If libvirt keeps its files elsewhere, only the hook's word is left. */
   const bool is_claimed =
-    guest != NULL || (a.owner != NULL && !g_file_test (LIBVIRT_STATUS, G_FILE_TEST_IS_DIR));
+    text != NULL || (a.owner != NULL && !g_file_test (LIBVIRT_STATUS, G_FILE_TEST_IS_DIR));
 
   message_put (object, "resident", message_name (stays ? guest : NULL));
   message_put (object, "unclaimed", g_variant_new_boolean (is_here && !is_claimed));
