@@ -87,10 +87,19 @@ differ_only_in_digits (const char *a, const char *b)
   }
 }
 
-/* The oldest of the longest series of like targets.  The line of the target that was updated last
- * comes last. */
+/* A rule shows that the target is updated again and again. */
+static bool
+has_rule (const struct record *record, const char *target)
+{
+  const char *hints = record_identity (record, RECORD_BACKUP, target);
+
+  return hints != NULL && !g_str_has_suffix (hints, " none");
+}
+
+/* The oldest of the longest series of like targets, and if possible one without a rule.  The line
+ * of the target that was updated last comes last. */
 static const char *
-choose_backup (char *const *lines)
+choose_backup (const struct record *record, char *const *lines)
 {
   const char *chosen = NULL;
   unsigned int longest = 0;
@@ -101,6 +110,8 @@ choose_backup (char *const *lines)
     for (char *const *later = line; *later != NULL; later++)
       length += are_in_one_directory (target_of (*line), target_of (*later)) +
                 differ_only_in_digits (target_of (*line), target_of (*later));
+    if (has_rule (record, target_of (*line)))
+      length = 1;
     chosen = length > longest ? *line : chosen;
     longest = MAX (longest, length);
   }
@@ -115,7 +126,7 @@ drop_backups (struct record *record, guint kept, size_t most, GPtrArray *message
   for (guint n = count_values (record, RECORD_BACKUP); n > kept && record_length (record) > most;
        n--) {
     g_auto (GStrv) lines = record_values (record, RECORD_BACKUP);
-    const char *line = choose_backup (lines);
+    const char *line = choose_backup (record, lines);
 
     record_remove (record, RECORD_BACKUP, line);
     record_set_identity (record, RECORD_BACKUP, target_of (line), NULL);

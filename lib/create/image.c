@@ -26,8 +26,11 @@ parse_image (const struct task *task, const char *text, char **error)
   AUTO_SPEC *leg = given != NULL ? member_expand (all, given) : NULL;
   struct backup_header header;
 
-  if (leg != NULL && archive_peek (task, text, &header)) /* of a volume that holds such a disk */
+  /* The backup of a volume that holds such a disk. */
+  if (leg != NULL && archive_peek (task, text, &header, error))
     return g_steal_pointer (&given);
+  if (*error != NULL)
+    return NULL;
 
   const struct membership *log =
     leg != NULL && !leg->has_count ? inspect (all, inspect (all, leg)->own_log)->log : NULL;
@@ -81,10 +84,14 @@ use_backup (struct source_image *image)
 
   if (found && !backup_is_consistent (&meta, &image->region, true))
     flaw = backup_flaw (&meta.header);
-  backup_close (&meta);
-  /* A disk label is left in the spec only if parse_image has found a backup on an enlarged disk. */
-  const bool is_enlarged = !found && meta.leg_end != 0;
 
+  bool is_enlarged = !found && archive_find_in_enlarged (&meta);
+
+  if (is_enlarged && image->salvage && meta.leg_end == 0) {
+    image_report (image, "is a backup on a disk that has been enlarged, and is copied as it is");
+    is_enlarged = false;
+  }
+  backup_close (&meta);
   if (task_is_ok (image->task) && (is_interrupted || is_enlarged || (found && flaw == NULL)))
     return use_archive (image, image->spec->text);
   if (flaw != NULL && (!image->salvage || !task_is_ok (image->task)))

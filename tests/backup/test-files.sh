@@ -183,6 +183,11 @@ thaws ()
 freeze
 [ "$(status m '.backups[0].running')" = true ]
 exits 1 'is running' backup image
+# One that has waited for the end of another continues what that has made.
+(sleep 0.3 && touch go) &
+dmioctl backup image 2> said || grep 'is running' said
+wait "$backup"
+freeze
 kill -TERM "$backup"
 thaws
 touch deaf

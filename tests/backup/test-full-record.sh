@@ -42,7 +42,7 @@ dmioctl create m --from first d e
 mkdir usb
 dmioctl backup --keep 12m usb/monthly
 for n in {1..40}; do
-  dmioctl backup "night$long$n-$(tr 0-9 a-j <<< "$n")"
+  dmioctl backup "usb/night$long$n-$(tr 0-9 a-j <<< "$n")"
 done
 for n in {1..5}; do
   dmioctl snapshot create "$long$n"

@@ -36,16 +36,38 @@ dmioctl restart imported
 serves imported inner.disk
 dmioctl destroy imported
 
-# A leg that is copied over a larger backup is a leg, although the header of that is left.
+# With rot in its first extent, the backup looks like a leg that was copied over a larger backup.
+# The user has to say which it is.
 dmioctl start m
 dmioctl -m m backup --overwrite "${dev[vault]}"
 dmioctl stop m
+printf ROT | dd "of=${dev[vault]}" bs=1 seek=60000 conv=notrunc,fsync status=none
+exits 1 ',sector=0' backup verify "${dev[vault]}"
+exits 1 ',sector=0' import "${dev[vault]}" imported
+exits 1 ',sector=0' create restored --salvage --from "${dev[vault]}" legs/restored
+dmioctl create restored --salvage --from "${dev[vault]},sector=0" legs/restored
+[ "$(status restored .size)" -eq "$(stat -c %s inner.disk)" ]
+dmioctl destroy --data --yes restored
+
 new_disks dying
 dmioctl create dying --size 4M "${dev[dying]}"
 write_new data dying
 dmioctl destroy dying
 dd "if=${dev[dying]}" "of=${dev[vault]}" bs=1M conv=fsync status=none
 unplug dying
-dmioctl create rescued --from "${dev[vault]}" legs/rescued
+! dmioctl create rescued --from "${dev[vault]}" legs/rescued 2> said || die "it has guessed"
+dmioctl create rescued --from "${dev[vault]}$(grep -o ',sector=[1-9][0-9]*' said)" legs/rescued
 serves rescued data
 dmioctl stop rescued
+
+# A backup of plain data is restored as a backup, too, if the new room of its disk is not blank.
+new_disks used
+dmioctl start rescued
+dmioctl -m rescued backup "${dev[used]}"
+dmioctl stop rescued
+head -c 8M /dev/urandom >> used.disk
+enlarge +0 used
+dmioctl create restored --from "${dev[used]}" legs/restored
+[ "$(status restored .size)" -eq 4194304 ]
+serves restored data
+dmioctl stop restored

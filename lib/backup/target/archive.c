@@ -66,21 +66,20 @@ open_image (struct archive *a)
          spec_resolve (a->spec, a->image.bdev, &a->image, &a->task->error);
 }
 
-/* The image then has its former size.  A backup in a partition does not begin where the disk does.
- */
-static bool
-find_in_enlarged (struct archive *a)
+/* A backup in a partition does not begin where the disk does. */
+bool
+archive_find_in_enlarged (struct backup_metadata *meta)
 {
-  struct backup_metadata m = a->meta;
+  struct backup_metadata m = *meta;
 
   if (!history_may_be_enlarged (&m) || !backup_find_in_enlarged (&m, NULL, 0))
     return false;
 
   const bool is_found = backup_load_table (&m) && !backup_start_differs (&m, &m.region);
   if (is_found) {
-    a->image = a->meta.region = m.region;
-    a->meta.header = m.header;
-    a->meta.is_leg = false;
+    meta->region = m.region;
+    meta->header = m.header;
+    meta->is_leg = false;
   }
   backup_close (&m);
   return is_found;
@@ -89,11 +88,16 @@ find_in_enlarged (struct archive *a)
 static bool
 find_header (struct archive *a)
 {
-  return backup_find (&a->meta, a->task, a->spec, &a->image) || find_in_enlarged (a);
+  if (backup_find (&a->meta, a->task, a->spec, &a->image))
+    return true;
+  if (!backup_check_unambiguous (&a->meta) || !archive_find_in_enlarged (&a->meta))
+    return false;
+  a->image = a->meta.region;
+  return true;
 }
 
 bool
-archive_peek (const struct task *task, const char *text, struct backup_header *h)
+archive_peek (const struct task *task, const char *text, struct backup_header *h, char **ambiguity)
 {
   struct task own = { task->report, .is_interrupted = task->is_interrupted };
   g_autoptr (Archive) a = g_memdup2 (&(struct archive){ .task = &own, .lock = -1 }, sizeof *a);
@@ -102,6 +106,8 @@ archive_peek (const struct task *task, const char *text, struct backup_header *h
 
   const bool is_found = a->spec != NULL && open_image (a) && find_header (a);
   *h = a->meta.header;
+  if (ambiguity != NULL && a->meta.ambiguous_leg != 0)
+    *ambiguity = g_steal_pointer (&own.error);
   g_free (own.error);
   return is_found;
 }

@@ -15,8 +15,12 @@
 struct archive;
 
 /* Only the header of the target with the SPEC TEXT.  False if that cannot be read, which does not
- * fail the task. */
-extern bool archive_peek (const struct task *task, const char *text, struct backup_header *h);
+ * fail the task.  AMBIGUITY may be NULL, and gets the error of backup_check_unambiguous. */
+extern bool archive_peek (const struct task *task, const char *text, struct backup_header *h,
+                          char **ambiguity);
+/* After backup_find has failed: true if META is a backup on a disk that has been enlarged since.
+ * Its region then has the former size. */
+extern bool archive_find_in_enlarged (struct backup_metadata *meta);
 
 /* TEXT is the SPEC of a target.  NULL if it is no backup. */
 extern struct archive *archive_open (struct task *task, const char *text);

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -149,14 +150,20 @@ find_leg_end (struct inspections *all, const struct spec *given, const struct sp
   return disk_label_tail (&inspect (all, leg)->medium->label) > 0 ? leg->sector : 0;
 }
 
+static bool
+read_header_behind_leg (struct backup_metadata *m)
+{
+  return m->leg_end != 0 && m->region.bdev != NULL && read_header (m, &m->header) &&
+         m->leg_end <= m->header.extents.volume;
+}
+
 /* A leg may also have been copied over an earlier backup, and have left its header.  Then the
- * backup has another first extent than that with the label.
+ * backup has another first extent than that with the label, as it has if that extent has rotted.
  */
 static bool
 is_leg_in_backup (struct backup_metadata m)
 {
-  if (m.leg_end == 0 || m.region.bdev == NULL || !read_header (&m, &m.header) ||
-      m.leg_end > m.header.extents.volume)
+  if (!read_header_behind_leg (&m))
     return false;
 
   const bool is = backup_load_table (&m) &&
@@ -181,7 +188,23 @@ backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
     return task_fail (task, "%s: %s", sidecar, why != NULL ? why : g_strerror (errno));
   m->leg_end = find_leg_end (all, spec, leg, log);
   m->is_leg = (log != NULL && !is_leg_in_backup (*m)) || backup_is_replica (image);
+
+  struct backup_metadata behind = *m;
+
+  if (m->is_leg && leg != NULL && read_header_behind_leg (&behind))
+    m->ambiguous_leg = leg->sector;
   return task_is_ok (task) && !m->is_leg && m->region.bdev != NULL && read_header (m, &m->header);
+}
+
+bool
+backup_check_unambiguous (const struct backup_metadata *m)
+{
+  return m->ambiguous_leg == 0 ||
+         task_fail (m->task,
+                    "%s: is either a backup that is damaged at its start, or a leg that was copied "
+                    "over a backup; add ,sector=0 for the backup, or give it to 'dmioctl create "
+                    "--from' with ,sector=%" PRIu64 " for the leg",
+                    m->spec->text, m->ambiguous_leg);
 }
 
 static bool

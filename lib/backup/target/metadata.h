@@ -16,8 +16,9 @@ struct backup_metadata {
   struct task *task;
   struct io_region region; /* all of the sidecar, or of the target; bdev NULL: there is none */
   bool is_sidecar;
-  bool is_leg;      /* so backup_find has not looked for a header */
-  sector_t leg_end; /* of the leg behind its disk label, which may be a backup's data; or 0 */
+  bool is_leg;            /* so backup_find has not looked for a header */
+  sector_t leg_end;       /* of the leg behind its disk label, which may be a backup's data; or 0 */
+  sector_t ambiguous_leg; /* where that leg begins, if the disk may also be a damaged backup */
   const struct spec *spec; /* from backup_find */
   struct backup_header header;
   uint64_t *digests;      /* one for each extent; changed by backup_set_digest */
@@ -41,9 +42,11 @@ extern const char *backup_flaw (const struct backup_header *h);
  */
 extern bool backup_find (struct backup_metadata *m, struct task *task, struct spec *spec,
                          const struct io_region *image);
-/* After it has failed: the same for a disk or export that was smaller when it got a backup of the
- * volume UUID, or with NULL of any.  BLOCKS is from struct backup_hints.  The region of M then has
- * the former size.
+/* After it has failed: fails the task if nothing tells whether SPEC is a leg or a backup. */
+extern bool backup_check_unambiguous (const struct backup_metadata *m);
+/* After it has failed: backup_find for a disk or export that was smaller when it got a backup of
+ * the volume UUID, or with NULL of any.  BLOCKS is from struct backup_hints.  The region of M then
+ * has the former size.
  */
 extern bool backup_find_in_enlarged (struct backup_metadata *m, const char *uuid, uint32_t blocks);
 /* Move such metadata to the end of IMAGE. */

@@ -493,7 +493,6 @@ back_up (const char *text, const struct backup_keep *keep)
   struct run r = {
     .name = name,
     .listed = listed ?: name,
-    .status = status,
     .timeout = choose_timeout (text),
     .keep = keep,
   };
@@ -503,6 +502,13 @@ back_up (const char *text, const struct backup_keep *keep)
   r.source = options.dry_run ? NULL : source_begin (stream, r.listed, r.timeout);
   r.hints =
     r.source != NULL ? *source_hints (r.source) : source_peek_hints (stream, r.listed, r.timeout);
+
+  /* source_begin may have waited for another backup to this target. */
+  g_autoptr (GIOStream) second = connect_to_server (0);
+  g_autoptr (GVariant) now = call (second, "status", no_params ());
+
+  g_clear_object (&second);
+  r.status = now;
   hook_timeout ();
   check_not_member (&r);
   probe_or_die (text, r.timeout);

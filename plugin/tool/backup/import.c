@@ -41,15 +41,15 @@ peek (const char *text, bool verified, struct backup_header *header)
   const bool is_backup = backup_find (&meta, &tool_task, spec, &image);
   if (is_backup && verified)
     backup_is_consistent (&meta, &image, false);
-  must (task_is_ok (&tool_task));
-  *header = meta.header;
-  backup_close (&meta);
-  dm_bdev_close (image.bdev);
   /* It would pass for the disk of the mirror whose label it has saved. */
-  if (!is_backup && meta.leg_end != 0 && archive_peek (&tool_task, text, header))
+  if (!is_backup && meta.leg_end != 0 && archive_find_in_enlarged (&meta))
     die ("%s: is a backup on a disk that has been enlarged; make a backup to it first, or copy it "
          "with 'dmioctl create NEW --from'",
          text);
+  must (task_is_ok (&tool_task) && backup_check_unambiguous (&meta));
+  *header = meta.header;
+  backup_close (&meta);
+  dm_bdev_close (image.bdev);
   return is_backup;
 }
 

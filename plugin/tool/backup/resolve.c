@@ -33,7 +33,7 @@ owner_of (const char *spec)
   g_autofree char *why = NULL;
   g_autoptr (GPtrArray) mirrors = mirrors_try_to_list (&why);
   struct backup_header h;
-  const bool has_header = archive_peek (&tool_task, spec, &h);
+  const bool has_header = archive_peek (&tool_task, spec, &h, NULL);
   g_autoptr (GVariant) status = has_header && socket_path != NULL ? tell_status (h.uuid) : NULL;
   bool is_known = socket_path != NULL, is_meant = status != NULL;
 

@@ -201,7 +201,7 @@ tell_damage (const char *target, const char *uuid)
   const struct task task = { note, .is_interrupted = die_is_interrupted };
   struct backup_header image;
 
-  leave_mark (target, archive_peek (&task, target, &image) ? &image : NULL);
+  leave_mark (target, archive_peek (&task, target, &image, NULL) ? &image : NULL);
   tell_volume (uuid, "backup_damaged", target, NULL);
 }
 
