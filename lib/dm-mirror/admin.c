@@ -100,6 +100,16 @@ is_comparing (struct dm_mirror *m)
          dm_log_is_unproven (m->log, 0, mirror_sectors (m));
 }
 
+/* A leg that returns during its replace can give its blocks only when it is in sync. */
+static bool
+may_bring_lost_blocks (struct dm_mirror *m, unsigned int leg)
+{
+  struct damage_range d;
+
+  return members_recovering (m) & 1UL << leg && dm_mirror_find_replacement (m, leg) >= 0 &&
+         mirror_damage_find (m, 0, mirror_sectors (m), DAMAGE_FAILS_READS, &d);
+}
+
 /* A leg that cannot be repaired fails, so this one may be the last afterwards. */
 bool
 dm_mirror_hand_over (struct dm_mirror *m, unsigned int leg, char **error)
@@ -110,6 +120,12 @@ dm_mirror_hand_over (struct dm_mirror *m, unsigned int leg, char **error)
       "region %u (%s) may have the only right copy of blocks that have not been compared since a "
       "leg was found damaged or changed; run 'dmioctl wait' first, or give them up with 'dmioctl "
       "fail'",
+      dm_mirror_leg_number (m, leg), members_leg (m, leg)->name);
+  if (may_bring_lost_blocks (m, leg))
+    return REFUSE (
+      error,
+      "region %u (%s) may have the only right copy of blocks that are listed as damaged; "
+      "it leaves when it is in sync, or give them up with 'dmioctl fail'",
       dm_mirror_leg_number (m, leg), members_leg (m, leg)->name);
   if (repair_leaves_some (m, DAMAGE_ANY, 1UL << leg))
     return REFUSE (
@@ -385,8 +401,7 @@ may_have_wrong_blocks (struct dm_mirror *m)
 {
   struct damage_range d;
 
-  return mirror_damage_find (m, 0, mirror_sectors (m), 1U << DAMAGE_REPAIRABLE | 1U << DAMAGE_LOST,
-                             &d) ||
+  return mirror_damage_find (m, 0, mirror_sectors (m), DAMAGE_ANY, &d) ||
          dm_log_is_unproven (m->log, 0, mirror_sectors (m));
 }
 
@@ -409,6 +424,8 @@ dm_mirror_may_end_integrity (struct dm_mirror *m, char **error)
     return REFUSE (
       error, "the legs are being compared, since one was found damaged or changed, and only the "
              "checksums show which is right; run 'dmioctl wait' first, or 'dmioctl fail' that leg");
+  /* A leg that has returned may have those that were lost.  If not, they are no obstacle. */
+  repair_leaves_some (m, DAMAGE_FAILS_READS, 0);
   return !repair_leaves_some (m, 1U << DAMAGE_REPAIRABLE, 0) ||
          REFUSE (
            error,

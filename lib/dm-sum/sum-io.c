@@ -103,7 +103,8 @@ report_failure (struct dm_sum *s, unsigned int copy, const char *why)
     notice (dm_log_sink (s->log), NOTICE_SUMS_COPY_FAILED, -1, sum_location (s, c),
             "the checksums beside log copy %s: %s; %s", sum_location (s, c), why,
             sum_usable (s) == 1UL << copy ?
-              "no other copy of them is up to date, so writes fail until they can be written "
+              "no other copy of them is up to date; unless one can be filled now, writes fail "
+              "until they can be written "
               "again, or 'dmioctl log add' gives them another place, or 'dmioctl integrity off' "
               "gives them up" :
               "they are not used until they can be written again");

@@ -42,3 +42,42 @@ dmioctl -m m integrity off
 dmioctl -m m remove 1
 serves m data
 dmioctl stop m
+
+# lose_block: while leg 1 is out and misses writes, a read finds a block of leg 0 rotten.
+lose_block ()
+{
+  start_over
+  new_disks a b c
+  create_on a b
+  dmioctl restart m
+  dmioctl -m m fail 1
+  bounded qemu-io -f raw -c 'write -P 1 2M 12M' -c flush "$(dmioctl uri m)"
+  zero_sectors a $(( offset / 512 + 1024 )) 8
+  ! bounded nbdcopy --synchronous "$(dmioctl uri m)" null: || die "the block can be read"
+}
+
+has_data ()
+{
+  rm -f copy
+  bounded nbdcopy --synchronous "$(dmioctl uri m)" copy
+  cmp -n "$(stat -c %s data)" data copy
+}
+
+# So is a block that was lost until the other leg returned.
+lose_block
+dmioctl -m m add 1
+dmioctl -m m wait --timeout "$patience"
+dmioctl -m m integrity off
+has_data
+dmioctl stop m
+
+# The other leg returns while it is being replaced, and is resynced later than its successor.
+lose_block
+dmioctl -m m rate 3M
+dmioctl -m m replace 1 "${dev[c]}"
+sleep 2
+dmioctl -m m add 1
+dmioctl -m m wait --timeout "$patience"
+wait_for eval '[ "$(status m ".legs | length")" -eq 2 ]'
+has_data
+dmioctl stop m

@@ -71,7 +71,7 @@ test_last_fails (const void *ops)
   g_assert_false (sums_write (f, 0, 1));
   g_assert_false (sums_flush (f));
   g_assert_true (sums_status (f).refusing);
-  g_assert_cmpuint (log_lines_count ("*so writes fail until*"), ==, 1);
+  g_assert_cmpuint (log_lines_count ("*writes fail until*"), ==, 1);
 
   mock_clear_faults (f->devices[0]);
   await_copies (f, 1);
