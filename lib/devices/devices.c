@@ -289,6 +289,17 @@ device_set_in_use (struct devices *all, struct device *d)
 }
 
 bool
+device_is_in_use (struct devices *all, const struct device *d)
+{
+  pthread_mutex_lock (&all->lock);
+
+  const bool is = d->is_in_use;
+
+  pthread_mutex_unlock (&all->lock);
+  return is;
+}
+
+bool
 devices_release_pulled (struct devices *all)
 {
   g_autoptr (GPtrArray) disks = devices_hold_disks (all);

@@ -137,6 +137,7 @@ extern struct admitted devices_admitted_leg (struct devices *all, const char *id
  * all such devices that are on disks, until the array is released.
  */
 extern void device_set_in_use (struct devices *all, struct device *d);
+extern bool device_is_in_use (struct devices *all, const struct device *d);
 extern GPtrArray *devices_hold_disks (struct devices *all);
 
 /* D gets this SPEC and this ID, unless they are NULL.  The old ones stay valid as long as D. */

@@ -58,7 +58,7 @@ stack_append (GString *uuids, const struct spec *spec, struct block_device *bdev
   g_autofree char *question = g_strdup_printf (STACK_QUESTION "%u", depth);
   g_autoptr (GPtrArray) sockets = g_ptr_array_new_with_free_func (g_free);
 
-  if (bdev_whole (bdev)->mirror != NULL)
+  if (bdev != NULL && bdev_whole (bdev)->mirror != NULL)
     append_answer (uuids, bdev_open_beside (bdev, question));
   if (!spec->is_uri)
     mounted_find_mirrors (spec->absolute, sockets);

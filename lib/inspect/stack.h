@@ -18,7 +18,8 @@
 #define STACK_QUESTION ".dmio-stack"
 #define STACK_MOST_DEPTH 8
 
-/* Append the UUIDs of the mirrors below SPEC, which is open as BDEV, each after a blank. */
+/* Append the UUIDs of the mirrors below SPEC, which is open as BDEV, each after a blank.
+ * Without BDEV, only a path is followed. */
 extern void stack_append (GString *uuids, const struct spec *spec, struct block_device *bdev,
                           unsigned int depth);
 

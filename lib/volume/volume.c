@@ -283,6 +283,10 @@ volume_stack (const struct volume *v, unsigned int depth)
     if (d != NULL)
       stack_append (uuids, d->spec, d->region.bdev, depth - 1);
   }
+  /* A copy that is still being checked could close a circle.  A hold would not keep one open. */
+  FOR_EACH_DEVICE (struct device, copy, v->devices, DEVICE_COPY)
+    if (depth > 0 && device_is_in_use (v->devices, copy) && !copy->is_own)
+      stack_append (uuids, __atomic_load_n (&copy->spec, __ATOMIC_ACQUIRE), NULL, depth - 1);
   return g_string_free (uuids, FALSE);
 }
 

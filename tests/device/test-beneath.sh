@@ -70,7 +70,20 @@ for _ in {1..15}; do
   sleep 1
 done
 ! compgen -G 'legs/[ab].*' || die "the mirror has made a file on itself"
+exits 1 'hides its leg' restart m
 umount legs
+
+# Another mirror has a copy of its log on this one.
+mount "$dev" mnt
+dmioctl create o --size 16M o.a o.b
+dmioctl -m o log add "$tmp/mnt/log"
+mkfs.ext4 -q "$(dmioctl attach o)"
+mount "$DMIO_ROOT/dev/dmio/o" merged
+exits 1 'lies on it' -m m log add "$tmp/merged/log"
+umount merged
+dmioctl detach o
+dmioctl stop o
+umount mnt
 
 dmioctl detach m
 dmioctl stop m

@@ -12,8 +12,11 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "control/attachment.h"
 #include "dm-log/record.h"
+#include "host/places.h"
 #include "inspect/sidecar.h"
+#include "inspect/stack.h"
 #include "offline/offline.h"
 #include "tool/attach/attach.h"
 #include "tool/backup/backup.h"
@@ -160,6 +163,45 @@ announce_restart (const struct mirror *mirror)
           mirror->name);
 }
 
+/* PATH need not exist there. */
+static bool
+lies_on_itself (const struct mirror *mirror, const char *path)
+{
+  g_autofree char *existing = g_strdup (path);
+
+  while (strcmp (existing, "/") != 0 && access (existing, F_OK) == -1) {
+    g_autofree char *child = existing;
+
+    existing = g_path_get_dirname (child);
+  }
+  return stack_lies_on (existing, mirror->socket, NULL);
+}
+
+/* A path is looked up only below a mount of the volume, since its own file system may hang. */
+static void
+check_legs_are_visible (const struct mirror *mirror)
+{
+  g_autoptr (GPtrArray) legs = g_ptr_array_new_with_free_func (g_free);
+  AUTO_ATTACHMENT a;
+
+  attachment_read (mirror->control, &a);
+
+  g_autoptr (GPtrArray) mounts =
+    a.device != NULL ? attachment_list_mounts (a.device) : g_ptr_array_new ();
+
+  places_add_legs (mirror, legs);
+  for (guint n = 0; n < legs->len; n++) {
+    AUTO_SPEC *spec = spec_parse_region (legs->pdata[n], NULL);
+
+    for (guint i = 0; spec != NULL && !spec->is_uri && i < mounts->len; i++)
+      if (g_str_has_prefix (spec->absolute, mounts->pdata[i]) &&
+          lies_on_itself (mirror, spec->absolute))
+        die ("the volume is mounted on %s, which hides its leg %s from a new server; unmount it "
+             "first",
+             (const char *)mounts->pdata[i], spec->absolute);
+  }
+}
+
 void
 command_restart (char **arguments)
 {
@@ -167,6 +209,8 @@ command_restart (char **arguments)
   g_autoptr (Mirror) mirror = (options.announce ? mirror_choose : choose_and_lock) (arguments[0]);
   g_autofree char *owner = mirrors_use_systemd () ? NULL : owner_of_socket (mirror);
 
+  if (!options.announce)
+    check_legs_are_visible (mirror);
   if (mirror_is_shared (mirror))
     announce_restart (mirror);
   if (options.announce)
