@@ -98,7 +98,8 @@ release (struct call *c, const char *name)
   return DMIOCTL (c, "destroy", "--yes", name);
 }
 
-/* The volumes whose detach had to wait.  A kubelet that restarts does not ask for it again. */
+/* The volumes whose detach has not succeeded yet.  A kubelet that restarts does not ask for it
+ * again. */
 static GHashTable *unwanted;
 G_LOCK_DEFINE_STATIC (unwanted);
 
@@ -132,13 +133,16 @@ detach (struct call *c, const char *name)
 
   const bool is_held = a.device != NULL && a.failure == NULL && mounts_have_device (a.device);
 
-  set_unwanted (name, is_held);
+  set_unwanted (name, true);
   if (is_held)
     return call_fail (c, CALL_UNAVAILABLE,
                       "the file system of volume '%s' is still being written, or a pod with a "
                       "hostPath uses it; wait, or end that pod",
                       name);
-  return release (c, name);
+  if (!release (c, name))
+    return false;
+  set_unwanted (name, false);
+  return true;
 }
 
 /* Q12. */

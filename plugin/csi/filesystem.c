@@ -37,6 +37,11 @@
 #define EXT4_FEATURES_AT (1024 + 0x60)
 #define EXT4_NEEDS_RECOVERY 0x04
 
+#define CLOSE_POLLS 1000
+#define CLOSE_POLL_USEC 10000
+
+#define RUN_E2FSCK                                                                                 \
+  "in a pod, on a second PersistentVolume with that handle, Retain, and volumeMode: Block"
 #define NEEDS_ROOM                                                                                 \
   "a mount has to write, so if 'dmioctl machine list' shows full nodes, make room there"
 
@@ -195,6 +200,20 @@ format (const struct disk *d, const char *type)
   return ok;
 }
 
+/* Some kernels mount no device that is open for writing, so only this opens it so. */
+static bool
+format_if_blank (struct disk d, bool is_marked, const char *type)
+{
+  d.fd = open (d.device, O_RDWR | O_CLOEXEC);
+  if (d.fd == -1)
+    return check (&d, false, "opened");
+
+  const bool ok = ensure_blank (&d, is_marked) && format (&d, type);
+
+  close (d.fd);
+  return ok;
+}
+
 /* NULL if nothing is recognised, for whatever reason. */
 static char *
 probe_type (const struct disk *d)
@@ -234,6 +253,9 @@ open_ext4_once (const char *device)
   const int error = ok ? 0 : errno;
 
   close (fs);
+  /* A child that another thread has just forked has the file system until it runs its program. */
+  for (unsigned int i = 0; ok && i < CLOSE_POLLS && mounts_have_device (device); i++)
+    g_usleep (CLOSE_POLL_USEC);
   return error;
 }
 
@@ -248,6 +270,11 @@ replay_journal (const struct disk *d)
 
   const int error = open_ext4_once (d->device);
 
+  if (error == EUCLEAN || error == EBADMSG || error == EINVAL)
+    return call_fail (d->call, CALL_FAILED_PRECONDITION,
+                      "the kernel refuses the ext4 of volume '%s': %s; when 'dmioctl machine list' "
+                      "shows no full node, run e2fsck " RUN_E2FSCK,
+                      d->name, g_strerror (error));
   return get (d, d->buffer, BLOCK, 0) &&
          ((error == 0 && !needs_recovery (d)) ||
           call_fail (d->call, CALL_UNAVAILABLE,
@@ -269,8 +296,7 @@ check_ext4 (const struct disk *d)
   g_printerr ("dmio-csi: volume '%s': %s %s\n", d->name, r.out, r.err);
   return call_fail (
     d->call, CALL_FAILED_PRECONDITION,
-    "e2fsck cannot repair volume '%s' by itself, as the driver's log shows; run it in a pod, on a "
-    "second PersistentVolume with that handle, Retain, and volumeMode: Block",
+    "e2fsck cannot repair volume '%s' by itself, as the driver's log shows; run it " RUN_E2FSCK,
     d->name);
 }
 
@@ -287,9 +313,8 @@ prepare (const struct disk *d, const struct access *a)
     call_fail (d->call, CALL_FAILED_PRECONDITION,
                "volume '%s' has no file system, and is only to be read", d->name);
   else if (type == NULL)
-    return ensure_blank (d, is_marked) && format (d, a->fs_type ?: "ext4") ?
-             g_strdup (a->fs_type ?: "ext4") :
-             NULL;
+    return format_if_blank (*d, is_marked, a->fs_type ?: "ext4") ? g_strdup (a->fs_type ?: "ext4") :
+                                                                   NULL;
   else if (a->fs_type != NULL ? strcmp (type, a->fs_type) != 0 :
                                 !g_strv_contains (ARGV ("ext4", "xfs"), type))
     call_fail (d->call, CALL_FAILED_PRECONDITION,
@@ -316,7 +341,7 @@ filesystem_mount (struct call *c, const char *name, const char *device, const ch
                   const struct access *a)
 {
   g_autofree char *buffer = memory_new (CHUNK);
-  struct disk d = { c, name, device, open (device, O_RDWR | O_CLOEXEC), .buffer = buffer };
+  struct disk d = { c, name, device, open (device, O_RDONLY | O_CLOEXEC), .buffer = buffer };
 
   if (d.fd == -1)
     return check (&d, false, "opened");

@@ -156,6 +156,16 @@ mounts_unmount (struct call *c, const char *path)
          process_must (c, CALL_INTERNAL, ARGV ("umount", "-n", "--no-canonicalize", real));
 }
 
+bool
+mounts_unmount_lazily (struct call *c, const char *path)
+{
+  g_autofree char *real = resolve (path);
+
+  return !mounts_at (path).exists ||
+         process_must (c, CALL_INTERNAL,
+                       ARGV ("umount", "-n", "--lazy", "--no-canonicalize", real));
+}
+
 /* Linux unmounts a removed directory in all namespaces.  That may wait for the volume, too. */
 bool
 mounts_drop_copies (struct call *c, const char *path)

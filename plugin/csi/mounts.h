@@ -33,6 +33,8 @@ extern bool mounts_bind (struct call *c, const char *source, const char *path, b
 /* A frozen file system would outlive its mounts.  Any other is left as it is. */
 extern void mounts_thaw (const char *path);
 extern bool mounts_unmount (struct call *c, const char *path);
+/* If the mount is busy, its file system lasts until it is out of use. */
+extern bool mounts_unmount_lazily (struct call *c, const char *path);
 /* A pod with a hostPath has private copies of the mounts that it found at its start.  End those at
  * the directory PATH, where nothing is mounted here. */
 extern bool mounts_drop_copies (struct call *c, const char *path);

@@ -157,7 +157,8 @@ unstage (struct call *c, const struct local *l, const char *path)
                       *l->device == '\0' ? ", and " FAILED : "");
   if (is_mounted)
     mounts_thaw (path);
-  if (is_mounted && !mounts_unmount (c, path))
+  /* If a process of the node is in there, the agent waits for it, also if kubelet gives up. */
+  if (is_mounted && !mounts_unmount_lazily (c, path))
     return false;
 
   const bool may_be_held = *l->device != '\0' ? mounts_have_device (l->device) : is_mounted;

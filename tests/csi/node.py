@@ -10,6 +10,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 import threading
 from pathlib import Path
 
@@ -132,11 +133,24 @@ def forgotten_unstage():
     use = Use(a, "pinned", mount())
     a.call("NodeStageVolume", **use.stage)
     with open(use.staging / "file", "wb"):
-        run("umount", "--lazy", use.staging)
         a.refuses("UNAVAILABLE", "NodeUnstageVolume", volume_id="pinned", path=str(use.staging))
+        # The agent's first attempt fails, as a program has the device open.
+        device = os.open("a/dev/dmio/pinned", os.O_RDONLY)
+    time.sleep(3)
+    os.close(device)
     wait_for(lambda: not Path("a/etc/dmio/pinned.conf").exists())
     with Use(b, "pinned", mount()):
         pass
+
+
+def refused_ext4():
+    """The kernel refuses a file system whose journal is pending.  The error leads to e2fsck."""
+    create("flawed", mount())
+    with Use(a, "flawed", mount()) as use:
+        run("xfs_io", "-x", "-c", "shutdown", use.staging)
+    with Use(a, "flawed", BLOCK) as raw:
+        run("debugfs", "-w", "-R", "set_bg 0 checksum 0x1234", raw.path)
+    assert "e2fsck" in a.refuses("FAILED_PRECONDITION", "NodeStageVolume", **use.stage)
 
 
 def full_nodes():
@@ -256,7 +270,7 @@ def lingering_socket():
     assert a.process.poll() is None
 
 
-LONG = [] if SHORT else [stopped, failed_stage, forgotten_unstage, full_nodes, unreadable, xfs,
-                         takeover]
+LONG = [] if SHORT else [stopped, failed_stage, forgotten_unstage, refused_ext4, full_nodes,
+                         unreadable, xfs, takeover]
 for case in [lingering_socket, identity, ext4, block] + LONG:
     case()
