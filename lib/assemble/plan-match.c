@@ -124,6 +124,22 @@ try_former_id (const struct matching *m, const struct spec *region, struct given
       given->place = m->log->log.legs[i].names.id;
 }
 
+bool
+plan_is_silent_machine (const struct plan *plan, const struct membership *log,
+                        unsigned long missing, unsigned int index)
+{
+  const struct planned_leg *leg = PLANNED_LEG (plan, index);
+  unsigned long absent = 0;
+
+  FOR_EACH_SLOT (i, log)
+    absent |= 1UL << i;
+  for (guint i = 0; i < plan->legs->len; i++)
+    if (PLANNED_LEG (plan, i)->slot >= 0 && !(missing & 1UL << i))
+      absent &= ~(1UL << PLANNED_LEG (plan, i)->slot);
+  return absent != 0 && log->log.voters != 0 && leg->slot < 0 && leg->spec->is_uri &&
+         missing & 1UL << index;
+}
+
 /* A copy on an NBD server, or a replica label, may reveal more than the plan knew. */
 GPtrArray *
 plan_match (struct plan *plan, struct inspections *seen, const struct membership *log,
@@ -158,6 +174,8 @@ plan_match (struct plan *plan, struct inspections *seen, const struct membership
     else if (message != NULL)
       g_ptr_array_add (refusals, message);
   }
+  for (guint i = 0; i < plan->legs->len; i++)
+    PLANNED_LEG (plan, i)->is_ignored |= plan_is_silent_machine (plan, log, missing, i);
   matching_free (m);
   return refusals;
 }

@@ -82,6 +82,13 @@ extern void plan_free (struct plan *plan);
 extern GPtrArray *plan_match (struct plan *plan, struct inspections *seen,
                               const struct membership *log, unsigned long missing);
 
+/* The configuration may have the new address of a machine before the log has.  So while a leg is
+ * not found, an unknown address that does not answer is no reason to refuse the start.  True if the
+ * planned leg INDEX is such an address.  MISSING is as for plan_match.
+ */
+extern bool plan_is_silent_machine (const struct plan *plan, const struct membership *log,
+                                    unsigned long missing, unsigned int index);
+
 /* Which of these SLOTS of LOG has the leg that is at SPEC now, even if it has moved? -1: none. */
 extern int plan_recognise (struct inspections *seen, const struct membership *log,
                            unsigned long slots, const struct spec *spec);

@@ -11,6 +11,7 @@
 
 #include "cluster/inventory.h"
 #include "cluster/predecessor.h"
+#include "cluster/tombstone.h"
 #include "dm-log/record.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
@@ -169,9 +170,25 @@ is_being_filled (const struct log_description *log)
   return log != NULL && record_has (log->record, RECORD_CREATE, RECORD_CREATE_BEGUN);
 }
 
+static bool
+has_destroyed_namesake (const struct survey *survey, const struct survey_replica *r)
+{
+  GHashTableIter all;
+  void *uuid, *text;
+
+  g_hash_table_iter_init (&all, survey->tombstones);
+  while (g_hash_table_iter_next (&all, &uuid, &text)) {
+    g_autofree char *name = tombstone_name (text, uuid);
+
+    if (g_strcmp0 (name, r->name) == 0 && strcmp (uuid, r->description->uuid) != 0)
+      return true;
+  }
+  return false;
+}
+
 /* True if the machine of the voter at PLACE answers, and has nothing of the volume of R.  A volume
- * that IS_COMPLETE may have been served and then have lost that disk, so only a later create shows
- * that.
+ * that IS_COMPLETE may have been served and then have lost that disk, so only another volume of
+ * that name, or its tombstone, shows that.
  */
 static bool
 has_given_up (const struct inventory *all, const char *place, const struct survey_replica *r,
@@ -190,7 +207,8 @@ has_given_up (const struct inventory *all, const char *place, const struct surve
 
   const char *uuid = there != NULL ? survey_uuid (there) : NULL;
 
-  return uuid != NULL ? strcmp (uuid, r->description->uuid) != 0 : !is_complete;
+  return uuid != NULL ? strcmp (uuid, r->description->uuid) != 0 :
+                        !is_complete || has_destroyed_namesake (m->survey, r);
 }
 
 static bool

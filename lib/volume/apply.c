@@ -273,15 +273,19 @@ static bool
 check_members (const struct plan *plan, struct volume *v, char **error)
 {
   g_autoptr (GString) names = g_string_new (NULL);
+  unsigned long missing = 0;
 
   FOR_EACH_SLOT (i, plan->log)
     g_string_append_printf (names, "%s%s", names->len > 0 ? ", " : "",
                             plan->log->log.legs[i].names.id);
+  for (guint i = 0; i < plan->legs->len; i++)
+    missing |= legs_get (v->legs, i).region.bdev == NULL ? 1UL << i : 0;
   for (guint i = 0; i < plan->legs->len; i++) {
     const struct dm_mirror_leg leg = legs_get (v->legs, i);
     const struct identity identity = identity_parse (leg.identity);
 
-    if (PLANNED_LEG (plan, i)->spec->is_uri && PLANNED_LEG (plan, i)->slot < 0 &&
+    if (PLANNED_LEG (plan, i)->spec->is_uri &&
+        !plan_is_silent_machine (plan, plan->log, missing, i) && PLANNED_LEG (plan, i)->slot < 0 &&
         membership_slots_of (plan->log, &identity) == 0) {
       *error = dm_mirror_no_leg (&leg, names->str);
       return false;

@@ -153,15 +153,21 @@ mkdir slow
 printf '#!/bin/sh\ncase "$*" in *control=*) touch %s/starting; exec sleep 10;; esac\nexec %s "$@"\n' \
   "$tmp" "$(command -v nbdkit)" > slow/nbdkit
 chmod +x slow/nbdkit
-PATH=$tmp/slow:$PATH "$DMIOCTL" create v --size 1M "$(at n)" "$(at s)" "$(at w)" &
-wait_for test -e starting
-kill -KILL $!
-wait $! || true
-stop_named w
-on other
-dmioctl create v --size 1M "$(at n)" "$(at s)" "$(at e)"
-boot w
-dmioctl machine prune --yes "$(at w)"
-[ ! -e w/v/leg.img ]
-dmioctl stop v
+# That holds also when the second volume has been destroyed since.
+for name in served destroyed; do
+  on one
+  rm -f starting
+  PATH=$tmp/slow:$PATH "$DMIOCTL" create $name --size 1M "$(at n)" "$(at s)" "$(at w)" &
+  wait_for test -e starting
+  kill -KILL $!
+  wait $! || true
+  stop_named w
+  on other
+  dmioctl create $name --size 1M "$(at n)" "$(at s)" "$(at e)"
+  [ $name = served ] || dmioctl destroy --data --yes $name
+  boot w
+  dmioctl machine prune --yes "$(at w)"
+  [ ! -e w/$name/leg.img ]
+done
+dmioctl stop served
 stop_named n s w e

@@ -104,4 +104,16 @@ ask vol "read 4096 4096 7"
 dmioctl stop vol
 same e/vol/leg.img s/vol/leg.img
 exits 0 "'vol' stays on .*/n.sock" machine prune --yes # its empty leg has no label
-stop_named n y s e
+
+# A machine moves while the volume is stopped, and is down at its next start.
+stop_named s
+mv s t
+boot t
+dmioctl machine add "$(at t)"
+stop_named t
+dmioctl start vol
+ask vol "write 4096 4096 8" flush
+boot t
+wait_for uses 2 t
+dmioctl stop vol
+stop_named n y t e
