@@ -234,7 +234,8 @@ put_user (GVariantBuilder *object, const struct volume *volume, const char *id)
     text != NULL || (a.owner != NULL && !g_file_test (LIBVIRT_STATUS, G_FILE_TEST_IS_DIR));
 
   message_put (object, "resident", message_name (stays ? guest : NULL));
-  message_put (object, "unclaimed", g_variant_new_boolean (is_here && !is_claimed));
+  message_put (object, "unclaimed",
+               g_variant_new_boolean (is_here ? !is_claimed : !run_is_lent (volume_run (volume))));
 }
 
 GVariant *

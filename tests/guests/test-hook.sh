@@ -178,8 +178,8 @@ end_qemu
 hook release vol idle
 
 # Nor if the volume has a server all the same, has had one, or is attached by hand; if its device has
-# outlasted the guest; or if the guest's host has died.
-for case in served used attached left dead; do
+# outlasted the guest; or if the guest's host has died, whether or not a server has succeeded it.
+for case in served used attached left dead succeeded; do
   host three
   if [ $case = served ]; then
     dmioctl import "$(at n)" vol
@@ -201,6 +201,7 @@ for case in served used attached left dead; do
     kill -KILL $(processes_of three)
   fi
   host two
+  [ $case != succeeded ] || wait_for dmioctl start vol --takeover-if-dead
   hook migrate vol
   hook prepare vol
   "$python" -c 'import signal; signal.pause()' -name guest=g -incoming 7< "$(disk two)" &
@@ -235,6 +236,14 @@ dmioctl stop vol
 host one
 ! hook restore vol 2> said || die "old memory is resumed on a disk that has changed"
 grep managedsave-remove said
+# A plain device hides neither that, nor an old copy that arrives.
+dmioctl start vol
+dmioctl attach vol
+for operation in restore migrate; do
+  ! hook $operation vol 2> said || die "old memory is resumed on a plain device"
+  grep 'dmioctl stop vol' said
+done
+dmioctl stop vol
 
 # Another guest has had the disk in between, and is saved as well.
 rm /var/lib/libvirt/qemu/save/g.save

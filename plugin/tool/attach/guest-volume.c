@@ -76,7 +76,7 @@ guest_volume_ask (struct guest_volume *g, const struct mirror *mirror, char **er
 }
 
 bool
-guest_volume_is_in_use (const char *name)
+guest_volume_is_in_use (const char *name, bool or_ever)
 {
   g_autoptr (Host) host = mirrors_new_host ();
   g_autofree char *error = NULL;
@@ -92,6 +92,7 @@ guest_volume_is_in_use (const char *name)
     AUTO_GUEST_RUN run = run_read_guest (v->log->record, &v->log->term);
 
     is_in_use |= run.id != NULL && !run.has_ended;
+    is_in_use |= or_ever && record_has (v->log->record, RECORD_HAD_GUEST, NULL);
   }
   g_clear_pointer (&all, inventory_free);
   return is_in_use;

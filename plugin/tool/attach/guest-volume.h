@@ -34,7 +34,8 @@ extern GVariant *guest_params (const char *id);
 extern GVariant *guest_volume_call (const struct guest_volume *g, const char *method,
                                     const char *id, char **error);
 
-/* True if a guest has a volume called NAME on the machines, whatever that name means here. */
-extern bool guest_volume_is_in_use (const char *name);
+/* True if a guest has a volume called NAME on the machines, whatever that name means here.
+ * With OR_EVER, also if one has had it. */
+extern bool guest_volume_is_in_use (const char *name, bool or_ever);
 
 #endif /* DMIO_ATTACH_GUEST_VOLUME_H */

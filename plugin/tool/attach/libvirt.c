@@ -46,19 +46,23 @@
 struct guest {
   const char *name;
   GPtrArray *disks; /* the mirrors in its XML that follow it, sorted by name */
+  GPtrArray *plain; /* those on machines that have a device without --guest here */
   GTree *caches;    /* see libvirt_read_disks */
   GArray *children; /* GPid of the commands that were begun */
 };
 
 /* The administrator looks after a mirror of this host alone, and after a device without --guest. */
 static gboolean
-add_if_it_follows (void *name, void *cache, void *disks)
+add_disk (void *name, void *cache, void *context)
 {
+  const struct guest *guest = context;
   g_autoptr (Mirror) mirror = mirror_new (name);
 
   if (attach_is_for_guest (mirror) ||
       (!attach_has_processes (mirror) && (!mirror_is_known (mirror) || mirror_is_shared (mirror))))
-    g_ptr_array_add (disks, g_steal_pointer (&mirror));
+    g_ptr_array_add (guest->disks, g_steal_pointer (&mirror));
+  else if (mirror_is_shared (mirror))
+    g_ptr_array_add (guest->plain, g_steal_pointer (&mirror));
   return FALSE;
 }
 
@@ -206,21 +210,28 @@ may_be_arriving (const struct mirror *disk)
   }
 }
 
+static void
+refuse_plain (const struct mirror *disk)
+{
+  die ("on this host, '%s' has a device that does not follow its guest; use 'dmioctl stop %s' "
+       "here first",
+       disk->name, disk->name);
+}
+
 /* The guest would go on with other data, or on a device that cannot get the volume. */
 static gboolean
 check_namesake (void *name, void *cache, void *unused)
 {
   g_autoptr (Mirror) mirror = mirror_new (name);
 
-  if (mirror_is_known (mirror) && !mirror_is_shared (mirror) && guest_volume_is_in_use (name))
+  if (mirror_is_known (mirror) && !mirror_is_shared (mirror) &&
+      guest_volume_is_in_use (name, false))
     die ("on this host, '%s' is another mirror than the guest's disk on the machines; copy it to "
          "another name with 'dmioctl create NEW --from', and destroy it",
          mirror->name);
   if (attach_has_processes (mirror) && !attach_is_for_guest (mirror) &&
-      guest_volume_is_in_use (name))
-    die ("on this host, '%s' has a device that does not follow its guest; use 'dmioctl stop %s' "
-         "here first",
-         mirror->name, mirror->name);
+      guest_volume_is_in_use (name, true))
+    refuse_plain (mirror);
   return FALSE;
 }
 
@@ -317,18 +328,29 @@ review_restore_mark (const struct guest *guest, const struct mirror *disk)
     make_mark (disk, RESTORE_MARK);
 }
 
+/* True if the disk has the note of a saved run that is, or may be, of this guest. */
+static bool
+has_saved_run (const struct guest *guest, const struct mirror *disk)
+{
+  g_autofree char *noted = NULL;
+
+  if (!g_file_get_contents (disk->saved, &noted, NULL, NULL))
+    return false;
+
+  const char *name = strchr (noted, '\n');
+
+  return name == NULL || strcmp (name + 1, guest->name) == 0;
+}
+
 /* The guest runs, and libvirt has deleted its image or is about to.  The note of another guest
  * stays, to show that its image is outdated.
  */
 static void
 forget_saved_run (const struct guest *guest, const struct mirror *disk)
 {
-  g_autofree char *noted = NULL;
-  const char *name =
-    g_file_get_contents (disk->saved, &noted, NULL, NULL) ? strchr (noted, '\n') : NULL;
   struct stat st;
 
-  if ((name == NULL || strcmp (name + 1, guest->name) == 0) && lstat (disk->saved, &st) == 0)
+  if (has_saved_run (guest, disk) && lstat (disk->saved, &st) == 0)
     write_gate_remove (disk->saved, &st);
 }
 
@@ -354,6 +376,9 @@ on_restore (struct guest *guest)
     take_mark (guest->disks->pdata[i], MIGRATE_MARK);
     take_mark (guest->disks->pdata[i], RESTORE_MARK);
   }
+  for (guint i = 0; i < guest->plain->len; i++)
+    if (date_of_save (guest) != 0 && has_saved_run (guest, guest->plain->pdata[i]))
+      refuse_plain (guest->plain->pdata[i]);
   for (guint i = 0; i < guest->disks->len; i++)
     check_managed_save (guest, guest->disks->pdata[i]);
   for (guint i = 0; i < guest->disks->len; i++)
@@ -400,6 +425,8 @@ on_prepare (struct guest *guest)
 static void
 on_started (struct guest *guest)
 {
+  for (guint i = 0; i < guest->plain->len; i++)
+    forget_saved_run (guest, guest->plain->pdata[i]);
   for (guint i = 0; i < guest->disks->len; i++) {
     const struct mirror *disk = guest->disks->pdata[i];
     AUTO_ATTACHMENT a;
@@ -415,7 +442,8 @@ on_started (struct guest *guest)
         attach_find_qemu (a.last_device) == QEMU_INCOMING)
       die ("the guest of '%s' has been stopped, or its host does not answer, so this may be a copy "
            "from a host that was taken for dead; if so, use 'virsh destroy' there, and else try "
-           "again.  To copy a disk during a migration, make a new volume for it",
+           "again.  To copy a disk during a migration, make a new volume for it, and attach that "
+           "here without --guest",
            disk->name);
   }
 }
@@ -475,10 +503,12 @@ command_libvirt_hook (char **arguments)
 
   g_autoptr (GTree) caches = libvirt_read_disks (stdin);
   g_autoptr (GPtrArray) disks = g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
+  g_autoptr (GPtrArray) plain = g_ptr_array_new_with_free_func ((GDestroyNotify)mirror_free);
   g_autoptr (GArray) children = g_array_new (FALSE, FALSE, sizeof (GPid));
+  struct guest guest = { arguments[0], disks, plain, caches, children };
 
-  g_tree_foreach (caches, add_if_it_follows, disks);
+  g_tree_foreach (caches, add_disk, &guest);
   for (size_t i = 0; i < G_N_ELEMENTS (operations); i++)
     if (strcmp (arguments[1], operations[i].name) == 0)
-      operations[i].run (&(struct guest){ arguments[0], disks, caches, children });
+      operations[i].run (&guest);
 }
