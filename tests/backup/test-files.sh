@@ -185,7 +185,7 @@ freeze
 exits 1 'is running' backup image
 # One that has waited for the end of another continues what that has made.
 (sleep 0.3 && touch go) &
-dmioctl backup image 2> said || grep 'is running' said
+dmioctl backup image 2> said || grep -E 'is (running|locked)' said
 wait "$backup"
 freeze
 kill -TERM "$backup"

@@ -62,7 +62,7 @@ for n in {1..35}; do
 done
 printf X | dd of=f bs=1 seek=5000 conv=notrunc status=none
 printf Y | dd of=g bs=1 seek=5001 conv=notrunc status=none
-! bounded nbdcopy "$(dmioctl uri m)" null: || die "the block can be read"
+! bounded nbdcopy --synchronous "$(dmioctl uri m)" null: || die "the block can be read"
 for n in {1..35}; do
   dmioctl snapshot create --keep 35 &> said || grep damaged said
   ! grep 'no room' said || die "the schedule has ended"
