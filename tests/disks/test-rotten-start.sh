@@ -78,6 +78,6 @@ dmioctl -m m replace 1 "${dev[c]}"
 sleep 2
 dmioctl -m m add 1
 dmioctl -m m wait --timeout "$patience"
-wait_for eval '[ "$(status m ".legs | length")" -eq 2 ]'
+wait_for eval "status m '.legs | length' | grep -x 2"
 has_data
 dmioctl stop m
