@@ -193,8 +193,18 @@ may_move_tail (struct dm_sum *s, uint64_t tail)
   return r == 0;
 }
 
-bool
-sum_sync_headers (struct dm_sum *s, bool new_token)
+/* While a copy that has failed has the log's token, a start tells it from the others by its tail.
+ * If that moved now, a crash between two headers would cost a good copy.
+ */
+static bool
+should_keep_tail (const struct dm_sum *s)
+{
+  return s->token_is_stale && s->journal.live && __builtin_popcountl (sum_usable (s)) > 1;
+}
+
+/* Unless IS_KEPT is NULL, the tail may stay where it is, which sets that. */
+static bool
+sync_headers (struct dm_sum *s, bool new_token, bool *is_kept)
 {
   check_headers (s);
 
@@ -221,6 +231,10 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   if (s->num_unstored == 0)
     sum_limit_unstored (s);
   header.filled = MIN (MIN (header.filled, s->filled), s->unstored_from);
+  if (is_kept != NULL && !overflowed && header.tail != j->tail && should_keep_tail (s)) {
+    header.tail = j->tail;
+    *is_kept = true;
+  }
 
   const bool may_move = may_move_tail (s, header.tail);
 
@@ -249,6 +263,12 @@ sum_sync_headers (struct dm_sum *s, bool new_token)
   return true;
 }
 
+bool
+sum_sync_headers (struct dm_sum *s, bool new_token)
+{
+  return sync_headers (s, new_token, NULL);
+}
+
 /* While the log cannot be written nobody knows which token it has, so the headers keep theirs. */
 static bool
 is_log_alive (struct dm_sum *s)
@@ -274,8 +294,8 @@ confirm (struct dm_sum *s)
   write_headers (s, s->header);
 }
 
-bool
-sum_sync (struct dm_sum *s)
+static bool
+sync_once (struct dm_sum *s, bool *is_kept)
 {
   sum_follow_log (s);
   const uint64_t lapses = s->lapses, changes = s->journal.changes;
@@ -283,7 +303,8 @@ sum_sync (struct dm_sum *s)
 
   if (s->current == 0)
     return true;
-  if (sum_usable (s) == 0 || (new_token && !is_log_alive (s)) || !sum_sync_headers (s, new_token))
+  if (sum_usable (s) == 0 || (new_token && !is_log_alive (s)) ||
+      !sync_headers (s, new_token, is_kept))
     return false;
   if (new_token) {
     pthread_mutex_unlock (&s->lock);
@@ -297,6 +318,21 @@ sum_sync (struct dm_sum *s)
   s->token_is_stale = s->token_is_stale && !sum_is_ready (s);
   confirm (s);
   return true;
+}
+
+/* The first round may find that a copy fails, and the second changes the token. */
+bool
+sum_sync (struct dm_sum *s)
+{
+  for (unsigned int round = 0; round < 2; round++) {
+    bool is_kept = false;
+
+    if (!sync_once (s, &is_kept))
+      return false;
+    if (!is_kept)
+      return true;
+  }
+  return sync_once (s, NULL);
 }
 
 void
@@ -325,6 +361,15 @@ dm_sum_sync (struct dm_sum *s)
   return ok;
 }
 
+static bool
+sync_last_headers (struct dm_sum *s)
+{
+  bool is_kept = false;
+
+  return sync_headers (s, true, &is_kept) &&
+         (!is_kept || (sum_sync (s) && sum_sync_headers (s, true)));
+}
+
 /* No other sync comes between the headers and the commit of the log.  If there is no copy, the log
  * gets a token that no copy has.
  */
@@ -334,7 +379,7 @@ dm_sum_clean_end (struct dm_sum *s)
   sum_lock_both (s);
   bool ok = !s->on || (is_log_alive (s) && settle_all (s) && (sum_is_ready (s) || sum_sync (s)));
   if (ok && s->current != 0)
-    ok = sum_sync_headers (s, true);
+    ok = sync_last_headers (s);
   else if (ok && s->on)
     s->token = sum_random ();
   pthread_mutex_unlock (&s->lock);
