@@ -360,6 +360,7 @@ flush_covers_the_journal (void)
     if (member_sums (m, &offset)->dirty != NULL)
       sim_fail ("promise: a flush has ended before the journal is durable (E4)");
   world_cut_all_power ();
+  sim_sleep (SECOND); /* until the leg servers listen */
   start_on (world.host);
   await_start ();
   finish ();
