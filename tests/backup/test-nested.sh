@@ -56,9 +56,15 @@ dmioctl destroy dying
 dd "if=${dev[dying]}" "of=${dev[vault]}" bs=1M conv=fsync status=none
 unplug dying
 ! dmioctl create rescued --from "${dev[vault]}" legs/rescued 2> said || die "it has guessed"
-dmioctl create rescued --from "${dev[vault]}$(grep -o ',sector=[1-9][0-9]*' said)" legs/rescued
+leg=${dev[vault]}$(grep -o ',sector=[1-9][0-9]*' said)
+dmioctl create rescued --from "$leg" legs/rescued
 serves rescued data
 dmioctl stop rescued
+exits 1 "'dmioctl import'" import "${dev[vault]}" copied
+dmioctl import "$leg" copied
+dmioctl start copied
+serves copied data
+dmioctl destroy copied
 
 # A backup of plain data is restored as a backup, too, if the new room of its disk is not blank.
 new_disks used

@@ -200,11 +200,12 @@ bool
 backup_check_unambiguous (const struct backup_metadata *m)
 {
   return m->ambiguous_leg == 0 ||
-         task_fail (m->task,
-                    "%s: is either a backup that is damaged at its start, or a leg that was copied "
-                    "over a backup; add ,sector=0 for the backup, or give it to 'dmioctl create "
-                    "--from' with ,sector=%" PRIu64 " for the leg",
-                    m->spec->text, m->ambiguous_leg);
+         task_fail (
+           m->task,
+           "%s: is either a backup that is damaged at its start, or a leg that was copied "
+           "over a backup; add ,sector=0 for the backup, or give it to 'dmioctl import' or "
+           "'dmioctl create --from' with ,sector=%" PRIu64 " for the leg",
+           m->spec->text, m->ambiguous_leg);
 }
 
 static bool
