@@ -147,23 +147,25 @@ mounts_thaw (const char *path)
 }
 
 /* In another process, so that this one can end while that waits for the volume. */
-bool
-mounts_unmount (struct call *c, const char *path)
+static bool
+unmount (struct call *c, const char *path, const char *options)
 {
   g_autofree char *real = resolve (path);
 
   return !mounts_at (path).exists ||
-         process_must (c, CALL_INTERNAL, ARGV ("umount", "-n", "--no-canonicalize", real));
+         process_must (c, CALL_INTERNAL, ARGV ("umount", options, "--no-canonicalize", real));
+}
+
+bool
+mounts_unmount (struct call *c, const char *path)
+{
+  return unmount (c, path, "-n");
 }
 
 bool
 mounts_unmount_lazily (struct call *c, const char *path)
 {
-  g_autofree char *real = resolve (path);
-
-  return !mounts_at (path).exists ||
-         process_must (c, CALL_INTERNAL,
-                       ARGV ("umount", "-n", "--lazy", "--no-canonicalize", real));
+  return unmount (c, path, "-nl");
 }
 
 /* Linux unmounts a removed directory in all namespaces.  That may wait for the volume, too. */
