@@ -265,6 +265,7 @@ plugin_tests = \
 	names/test-drain-return.sh \
 	names/test-drain-gives-way.sh \
 	names/test-heal-loss.sh \
+	names/test-late-loss.sh \
 	names/test-heal-own-files.sh \
 	names/test-cluster-tasks.sh \
 	names/test-cluster-pace.sh \

@@ -70,6 +70,25 @@ members_note_loss (struct dm_mirror *m)
   members_announce_loss (m);
 }
 
+/* A server that is cut off from its voters keeps its clients, for longer than the log can show.  So
+ * a program on this host that is older than the loss at DATE gets the whole window from now on.
+ * False if there can be none.
+ */
+static bool
+notify_old_programs (struct dm_mirror *m, uint64_t date)
+{
+  const uint64_t now = clock_date (), age = now - MIN (date, now);
+  const uint64_t uptime = clock_read (CLOCK_BOOTTIME);
+
+  if (uptime <= age)
+    return false;
+  struct members *ms = members_lock_now (m);
+  ms->old_before = uptime - age;
+  ms->old_until = clock_now () + m->options.reconnect_window;
+  members_unlock (m);
+  return true;
+}
+
 void
 members_inherit_loss (struct dm_mirror *m, bool is_new)
 {
@@ -86,14 +105,23 @@ members_inherit_loss (struct dm_mirror *m, bool is_new)
       dm_log_set_loss (m->log, DM_LOG_LOSS_PENDING);
     return;
   }
-  if (date == 0 || window == 0 || now >= date + window)
+  if (date == 0 || window == 0)
     return;
 
-  const uint64_t left = MIN (date + window - now, window);
-  const bool is_notified = members_lock_now (m)->notify_until != 0;
-  m->members->notify_until = clock_now () + left;
+  const uint64_t left = now < date + window ? MIN (date + window - now, window) : 0;
+  const bool is_notified = (members_lock_now (m)->notify_until | m->members->old_until) != 0;
+  if (left > 0)
+    m->members->notify_until = clock_now () + left;
   members_unlock (m);
-  if (!is_notified)
+
+  const bool has_old_programs = is_new && notify_old_programs (m, date);
+
+  if (!is_notified && left == 0 && has_old_programs)
+    notice (&m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
+            "before this start " LOST ": the first flush fails for each program on this host that "
+            "is older than the loss, and connects within %" PRIu64 " s (reconnect-window=)",
+            window / NSEC_PER_SEC);
+  else if (!is_notified && left > 0)
     notice (
       &m->options.sink, NOTICE_WRITES_LOST, -1, NULL,
       "before this start " LOST ": the first flush fails for each client that connects within "
@@ -130,9 +158,10 @@ dm_mirror_asks_birth (struct dm_mirror *m)
 {
   const struct members *ms = members_lock_now (m);
   const bool notifies = clock_now () < ms->notify_until || ms->losses_notified != ms->losses;
+  const bool notifies_old = clock_now () < ms->old_until;
 
   members_unlock (m);
-  return notifies && knows_new_clients (m);
+  return notifies_old || (notifies && knows_new_clients (m));
 }
 
 void
@@ -147,10 +176,10 @@ dm_mirror_client_init_born (struct dm_mirror *m, struct dm_mirror_client *client
   struct members *ms = members_lock_now (m);
   const bool is_new =
     knows_new_clients (m) && born > MAX (m->options.new_clients_after, ms->lost_at);
+  const bool is_old = born != 0 && born < ms->old_before;
+  const uint64_t until = MAX (ms->notify_until, is_old ? ms->old_until : 0);
 
-  client->told = is_new                          ? ms->losses :
-                 clock_now () < ms->notify_until ? ms->losses - 1 :
-                                                   ms->losses_notified;
+  client->told = is_new ? ms->losses : clock_now () < until ? ms->losses - 1 : ms->losses_notified;
   ms->clients++;
   ms->unnotified += m->has_majority && client->told != ms->losses;
   record (m);

@@ -99,6 +99,7 @@ struct members {
   unsigned int clients, unnotified; /* all; with a majority, those that a loss is still owed to */
   bool has_adopted;                 /* atomic: see members_adopt_cached_writes */
   uint64_t lost_at;                 /* CLOCK_BOOTTIME of the last loss of this server */
+  uint64_t old_before, old_until;   /* CLOCK_BOOTTIME, clock_now: see notify_old_programs */
   uint64_t notify_until;            /* clock_now: clients that connect earlier are notified */
   uint64_t version;                 /* counts changes of legs */
   uint64_t join_barrier;            /* a leg that was stamped before this version must not join */
