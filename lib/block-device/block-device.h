@@ -300,6 +300,7 @@ struct block_device {
   unsigned int reopenings;      /* atomic: see bdev_reopenings */
   bool cannot_flush;            /* atomic: see bdev_cannot_flush */
   bool cannot_zero;             /* atomic: see bdev_cannot_zero */
+  bool hides_holes;             /* atomic: its server has no block status, so all extents are data */
 
   /* atomic: does punch work?  NOT_TRIED until somebody needs to know, so that a device that is
    * opened and then refused is not touched.

@@ -190,8 +190,12 @@ extern bool dm_log_has_forked (struct dm_log *log, unsigned int leg);
  */
 extern void dm_log_distrust (struct dm_log *log, unsigned long legs);
 
-/* Before dm_log_start: nothing vouches for any leg in sync (L4).  All chunks are dirty and unreconciled. */
-extern void dm_log_set_unproven (struct dm_log *log);
+/* Before dm_log_start: nothing vouches for any leg in sync (L4); or they are verified, and one is ONLY_DAMAGED.  All
+ * chunks are dirty and unreconciled.
+ */
+extern void dm_log_set_unproven (struct dm_log *log, bool only_damaged);
+/* True if every start that has called that function since the last whole comparison had verified legs. */
+extern bool dm_log_is_only_damaged (struct dm_log *log);
 /* All have been compared since, and the differences are in the list of damage. */
 extern void dm_log_end_unproven (struct dm_log *log);
 /* True if legs that differ in these unreconciled sectors may do so for that reason, also after another start: then no

@@ -243,10 +243,14 @@ are_all_in_sync (const struct dm_log *log)
   return true;
 }
 
-/* Locked.  A superblock records the number that labels have already (L2). */
+/* Locked.  A superblock records the number that labels have already (L2).  One that the start has read may be
+ * only in a cache, if its flush has failed.
+ */
 static void
 note_labels (struct dm_log *log)
 {
+  if (!log->has_own_super)
+    return;
   for (unsigned long copies = log->dead ? 0 : log->current | log->joining; copies != 0; copies &= copies - 1) {
     const int leg = log_leg_of (log, &log->copies[__builtin_ctzl (copies)]);
 
@@ -284,6 +288,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
     log->overruled.n = 0;
   log->super.overruled = log->overruled;
   log->super.unproven = log->unproven;
+  log->super.only_damaged = log->unproven && log->only_damaged;
   log->super.features = log->features;
   log->super.seats = log->seats;
   log->super.voters = log_count_voters (log);
@@ -360,6 +365,7 @@ copies_done (struct dm_log *log, unsigned long copies)
   log->current = copies;
   __atomic_and_fetch (&log->stumbled, ~copies, __ATOMIC_RELAXED);
   log->durable_epoch = log->super.epoch;
+  log->has_own_super |= log->durable_sequence != log->super.sequence;
   log->durable_sequence = log->super.sequence;
   log->known = log_position_of (&log->super);
 }

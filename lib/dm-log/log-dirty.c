@@ -262,9 +262,10 @@ set_absent (struct dm_log *log, unsigned long absent, unsigned long lost)
 }
 
 void
-dm_log_set_unproven (struct dm_log *log)
+dm_log_set_unproven (struct dm_log *log, bool only_damaged)
 {
   pthread_mutex_lock (&log->lock);
+  log->only_damaged = only_damaged && (!log->unproven || log->only_damaged);
   for (uint64_t i = 0; i < log->g.chunks; i += 64) {
     log_set_word (log, &log->dirty, i / 64, log_bits (i, log->g.chunks));
     log->unreconciled[i / 64] |= log_bits (i, log->g.chunks);
@@ -273,6 +274,15 @@ dm_log_set_unproven (struct dm_log *log)
   log->unproven_end = log->g.volume;
   log->super_wanted++;
   pthread_mutex_unlock (&log->lock);
+}
+
+bool
+dm_log_is_only_damaged (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const bool is = log->only_damaged;
+  pthread_mutex_unlock (&log->lock);
+  return is;
 }
 
 void

@@ -57,6 +57,7 @@
 #define AT_EXACT 4040
 #define AT_RECORD_BLOCK 4048
 #define AT_UNPROVEN 4049
+#define UNPROVEN_ONLY_DAMAGED 2
 #define AT_NEXT_SEAT 4050
 #define AT_APPOINTED 4051
 #define AT_RECORD_REVISION 4052
@@ -421,7 +422,7 @@ log_encode_super (void *block, const struct log_super *super,
   put64 (block, AT_SUMS, super->sums);
   put64 (block, AT_EXACT, super->exact);
   ((unsigned char *) block)[AT_RECORD_BLOCK] = super->legs[LOG_RECORD].described;
-  ((unsigned char *) block)[AT_UNPROVEN] = super->unproven;
+  ((unsigned char *) block)[AT_UNPROVEN] = super->only_damaged ? UNPROVEN_ONLY_DAMAGED : super->unproven;
   put32 (block, AT_RECORD_REVISION, super->legs[LOG_RECORD].revision);
   put64 (block, AT_DATE, super->date);
   put64 (block, AT_TERM, super->term.number);
@@ -516,6 +517,7 @@ log_decode_super (const void *block, struct log_super *super,
   super->legs[LOG_RECORD].described = ((const unsigned char *) block)[AT_RECORD_BLOCK];
   super->legs[LOG_RECORD].revision = get32 (block, AT_RECORD_REVISION);
   super->unproven = ((const unsigned char *) block)[AT_UNPROVEN] != 0;
+  super->only_damaged = ((const unsigned char *) block)[AT_UNPROVEN] == UNPROVEN_ONLY_DAMAGED;
   super->date = get64 (block, AT_DATE);
   super->term.number = get64 (block, AT_TERM);
   super->reserved = MIN (get32 (block, AT_RESERVED), TERM_MAX - super->term.number);

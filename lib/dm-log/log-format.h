@@ -193,7 +193,7 @@ struct log_super {
   bool appointed;               /* the voters have been changed while the mirror ran, so log= does not name them */
   uint32_t read_lease;          /* msec for which its server may read after it has last heard a majority (Q6) */
   uint64_t loss;                /* see dm_log_set_loss */
-  bool unproven;                /* see dm_log_set_unproven */
+  bool unproven, only_damaged;  /* see dm_log_set_unproven */
   uint32_t features;            /* a set of enum dm_log_feature */
   uint64_t date;                /* when it was written, in nsec since 1970; 0: not known */
   uint64_t agreed;              /* not stored: the copies that are known to have had the superblock before this one,

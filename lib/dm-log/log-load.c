@@ -97,6 +97,7 @@ add_legs (struct dm_log *log)
   }
   log->legs[LOG_RECORD].info = log->super.legs[LOG_RECORD];
   log->unproven = log->super.unproven;
+  log->only_damaged = log->super.only_damaged;
   log->unproven_end = log->g.volume;
   log->features = log->super.features;
   log->absent = log->reusable = log->vacant;

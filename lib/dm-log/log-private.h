@@ -162,6 +162,7 @@ struct dm_log {
   unsigned long reusable;       /* those of them that nobody uses any more */
   struct log_leg legs[LOG_MAX_LEGS + 1]; /* and LOG_RECORD, whose text is names.id */
   bool unproven;                /* see dm_log_set_unproven; for the next superblock */
+  bool only_damaged;            /* likewise */
   sector_t unproven_end;        /* what this server adds by growth has never had data */
   uint32_t features;            /* see dm_log_features; likewise */
   struct log_map dirty, out_of_sync[LOG_MAX_LEGS];
@@ -258,6 +259,7 @@ struct dm_log {
   unsigned long last;           /* copies that were in use last.  If the log is dead, only these can
                                  * be used again: see log-commit.c */
   unsigned long before_death;   /* current, when the log died */
+  bool has_own_super;           /* durable_sequence is of a superblock that this server has flushed */
   uint64_t durable_sequence;    /* of the superblock that all copies in use have */
   uint64_t durable_epoch;
   struct log_position known;    /* of the last commit; or of the superblock that was loaded */

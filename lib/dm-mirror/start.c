@@ -697,7 +697,7 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   note_caches (m, f);
   take_over (m, f);
   if ((f->choice.unverified | f->choice.damaged) != 0)
-    dm_log_set_unproven (m->log);
+    dm_log_set_unproven (m->log, f->choice.unverified == 0);
   FOR_EACH_LEG (i, f->choice.foreign)
     dm_log_disown (m->log, i);
   FOR_EACH_LEG (i, f->choice.foreign | evidence_legs (&f->evidence, FACT_FOREIGN))

@@ -492,6 +492,7 @@ limits_write_end (const struct request *write, bool ok)
     block->has_wrong_rest |= !covers (write, b) && (block->is_lied || block->is_bad);
     block->is_bare |= !covers (write, b) && may_be_unreadable_everywhere (b);
     if (ok && covers (write, b) && block->leg_changed < write->begun &&
+        !(block->is_bad && count_right (b, NULL) == 0) && /* the sector has stayed bad */
         (limits.sums_since < write->begun || !block->is_bare))
       block->rewritten = block->written;
     limits_review_block (b, NULL);
@@ -676,23 +677,38 @@ lacks_log_of_others (void)
   return is_missing && has_bare_leg && world.setup != SETUP_MACHINES;
 }
 
+static void
+note_members_in_sight (const struct server *s)
+{
+  if (lacks_newest_log ()) {
+    limits.has_forked |= s->start.degraded;
+    FOR_EACH_MEMBER (m)
+      m->was_left_behind |= !member_is_present (m) || m->troubled_until > sim_now;
+  }
+  limits.may_roll_back = find_rollback (s);
+  if (limits.may_roll_back != LIMIT_NONE)
+    sim_trace ("oracle: limit %d holds for this start", limits.may_roll_back);
+}
+
 void
 limits_start (const struct server *s)
 {
   oracle_note_logs ();
   note_dirty_chunks ();
   note_older_sums ();
-  if (lacks_newest_log ()) {
-    limits.has_forked |= s->start.degraded;
-    FOR_EACH_MEMBER (m)
-      m->was_left_behind |= !member_is_present (m) || m->troubled_until > sim_now;
-  }
   limits.may_be_weak |= lacks_log_of_others ();
   limits.may_have_lapsed |= limits.may_be_weak;
-  limits.may_roll_back = find_rollback (s);
-  if (limits.may_roll_back != LIMIT_NONE)
-    sim_trace ("oracle: limit %d holds for this start", limits.may_roll_back);
+  note_members_in_sight (s);
   oracle_review ();
+}
+
+void
+oracle_note_pull (void)
+{
+  FOR_EACH_SERVER (s)
+    if (s->process->is_alive && s->start.degraded && s->serving == 0 &&
+        limits.may_roll_back == LIMIT_NONE)
+      note_members_in_sight (s);
 }
 
 /* Outdated checksums say nothing of a page of the table that has never been stored. */

@@ -99,6 +99,9 @@ extern void oracle_drop_sums (void);
 /* Call this before the operator changes a copy of the log. */
 extern void oracle_note_logs (void);
 
+/* A member has been pulled.  A start with degraded=yes that is under way may go on without it. */
+extern void oracle_note_pull (void);
+
 /* A member has got an older log.  A server that has missed its takeover may find a majority. */
 extern void oracle_note_restore (void);
 

@@ -260,6 +260,8 @@ user_replace (struct server *s, struct member *old, bool cancels)
     return;
   begin_change (old);
   old->is_leaving = true;
+  /* Under the same name it may be the same disk, whose flush has failed. */
+  m->may_be_rewritten |= old->may_be_rewritten && strcmp (m->drive->path, old->drive->path) == 0;
   const bool ok = COMMAND (s, volume_leg_replace, .what = number_of (old), .to = spec_of (m));
 
   old->is_changing = false;

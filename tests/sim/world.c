@@ -336,6 +336,7 @@ member_pull (struct member *m)
     sim_kill (m->daemon);
   drive_pull (m->drive);
   status_doubt (m, sim_now);
+  oracle_note_pull ();
 }
 
 void

@@ -59,6 +59,7 @@ nbdev_take_abilities (struct nbdev *nbd)
                     writable && can->zero && can->fast_zero ? CAN_PUNCH : CANNOT_PUNCH,
                     __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->cannot_zero, !can->zero, __ATOMIC_RELAXED);
+  __atomic_store_n (&bdev->hides_holes, !can->block_status, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->has_punched, false, __ATOMIC_RELAXED);
   __atomic_store_n (&bdev->term_count, nbd->connections.export.report.term.count, __ATOMIC_RELAXED);
   nbd->term_number = nbd->connections.export.report.term.number;

@@ -268,14 +268,27 @@ choose (const struct comparison *s, const struct finding *f, unsigned long legs,
   return legs;
 }
 
-/* A write in flight explains no difference if the legs were known to differ before, are unverified
- * (L4), or the journal does not know the write.
+/* All chunks are compared after a start that has found unverified or damaged legs (L4), though
+ * nothing was written.  On verified legs, a checksum that a crash has put in doubt shows where a
+ * write may have been.
+ */
+static bool
+is_unproven (const struct comparison *s, const struct finding *f)
+{
+  struct dm_log *log = s->mirror->log;
+
+  return dm_log_is_unproven (log, f->sector, f->count) &&
+         !(f->trust == DM_SUM_EARLIER && dm_log_is_only_damaged (log));
+}
+
+/* A write in flight explains no difference if the legs were known to differ before, are unproven,
+ * or the journal does not know the write.
  */
 static bool
 may_have_been_in_flight (const struct comparison *s, const struct finding *f)
 {
   return (f->listed == DAMAGE_NONE || f->listed == DAMAGE_UNREADABLE) &&
-         compare_may_differ (s, f) && !dm_log_is_unproven (s->mirror->log, f->sector, f->count) &&
+         compare_may_differ (s, f) && !is_unproven (s, f) &&
          (f->trust != DM_SUM_WEAK || !dm_sum_is_exact (s->mirror->sums));
 }
 
@@ -539,7 +552,8 @@ is_of_last_write (const struct comparison *s, const struct finding *f, uint64_t 
 
 /* After a crash, the copies of the checksums may have lost their last writes.  Two legs that agree
  * against a checksum are then as likely to be right as a stale leg is (E8).  One of the two may
- * have returned only later.
+ * have returned only later.  But the crash explains nothing in a chunk that was clean, or has been
+ * reconciled without such a finding.
  */
 static bool
 must_dispute (const struct comparison *s, const struct finding *f, uint64_t sum)
@@ -550,7 +564,8 @@ must_dispute (const struct comparison *s, const struct finding *f, uint64_t sum)
       (members_all (m) & ~(s->legs | f->right)) == 0)
     return false;
   if (COUNT (f->right & s->legs) < 2)
-    return f->data != NULL && !dm_log_ended_in_order (m->log);
+    return f->data != NULL && !dm_log_ended_in_order (m->log) &&
+           (f->listed == DAMAGE_LOST || members_count_equal (m, f->sector, f->count) < f->count);
   return members_differ_since_start (m) &&
          members_count_equal (m, f->sector, f->count) < f->count && !is_of_last_write (s, f, sum);
 }

@@ -151,6 +151,31 @@ keeps_space (struct dm_mirror *m, const struct finding *f, unsigned int leg)
   return both_have_room (&from, &to, f);
 }
 
+/* BDEV_SPARSE skips what a plain server reads as zero, and on a forced target that may be only in a
+ * cache.  So what such a target has allocated is zeroed regardless.  A server that hides its holes
+ * is not filled by a full resync.
+ */
+static int
+zero_allocated (struct dm_mirror *m, const struct finding *f, unsigned int leg)
+{
+  const struct block_device *bdev = bdev_whole (members_bdev (m, leg));
+  struct walk walk = { m, leg, .end = f->sector + f->count };
+  int r = 0;
+
+  if (!bdev->zeroes_may_fill ||
+      (LOAD (bdev->hides_holes) && members_get (m, leg).to_copy >= mirror_chunks (m)))
+    return 0;
+  for (sector_t end = f->sector; r == 0 && end < walk.end;) {
+    const sector_t data = walk_to (&walk, DATA, end, walk.end);
+
+    end = walk_to (&walk, HOLE | ALLOCATED_ZEROES, data, walk.end);
+    if (data < end)
+      r = leg_io_write_copy (m, members_written (m) & 1UL << leg, 1UL << f->source, 0, NULL, data,
+                             end - data);
+  }
+  return r;
+}
+
 /* Zeroes take no space that a leg did not have.  A target that was not read is left alone where it
  * has a hole.  But the extents of a forced leg in sync prove as little as its data, unless no
  * request can have made a hole there.
@@ -179,6 +204,8 @@ write_zeroes (const struct comparison *s, const struct finding *f, unsigned long
   for (size_t i = 0; i < G_N_ELEMENTS (sets); i++)
     r = worse_result (
       r, leg_io_write_copy (m, sets[i], 1UL << f->source, flags[i], NULL, f->sector, f->count));
+  FOR_EACH_LEG (i, sparse & s->forced & members_written (m))
+    r = worse_result (r, zero_allocated (m, f, i));
   return r;
 }
 

@@ -169,15 +169,14 @@ static bool
 must_not_await (const struct repair *r)
 {
   const struct comparison *s = &r->comparison;
-  const bool is_bad = s->bad_sector && s->n == 1 && !findings_is_conclusive (s->findings);
-  bool is_wrong = false;
+  bool is_damaged = s->bad_sector && s->n == 1 && !findings_is_conclusive (s->findings);
 
   if (r->kind != REPAIR_RESYNC)
     return false;
   for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
-    is_wrong |= f->verdict == VERDICT_UNPROVED && f->wrong != 0;
-  return (is_bad && mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror)) ||
-         ((is_bad || is_wrong) && are_being_replaced (r->mirror, s->legs & s->away));
+    is_damaged |= f->verdict == VERDICT_UNPROVED && f->wrong != 0;
+  return is_damaged && (mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror) ||
+                        are_being_replaced (r->mirror, s->legs & s->away));
 }
 
 static int
