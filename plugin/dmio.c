@@ -319,7 +319,7 @@ dmio_get_ready (void)
     return -1;
   if (path != NULL && (dmio.socket = control_socket_new (path)) == NULL)
     return -1;
-  if (check (volume_assemble (dmio.volume, &error), &error) == -1) {
+  if (check (volume_assemble (&dmio.volume, &error), &error) == -1) {
     const bool is_for_now = volume_may_start_later (dmio.volume);
 
     g_clear_pointer (&dmio.volume, volume_free);

@@ -17,6 +17,7 @@ struct findings {
   struct application members;
   const struct dm_log_outlook *outlook;
   bool loaded;                   /* the log was there before */
+  bool has_claimed;              /* or has tried to, on leg servers */
   bool is_left_alone;            /* by takeover=if-dead */
   char *lost[DM_IO_MAX_REGIONS]; /* what init=sync overwrites in each region, or NULL */
 };

@@ -115,6 +115,7 @@ take_term (struct volume *v, struct findings *found, char **error)
   struct claim_devices devices;
 
   get_devices (v, &devices);
+  found->has_claimed = found->outlook->has_leg_servers;
   found->is_left_alone = v->params.only_if_dead && !fence_if_dead (v, found, &devices, error);
   if (found->is_left_alone || !claim_take (v->claim, &devices, error))
     return false;
@@ -548,8 +549,32 @@ may_start_later (struct volume *v, const struct findings *found)
          log_files_unopened (v->files, NULL, false) > 0;
 }
 
+/* A second claim could end a rival that has won the first (Q5).  A device that hangs stays locked
+ * (P2).
+ */
+static bool
+has_lost_a_copy (const struct volume *v, const struct findings *found)
+{
+  struct dm_log_copy copies[DM_IO_MAX_REGIONS];
+  const unsigned int n = v->files != NULL ? log_files_get (v->files, false, copies) : 0;
+  bool has_lost = false;
+
+  if (found->has_claimed || v->params.init != INIT_NOT_SAID)
+    return false;
+  FOR_EACH_DEVICE (struct device, d, v->devices, DEVICE_LEG)
+    if (d->region.bdev != NULL && bdev_is_given_up (d->region.bdev))
+      return false;
+  for (unsigned int i = 0; i < n; i++) {
+    if (bdev_is_given_up (copies[i].region.bdev))
+      return false;
+    has_lost |= bdev_is_away (copies[i].region.bdev) ||
+                bdev_place (bdev_whole (copies[i].region.bdev)) == BDEV_PULLED;
+  }
+  return has_lost;
+}
+
 bool
-volume_assemble (struct volume *v, char **error)
+start_volume (struct volume *v, bool *has_lost_copy, char **error)
 {
   struct findings found = { .loaded = false };
   const bool ok = open_members (v, &found, error) && start_make_mirror (v, &found, error);
@@ -559,6 +584,7 @@ volume_assemble (struct volume *v, char **error)
   else {
     claim_abandon (v->claim);
     v->may_start_later = may_start_later (v, &found);
+    *has_lost_copy = has_lost_a_copy (v, &found);
   }
   apply_end (&found.members, v, ok);
   for (unsigned int i = 0; i < DM_IO_MAX_REGIONS; i++)

@@ -27,8 +27,10 @@ struct rebuild_plan;
 
 struct volume {
   struct volume_owner owner;
+  struct volume_owner given_owner; /* as volume_new has got it */
   struct params params;
   struct params_source *source;
+  GPtrArray *arguments;   /* the keys and values of volume_configure, in turn */
   char *guest;            /* the id of the device for which it is fetched (G1), or NULL */
   bool is_guest_incoming; /* of that device */
   bool may_be_older;      /* only the user's word says that its members are the newest */
@@ -92,6 +94,11 @@ extern bool volume_remove_replaced (struct volume *v, unsigned int slot, char **
 extern bool volume_rebuild (struct volume *v, const struct rebuild_plan *plan, char **error);
 extern bool volume_follow_member (struct volume *v, const struct inventory_member *m,
                                   const char *to, char **error);
+
+/* start.c: One try of volume_assemble.  *HAS_LOST_COPY: it has failed, and another may do without a
+ * copy of the log that has gone meanwhile.
+ */
+extern bool start_volume (struct volume *v, bool *has_lost_copy, char **error);
 
 /* apply.c: The first half of a start: find the members, and open them as the plan says (L6).  The
  * plan is made again if NBD servers report something new, or if a log has changed before it was

@@ -31,6 +31,8 @@ volume_new (const struct volume_owner *owner)
   struct volume *v = g_new0 (struct volume, 1);
 
   v->source = params_source_new (&v->params);
+  v->arguments = g_ptr_array_new_with_free_func (g_free);
+  v->given_owner = *owner;
   v->scheduler = scheduler_new ();
   v->events = events_new (owner->notices);
   v->stats = stats_new (v->scheduler);
@@ -45,6 +47,8 @@ volume_new (const struct volume_owner *owner)
 bool
 volume_configure (struct volume *v, const char *key, const char *value, char **error)
 {
+  g_ptr_array_add (v->arguments, g_strdup (key));
+  g_ptr_array_add (v->arguments, g_strdup (value));
   return params_source_set (v->source, key, value, error);
 }
 
@@ -52,6 +56,41 @@ bool
 volume_configure_complete (struct volume *v, char **error)
 {
   return params_source_complete (v->source, error);
+}
+
+/* Free *V, and put a volume with the same parameters in its place. */
+static bool
+renew (struct volume **v, char **error)
+{
+  g_autoptr (GPtrArray) arguments = g_ptr_array_ref ((*v)->arguments);
+  g_autofree char *guest = g_strdup ((*v)->guest);
+  const struct guest_device device = { guest, (*v)->is_guest_incoming };
+  const struct volume_owner owner = (*v)->given_owner;
+
+  volume_free (g_steal_pointer (v));
+  *v = volume_new (&owner);
+  for (guint i = 0; i < arguments->len; i += 2)
+    if (!volume_configure (*v, arguments->pdata[i], arguments->pdata[i + 1], error))
+      return false;
+  if (!volume_configure_complete (*v, error))
+    return false;
+  if (guest != NULL)
+    volume_fetch_for (*v, &device);
+  return true;
+}
+
+bool
+volume_assemble (struct volume **v, char **error)
+{
+  bool has_lost_copy = false;
+
+  if (start_volume (*v, &has_lost_copy, error))
+    return true;
+  if (!has_lost_copy)
+    return false;
+  owner_message (&(*v)->owner, "a copy of the log has gone during the start, which is repeated");
+  g_clear_pointer (error, g_free);
+  return renew (v, error) && start_volume (*v, &has_lost_copy, error);
 }
 
 struct volume *
@@ -67,7 +106,7 @@ volume_from_args (const char *const *args, const struct volume_owner *owner, cha
 
     ok = volume_configure (v, key, has_key ? *args + n + 1 : *args, error);
   }
-  if (ok && volume_configure_complete (v, error) && volume_assemble (v, error))
+  if (ok && volume_configure_complete (v, error) && volume_assemble (&v, error))
     return v;
   volume_free (v);
   return NULL;
@@ -226,6 +265,7 @@ volume_free (struct volume *v)
   scheduler_free (v->scheduler);
   events_free (v->events);
   params_source_free (v->source);
+  g_ptr_array_unref (v->arguments);
   params_clear (&v->params);
   pthread_mutex_destroy (&v->removal_lock);
   g_free (v);

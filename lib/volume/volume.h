@@ -38,9 +38,10 @@ struct guest_device;
 extern void volume_fetch_for (struct volume *v, const struct guest_device *device);
 
 /* Open the legs and the copies of the log.  If that is refused, no leg was written and no new file
- * is left, and the volume can only be freed.
+ * is left, and the volume can only be freed.  A start that has lost a copy of the log on its way is
+ * repeated once, and then *V is a new volume with the same parameters.
  */
-extern bool volume_assemble (struct volume *v, char **error);
+extern bool volume_assemble (struct volume **v, char **error);
 
 /* After a refusal or a takeover, with retry=yes: true if a later start may succeed, because a
  * member is absent and no other host is known to serve the volume.

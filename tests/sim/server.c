@@ -294,7 +294,7 @@ fetch (const struct sim_device *device, char *const *line, const struct volume_o
   }
   if (volume_configure_complete (v, error)) {
     volume_fetch_for (v, &described);
-    if (volume_assemble (v, error))
+    if (volume_assemble (&v, error))
       return v;
   }
   volume_free (v);
