@@ -44,6 +44,7 @@
 #include "dm-io/window.h"
 #include "dm-log/log-exact.h"
 #include "dm-log/log-private.h"
+#include "dm-log/log-read.h"
 
 /*----------------------------------------------------------------------
  * The superblock
@@ -243,14 +244,10 @@ are_all_in_sync (const struct dm_log *log)
   return true;
 }
 
-/* Locked.  A superblock records the number that labels have already (L2).  One that the start has read may be
- * only in a cache, if its flush has failed.
- */
+/* Locked.  A superblock records the number that labels have already (L2). */
 static void
 note_labels (struct dm_log *log)
 {
-  if (!log->has_own_super)
-    return;
   for (unsigned long copies = log->dead ? 0 : log->current | log->joining; copies != 0; copies &= copies - 1) {
     const int leg = log_leg_of (log, &log->copies[__builtin_ctzl (copies)]);
 
@@ -365,7 +362,6 @@ copies_done (struct dm_log *log, unsigned long copies)
   log->current = copies;
   __atomic_and_fetch (&log->stumbled, ~copies, __ATOMIC_RELAXED);
   log->durable_epoch = log->super.epoch;
-  log->has_own_super |= log->durable_sequence != log->super.sequence;
   log->durable_sequence = log->super.sequence;
   log->known = log_position_of (&log->super);
 }
@@ -720,6 +716,30 @@ put_first_record (struct dm_log *log, unsigned long copies)
   return failed;
 }
 
+/* If the flush of the loaded superblock has failed under the last server, no later flush makes it durable.  But
+ * bitmaps and labels will refer to its number.  So it is written over itself, which no crash can tear.  A voter that
+ * loses it only has to join again.  Returns the COPIES that fail.
+ */
+static unsigned long
+write_super_again (struct dm_log *log, unsigned long copies)
+{
+  unsigned long failed = 0;
+
+  for (; copies != 0 && log->voters == 0; copies &= copies - 1) {
+    struct log_copy *copy = &log->copies[__builtin_ctzl (copies)];
+    struct log_super found;
+
+    if (log_read_blocks (&copy->region, LOG_SUPER_AT + copy->newest, 1, log->writer.buffer) != 0 ||
+        log_decode_super (log->writer.buffer, &found, log->writer.checksum) != LOG_VALID ||
+        found.sequence != log->super.sequence)
+      continue;
+    copy->newest ^= 1;          /* log_copies_io takes the other slot */
+    failed |= log_copies_io (log, &log->writer, copies & -copies, DM_IO_WRITE, DM_IO_FUA, LOG_SUPER_AT, 1);
+    copy->newest ^= 1;
+  }
+  return failed;
+}
+
 /* The flush comes first since what was read may have been only in a cache.  Copies that are behind
  * need nothing but the superblock: the commit that they have missed wrote its blocks before it.
  */
@@ -730,6 +750,8 @@ log_catch_up (struct dm_log *log)
 
   log->last = copies;
   failed = log_copies_io (log, &log->writer, copies, DM_IO_FLUSH, 0, 0, 0);
+  if (!log->super.orderly)
+    failed |= write_super_again (log, copies & ~failed & ~log->behind);
   failed |= spoil_torn (log, copies & ~failed);
   if (log->behind & ~failed)
     failed |= put_super (log, log->behind & ~failed);

@@ -259,7 +259,6 @@ struct dm_log {
   unsigned long last;           /* copies that were in use last.  If the log is dead, only these can
                                  * be used again: see log-commit.c */
   unsigned long before_death;   /* current, when the log died */
-  bool has_own_super;           /* durable_sequence is of a superblock that this server has flushed */
   uint64_t durable_sequence;    /* of the superblock that all copies in use have */
   uint64_t durable_epoch;
   struct log_position known;    /* of the last commit; or of the superblock that was loaded */
