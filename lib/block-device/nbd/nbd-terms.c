@@ -248,8 +248,10 @@ nbdev_renew_cache_id (struct block_device *bdev)
   if (old == 0 || !__atomic_load_n (&bdev->cache_in_doubt, __ATOMIC_RELAXED) || !nbdev_ask (nbd, &export))
     return;
   pthread_mutex_lock (&nbd->lock);
-  if (nbd->cache == old && replica_equal (&export.report.replica, &nbd->wish.replica))
+  if (nbd->cache == old && replica_equal (&export.report.replica, &nbd->wish.replica)) {
     __atomic_store_n (&nbd->cache, export.report.cache, __ATOMIC_RELAXED);
+    nbd->connections.export.report.cache = export.report.cache; /* further connections have to match it */
+  }
   pthread_mutex_unlock (&nbd->lock);
 }
 
