@@ -76,7 +76,8 @@ void
 guests_note_write (const struct server *s, bool is_rollback)
 {
   FOR_EACH_GUEST_DEVICE (d)
-  d->may_fail |= is_rollback || d->server != s || d->has_failed;
+  d->may_fail |= is_rollback || d->server != s || d->has_failed ||
+                 g_strcmp0 (run_id (volume_run (s->volume)), d->id) != 0;
 }
 
 bool

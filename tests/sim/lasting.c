@@ -195,13 +195,24 @@ cut_power_of_others (const struct member *m)
   sim_sleep (choose_time ("after", SECOND, pick (0, 1000) * MSEC));
 }
 
+/* A full leg may have refused a write already, and be about to fail. */
+static bool
+are_others_full (const struct member *m)
+{
+  FOR_EACH_MEMBER (other)
+    if (other != m && other->leg_since != 0 && !other->was_full)
+      return false;
+  return true;
+}
+
 /* A mirror survives the loss of one member while another has all data. */
 static void
 die (void)
 {
   struct member *m = choose_member ("member");
 
-  if (lasting_dead_member () != NULL || !status_has_other (m))
+  if (lasting_dead_member () != NULL || !status_has_other (m) ||
+      (m->has_leg && are_others_full (m)))
     return;
   if (world.setup == SETUP_MACHINES && status_is_whole () &&
       choose_flag ("in-power-cut", chance (20)))

@@ -236,6 +236,19 @@ is_needed_hole (uint32_t b)
   return false;
 }
 
+/* On machines, a write that finds no quorum has failed once, and is tried again. */
+static bool
+lacks_quorum (uint32_t b)
+{
+  unsigned int legs = 0;
+
+  if (world.setup != SETUP_MACHINES || !versions_is_being_written (b))
+    return false;
+  FOR_EACH_MEMBER (m)
+    legs += m->leg_since != 0;
+  return legs < world.quorum;
+}
+
 void
 limits_review_block (uint32_t b, const struct member *misread)
 {
@@ -256,6 +269,7 @@ limits_review_block (uint32_t b, const struct member *misread)
   const bool is_lost = count_right (b, misread) == 0;
 
   block->was_lost |= is_lost;
+  block->is_doubted |= is_lost && lacks_quorum (b);
   if (block->is_edited && block->has_old_sum)
     excuse (b, LIMIT_SUMS_DESTROYED);
   else if (block->is_lied && block->is_bare)
@@ -447,10 +461,8 @@ limits_write_begin (const struct request *write)
     blocks[b].written = blocks[b].asked = write->begun;
     blocks[b].written_at = sim_now;
     blocks[b].is_bare |= !covers (write, b) && may_be_unreadable_everywhere (b);
-    if (is_retried ()) {
-      blocks[b].is_doubted = true;
-      limits_review_block (b, NULL);
-    }
+    blocks[b].is_doubted |= is_retried ();
+    limits_review_block (b, NULL);
   }
 }
 
@@ -619,6 +631,12 @@ limits_lack_sums (void)
     if (blocks[b].is_bare)
       return true;
   return false;
+}
+
+bool
+limits_is_garbled (const struct member *m)
+{
+  return limits.garbled & 1U << (m - world.members);
 }
 
 bool

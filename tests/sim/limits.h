@@ -116,6 +116,9 @@ extern bool limits_has_crashed (void);
 /* A start with degraded=yes has lacked the newest copy of the log. */
 extern bool limits_has_forked (void);
 
+/* True if the member's checksums were damaged anywhere, and no scrub has repaired them since. */
+extern bool limits_is_garbled (const struct member *m);
+
 /* True if each copy of the checksums is garbled or in trouble, and some member is in trouble. */
 extern bool limits_are_sums_out_of_reach (void);
 

@@ -205,6 +205,17 @@ expect_service (struct server *s)
     break_promise ("a block cannot be written", "");
 }
 
+/* Of two starts at the same time, one is refused (Q5). */
+static bool
+has_guest_as_rival (const struct server *s)
+{
+  FOR_EACH_SERVER (other)
+    if (other != s && other->start.guest != NULL && other->process->is_alive &&
+        (other->serving == 0 || other->serving > s->begun))
+      return true;
+  return false;
+}
+
 static void
 expect_start (struct start how)
 {
@@ -214,7 +225,8 @@ expect_start (struct start how)
     return;
   if (server_await_start (s))
     expect_service (s);
-  else if (s->refusal == NULL || !oracle_excuses_difference (s->refusal))
+  else if (!has_guest_as_rival (s) &&
+           (s->refusal == NULL || !oracle_excuses_difference (s->refusal)))
     break_promise ("it does not start: ", s->refusal != NULL ? s->refusal : "it has ended");
 }
 

@@ -923,6 +923,14 @@ has_missed (const struct member *m, uint32_t b)
   return !leg_has_right (m, b);
 }
 
+/* A start may find its way past a bad sector in the log of the hidden member. */
+static bool
+may_have_served (const struct member *m, uint32_t b)
+{
+  return oracle.hidden != NULL && oracle.hidden != m && leg_has_right (oracle.hidden, b) &&
+         !is_ahead (m, oracle.hidden);
+}
+
 /* The members that were away during a start from an older state have the only newer data. */
 static void
 protect_newest_copies (const struct server *s)
@@ -933,7 +941,7 @@ protect_newest_copies (const struct server *s)
   FOR_EACH_MEMBER (m)
     for (uint32_t b = 0;
          !is_in_sight (m) && m->has_log && m->pulled_at <= s->begun_at && b < world.blocks; b++) {
-      bool is_only = leg_has_right (m, b) && versions_is_flushed (b);
+      bool is_only = leg_has_right (m, b) && versions_is_flushed (b) && !may_have_served (m, b);
 
       FOR_EACH_MEMBER (other)
         is_only &= (!is_in_sight (other) && other->pulled_at <= s->begun_at) ||

@@ -192,6 +192,7 @@ learn_leg (const struct server *s, const struct dm_mirror_status *status,
                         (!m->is_meddled || !status->reconciling) &&
                         (member_is_remote (m) || find_member (s, leg->name) == m);
 
+  m->is_reconciled = leg != NULL && leg->state == DM_MIRROR_IN_SYNC && status->reconciling;
   if (m->is_changing)
     return;
   if (m->belongs && leg == NULL)
@@ -245,7 +246,8 @@ learn_copies (const struct server *s, const struct dm_mirror_status *status, str
   m->is_listed = is_known;
   m->was_in_use |= in_use && !m->has_leg;
   m->was_left_behind &= !in_use;
-  if (!m->belongs || !in_use)
+  if (!m->belongs || !in_use ||
+      (status->sum_copies < status->sum_copies_all && limits_is_garbled (m)))
     m->copies_since = 0;
   else if (m->copies_since == 0 && is_complete && !is_troubled (s, m))
     m->copies_since = tick ();

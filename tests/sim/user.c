@@ -34,7 +34,8 @@ run (struct server *s, volume_command *command, const char *name, struct volume_
   act_strikes ("a command is given");
   const bool ok = command (s->volume, &change, &error);
 
-  strangers_end_command (!ok);
+  /* A change that could not be recorded may be in effect. */
+  strangers_end_command (!ok && strstr (error, "the log cannot be written") == NULL);
   sim_trace ("%s: %s", name, ok ? "done" : error);
   if (ok != (error == NULL))
     sim_fail ("%s %s", name, ok ? "succeeds with an error" : "is refused without a reason");
@@ -702,7 +703,7 @@ write_unreadable_blocks (struct server *s, struct damage_list *damage)
   FOR_EACH_MEMBER (m)
     legs += m->belongs && m->has_leg;
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->has_leg && m->leg_since == 0 && legs > 1)
+    if (m->belongs && m->has_leg && m->leg_since == 0 && legs > 1 && !m->is_reconciled)
       return;
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   for (uint32_t b = 0; b < world.blocks; b++)
@@ -829,6 +830,14 @@ expect_takeover (struct server *s)
   }
 }
 
+static bool
+keeps_last_snapshot (struct server *s)
+{
+  g_autofree char *health = status_describe (s);
+
+  return strstr (health, "no other place has a copy of snapshot") != NULL;
+}
+
 void
 user_mend (struct server *s, void *is_done)
 {
@@ -844,8 +853,10 @@ user_mend (struct server *s, void *is_done)
       *(bool *)is_done = false;
       return;
     }
-    FOR_EACH_MEMBER (m) /* a plain NBD server cannot replace the last file with a log */
-      if (round == 3 && m->is_leaving && m->has_log && world.setup != SETUP_MACHINES)
+    FOR_EACH_MEMBER (
+      m) /* a plain NBD server cannot replace the last file with a log or a snapshot */
+      if (round == 3 && m->is_leaving && (m->has_log || keeps_last_snapshot (s)) &&
+          world.setup != SETUP_MACHINES)
         COMMAND (s, volume_leg_replace, .what = number_of (m));
     if (round > 8)
       sim_fail ("hang: the mirror does not become whole: %s", status_describe (s));

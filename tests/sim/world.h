@@ -118,7 +118,8 @@ struct member {
   bool is_leaving;                /* another is to replace it */
   const struct member *successor; /* that one, once the status has shown it; or NULL */
   bool has_seen_leg_join;         /* while it was leaving */
-  int number;                     /* of its leg, or -1 */
+  bool is_reconciled;    /* the status has it in sync, and says that chunks are being reconciled */
+  int number;            /* of its leg, or -1 */
   uint32_t leg_since;    /* tick from which its leg is in sync, and nothing is wrong with it */
   uint32_t copies_since; /* the same of its log and checksums */
 };
