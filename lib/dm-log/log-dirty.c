@@ -343,7 +343,7 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   const bool hands_over = log_read_only_copy (log) != NULL;
   int r = hands_over ? 0 : log_catch_up (log);
 
-  if (r < 0)
+  if (r < 0 && !log->may_hand_over)
     return r;
   if (hands_over)
     log->current = log->behind = 0;
@@ -353,9 +353,9 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   log_reserve (log, log->current);
   set_absent (log, absent, lost);
   write_marks_again (log);
-  if (hands_over && !log_hand_over (log)) {
+  if ((hands_over || r < 0) && !log_hand_over (log)) {
     pthread_mutex_unlock (&log->lock);
-    return -EROFS;
+    return hands_over ? -EROFS : r;
   }
   /* What could not be read may have a vote, which overwriting would take: dm_log_restore reads first. */
   copies = log_unused_copies (log) & ~(log->seats != 0 ? log->unread : 0) & ~log_forked (log);
@@ -378,6 +378,8 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   if (copies != 0)
     log_bring_in (log, copies, LOG_LABEL_USED);
   r = log_commit (log, true);
+  if (r < 0 && log_hand_over (log))
+    r = log_commit (log, true);
   if (r == 0 && log->seats != log->super.seats)
     r = log_commit (log, false);
   log->starting = false;

@@ -4,7 +4,7 @@
  */
 
 /* The successor gets its superblock last, with a new epoch and with all that the start has decided.
- * After a crash before that, the read-only copies still rule, and the next start decides the same.
+ * After a crash before that, the old copies still rule, and the next start decides the same.
  */
 
 #include <config.h>
@@ -25,6 +25,12 @@ log_read_only_copy (const struct dm_log *log)
     name = copy->name;
   }
   return name;
+}
+
+void
+log_allow_handover (struct dm_log *log)
+{
+  log->may_hand_over = log->voters == 0;
 }
 
 /* The successor is erased before anything is recorded.  So it must not be all that shows a leg to
@@ -57,17 +63,27 @@ avoid_missing_numbers (struct dm_log *log, struct log_copy *copy)
 bool
 log_hand_over (struct dm_log *log)
 {
+  const unsigned long failed = log->dead ? log->last : 0;
+
+  if (!log->may_hand_over)
+    return false;
   log->copy_missing = true;
-  for (unsigned long left = log_unused_copies (log) & ~log->unread; left != 0 && !log->dead;
-       left &= left - 1) {
+  log->last = ~failed; /* any other copy may revive the log */
+  for (unsigned long left = log_unused_copies (log) & ~log->unread; left != 0; left &= left - 1) {
     struct log_copy *copy = &log->copies[__builtin_ctzl (left)];
 
-    if (may_succeed (log, copy) && avoid_missing_numbers (log, copy) &&
-        log_bring_in (log, left & -left, LOG_LABEL_USED) != 0) {
-      g_message ("log copy %s: it takes over, since the newest copy is read-only", copy->name);
+    if (!may_succeed (log, copy) || !avoid_missing_numbers (log, copy))
+      continue;
+    if (log_bring_in (log, left & -left, LOG_LABEL_USED) != 0) {
+      g_message ("log copy %s: it takes over, since the newest copy %s", copy->name,
+                 failed != 0 ? "cannot be written" : "is read-only");
       return true;
     }
+    if (log->last == (left & -left)) /* its commit has failed, but it may have the superblock */
+      break;
   }
-  log_died (log);
+  log->last = failed;
+  if (!log->dead)
+    log_died (log);
   return false;
 }

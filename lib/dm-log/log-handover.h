@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: BSD-3-Clause
  */
 
-/* A start whose current log copies are all read-only hands the log over to another copy (S9). */
+/* A start that can write none of its current log copies hands the log over to another (S9). */
 
 #ifndef DMIO_LOG_HANDOVER_H
 #define DMIO_LOG_HANDOVER_H
@@ -15,8 +15,13 @@
  */
 extern const char *log_read_only_copy (const struct dm_log *log);
 
-/* For dm_log_start; locked, but for the I/O.  No copy is in use.  Write the log to one that is
- * writable, and commit there.  False if no copy takes it.
+/* Before dm_log_start: something else will show a later start that the current copies are outdated.
+ * Does nothing with a majority.
+ */
+extern void log_allow_handover (struct dm_log *log);
+
+/* For dm_log_start; locked, but for the I/O.  No copy is in use.  Write the log to another one, and
+ * commit there.  False if that is not allowed, or no copy takes it.
  */
 extern bool log_hand_over (struct dm_log *log);
 

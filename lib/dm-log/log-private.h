@@ -172,6 +172,7 @@ struct dm_log {
    */
   unsigned long behind, torn;
   unsigned long rejoining;      /* out of use at the start, but have missed only the last superblock */
+  bool may_hand_over;           /* see log_allow_handover */
   unsigned long rolled_back;    /* legs: see dm_log_rolled_back */
   uint64_t next_rollback_check; /* clock_now: see dm_log_check_rollbacks */
   unsigned long away;           /* legs: see dm_log_set_away */

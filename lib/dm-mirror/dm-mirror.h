@@ -147,6 +147,7 @@ struct dm_mirror_options {
   bool integrity;
   bool degraded;
   bool log_is_last;             /* the mirror is known not to have gone on without the copies that are there */
+  bool has_state_file;          /* which will show a later start how far the log has got */
   unsigned long labelled;       /* the legs on labelled disks, whose own copies show if another server has used them */
   bool larger;
   bool read_only;               /* all devices are overlays (M4): no leg is recovered, and no job scans */

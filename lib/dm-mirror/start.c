@@ -543,16 +543,20 @@ may_start (struct dm_mirror *m, const struct findings *f, char **error)
   return true;
 }
 
-/* A later start may find only the read-only copy.  Nothing but the state file can then show that it
- * is outdated (S9).
+/* A later start may find only the copy that cannot be written now.  Nothing but the state file can
+ * then show that it is outdated (S9).
  */
 static bool
 may_hand_over (const struct dm_mirror *m, const struct findings *f, char **error)
 {
   const char *copy = log_read_only_copy (m->log);
-  const bool leaves_trace = f->evidence.log_is_last;
+  const bool leaves_trace = m->options.has_state_file;
 
-  return copy == NULL || (leaves_trace && f->evidence.degraded) ||
+  if (leaves_trace && f->evidence.degraded) {
+    log_allow_handover (m->log);
+    return true;
+  }
+  return copy == NULL ||
          REFUSE (
            error, "log copy %s: it is the newest, but is read-only; make it writable, or %s", copy,
            leaves_trace ? "say degraded=auto to let another copy take over" :

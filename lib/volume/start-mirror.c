@@ -110,6 +110,7 @@ start_make_mirror (struct volume *v, const struct findings *found, char **error)
     .degraded = p->degraded || p->degraded_auto,
     .log_is_last =
       v->log != NULL && dm_log_progress (v->log).epoch == found->members.given.state.progress.epoch,
+    .has_state_file = found->members.given.state.uuid != NULL,
     .larger = p->grow,
     .read_only = p->readonly,
     .has_no_clients = p->maintenance,

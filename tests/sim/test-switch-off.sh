@@ -76,6 +76,7 @@ E10 dm-mirror/io/undo.c undo_write full-file-undoes-a-write.history return true;
 E11 dm-sum/sum-write.c dm_sum_before_copy copy-reaches-a-leg-before-its-journal.history return 0;
 Q11 cluster/claim.c may_wait killed-claimant-costs-only-time.history return false;
 W1 dm-log/log-where.c dm_log_get_copy failed-log-copy-is-not-in-use.history s/&& working/\&\& log->current/
+S9 dm-log/log-handover.c log_hand_over only-newest-log-cannot-be-flushed.history return false;
 W6 dm-mirror/monitor/monitor.c revive returned-disk-stays-for-the-scrub.history s/bdev_shares_failure (bdev)/false/
 '
 

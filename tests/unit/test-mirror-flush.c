@@ -82,12 +82,26 @@ test_w6_last_leg (struct volume *v, unsigned int unused)
   for (i = 0; i < LEGS; i++)
     volume_kill (v, i, MOCK_FLUSH, EIO);
   g_assert_false (volume_flush (v));
-  g_assert_cmpuint (volume_in_sync (v), ==, 1);
   g_assert_false (volume_flush (v));
   g_assert_cmpint (volume_read (v, 0), ==, 1);
+  g_assert_cmpuint (volume_in_sync (v), ==, 1);
   volume_heal (v);
   g_assert_false (volume_flush (v)); /* writes may be lost */
   AWAIT (volume_flush (v));
+}
+
+/* No leg can be flushed, and all but one are dead.  That one stays in sync (W4). */
+static void
+test_w4_living_leg (struct volume *v, unsigned int living)
+{
+  volume_start_quiet (v);
+  g_assert_true (volume_write (v, 1, 0, 1));
+  for (unsigned int i = 0; i < LEGS; i++)
+    volume_kill (v, i, i == living ? MOCK_FLUSH : MOCK_READ | MOCK_WRITE | MOCK_FLUSH, EIO);
+  g_assert_false (volume_flush (v));
+  g_assert_cmpint (volume_read (v, 0), ==, 1);
+  g_assert_cmpuint (volume_in_sync (v), ==, 1);
+  g_assert_cmpint (leg_state (v, living), ==, DM_MIRROR_IN_SYNC);
 }
 
 /*----------------------------------------------------------------------
@@ -199,6 +213,8 @@ static const struct volume_test tests[] = {
   { "w6-flush-fails/0", test_w6_one_leg, 0, &volume_plain },
   { "w6-flush-fails/2", test_w6_one_leg, 2, &volume_plain },
   { "w6-last-leg", test_w6_last_leg, 0, &volume_plain },
+  { "w4-living-leg/0", test_w4_living_leg, 0, &volume_plain },
+  { "w4-living-leg/2", test_w4_living_leg, 2, &volume_plain },
   { "fua", test_fua, 0, &volume_plain },
   { "fua/by-flush", test_fua, 0, &volume_by_flush },
   { "fua-fails", test_fua_fails, 0, &volume_plain },

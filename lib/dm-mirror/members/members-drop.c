@@ -115,10 +115,9 @@ find_spared (const struct dm_mirror *m, const struct leg_failure *f)
 
 /* Returns the legs that have to leave the sets:
  * - if a leg in sync has done the request: the legs that failed;
- * - if all legs in sync are lost in an outage, or all have refused a write: no leg in sync (W4).
- *   After an outage the first that is back goes on; after a refused write no leg is better;
- * - if all have failed a flush, or the only leg in sync has failed anything: all but one leg, and
- *   those of find_spared;
+ * - if all legs in sync are lost in an outage, or all have failed a write or flush: no leg in sync
+ *   (W4).  After an outage the first that is back goes on; after a failure no leg is better;
+ * - if the only leg in sync has failed anything: all but that leg, and those of find_spared;
  * - if all have refused data that was read from one of them: all but that source.
  * If no leg in sync has done a request with new data, recovering legs leave too: they may have done
  * it, or may have data that the legs in sync have lost.
@@ -136,6 +135,13 @@ choose_dropped (struct dm_mirror *m, const struct leg_failure *f)
   if (is_change (f->op) && COUNT (in_sync) > 1 && (f->source == 0 || members_is_outage (m))) {
     note_difference (m, f, note_losses (m, in_sync, f));
     return members_recovering (m);
+  }
+  if (f->op == DM_IO_FLUSH && COUNT (in_sync) > 1 && f->source == 0) {
+    /* Any of them may be dead.  The reconcile shows which ones still work. */
+    if ((in_sync & ~members_unflushed (m)) == 0) /* the same loss again */
+      return failed & ~in_sync;
+    note_difference (m, f, note_losses (m, in_sync, f));
+    return written & ~in_sync;
   }
   /* The source is a leg used in part: the legs in sync have the same data, so they stay. */
   if (f->source & ~in_sync)

@@ -179,11 +179,33 @@ reconcile_prepare (struct dm_mirror *m)
     reconcile_rewrite (m);
 }
 
+/* Legs that cannot be flushed may differ again at any time.  If all in sync are like that, one goes
+ * on alone.  It is not dead, since it has just been reconciled.
+ */
+static void
+keep_one_unflushed (struct dm_mirror *m, unsigned long reconciled)
+{
+  const unsigned long in_sync = members_in_sync (m);
+
+  if (COUNT (in_sync) < 2 || (in_sync & ~(reconciled & members_unflushed (m))) != 0)
+    return;
+
+  struct leg_failure failure = { DM_IO_FLUSH, .source = 1UL << compare_choose_source (m, in_sync) };
+
+  FOR_EACH_LEG (i, in_sync)
+    leg_failure_add (&failure, i, EIO);
+  members_drop (m, &failure);
+}
+
 bool
 reconcile_flush (struct dm_mirror *m, unsigned long legs)
 {
+  const unsigned long reconciled = legs & members_unflushed (m);
+
   if (leg_io_flush_with_sums (m, legs) == 0)
     return true;
+  keep_one_unflushed (m, reconciled);
+
   const unsigned long in_sync = members_in_sync (m);
   return COUNT (in_sync) == 1 && in_sync == members_unflushed (m);
 }
