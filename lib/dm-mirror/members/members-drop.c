@@ -462,7 +462,8 @@ members_accept_cache (struct dm_mirror *m, unsigned int leg)
   const uint64_t cache = bdev_cache_id (members_bdev (m, leg));
   const struct members *ms = members_lock (m);
 
-  if (ms->in_sync & ~ms->lost_cache & 1UL << leg && !bdev_is_away (members_bdev (m, leg)))
+  if (ms->in_sync & ~(ms->lost_cache | ms->unflushed) & 1UL << leg &&
+      !bdev_is_away (members_bdev (m, leg)))
     dm_log_set_cache (m->log, leg, cache);
   members_unlock (m);
 }

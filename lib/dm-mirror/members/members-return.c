@@ -244,7 +244,7 @@ members_end_reconcile (struct dm_mirror *m)
     caches[i] = bdev_cache_id (members_bdev (m, i));
   members_lock (m);
   const bool has_ended = is_reconciled (m);
-  FOR_EACH_LEG (i, has_ended ? lost : 0)
+  FOR_EACH_LEG (i, has_ended ? lost & ~members_unflushed (m) : 0)
     if (!bdev_is_away (members_bdev (m, i))) /* it may have lost the new cache, too */
       dm_log_set_cache (m->log, i, caches[i]);
   members_unlock (m);

@@ -141,6 +141,8 @@ try_to_rewrite (struct dm_mirror *m)
   if (!is_worth_a_try (m, losses))
     return;
   const unsigned long legs = members_begin_rewrite (m);
+  FOR_EACH_LEG (i, legs & members_reachable (m)) /* or the loss would count again later */
+    bdev_renew_cache_id (members_bdev (m, i));
   FOR_EACH_LEG (i, legs)
     bdev_flush_again (members_bdev (m, i));
   const int result = rewrite_dirty (m);
