@@ -316,7 +316,7 @@ spec:
         # The guard of a drained node stays pending, and is no reason to add a node.
         cluster-autoscaler.kubernetes.io/pod-scale-up-delay: 87600h
         # The controller replaces a pending guard that has other values.
-        csi.dmio/values: "11c6b50d1e38938c"
+        csi.dmio/values: "50fb88f27ccaf48e"
     spec:
       automountServiceAccountToken: false
       priorityClassName: "system-node-critical"

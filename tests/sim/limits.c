@@ -295,9 +295,10 @@ void
 limits_note_sums_lost (const char *message)
 {
   unsigned int sound = usable_sums () & ~limits.garbled;
+  const bool lacks_room = strstr (message, "too many wait in memory") != NULL;
 
   FOR_EACH_MEMBER (m)
-    sound &= ~((unsigned int)m->has_lapsed << (m - world.members));
+    sound &= ~((unsigned int)(m->has_lapsed || (lacks_room && m->was_full)) << (m - world.members));
   if (limits.sums_since != 0 && sound != 0 && limits_rollback () == LIMIT_NONE)
     sim_fail ("lost copy: one of the checksums is in order, and yet %s", message);
   for (uint32_t b = 0; b < world.most_blocks; b++)

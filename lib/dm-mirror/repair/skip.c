@@ -62,14 +62,26 @@ reads_hole (struct dm_mirror *m, unsigned int leg, sector_t bad)
   return reads_steadily (m, leg, at, count);
 }
 
+static bool
+is_among (sector_t block, const sector_t *blocks, size_t n)
+{
+  while (n > 0 && blocks[n - 1] != block)
+    n--;
+  return n > 0;
+}
+
 /* True if the leg can read other data than the block at BAD.  Holes and caches answer through a bad
- * cable, too; so unless the medium has answered, most tries have to succeed.
+ * cable, too; so unless the medium has answered, most tries have to succeed.  Several places
+ * can lead to one block, which is tried once.
  */
 static bool
 answers_elsewhere (struct dm_mirror *m, unsigned int leg, sector_t bad)
 {
   const sector_t end = mirror_sectors (m);
-  const sector_t places[] = { 0, end / 2, end - 1, bad + COMPARE_SECTORS, bad + DM_SUM_SECTORS };
+  const sector_t places[] = {
+    0, end / 4, end / 2, end - end / 4, end - 1, bad + COMPARE_SECTORS, bad + DM_SUM_SECTORS
+  };
+  sector_t tried[G_N_ELEMENTS (places) + 1] = { bad / DM_SUM_SECTORS };
   unsigned char data[DM_SUM_BYTES];
   unsigned int good = 0, failed = 0;
 
@@ -77,8 +89,9 @@ answers_elsewhere (struct dm_mirror *m, unsigned int leg, sector_t bad)
     sector_t at = MIN (places[i], end - 1) / DM_SUM_SECTORS * DM_SUM_SECTORS, count = 1;
 
     at += leg_io_count_zero (m, 1UL << leg, at, end - at);
-    if (at == end || at / DM_SUM_SECTORS == bad / DM_SUM_SECTORS)
+    if (at == end || is_among (at / DM_SUM_SECTORS, tried, good + failed + 1))
       continue;
+    tried[good + failed + 1] = at / DM_SUM_SECTORS;
     verify_whole_blocks (m, &at, &count);
     const bool is_of_medium = uncache (m, leg, at, count);
 
