@@ -145,6 +145,7 @@ hides_what_is_inside ()
   mkfs.ext4 -q -U $uuid -L inside /run/inside
   loop=$(losetup --find --show /run/inside)
   wait_for test -e /dev/disk/by-uuid/$uuid
+  udevadm settle                # udev makes the link before it watches for writes
   printf 'DMIO LEG' | dd of="$loop" conv=fsync status=none
   wait_for has_type "$loop" dmio_member
   udevadm settle
