@@ -190,7 +190,7 @@ needed_files ()
   printf '.machine\n%.0s' "${members[@]}"
   for _ in 1 2 3; do
     for name in "${volumes[@]}"; do
-      printf '%s\n' "$name" "$name"/{leg,log}.img{,.dmlabel,.dmterm}
+      printf '%s\n' "$name" "$name"/notes "$name"/{leg,log}.img{,.dmlabel,.dmterm}
     done
   done
 }
