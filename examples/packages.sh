@@ -39,7 +39,8 @@ packages_fuzz=(clang-19 git libclang-rt-19-dev llvm-19)
 # Also needed by the long run.  It builds earlier releases, which use jsonrpc-glib.
 # shellcheck disable=SC2034
 packages_long=(build-essential curl debhelper debootstrap fio gdb libvirt-clients lintian nbd-client
-               faketime prometheus systemd tzdata valgrind btrfs-progs libjsonrpc-glib-1.0-dev)
+               faketime prometheus systemd tzdata valgrind btrfs-progs libjsonrpc-glib-1.0-dev
+               cryptsetup-bin)
 
 # Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034

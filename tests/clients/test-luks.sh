@@ -10,12 +10,15 @@
 # shellcheck source=names/named.sh
 . "$srcdir/names/named.sh"
 requires qemu-img qemu-utils
+requires cryptsetup cryptsetup-bin
 set -x
 
 printf secret > key
 secret=(--object 'secret,id=key,file=key')
 head -c 1M < <(yes legible) > plain
-bounded qemu-img create "${secret[@]}" -f luks -o key-secret=key,iter-time=10 luks.img 1M
+# qemu-img would time its hash, and gives up if that takes less than one tick of the clock.
+truncate -s 3M luks.img
+bounded cryptsetup luksFormat --batch-mode --type luks1 --pbkdf-force-iterations 1000 luks.img key
 dmioctl create m --from luks.img a.img b.img
 dmioctl stop
 
