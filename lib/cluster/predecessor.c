@@ -67,6 +67,7 @@ struct vote {
   const struct term *last; /* the highest that a voter obeys */
   const struct dm_log_copy *silent[DM_IO_MAX_REGIONS];
   unsigned int num_silent;
+  const char *hearing;    /* a voter that could take the term once it has listened for longer */
   const char *old;        /* one of the next */
   unsigned int num_old;   /* voters whose leg servers do not know the question */
   const char *claimed;    /* a voter that has got another owner since this start chose its term */
@@ -139,6 +140,8 @@ poll_voter (struct vote *v, const struct dm_log_copy *copy)
     v->unwritable = copy->name;
   else if (heard != NULL && (is_met (&v->how, heard) || gives_way (v, heard)))
     v->silent[v->num_silent++] = copy;
+  else if (heard != NULL)
+    v->hearing = copy->name;
 }
 
 static int
@@ -219,6 +222,8 @@ claim_majority (struct vote *v, struct term *term, char **error)
     if (failure == NULL)
       failure = g_steal_pointer (&why.text);
   }
+  if (taken <= v->voters / 2 && v->hearing != NULL)
+    return refuse_as_heard (v->hearing, error);
   return taken > v->voters / 2 ||
          refuse (error, "takeover=if-dead: no majority takes the term: %s; try again later",
                  failure);
