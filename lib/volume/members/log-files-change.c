@@ -178,6 +178,7 @@ struct removal {
   bool leg_goes;                /* it is the sidecar of a leg that is removed, too */
   char **error;
   bool may_erase; /* the file or sectors at its location */
+  bool closes;    /* instead of erasing */
 };
 
 static bool
@@ -300,11 +301,9 @@ is_on_leg_disk (const struct copy *c)
   return c->leg != NULL && !c->dev.spec->is_uri && c->dev.spec->has_sector;
 }
 
-/* For dm_log_remove_copy. */
 static bool
-detach (void *arg)
+redirect_links (const struct removal *r)
 {
-  const struct removal *r = arg;
   g_autofree char *path = spec_canonical_path (r->copy->dev.spec);
   g_autoptr (GPtrArray) regions = legs_specs (r->files->legs);
   g_autoptr (Inspections) all = inspections_new ();
@@ -321,7 +320,23 @@ detach (void *arg)
   return r->copy->leg == NULL || r->leg_goes || make_link (r, path);
 }
 
-/* A copy that is closed is opened again to be erased; one that must not be erased is closed. */
+/* For dm_log_remove_copy.  A copy that must not be erased is closed, but only now that it surely
+ * goes: the log may need it to revive.
+ */
+static bool
+detach (void *arg)
+{
+  const struct removal *r = arg;
+  struct block_device *bdev = r->copy->dev.region.bdev;
+
+  if (!redirect_links (r))
+    return false;
+  if (r->closes)
+    r->copy->is_closed_here |= !bdev_is_released (bdev) && bdev_release (bdev) >= 0;
+  return true;
+}
+
+/* A copy that is closed is opened again to be erased. */
 static bool
 remove_from_log (struct removal *r)
 {
@@ -330,9 +345,8 @@ remove_from_log (struct removal *r)
   char *why = NULL;
   int err;
 
-  if (!r->may_erase && !copy_status (r->files, r->copy).in_use)
-    r->copy->is_closed_here |= !bdev_is_released (bdev) && bdev_release (bdev) >= 0;
-  else if (r->may_erase && bdev_is_released (bdev) && bdev_reopen (bdev, &why) < 0)
+  r->closes = !r->may_erase && !copy_status (r->files, r->copy).in_use;
+  if (r->may_erase && bdev_is_released (bdev) && bdev_reopen (bdev, &why) < 0)
     shortfall (r->files,
                "log copy '%s': is removed, but cannot be erased (%s): do not start a server with "
                "it alone, since what it knows is old",
@@ -449,7 +463,7 @@ copy_remove (struct log_files *f, struct copy *c, const struct copy *successor, 
     occupant == OCCUPANT_COPY || (occupant == OCCUPANT_HISTORY && f->cmd != NULL && !is_on_server);
 
   if (IS_OPEN (c) &&
-      !remove_from_log (&(struct removal){ f, c, successor, leg_goes, error, may_erase }))
+      !remove_from_log (&(struct removal){ f, c, successor, leg_goes, error, may_erase, false }))
     return false;
   if (occupant == OCCUPANT_HISTORY && !may_erase)
     remark (f->owner, f->cmd, G_LOG_LEVEL_MESSAGE,
