@@ -104,7 +104,10 @@ dmioctl stop vol
 umount disk
 debugfs -w -R 'clri g.dmlog' ext4.img
 mount -o loop ext4.img disk
-dmioctl start vol
+exits 0 'missing .its copy of the log cannot be opened' start vol
 use "read 0 4096 0x44"
-exits 1 'its copy of the log cannot be' status vol --check
+# The server finds the leg's file, examines it, and keeps it out.
+is_kept_out () { [ "$(status vol '.legs[0].state')" = failed ]; }
+wait_for is_kept_out
+exits 1 'failed: its copy of the log cannot be' status vol --check
 dmioctl stop vol
