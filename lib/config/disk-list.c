@@ -70,3 +70,15 @@ disk_list_readable (void)
 {
   return disk_list (is_readable, NULL);
 }
+
+bool
+disk_list_is_udev_busy (void)
+{
+  struct udev *udev = udev_new ();
+  struct udev_queue *queue = udev_queue_new (udev);
+  const bool is_busy = queue != NULL && !udev_queue_get_queue_is_empty (queue);
+
+  udev_queue_unref (queue);
+  udev_unref (udev);
+  return is_busy;
+}

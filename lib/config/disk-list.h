@@ -20,4 +20,7 @@ extern char **disk_list (disk_filter *is_wanted, const void *context);
 /* Likewise, those that a search may read. */
 extern char **disk_list_readable (void);
 
+/* True while udev handles events, for which it and its programs open devices. */
+extern bool disk_list_is_udev_busy (void);
+
 #endif /* DMIO_VOLUME_DISK_LIST_H */

@@ -54,5 +54,13 @@ exits 1 "process $sleeper .sleep. has it open" detach m
 kill $sleeper
 wait $sleeper || true
 
+# udev is waited for, however slow it is.  Its file "queue" shows that it is at work.
+mount -t tmpfs tmpfs /run
+mkdir /run/udev
+touch /run/udev/queue
+exec 7< "$dev"
+sleep 4 &
+exec 7<&-
 dmioctl detach m
+umount /run
 dmioctl stop m

@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/disk-list.h"
 #include "control/attachment.h"
 #include "control/program.h"
 #include "tool/attach/attach-private.h"
@@ -38,7 +39,8 @@
 #define PAUSE_USEC (G_USEC_PER_SEC / 50)
 #define SUPERVISOR_SECONDS 120
 #define RETURN_SECONDS 30
-#define UDEV_SECONDS 1 /* udev has a device open for a moment after each change */
+#define OPENER_SECONDS 1
+#define UDEV_SECONDS 30 /* udev opens a device after each change, and is slow on a busy host */
 
 static void refuse_if_in_use (const struct mirror *mirror);
 static void stop_supervisor (const struct mirror *mirror, bool by_force);
@@ -490,9 +492,15 @@ static pid_t
 find_lasting_opener (const struct mirror *mirror, const char *device)
 {
   pid_t pid = attach_find_opener (device, attach_find_supervisor (mirror, NULL));
+  const int64_t latest = in_seconds (UDEV_SECONDS);
 
-  for (const int64_t end = in_seconds (UDEV_SECONDS); pid != 0 && pause_until (end);)
+  for (int64_t end = in_seconds (OPENER_SECONDS); pid != 0 && pause_until (end);) {
+    const bool is_udev_busy = disk_list_is_udev_busy ();
+
     pid = attach_find_opener (device, attach_find_supervisor (mirror, NULL));
+    if (is_udev_busy)
+      end = MIN (in_seconds (OPENER_SECONDS), latest);
+  }
   return pid;
 }
 
