@@ -95,7 +95,19 @@ exits 1 'in use by a guest on host one' attach --guest vol
 host one
 wait_for guest_is 'one null'
 
-# The source dies after the guest has left it.  The idle target is quicker than a start elsewhere.
+# The source hangs after the guest has left it.  The idle target is quicker than a start elsewhere,
+# although its last announcement is never answered.
+host two
+dmioctl attach --incoming vol
+mapfile -t hung < <(processes_of one)
+kill -STOP "${hung[@]}"
+host three
+exits 1 'served on host two' attach --guest vol
+kill -CONT "${hung[@]}"
+writes one 9 1
+stops_quietly two
+
+# Likewise, but the source dies.
 host two
 dmioctl attach --incoming vol
 # shellcheck disable=SC2046
@@ -105,7 +117,7 @@ exits 1 'served on host two' attach --guest vol
 writes two 9 1
 stops_quietly one
 
-# Likewise, but a standby is quicker than the target.
+# The source dies again, but a standby is quicker than the target.
 host one
 dmioctl attach --incoming vol
 mapfile -t hung < <(fetcher)

@@ -5,7 +5,8 @@
 
 /* One thread answers the relay, and one watches the volume while this host has no server.  Either
  * runs 'dmioctl start', which takes turns with other commands.  The main thread only waits for the
- * relay's end, so no start delays a detach.
+ * relay's end, so no start delays a detach.  A call to a server on another host has a thread of its
+ * own: if that server has died, the call outlasts the time that other hosts leave to this one (G4).
  */
 
 #include <config.h>
@@ -45,6 +46,7 @@ struct fetcher {
   uint64_t refused_size; /* that the device has not taken; only for the thread that watches */
   int64_t served_at;     /* atomic: when this host was last seen to have a server; or 0 */
   bool has_new_server;   /* atomic: nobody has looked yet for what the last fetch has interrupted */
+  uint64_t called_term;  /* atomic: that of the server which an announcement waits for; or 0 */
 };
 
 /* The program says why it fails. */
@@ -194,6 +196,48 @@ announcement (const struct fetcher *f, const struct attachment *a)
   return is_open ? "guest_open" : "guest_expect";
 }
 
+struct remote_announcement {
+  struct fetcher *f;
+  struct guest_volume g;
+  const char *method;
+  char *id;
+};
+
+static void *
+send_announcement (void *call)
+{
+  g_autofree struct remote_announcement *a = call;
+  g_autofree char *error = NULL;
+  g_autoptr (GVariant) status = guest_volume_call (&a->g, a->method, a->id, &error);
+  uint64_t term = a->g.v->server->number;
+
+  __atomic_compare_exchange_n (&a->f->called_term, &term, 0, false, __ATOMIC_RELAXED,
+                               __ATOMIC_RELAXED);
+  guest_volume_clear (&a->g);
+  g_free (a->id);
+  return NULL;
+}
+
+/* Takes the contents of G, unless its server has not answered the last announcement yet. */
+static void
+announce_elsewhere (struct fetcher *f, struct guest_volume *g, const struct attachment *a)
+{
+  const uint64_t term = g->v->server->number;
+  pthread_t thread;
+
+  if (__atomic_exchange_n (&f->called_term, term, __ATOMIC_RELAXED) == term)
+    return;
+
+  struct remote_announcement *call = g_new (struct remote_announcement, 1);
+
+  *call = (struct remote_announcement){ f, *g, announcement (f, a), g_strdup (a->run_id) };
+  *g = (struct guest_volume){ .all = NULL };
+  if (create_thread (&thread, send_announcement, call) == 0)
+    pthread_detach (thread);
+  else
+    send_announcement (call);
+}
+
 /* A device that is superseded fails only with its next request: the source of a migration gets no
  * more, and ends in order.
  */
@@ -208,9 +252,8 @@ follow_volume (struct fetcher *f, const struct attachment *a)
     return;
   if (should_have_server (f, &g, a))
     fetch (f);
-  else if (strcmp (g.run.id, device.id) != 0) {
-    g_autoptr (GVariant) status = guest_volume_call (&g, announcement (f, a), device.id, &error);
-  }
+  else if (strcmp (g.run.id, device.id) != 0 && inventory_has_living_server (g.v))
+    announce_elsewhere (f, &g, a);
 }
 
 static bool
