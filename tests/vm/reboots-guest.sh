@@ -254,7 +254,7 @@ step_destroy ()
   [ ! -e /dev/dmio/tank ]
   ctl start tank
   wait_for test -e /dev/dmio/tank
-  ctl detach tank 2>&1 | grep 'remove /dev/dmio/tank from /etc/fstab'
+  ctl detach tank 2>&1 | tee /dev/ttyS0 | grep 'remove /dev/dmio/tank from /etc/fstab'
   [ ! -e /dev/dmio/tank ]
   ! systemctl is-enabled dmio-attach@tank || return 1
   ctl attach tank
