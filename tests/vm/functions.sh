@@ -90,5 +90,7 @@ end_vm ()
   wait_for has_ended "$pid" || die "the machine does not end"
   vm_pid=
   wait "$pid"
-  grep '^GUEST: success' guest.log
+  grep '^GUEST: success' guest.log && return
+  grep -a -B 40 '^+ finish' guest.log || :      # the journal that follows it fills the end of the log
+  return 1
 }
