@@ -123,7 +123,8 @@ scribble a.img
 client "read $at 4096 0x11"
 status '.legs[0].reason' | grep 'another program'
 dmioctl remove 1 && die "the only leg that is right was removed"
-LC_ALL=C wait_for grep -qaP '\xff{7}\x7f' a.img.dmlog # WRITTEN_SIZE
+# WRITTEN_SIZE; or SUSPECT_SIZE, if both writes have come in one tick of the clock.
+LC_ALL=C wait_for grep -qaP '[\xff\xfe]\xff{6}\x7f' a.img.dmlog
 kill_server
 start
 is_mended
