@@ -295,7 +295,7 @@ use_dmioctl ()
     [ $status -eq "$expected" ] || die "dmioctl of $2, server of $1: '$line' exits with $status"
     facts_of "$line" | prefixed "$step $line"
     step=$(( step + 1 ))
-  done < <(commands)
+  done <<< "$(commands)"
   stop_server
 }
 
@@ -374,7 +374,7 @@ use_rpc ()
     got=$(jq -r '.error.code // "result"' out.text)
     [ "$got" = "$expected" ] || die "server of $1: $method $params: $(cat out.text)"
     fields < out.text | grep -v : | prefixed "$method $params"
-  done < <(calls)
+  done <<< "$(calls)"
   stop_server
 }
 

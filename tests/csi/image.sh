@@ -46,6 +46,6 @@ build_image ()
       ENTRYPOINT*) ;; # the chart names each command
       *) die "this test does not know the step '$word $rest'" ;;
     esac
-  done < <(sed -E '/^(#|$)/d; :a; /\\$/ { N; s/\\\n//; ba }' "$srcdir/../examples/csi/Containerfile")
+  done <<< "$(sed -E '/^(#|$)/d; :a; /\\$/ { N; s/\\\n//; ba }' "$srcdir/../examples/csi/Containerfile")"
   rm -f root/var/cache/apt/archives/*.deb
 }

@@ -70,7 +70,8 @@ lint ()
 
 # The analyser knows va_start only in the first file of a run, so such files are each given their own.
 product=() variadic=() other_c=() wrappers=() shell=() python=()
-while read -r -d '' file; do
+mapfile -d '' linted < <(list_source | { grep -zvxFf "$exempt" || [ $? -eq 1 ]; })
+for file in "${linted[@]}"; do
   case $(language_of "$file"):$file in
     c:lib/* | c:plugin/*)
       if grep -q 'va_list' "$file"; then variadic+=("$file"); else product+=("$file"); fi ;;
@@ -78,7 +79,7 @@ while read -r -d '' file; do
     shell:*) shell+=("$file") ;;
     python:*) python+=("$file") ;;
   esac
-done < <(list_source | { grep -zvxFf "$exempt" || [ $? -eq 1 ]; })
+done
 wait $! || finding "the files of the source cannot be listed"
 c=("${product[@]}" "${variadic[@]}" "${other_c[@]}" "${wrappers[@]}")
 
