@@ -19,6 +19,7 @@ finish ()
     return
   fi
   journalctl --no-pager -b -o short-monotonic | grep -Ei 'dmio[@:cf-]|nbd|/data|cycle' | tail -n 40
+  dmesg | grep -E -m 3 -A 45 'soft lockup|blocked for more'
   timeout 20 dmioctl status
   echo "GUEST: FAILED with status $status"
   sync /
