@@ -9,14 +9,15 @@
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=lib/mirror.sh
 . "$srcdir/lib/mirror.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
 set -x
 
 # As a user has it in the PATH, and not the function of these tests, which names a server.
 unset -f dmioctl
-printf '#!/bin/sh\nexec timeout 60 %s "$@"\n' "${no_aslr[*]} $DMIOCTL" > dmioctl
+printf '#!/bin/sh\nexec timeout 60 %s "$@"\n' "$(printf '%q ' "${with_nbdkit[@]}" "${no_aslr[@]}" "$DMIOCTL")" > dmioctl
 chmod +x dmioctl
 PATH=$tmp:$PATH
-export DMIO_ROOT=$tmp/root
 # shellcheck source=../plugin/completions/dmioctl
 . "$srcdir/../plugin/completions/dmioctl"
 
