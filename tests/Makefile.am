@@ -143,7 +143,6 @@ plugin_tests = \
 	backup/test-mistakes.sh \
 	backup/test-media.sh \
 	backup/test-nested.sh \
-	backup/test-stale-volume.sh \
 	backup/test-two-freezes.sh \
 	names/test-ipv6.sh \
 	backup/test-schedules.sh \
@@ -283,7 +282,6 @@ plugin_tests = \
 	names/test-device-takeover.sh \
 	guests/test-busy-source.sh \
 	guests/test-hook.sh \
-	guests/test-mishaps.sh \
 	guests/test-moves.sh \
 	guests/test-schedules.sh \
 	names/test-device.sh \
@@ -425,6 +423,7 @@ plugin_tests = \
 # Tests that a sanitizer adds nothing to, or that cannot run with one.
 plain_tests = \
 	backup/test-retention.sh \
+	backup/test-stale-volume.sh \
 	compat/test-batches.sh \
 	compat/test-device.sh \
 	compat/test-duplicates.sh \
@@ -446,6 +445,7 @@ plain_tests = \
 	failover/test-day-two.sh \
 	failover/test-unattended.sh \
 	failover/test-pacemaker.sh \
+	guests/test-mishaps.sh \
 	harness/test-listed.sh \
 	harness/test-processes.sh \
 	harness/test-runner.sh \
