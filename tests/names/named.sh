@@ -17,11 +17,11 @@ export DMIO_ROOT=$tmp/root
 with_nbdkit=()
 before_nbdkit ()
 {
-  mkdir -p "$tmp/bin"
+  mkdir -p "$tmp/wrapped"
   printf '#!/usr/bin/env bash\n%s\nPATH=%q exec %s "$@"\n' "$(cat)" "$PATH" \
-    "$(printf '%q ' "${nbdkit[@]}")" > "$tmp/bin/nbdkit"
-  chmod +x "$tmp/bin/nbdkit"
-  with_nbdkit=(env "PATH=$tmp/bin:$PATH")
+    "$(printf '%q ' "${nbdkit[@]}")" > "$tmp/wrapped/nbdkit"
+  chmod +x "$tmp/wrapped/nbdkit"
+  with_nbdkit=(env "PATH=$tmp/wrapped:$PATH")
 }
 
 # That nbdkit has the runtime of the sanitizer.
