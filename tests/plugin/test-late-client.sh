@@ -13,6 +13,7 @@
 # shellcheck source=lib/leg-servers.sh
 . "$srcdir/lib/leg-servers.sh"
 requires strace strace
+export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 # that check does not work under strace
 set -x
 
 cat > late.py <<'PYTHON'
