@@ -18,11 +18,11 @@
 #include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <glib.h>
 
 #include "base/clock.h"
+#include "base/io-thread.h"
 #include "base/notice.h"
 #include "dm-log/log-duplicates.h"
 #include "dm-log/log-private.h"
@@ -152,14 +152,10 @@ start_part (struct log_transfer *t, struct log_copy *copy, unsigned int i, enum 
 static bool
 await_part (struct log_transfer *t)
 {
-  struct timespec until = clock_timespec (clock_now () + NOTICE_NSEC);
-  int r;
+  const bool posted = semaphore_wait (&t->ended, clock_now () + NOTICE_NSEC);
 
-  do
-    r = sem_clockwait (&t->ended, CLOCK_MONOTONIC, &until);
-  while (r == -1 && errno == EINTR);
-  t->unfinished -= r == 0;
-  return r == 0;
+  t->unfinished -= posted;
+  return posted;
 }
 
 /* The copies whose parts have not ended. */

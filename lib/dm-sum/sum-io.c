@@ -15,6 +15,7 @@
 #include <sys/random.h>
 
 #include "base/clock.h"
+#include "base/io-thread.h"
 #include "base/notice.h"
 #include "block-device/fan-out.h"
 #include "block-device/hangs.h"
@@ -556,14 +557,8 @@ start_transfer (struct dm_sum *s, struct sum_transfer *t)
 static void
 await_parts (struct sum_transfer *t)
 {
-  while (t->unfinished > 0) {
-    const struct timespec until = clock_timespec (clock_now () + NOTICE_NSEC);
-
-    if (sem_clockwait (&t->ended, CLOCK_MONOTONIC, &until) == 0)
-      t->unfinished--;
-    else if (errno != EINTR)
-      return;
-  }
+  while (t->unfinished > 0 && semaphore_wait (&t->ended, clock_now () + NOTICE_NSEC))
+    t->unfinished--;
 }
 
 /* Returns the copies with parts that have not ended. */
