@@ -31,7 +31,7 @@
 #include "tool/terminal.h"
 
 /* GLib is not built with ThreadSanitizer, which therefore reports races where GLib passes data
- * between threads.
+ * between threads.  All of its libraries are named, since one may take a lock that another releases.
  */
 #ifdef __SANITIZE_THREAD__
 const char *__tsan_default_suppressions (void);
@@ -40,7 +40,8 @@ const char *
 __tsan_default_suppressions (void)
 {
   return "called_from_lib:libgio-2.0.so\n"
-    "called_from_lib:libglib-2.0.so\n";
+    "called_from_lib:libglib-2.0.so\n"
+    "called_from_lib:libgobject-2.0.so\n";
 }
 
 /* Nor is there a race to wait for at the end, for 1 s: dmioctl itself has one thread. */
