@@ -273,7 +273,8 @@ take (struct backups *all, const char *target, char **error)
   if (b == NULL)
     b = add (all, target);
   const bool is_taken = b->status.is_running;
-  b->status.is_running = true;
+  if (!is_taken)
+    b->status.is_running = true;
   pthread_mutex_unlock (&all->lock);
   if (is_taken)
     refuse (error, "a backup to '%s' is running; wait for it, or end its dmioctl", target);
