@@ -181,9 +181,9 @@ if [ -n "$DMIO_PRELOAD" ]; then
   printf 'race:%s\n' _dl_deallocate_tls libudev.so > "$tmp/tsan.supp"
   # Nor does it see the atomic operation by which GLib publishes a lock at its first use.
   echo race:g_rw_lock_ >> "$tmp/tsan.supp"
-  # A server that is taken over exits at once.  It does not join the threads of its last client and
-  # of its idle connections, which have ended.
-  printf 'thread:%s\n' shutdown_add_client block-device-nbd.c >> "$tmp/tsan.supp"
+  # A server that is taken over exits at once.  It does not join the threads of its last client, of
+  # its last backups and of its idle connections, which have ended.
+  printf 'thread:%s\n' shutdown_add_client start_stream block-device-nbd.c >> "$tmp/tsan.supp"
   export TSAN_OPTIONS="log_path=$tmp/sanitizer:suppressions=$tmp/tsan.supp:print_suppressions=0:${TSAN_OPTIONS:-}"
   # ThreadSanitizer cannot cope with all random layouts of memory.
   case $DMIO_PRELOAD in
