@@ -31,7 +31,7 @@
 #include "tool/terminal.h"
 
 /* GLib is not built with ThreadSanitizer, which therefore reports races where GLib passes data
- * between threads.  All of its libraries are named, since one may take a lock that another releases.
+ * between threads.  Each of its libraries is named: one may release a lock that another has taken.
  */
 #ifdef __SANITIZE_THREAD__
 const char *__tsan_default_suppressions (void);
