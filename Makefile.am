@@ -35,12 +35,14 @@ SUFFIXES = .pod .7
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-plugindir='$${libdir}/nbdkit/plugins'
 
 # Debian packages of what 'make dist' has, in the directory deb.  Needs build-essential and debhelper.
+# configure has checked the other dependencies, and dpkg does not know a compiler that is no package.
 deb: dist
 	rm -rf deb
 	mkdir deb
 	tar -C deb -xf "$(distdir).tar.gz"
 	cp -r "deb/$(distdir)/examples/packaging/debian" "deb/$(distdir)"
-	cd "deb/$(distdir)" && dpkg-buildpackage --build=binary --no-sign
+	cd "deb/$(distdir)" && dpkg-checkbuilddeps -d debhelper && \
+	  dpkg-buildpackage --build=binary --no-sign --no-check-builddeps
 	rm -r "deb/$(distdir)"
 clean-local:
 	rm -rf deb

@@ -11,7 +11,21 @@ AC_REQUIRE_AUX_FILE([tap-driver.sh])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 
+dnl Unless the user has named a compiler, take the first that is new enough.
+m4_define([DMIO_NEW_COMPILER], [
+#if defined __clang__ ? __clang_major__ < 19 : __GNUC__ < 16
+#error too old
+#endif
+])
+AS_IF([test -z "$CC"], [
+  for candidate in "${host_alias:+$host_alias-}gcc" gcc-16 clang clang-19; do
+    AS_IF([AS_ECHO(['DMIO_NEW_COMPILER']) | $candidate -E - >/dev/null 2>&1], [CC=$candidate; break])
+  done
+])
 AC_PROG_CC
+AC_PREPROC_IFELSE([AC_LANG_SOURCE([DMIO_NEW_COMPILER])], [],
+  [AC_MSG_ERROR([$CC is too old: dmio is written in C23, and needs GCC 16 or clang 19.  Name one with CC=, or install the package clang-19])])
+CC="$CC -std=gnu23"
 AC_USE_SYSTEM_EXTENSIONS
 AC_SYS_LARGEFILE
 
@@ -95,12 +109,17 @@ SANITIZER_CFLAGS=
 SANITIZER_PRELOAD=
 AS_CASE([$enable_sanitizer],
   [no], [],
-  [*thread*], [sanitizer_runtime=libtsan.so],
-  [*address*], [sanitizer_runtime=libasan.so],
+  [*thread*], [sanitizer_runtime=tsan],
+  [*address*], [sanitizer_runtime=asan],
   [AC_MSG_ERROR([--enable-sanitizer wants address,undefined or thread])])
 AS_IF([test "x$enable_sanitizer" != xno],
   [SANITIZER_CFLAGS="-fsanitize=$enable_sanitizer -fno-omit-frame-pointer -fno-sanitize-recover=all"
-   SANITIZER_PRELOAD=$($CC -print-file-name=$sanitizer_runtime)])
+   AC_CHECK_DECL([__clang__],
+     [SANITIZER_PRELOAD=$($CC -print-file-name=libclang_rt.$sanitizer_runtime-$host_cpu.so)
+      CC="$CC -shared-libsan"],
+     [SANITIZER_PRELOAD=$($CC -print-file-name=lib$sanitizer_runtime.so)])
+   dnl The runtime of a compiler is not always where the dynamic linker looks.
+   LDFLAGS="$LDFLAGS -Wl,-rpath,$(dirname "$(realpath "$SANITIZER_PRELOAD")")"])
 AC_SUBST([SANITIZER_CFLAGS])
 AC_SUBST([SANITIZER_PRELOAD])
 AM_CONDITIONAL([SANITIZER], [test "x$enable_sanitizer" != xno])

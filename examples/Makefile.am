@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 
 AM_CPPFLAGS = -I$(top_srcdir)/lib
-AM_CFLAGS = -std=gnu11 $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
+AM_CFLAGS = $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
 noinst_PROGRAMS = mirror-three-files

@@ -13,6 +13,13 @@ packages_build=(autoconf automake gcc libblkid-dev libc6-dev libfuse3-dev libgli
                 libudev-dev liburing-dev libxxhash-dev libtool make nbdkit
                 nbdkit-plugin-dev perl pkg-config zlib1g-dev)
 
+# dmio needs GCC 16, which Debian 12 and 13 do not have.  Without it, configure takes their clang.
+packages_sanitizers=()
+if ! { gcc -dumpversion; gcc-16 -dumpversion; } 2>/dev/null | awk '$1 + 0 >= 16 { n++ } END { exit !n }'; then
+  packages_build+=(clang-19)
+  packages_sanitizers=(libclang-rt-19-dev)
+fi
+
 # Also needed to build dmio-csi.
 packages_csi=(libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler)
 
@@ -25,7 +32,7 @@ packages_clients=(libnbd-bin qemu-utils)
 # shellcheck disable=SC2034
 packages_tests=(bsdutils e2fsprogs fdisk fuse3 git gnutls-bin iproute2 jq libxml2-utils mount
                 nbd-server python3 python3-libnbd python3-prometheus-client qemu-system-common socat
-                fuse2fs strace util-linux xz-utils
+                fuse2fs strace util-linux xz-utils "${packages_sanitizers[@]}"
                 "${packages_csi[@]}" protobuf-compiler python3-grpcio python3-protobuf xfsprogs)
 
 # For tests/lint.

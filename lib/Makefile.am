@@ -5,7 +5,7 @@
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) \
 	$(GLIB_CFLAGS) $(LIBNBD_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS) \
 	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS) $(ZLIB_CFLAGS)
-AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
+AM_CFLAGS = -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
 noinst_LTLIBRARIES = libdmio-core.la libdmio-util.la libdmio-offline.la libdmio-volume.la \

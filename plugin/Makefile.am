@@ -5,7 +5,7 @@
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(srcdir) -I$(top_srcdir)/lib \
 	$(GLIB_CFLAGS) $(JSON_GLIB_CFLAGS) \
 	$(LIBNBD_CFLAGS) $(LIBXXHASH_CFLAGS) $(MICROHTTPD_CFLAGS) $(NBDKIT_CFLAGS)
-AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
+AM_CFLAGS = -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 
 plugin_LTLIBRARIES = nbdkit-dmio-plugin.la nbdkit-dmio-leg-plugin.la
 

@@ -5,7 +5,7 @@
 AM_CPPFLAGS = -DG_LOG_DOMAIN='"dmio"' -I$(top_srcdir)/lib -I$(srcdir)/lib \
 	-I$(top_srcdir)/plugin $(GLIB_CFLAGS) $(LIBNBD_CFLAGS) \
 	$(LIBBLKID_CFLAGS) $(LIBUDEV_CFLAGS) $(LIBURING_CFLAGS) $(LIBXXHASH_CFLAGS)
-AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
+AM_CFLAGS = -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
 # Tests of the library and of parts of the plugin, in C, with TAP output.

@@ -9,7 +9,7 @@ packages = fuse3 glib-2.0 json-glib-1.0 libmicrohttpd blkid libnbd libudev libur
 	libxxhash zlib
 CPPFLAGS := -DG_LOG_DOMAIN='"dmio"' -Iconfigured -I$(top)/lib -I$(top)/plugin -I$(top)/tests/lib \
 	$(shell pkg-config --cflags $(packages))
-CFLAGS = -std=gnu11 -pthread -g -O1 -fno-omit-frame-pointer \
+CFLAGS = -std=gnu23 -pthread -g -O1 -fno-omit-frame-pointer \
 	-fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
 LDLIBS := $(shell pkg-config --libs $(packages)) -lm
 

@@ -87,7 +87,7 @@ c=("${product[@]}" "${variadic[@]}" "${other_c[@]}" "${wrappers[@]}")
 read -r -a flags < <(pkg-config --cflags fuse3 glib-2.0 json-glib-1.0 libmicrohttpd \
                                 blkid libnbd libudev liburing libxxhash nbdkit)
 # Without carets, clang does not count the warnings that it has left out, in a line for each file.
-flags=(-xc -std=gnu11 -fno-caret-diagnostics -Wreserved-identifier "${flags[@]/#-I/-isystem}" "-I$build"
+flags=(-xc -std=gnu23 -fno-caret-diagnostics -Wreserved-identifier "${flags[@]/#-I/-isystem}" "-I$build"
        "-I$PWD/"{lib,plugin,tests/lib} '-DPLUGINDIR=""' '-DHISTORIES=""')
 # The check that is left out wants memcpy_s and its kin.
 analyser='--checks=clang-analyzer-*,-*.DeprecatedOrUnsafeBufferHandling'
