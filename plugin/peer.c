@@ -9,7 +9,6 @@
 
 #include <inttypes.h>
 #include <netdb.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>

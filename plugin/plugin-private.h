@@ -8,7 +8,6 @@
 #ifndef DMIO_PLUGIN_PRIVATE_H
 #define DMIO_PLUGIN_PRIVATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "backup/point.h"

@@ -46,7 +46,7 @@ static struct {
             .passing = PTHREAD_MUTEX_INITIALIZER,
             .changed = PTHREAD_COND_INITIALIZER };
 
-static __thread bool has_stopped_waiting;
+static thread_local bool has_stopped_waiting;
 
 static bool
 is_ending (void)
@@ -63,7 +63,7 @@ begin_stage (enum stage stage)
                                       __ATOMIC_SEQ_CST);
 }
 
-G_GNUC_NORETURN static void
+[[noreturn]] static void
 await_exit (void)
 {
   for (;;)

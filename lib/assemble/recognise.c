@@ -18,7 +18,7 @@
 #include "assemble/plan-private.h"
 #include "dm-io.h"
 
-G_STATIC_ASSERT (DM_IO_MAX_REGIONS <= 8 * sizeof (unsigned long));
+static_assert (DM_IO_MAX_REGIONS <= 8 * sizeof (unsigned long));
 
 struct search {
   unsigned int num_legs;

@@ -10,7 +10,6 @@
 #ifndef DMIO_BACKUP_BYTE_READER_H
 #define DMIO_BACKUP_BYTE_READER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct byte_reader {

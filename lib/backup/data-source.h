@@ -10,7 +10,6 @@
 #ifndef DMIO_BACKUP_DATA_SOURCE_H
 #define DMIO_BACKUP_DATA_SOURCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct data_source {

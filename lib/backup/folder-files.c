@@ -29,7 +29,7 @@
 #define MAX_OFFSET (UINT64_C (1) << 62)
 #define MAPPED_EXTENTS 512
 
-G_STATIC_ASSERT (sizeof (struct folder_message) == DM_IO_SECTOR_SIZE);
+static_assert (sizeof (struct folder_message) == DM_IO_SECTOR_SIZE);
 
 struct paths {
   char *base; /* or NULL */

@@ -11,7 +11,6 @@
 #ifndef DMIO_BACKUP_FOLDER_FILES_H
 #define DMIO_BACKUP_FOLDER_FILES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* After an export name, and before any text: a process opens each URI only once.

@@ -33,7 +33,7 @@ struct piece_marks {
   uint8_t state;
 };
 
-G_STATIC_ASSERT (PIECE_EXTENTS <= 16);
+static_assert (PIECE_EXTENTS <= 16);
 
 struct old_blocks {
   struct dm_mirror *mirror;

@@ -8,7 +8,6 @@
 #ifndef DMIO_BACKUP_USAGE_H
 #define DMIO_BACKUP_USAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* In bytes, as in struct survey_export. */

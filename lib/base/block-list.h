@@ -8,7 +8,6 @@
 #ifndef DMIO_BLOCK_LIST_H
 #define DMIO_BLOCK_LIST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

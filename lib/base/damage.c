@@ -17,7 +17,7 @@
 #define MOST_BLOCKS (DAMAGE_ENTRY_IS_LOST - 1)
 
 /* So a full list has two neighbours that may be merged. */
-G_STATIC_ASSERT (2 * DAMAGE_SUMMARY_ENTRIES < DAMAGE_MAX_RANGES);
+static_assert (2 * DAMAGE_SUMMARY_ENTRIES < DAMAGE_MAX_RANGES);
 
 const char *
 damage_kind_name (enum damage_kind kind)

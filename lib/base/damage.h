@@ -14,7 +14,6 @@
 #ifndef DMIO_DAMAGE_H
 #define DMIO_DAMAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* From the mildest to the worst.  The log stores these numbers. */

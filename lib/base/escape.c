@@ -7,8 +7,6 @@
 
 #include <config.h>
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 #include "base/escape.h"

@@ -11,7 +11,6 @@
 #define DMIO_GATE_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct gate {
   unsigned int inside;  /* atomic */

@@ -12,7 +12,6 @@
 
 #include <pthread.h>
 #include <semaphore.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* To be embedded in the struct that describes the work.  The queue of worker.h owns both

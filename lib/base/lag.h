@@ -10,7 +10,6 @@
 #ifndef DMIO_LAG_H
 #define DMIO_LAG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

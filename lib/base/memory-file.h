@@ -10,7 +10,6 @@
 #ifndef DMIO_BASE_MEMORY_FILE_H
 #define DMIO_BASE_MEMORY_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The length of a magic. */

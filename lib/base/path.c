@@ -12,7 +12,6 @@
 #include <config.h>
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

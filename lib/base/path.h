@@ -8,7 +8,6 @@
 #ifndef DMIO_PATH_H
 #define DMIO_PATH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* A sidecar has the name of its owner, the stem, with one of these suffixes. */

@@ -10,8 +10,6 @@
 #ifndef DMIO_BASE_PROBATION_H
 #define DMIO_BASE_PROBATION_H
 
-#include <stdbool.h>
-
 #define PROBATION_WRITES 3
 
 struct probation_score {

@@ -12,7 +12,6 @@
 #ifndef DMIO_RATELIMIT_H
 #define DMIO_RATELIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

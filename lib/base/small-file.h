@@ -10,8 +10,6 @@
 #ifndef DMIO_SMALL_FILE_H
 #define DMIO_SMALL_FILE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 /* Sets *TEXT, to be freed with g_free, and *LENGTH.  Returns 0 or -errno: -EINVAL if PATH is not a

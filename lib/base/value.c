@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -107,8 +108,8 @@ take_quantity (const char **text, struct quantity *q)
   if (!g_ascii_isdigit (*p) && !begins_fraction (p))
     return "a number is missing";
   for (; g_ascii_isdigit (*p); p++)
-    if (!g_uint64_checked_mul (&q->whole, q->whole, 10) ||
-        !g_uint64_checked_add (&q->whole, q->whole, g_ascii_digit_value (*p)))
+    if (ckd_mul (&q->whole, q->whole, 10) ||
+        ckd_add (&q->whole, q->whole, g_ascii_digit_value (*p)))
       return too_large;
   if (begins_fraction (p) && (why = take_fraction (&p, q)) != NULL)
     return why;
@@ -128,8 +129,7 @@ add_quantity (const struct quantity *q, uint64_t unit, uint64_t *sum)
 {
   uint64_t n, part = (uint64_t)(q->fraction * (double)unit * 2 + 1) / 2;
 
-  if (!g_uint64_checked_mul (&n, q->whole, unit) || !g_uint64_checked_add (&n, n, part) ||
-      n > INT64_MAX - *sum)
+  if (ckd_mul (&n, q->whole, unit) || ckd_add (&n, n, part) || n > INT64_MAX - *sum)
     return too_large;
   if (n == 0 && q->fraction != 0)
     return "it is too small";

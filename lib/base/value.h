@@ -13,7 +13,6 @@
 #ifndef DMIO_VALUE_H
 #define DMIO_VALUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* True if TEXT is KEYWORD, in any letter case. */

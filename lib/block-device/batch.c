@@ -39,7 +39,7 @@ enum { FLAG_FLUSH = 1 };
 /* The word of a part has its first sector, and in so many low bits the number of its sectors. */
 #define COUNT_BITS 16
 
-G_STATIC_ASSERT (AT_PARTS + 2 + BATCH_MOST_WRITES <= WORDS);
+static_assert (AT_PARTS + 2 + BATCH_MOST_WRITES <= WORDS);
 
 static size_t
 sum_lengths (const struct batch_part *parts, unsigned int n)

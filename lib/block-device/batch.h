@@ -15,7 +15,6 @@
 #ifndef DMIO_BATCH_H
 #define DMIO_BATCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,7 +15,6 @@
 #ifndef DMIO_REPLICA_H
 #define DMIO_REPLICA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

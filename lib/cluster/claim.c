@@ -220,7 +220,7 @@ await_claimant (struct claim *c)
     return JOB_NOW;
   case CLAIMANT_RETURNS:
     c->shares_voters = true;
-    G_GNUC_FALLTHROUGH;
+    [[fallthrough]];
   case CLAIMANT_STARTS:
     c->heard_at = clock_now ();
     break;

@@ -8,7 +8,6 @@
 #ifndef DMIO_CONFIG_ACCOUNT_H
 #define DMIO_CONFIG_ACCOUNT_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct account {

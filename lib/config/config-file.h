@@ -10,8 +10,6 @@
 #ifndef DMIO_VOLUME_CONFIG_FILE_H
 #define DMIO_VOLUME_CONFIG_FILE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 /* In the directory of a host: after the name of a mirror; and its list of machines, whose lines

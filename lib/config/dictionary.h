@@ -12,7 +12,6 @@
 #define DMIO_CONFIG_DICTIONARY_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns an object of DICT, to be unreferenced; or NULL. */

@@ -8,8 +8,6 @@
 #ifndef DMIO_VOLUME_DISK_LIST_H
 #define DMIO_VOLUME_DISK_LIST_H
 
-#include <stdbool.h>
-
 struct udev_device;
 
 /* A search must not open DEVICE unless MAY_READ is true: it may wait for one of our servers. */

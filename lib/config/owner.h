@@ -8,8 +8,6 @@
 #ifndef DMIO_VOLUME_OWNER_H
 #define DMIO_VOLUME_OWNER_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 #include "config/refuse.h"

@@ -376,7 +376,7 @@ static const struct parameter {
   { "journal", set_journal, .of_log = false },
   { PARAMS_MIN_VERSION, set_min_version, .of_log = false },
 };
-G_STATIC_ASSERT (G_N_ELEMENTS (known) <= 64); /* the bits of "given" */
+static_assert (G_N_ELEMENTS (known) <= 64); /* the bits of "given" */
 
 static bool
 set_value (const struct parameter *which, struct params *p, const char *value, char **error)

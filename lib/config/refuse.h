@@ -6,8 +6,6 @@
 #ifndef DMIO_CONFIG_REFUSE_H
 #define DMIO_CONFIG_REFUSE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 /* Replace *ERROR by a message, of which the old one can be a part; ERROR may be NULL.  Returns

@@ -8,8 +8,6 @@
 #ifndef DMIO_TAG_PRIVATE_H
 #define DMIO_TAG_PRIVATE_H
 
-#include <stdbool.h>
-
 struct tag_kind {
   const char *prefix;
   const char *probed;   /* what libblkid calls it */

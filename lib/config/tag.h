@@ -10,8 +10,6 @@
 #ifndef DMIO_TAG_H
 #define DMIO_TAG_H
 
-#include <stdbool.h>
-
 /* True if TEXT begins with the name of a tag, in any letter case, and '='. */
 extern bool tag_is_tag (const char *text);
 

@@ -102,7 +102,7 @@ extern unsigned int devices_count (struct devices *all, enum device_role role);
   for (struct device_walk walk_##d                                                                 \
        __attribute__ ((cleanup (device_walk_end))) = { devices_list (all, role), 0, false };       \
        !walk_##d.has_ended; walk_##d.has_ended = true)                                             \
-    for (__typeof__ (type) *(d); ((d) = device_walk_next (&walk_##d)) != NULL;)
+    for (typeof (type) *(d); ((d) = device_walk_next (&walk_##d)) != NULL;)
 
 struct device_walk {
   GPtrArray *list;

@@ -25,7 +25,7 @@
 /* Each leg and the record can have an old and a new description, and the next goes into the first
  * free block.
  */
-G_STATIC_ASSERT (LOG_FIRST_DUPLICATE + 2 * (LOG_DUPLICATES_MOST_SLOTS + 1) < LOG_LABEL_DUPLICATE);
+static_assert (LOG_FIRST_DUPLICATE + 2 * (LOG_DUPLICATES_MOST_SLOTS + 1) < LOG_LABEL_DUPLICATE);
 
 /* SLOTS is how many slots the log has ever used. */
 static inline bool

@@ -24,7 +24,6 @@
 #ifndef DMIO_LOG_EXACT_H
 #define DMIO_LOG_EXACT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct dm_log;

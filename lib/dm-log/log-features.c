@@ -28,7 +28,7 @@ static const struct {
   { "log-duplicates", "a bad sector in the last copy of the log does not stop a start" },
 };
 
-G_STATIC_ASSERT ((DM_LOG_FEATURES | DM_LOG_ROLLBACK) == (1U << G_N_ELEMENTS (features)) - 1);
+static_assert ((DM_LOG_FEATURES | DM_LOG_ROLLBACK) == (1U << G_N_ELEMENTS (features)) - 1);
 
 const char *
 dm_log_feature_name (enum dm_log_feature feature)

@@ -10,7 +10,6 @@
 #ifndef DMIO_LOG_MARKS_H
 #define DMIO_LOG_MARKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* This many commits for first writes in one round widen the spans, and this many first writes keep

@@ -15,7 +15,6 @@
 #ifndef DMIO_LOG_RECORD_H
 #define DMIO_LOG_RECORD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

@@ -14,7 +14,7 @@
 
 #define MERGE_TRIALS (1 << 17)
 
-G_STATIC_ASSERT (DIGEST_MAX_SECTORS <= COMPARE_SECTORS);
+static_assert (DIGEST_MAX_SECTORS <= COMPARE_SECTORS);
 
 static uint64_t
 combine (uint64_t *sums, uint64_t n)

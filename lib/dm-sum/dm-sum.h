@@ -20,7 +20,6 @@
 #ifndef DMIO_DM_SUM_H
 #define DMIO_DM_SUM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

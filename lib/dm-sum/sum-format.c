@@ -44,7 +44,7 @@ static const char magic[8] = { 'D', 'M', 'I', 'O', ' ', 'S', 'U', 'M' };
 /* No size or position is that large, so sums and products of them do not overflow. */
 #define HUGE (UINT64_C (1) << 53)
 
-G_STATIC_ASSERT (SUM_PER_PAGE == DM_SUM_SPAN);
+static_assert (SUM_PER_PAGE == DM_SUM_SPAN);
 
 /* XXH3 of a block of zeroes. */
 #define SUM_OF_ZEROES UINT64_C (0x93d76fe148c689ba)

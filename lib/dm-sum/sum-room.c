@@ -31,7 +31,7 @@
 /* So many pages are reserved at once: in the background, or when ENOUGH of them are needed. */
 #define BATCH 256
 #define ENOUGH 8
-G_STATIC_ASSERT (SUM_GROUP % BATCH == 0);
+static_assert (SUM_GROUP % BATCH == 0);
 /* The journal keeps this many pages for the next start. */
 #define KEPT_PAGES 4
 

@@ -23,7 +23,7 @@
 /* So many blocks are whole pages in both versions. */
 #define STEP_BLOCKS (31 * SUM_PER_PAGE)
 #define STEP_PAGES (STEP_BLOCKS / OLD_PER_PAGE)
-G_STATIC_ASSERT (STEP_BLOCKS % OLD_PER_PAGE == 0);
+static_assert (STEP_BLOCKS % OLD_PER_PAGE == 0);
 
 struct step {
   uint64_t best[STEP_PAGES * SUM_RECORDS]; /* of each record: 1 if blank, else 1 + its sequence */

@@ -17,7 +17,7 @@
 
 /* So many pages are verified at once. */
 #define STEP 496
-G_STATIC_ASSERT (SUM_GROUP % STEP == 0);
+static_assert (SUM_GROUP % STEP == 0);
 
 /* Pages that cannot be read are not valid. */
 static void

@@ -8,8 +8,6 @@
 #ifndef DMIO_HOST_FILES_H
 #define DMIO_HOST_FILES_H
 
-#include <stdbool.h>
-
 extern bool host_make_directory_of (const char *path, char **error);
 
 /* Replace the file at PATH, atomically and durably. */

@@ -15,7 +15,6 @@
 #define DMIO_HOST_HOST_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "config/refuse.h"

@@ -33,7 +33,7 @@ struct stored_header {
   char unused[48];
   struct backup_damage damage;
 };
-G_STATIC_ASSERT (sizeof (struct stored_header) == BACKUP_BLOCK);
+static_assert (sizeof (struct stored_header) == BACKUP_BLOCK);
 
 static uint64_t
 hash_header (const struct stored_header *s)

@@ -10,8 +10,6 @@
 #ifndef DMIO_CONTENTS_H
 #define DMIO_CONTENTS_H
 
-#include <stdbool.h>
-
 #include "dm-io.h"
 
 /* Signatures are this near to the start or the end. */

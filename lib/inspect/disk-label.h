@@ -12,8 +12,6 @@
 #ifndef DMIO_INSPECT_DISK_LABEL_H
 #define DMIO_INSPECT_DISK_LABEL_H
 
-#include <stdbool.h>
-
 #include "dm-io.h"
 
 #define DISK_LABEL_MAGIC "DMIO LEG"

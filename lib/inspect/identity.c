@@ -209,7 +209,7 @@ file_system_of (const char *path, dev_t number_of_device)
   if (statfs (path, &fs) == -1)
     return NULL;
   memcpy (&id, &fs.f_fsid, sizeof id);
-  if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == (__typeof__ (fs.f_type))BTRFS_SUPER_MAGIC ||
+  if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == (typeof (fs.f_type))BTRFS_SUPER_MAGIC ||
       fs.f_type == ZFS_SUPER_MAGIC)
     return g_strdup_printf (FILE_SYSTEM "%016" PRIx64, id);
   return fs.f_type == XFS_SUPER_MAGIC ? ask_xfs (path) :

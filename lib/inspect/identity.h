@@ -11,7 +11,6 @@
 #ifndef DMIO_INSPECT_IDENTITY_H
 #define DMIO_INSPECT_IDENTITY_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "dm-io.h"

@@ -11,7 +11,6 @@
 #ifndef DMIO_VOLUME_REGISTRY_H
 #define DMIO_VOLUME_REGISTRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct application;

@@ -13,7 +13,6 @@
 #define DMIO_CONTROL_ATTACHMENT_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

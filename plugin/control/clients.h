@@ -9,7 +9,6 @@
 #define DMIO_CONTROL_CLIENTS_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* The other end of a connection. */

@@ -8,7 +8,6 @@
 #ifndef DMIO_CONTROL_PRIVATE_H
 #define DMIO_CONTROL_PRIVATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <glib.h>

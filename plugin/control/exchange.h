@@ -10,7 +10,6 @@
 #ifndef DMIO_EXCHANGE_H
 #define DMIO_EXCHANGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <glib.h>

@@ -8,7 +8,6 @@
 #ifndef DMIO_CONTROL_PROGRAM_H
 #define DMIO_CONTROL_PROGRAM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

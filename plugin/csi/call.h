@@ -9,7 +9,6 @@
 #define DMIO_CSI_CALL_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The numbers of gRPC. */

@@ -9,7 +9,6 @@
 #define DMIO_CSI_HOST_H
 
 #include <gio/gio.h>
-#include <stdbool.h>
 
 #include "control/attachment.h"
 

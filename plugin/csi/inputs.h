@@ -11,8 +11,6 @@
 #ifndef DMIO_CSI_INPUTS_H
 #define DMIO_CSI_INPUTS_H
 
-#include <stdbool.h>
-
 /* A Secret without a valid key is logged, and the last key stays.  False if there is none. */
 extern bool inputs_update_key (void);
 /* Returns their addresses, those of --machine first, to be freed with g_strfreev. */

@@ -5,8 +5,6 @@
 
 #include <config.h>
 
-#include <stdbool.h>
-
 #include "control/message.h"
 #include "csi/protobuf.h"
 #include "tool/dmioctl-value.h"

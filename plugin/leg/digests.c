@@ -22,7 +22,7 @@
 /* The checksums of so many blocks of a write are noted at once. */
 #define NOTED_BLOCKS 256
 
-G_STATIC_ASSERT (REPLICA_DIGEST_UNIT * sizeof (uint64_t) == DM_IO_SECTOR_SIZE);
+static_assert (REPLICA_DIGEST_UNIT * sizeof (uint64_t) == DM_IO_SECTOR_SIZE);
 
 static uint64_t
 count_units (const struct block_device *bdev)

@@ -11,8 +11,6 @@
 #ifndef DMIO_LEG_KEYS_H
 #define DMIO_LEG_KEYS_H
 
-#include <stdbool.h>
-
 struct keys;
 
 /* PATH must outlive the result.  NULL after report_error. */

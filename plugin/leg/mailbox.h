@@ -11,8 +11,6 @@
 #ifndef DMIO_LEG_MAILBOX_H
 #define DMIO_LEG_MAILBOX_H
 
-#include <stdbool.h>
-
 #include "block-device/term.h"
 
 struct mailbox;

@@ -10,8 +10,6 @@
 #ifndef DMIO_LEG_NOTES_H
 #define DMIO_LEG_NOTES_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 /* Add the notes to GROUP of KEYS, each with SURVEY_NOTE before its key. */

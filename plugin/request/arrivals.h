@@ -10,8 +10,6 @@
 #ifndef DMIO_ARRIVALS_H
 #define DMIO_ARRIVALS_H
 
-#include <stdbool.h>
-
 /* For .preconnect.  False if the connection has to be refused, since the server ends. */
 extern bool arrivals_admit (void);
 

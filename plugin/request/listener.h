@@ -8,8 +8,6 @@
 #ifndef DMIO_LISTENER_H
 #define DMIO_LISTENER_H
 
-#include <stdbool.h>
-
 /* nbdkit binds its address only after the plugin is ready, and a takeover has then ended the old
  * server.  So try to bind the address first (Q5).  False after report_error. */
 extern bool listener_probe (void);

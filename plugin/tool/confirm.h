@@ -8,7 +8,6 @@
 #ifndef DMIO_TOOL_CONFIRM_H
 #define DMIO_TOOL_CONFIRM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <gio/gio.h>

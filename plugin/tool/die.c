@@ -25,7 +25,7 @@ struct undo {
 static GSList *undos;
 static bool is_dying;
 static char *reason;
-static _Thread_local enum refusal refusal;
+static thread_local enum refusal refusal;
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/lsan_interface.h>

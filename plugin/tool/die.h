@@ -8,8 +8,6 @@
 #ifndef DMIO_TOOL_DIE_H
 #define DMIO_TOOL_DIE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 #include "config/refuse.h"
@@ -19,7 +17,7 @@ extern bool is_check;
 
 /* Print one line on stderr, and exit with 1; if is_check, one on stdout, and exit with 3 (UNKNOWN).
  */
-extern void die (const char *fmt, ...) G_GNUC_PRINTF (1, 2) __attribute__ ((__noreturn__));
+[[noreturn]] extern void die (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
 
 /* If the user has asked for detailed exit codes, die exits with the KIND that this thread has set
  * last.  Each answer of a server sets it.

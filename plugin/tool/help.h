@@ -9,7 +9,6 @@
 #define DMIO_TOOL_HELP_H
 
 #include <glib.h>
-#include <stdbool.h>
 
 /* A name of two words belongs to the group that its first word names, such as "snapshot". */
 struct command {

@@ -29,7 +29,7 @@ struct probe {
 static void
 touch (const struct spec *spec)
 {
-  static _Alignas (BLOCK) char block[BLOCK];
+  static alignas (BLOCK) char block[BLOCK];
   struct stat st;
 
   if (stat (spec->absolute, &st) == -1 || !(S_ISREG (st.st_mode) || S_ISBLK (st.st_mode)))

@@ -8,7 +8,6 @@
 #ifndef DMIO_TOOL_PROGRESS_H
 #define DMIO_TOOL_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

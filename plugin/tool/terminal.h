@@ -9,7 +9,6 @@
 #define DMIO_TOOL_TERMINAL_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 enum colour { COLOUR_NONE, COLOUR_BOLD, COLOUR_GOOD, COLOUR_WARNING, COLOUR_BAD };

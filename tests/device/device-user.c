@@ -19,7 +19,6 @@
 #include <inttypes.h>
 #include <linux/netlink.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +31,7 @@
 #define SECTOR_WORDS 64
 #define SIGNAL_USEC 4000
 
-static _Alignas (4096) uint64_t data[WORDS];
+static alignas (4096) uint64_t data[WORDS];
 
 static int
 open_or_die (const char *path, int flags)

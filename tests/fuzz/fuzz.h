@@ -13,7 +13,6 @@
 #ifndef DMIO_FUZZ_H
 #define DMIO_FUZZ_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

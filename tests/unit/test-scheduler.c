@@ -26,7 +26,7 @@ struct probe {
   sem_t began, go_on;
 };
 
-static __thread void *thread_context;
+static thread_local void *thread_context;
 
 static void
 await (sem_t *sem)

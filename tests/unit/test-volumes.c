@@ -282,7 +282,7 @@ test_takeover (struct files *f, gconstpointer unused)
  */
 
 /* The thread of the command waits at its call number hang_at about a file named "hung...". */
-static __thread unsigned int hang_at;
+static thread_local unsigned int hang_at;
 static sem_t stopped, resumed;
 
 /* While this is set, each such call of any thread waits. */
@@ -558,7 +558,7 @@ test_own_watchdog (struct files *f, gconstpointer unused)
 /* This thread reads a date that is so many seconds ahead of the kernel's.  For a wait it is as if
  * the date were set back by as much right after the reading.
  */
-static __thread time_t date_ahead;
+static thread_local time_t date_ahead;
 
 int
 clock_gettime (clockid_t clock_id, struct timespec *tp)

@@ -37,7 +37,7 @@ struct header {
   char backing[384];
   char unused[BACKUP_BLOCK - DM_IO_SECTOR_SIZE];
 };
-G_STATIC_ASSERT (sizeof (struct header) == BACKUP_BLOCK);
+static_assert (sizeof (struct header) == BACKUP_BLOCK);
 
 /* The bytes of a cluster, and the first cluster of each part. */
 struct layout {

@@ -11,8 +11,6 @@
 #ifndef DMIO_BENEATH_H
 #define DMIO_BENEATH_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 struct layer {

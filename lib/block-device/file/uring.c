@@ -49,9 +49,9 @@ static bool said;   /* atomic: the failure was logged */
 /* Atomic.  It shows ThreadSanitizer that a ring was freed before another is mapped in its place. */
 static unsigned int order;
 
-static __thread struct ring storage; /* so that I/O needs no allocation */
-static __thread struct ring *own;    /* that, or NULL */
-static __thread uint64_t not_before;
+static thread_local struct ring storage; /* so that I/O needs no allocation */
+static thread_local struct ring *own;    /* that, or NULL */
+static thread_local uint64_t not_before;
 
 /*----------------------------------------------------------------------
  * Making and ending a ring

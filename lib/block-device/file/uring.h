@@ -11,7 +11,6 @@
 #ifndef DMIO_URING_H
 #define DMIO_URING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

@@ -15,8 +15,6 @@
 #ifndef DMIO_KEY_FILE_H
 #define DMIO_KEY_FILE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 #define KEY_USER "dmio"

@@ -13,7 +13,6 @@
 #ifndef DMIO_NBD_FLOW_H
 #define DMIO_NBD_FLOW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #define DMIO_CLUSTER_MACHINES_AWAY_FORMAT_H
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include <glib.h>

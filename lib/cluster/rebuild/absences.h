@@ -14,7 +14,6 @@
 #define DMIO_CLUSTER_REBUILD_ABSENCES_H
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct absences;

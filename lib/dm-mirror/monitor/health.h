@@ -10,8 +10,6 @@
 #ifndef DMIO_MIRROR_MONITOR_HEALTH_H
 #define DMIO_MIRROR_MONITOR_HEALTH_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 #include "base/clock.h"

@@ -21,7 +21,7 @@
 #define KEPT_FOR_LEGS 8
 #define KEPT_FOR_WRITES 24
 
-G_STATIC_ASSERT (DAMAGE_BLOCK_SECTORS == DM_SUM_SECTORS);
+static_assert (DAMAGE_BLOCK_SECTORS == DM_SUM_SECTORS);
 
 struct mirror_damage {
   pthread_mutex_t lock;  /* owns the rest */

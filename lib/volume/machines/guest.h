@@ -10,7 +10,6 @@
 #ifndef DMIO_VOLUME_GUEST_H
 #define DMIO_VOLUME_GUEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* So many bytes at the start of a volume can be read without its server (G3). */

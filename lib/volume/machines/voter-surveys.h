@@ -10,8 +10,6 @@
 #ifndef DMIO_VOLUME_MACHINES_VOTER_SURVEYS_H
 #define DMIO_VOLUME_MACHINES_VOTER_SURVEYS_H
 
-#include <stdbool.h>
-
 struct dm_mirror_status;
 struct volume;
 

@@ -9,7 +9,6 @@
 #ifndef DMIO_VOLUME_SCRUB_RECORD_H
 #define DMIO_VOLUME_SCRUB_RECORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

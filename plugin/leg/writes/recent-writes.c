@@ -19,7 +19,7 @@
 #define WORD_BLOCKS 64
 #define MOST_WORDS (REPLICA_MOST_RECENT / 2) /* in one set */
 
-G_STATIC_ASSERT (sizeof (void *) == sizeof (uint64_t));
+static_assert (sizeof (void *) == sizeof (uint64_t));
 
 struct recent_writes {
   pthread_mutex_t lock; /* owns the rest; a leaf */

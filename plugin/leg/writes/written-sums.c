@@ -10,7 +10,6 @@
 #include <config.h>
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include <glib.h>

@@ -8,7 +8,6 @@
 #ifndef DMIO_ATTACH_PRIVATE_H
 #define DMIO_ATTACH_PRIVATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 

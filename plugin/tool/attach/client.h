@@ -8,7 +8,6 @@
 #ifndef DMIO_ATTACH_CLIENT_H
 #define DMIO_ATTACH_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

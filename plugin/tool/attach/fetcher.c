@@ -335,7 +335,7 @@ watch (void *fetcher)
  */
 
 /* The path of this program is read now, since an upgrade may replace the file. */
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 run (const struct mirror *mirror, int socket)
 {
   static struct fetcher f;

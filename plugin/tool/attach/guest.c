@@ -83,7 +83,7 @@ guest_choose (const char *argument)
  * A guest that starts
  */
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 refuse_as_in_use (const struct guest_volume *g)
 {
   const char *host = term_host (g->v->server);

@@ -87,7 +87,7 @@ export_at (const char *address, const char *volume)
   return machine_parse (&m, address) ? machine_spec (&m, name, REPLICA_LEG) : g_strdup (address);
 }
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 die_of_several (const char *address)
 {
   die (

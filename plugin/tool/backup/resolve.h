@@ -11,8 +11,6 @@
 #ifndef DMIO_TOOL_BACKUP_RESOLVE_H
 #define DMIO_TOOL_BACKUP_RESOLVE_H
 
-#include <stdbool.h>
-
 /* TEXT is a target, perhaps with @POINT.  Returns it, with the export of the backup in the place of
  * a machine.  The backup of another mirror than the user may mean gets a warning from the first,
  * and is refused by the second.

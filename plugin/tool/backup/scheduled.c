@@ -153,7 +153,7 @@ warn_if_repeated (const struct schedule *s, char *const *argv, const char *key)
   }
 }
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 run (const struct kind *kind, const struct mirror *mirror)
 {
   g_autofree char *directory = mirrors_directory ();

@@ -8,8 +8,6 @@
 #ifndef DMIO_TOOL_BACKUP_SNAPSHOT_RULE_H
 #define DMIO_TOOL_BACKUP_SNAPSHOT_RULE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 /* Calls METHOD, and returns the status; or NULL with *ERROR. */

@@ -30,7 +30,7 @@ struct source {
   bool has_hints, takes_early_hints, is_copying;
 };
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 die_of_server (void)
 {
   die ("the server has ended during the backup (%m); try again when it runs");

@@ -28,7 +28,7 @@ struct spool {
   uint64_t in_memory;
 };
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 die_of (const struct spool *s, int err)
 {
   die ("the latest changes cannot be kept in %s: %s; set TMPDIR to another directory", s->directory,

@@ -63,7 +63,7 @@ use_server (const char *control)
   on_exit (end_server, NULL);
 }
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 die_of_absence (const struct mirror *mirror, const char *leg)
 {
   die ("mirror '%s' is stopped, and its leg %s cannot be used, so a backup would put that out of "

@@ -10,8 +10,6 @@
 #ifndef DMIO_TOOL_BACKUP_TARGET_NAME_H
 #define DMIO_TOOL_BACKUP_TARGET_NAME_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 /* As the status has it, but without escapes.  Exits if TEXT is malformed. */

@@ -37,7 +37,7 @@ is_interrupted (void)
   return die_is_interrupted ();
 }
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 watch (pid_t child, const sigset_t *ended, const char *target, unsigned int timeout)
 {
   uint64_t busy_at = 0, used = 0;

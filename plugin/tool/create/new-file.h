@@ -8,8 +8,6 @@
 #ifndef DMIO_TOOL_CREATE_NEW_FILE_H
 #define DMIO_TOOL_CREATE_NEW_FILE_H
 
-#include <stdbool.h>
-
 #include <gio/gio.h>
 
 extern bool new_file_is_wanted (void);

@@ -36,7 +36,7 @@ member_open_region (const struct spec *spec)
   return region;
 }
 
-static void __attribute__ ((__noreturn__))
+[[noreturn]] static void
 die_of_foreign (const struct member *member, const struct io_region *region)
 {
   const char *const text = member->given->text;

@@ -8,8 +8,6 @@
 #ifndef DMIO_TOOL_SERVICE_START_ALL_H
 #define DMIO_TOOL_SERVICE_START_ALL_H
 
-#include <stdbool.h>
-
 /* Call START for each mirror, several at once and each in a process of its own; report them, and
  * set the exit status.  START returns and exits as service_start does.  With --takeover-if-dead,
  * the other volumes that nobody serves are named, or with --import are started too (Q16).

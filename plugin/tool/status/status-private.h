@@ -8,8 +8,6 @@
 #ifndef DMIO_STATUS_PRIVATE_H
 #define DMIO_STATUS_PRIVATE_H
 
-#include <stdbool.h>
-
 #include <glib.h>
 
 #include "dm-mirror/monitor/health.h"

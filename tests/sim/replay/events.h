@@ -10,7 +10,6 @@
 #ifndef DMIO_SIM_EVENTS_H
 #define DMIO_SIM_EVENTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct member;

@@ -10,7 +10,6 @@
 #ifndef DMIO_SIM_HISTORY_H
 #define DMIO_SIM_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>
@@ -48,9 +47,8 @@ struct history {
 };
 
 /* NOLINTBEGIN(bugprone-macro-parentheses) */
-#define FOR_EACH_ACT(a, h) for (__auto_type a = &(h)->acts[0]; a < (h)->acts + (h)->num_acts; a++)
-#define FOR_EACH_WORD(w, a)                                                                        \
-  for (__auto_type w = &(a)->words[0]; w < (a)->words + (a)->num_words; w++)
+#define FOR_EACH_ACT(a, h) for (auto a = &(h)->acts[0]; a < (h)->acts + (h)->num_acts; a++)
+#define FOR_EACH_WORD(w, a) for (auto w = &(a)->words[0]; w < (a)->words + (a)->num_words; w++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 extern void history_clear (struct history *h);
@@ -77,7 +75,7 @@ extern char *history_format (const struct history *h);
 /* These end the program with a message if they fail. */
 extern void history_read (struct history *h, const char *path);
 extern void history_write (const struct history *h, const char *path);
-extern void usage_error (const char *fmt, ...) G_GNUC_NORETURN G_GNUC_PRINTF (1, 2);
+[[noreturn]] extern void usage_error (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
 
 /* The paths of the histories in a directory, sorted.  Any other file there but README.md is an
  * error. */

@@ -11,7 +11,6 @@
 #ifndef DMIO_SIM_FIBER_H
 #define DMIO_SIM_FIBER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -24,14 +23,14 @@
 #define SIM_MAX_MACHINES 10
 
 /* The linker sends the calls of NAME to __wrap_NAME. */
-#define WRAP(name) extern __typeof__ (name) __wrap_##name, __real_##name
+#define WRAP(name) extern typeof (name) __wrap_##name, __real_##name
 
 /*----------------------------------------------------------------------
  * Findings and the trace: replay/runs.c
  */
 
 /* Something is wrong: ends the history. */
-extern void sim_fail (const char *fmt, ...) G_GNUC_NORETURN G_GNUC_PRINTF (1, 2);
+[[noreturn]] extern void sim_fail (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
 
 extern bool sim_verbose;
 extern void sim_trace_line (const char *fmt, ...) G_GNUC_PRINTF (1, 2);
@@ -78,15 +77,14 @@ extern struct sim_process *sim_process_new (const char *name, struct sim_machine
 
 /* Each process has its own copy of this static variable of the product.  Before the first run. */
 extern void sim_per_process (void *variable, size_t size);
-#define SIM_PER_PROCESS(variable)                                                                  \
-  sim_per_process ((void *)&(variable), sizeof (__typeof__ (variable)))
+#define SIM_PER_PROCESS(variable) sim_per_process ((void *)&(variable), sizeof (typeof (variable)))
 
 /* Likewise for the variable at POINTER, which points to SIZE bytes that are zero at first. */
 extern void sim_per_process_memory (void *pointer, size_t size);
 
 /* Likewise, each fiber has its own copy of this thread-local variable, which is zero at first. */
 extern void sim_per_fiber (void *variable, size_t size);
-#define SIM_PER_FIBER(variable) sim_per_fiber ((void *)&(variable), sizeof (__typeof__ (variable)))
+#define SIM_PER_FIBER(variable) sim_per_fiber ((void *)&(variable), sizeof (typeof (variable)))
 
 /* End its fibers at once; the caller's at its next sim_yield.  See also sim_kill. */
 extern void sim_end_fibers (struct sim_process *process);

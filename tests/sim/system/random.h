@@ -10,7 +10,6 @@
 #ifndef DMIO_SIM_RANDOM_H
 #define DMIO_SIM_RANDOM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <glib.h>

@@ -111,7 +111,7 @@ struct lock {
   struct sim_fiber *owner;
   unsigned int waiters, readers;
 };
-G_STATIC_ASSERT (sizeof (struct lock) <= sizeof (pthread_mutex_t));
+static_assert (sizeof (struct lock) <= sizeof (pthread_mutex_t));
 
 bool
 sim_holds (const pthread_mutex_t *mutex)
@@ -242,7 +242,7 @@ struct condition {
   unsigned int waiters;
   clockid_t clock;
 };
-G_STATIC_ASSERT (CLOCK_REALTIME == 0);
+static_assert (CLOCK_REALTIME == 0);
 
 int
 __wrap_pthread_cond_init (pthread_cond_t *cond, const pthread_condattr_t *attr)

@@ -51,8 +51,8 @@ extern int __clone (int (*run) (void *), void *stack, int flags, void *argument,
 
 /* Each has a cache line, since threads claim them for every inline write. */
 struct blocking_call {
-  _Alignas (64) pid_t thread; /* atomic; 0: this entry is free */
-  unsigned int rounds;        /* atomic */
+  alignas (64) pid_t thread; /* atomic; 0: this entry is free */
+  unsigned int rounds;       /* atomic */
   dev_t medium;
 };
 
@@ -72,8 +72,8 @@ static struct {
   struct listed_file files[MOST_FILES];
 } closer;
 
-static __thread pid_t own_id;
-static __thread unsigned int own_entry; /* the last that this thread has had */
+static thread_local pid_t own_id;
+static thread_local unsigned int own_entry; /* the last that this thread has had */
 
 /*----------------------------------------------------------------------
  * The closer.  It has no thread-local memory of its own, so it makes only plain system calls.

@@ -10,7 +10,6 @@
 #ifndef DMIO_TIMEOUT_CLOSER_H
 #define DMIO_TIMEOUT_CLOSER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* A descriptor of a device.  Its medium is its disk or file system. */

@@ -32,7 +32,7 @@
 #define BLOCK 4096
 
 struct settings {
-  _Alignas (8) unsigned int seconds; /* 0: no path is probed */
+  alignas (8) unsigned int seconds; /* 0: no path is probed */
   bool will_write;
 };
 
@@ -55,9 +55,9 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* owns probes; a leaf 
 static GSList *probes;
 static struct settings last_settings; /* atomic; for threads that have none of their own */
 static bool shuns_paths;              /* atomic */
-static __thread struct settings own_settings;
-static __thread unsigned int hangs;
-static __thread struct probe *own_probe; /* that this thread is running, or NULL */
+static thread_local struct settings own_settings;
+static thread_local unsigned int hangs;
+static thread_local struct probe *own_probe; /* that this thread is running, or NULL */
 
 /*----------------------------------------------------------------------
  * What a probe does.  It only matters that these calls return, not what they return.
@@ -67,7 +67,7 @@ static bool
 read_medium (const char *path)
 {
   const int flags = O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC;
-  _Alignas (BLOCK) char block[BLOCK];
+  alignas (BLOCK) char block[BLOCK];
   const int quiet = open (path, flags | O_NOATIME); /* only its owner may */
   const int fd = quiet != -1 ? quiet : open (path, flags);
   const bool ok = fd != -1 && read (fd, block, sizeof block) >= 0;

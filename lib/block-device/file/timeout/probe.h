@@ -11,7 +11,6 @@
 #ifndef DMIO_TIMEOUT_PROBE_H
 #define DMIO_TIMEOUT_PROBE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "block-device/file/storage.h"

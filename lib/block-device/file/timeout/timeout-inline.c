@@ -26,7 +26,7 @@ struct inline_writer {
 /* Takes the place of a blocked writer, so that the slot stays busy until its call returns. */
 static struct inline_writer blocked;
 
-__thread struct timeout_handler *timeout_own_handler;
+thread_local struct timeout_handler *timeout_own_handler;
 
 struct timeout_handler *
 timeout_set_handler (struct timeout_handler *handler)

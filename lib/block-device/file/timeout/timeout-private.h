@@ -21,7 +21,6 @@
 #ifndef DMIO_TIMEOUT_PRIVATE_H
 #define DMIO_TIMEOUT_PRIVATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -102,9 +101,9 @@ struct timeout_layer {
 
 extern pthread_mutex_t timeout_lock;
 /* The layer whose request this thread is running, or NULL.  Such a thread may wait for a medium. */
-extern __thread const struct timeout_layer *timeout_running_for;
+extern thread_local const struct timeout_layer *timeout_running_for;
 /* This thread's takeover handler, or NULL. */
-extern __thread struct timeout_handler *timeout_own_handler;
+extern thread_local struct timeout_handler *timeout_own_handler;
 
 static inline struct timeout_layer *
 layer_of (const struct block_device *bdev)

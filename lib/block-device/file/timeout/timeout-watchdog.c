@@ -25,7 +25,7 @@ struct start_watchdog {
 /* Owns all watchdogs, and keeps their devices open.  It is taken before timeout_lock. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 /* The watchdog of the start that this thread is running, or NULL. */
-static __thread struct start_watchdog *own;
+static thread_local struct start_watchdog *own;
 
 /* A file that a task opens, such as the checksums, joins the watchdog of the task's device. */
 void

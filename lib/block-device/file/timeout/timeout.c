@@ -19,7 +19,7 @@
 #define LONG_NSEC (NSEC_PER_SEC / 20)
 
 pthread_mutex_t timeout_lock = PTHREAD_MUTEX_INITIALIZER;
-__thread const struct timeout_layer *timeout_running_for;
+thread_local const struct timeout_layer *timeout_running_for;
 
 static struct timeout_layer *layers;
 

@@ -17,7 +17,7 @@
 WRAP (gettid);
 WRAP (tgkill);
 WRAP (syscall);
-extern __typeof__ (clone) __wrap___clone;
+extern typeof (clone) __wrap___clone;
 
 /*----------------------------------------------------------------------
  * Threads and processes
