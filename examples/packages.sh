@@ -15,7 +15,7 @@ packages_build=(autoconf automake gcc libblkid-dev libc6-dev libfuse3-dev libgli
 
 # dmio needs GCC 16, which Debian 12 and 13 do not have.  Without it, configure takes their clang.
 packages_sanitizers=()
-if ! { gcc -dumpversion; gcc-16 -dumpversion; } 2>/dev/null | awk '$1 + 0 >= 16 { n++ } END { exit !n }'; then
+if ! [[ $(gcc -dumpversion 2>/dev/null) =~ ^(1[6-9]|[2-9][0-9]) ]] && ! type -p gcc-16 >/dev/null; then
   packages_build+=(clang-19)
   packages_sanitizers=(libclang-rt-19-dev)
 fi
