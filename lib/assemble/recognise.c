@@ -18,8 +18,6 @@
 #include "assemble/plan-private.h"
 #include "dm-io.h"
 
-static_assert (DM_IO_MAX_REGIONS <= 8 * sizeof (unsigned long));
-
 struct search {
   unsigned int num_legs;
   struct known_leg legs[DM_IO_MAX_REGIONS];
