@@ -98,7 +98,9 @@ WARN_CFLAGS="-Wall"
 AS_IF([test "x$enable_gcc_warnings" != xno],
   [WARN_CFLAGS="-Wall -Wextra -Wno-unused-parameter -Wshadow -Wvla \
 -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition \
--Wpointer-arith -Wwrite-strings -Wformat=2 -Wundef -Wdate-time -Werror"])
+-Wpointer-arith -Wwrite-strings -Wformat=2 -Wundef -Wdate-time -Werror"
+   dnl clang objects to fields that are left zero even after a designator.
+   AC_CHECK_DECL([__clang__], [WARN_CFLAGS="$WARN_CFLAGS -Wno-missing-field-initializers"])])
 AC_SUBST([WARN_CFLAGS])
 
 AC_ARG_ENABLE([sanitizer],

@@ -218,8 +218,8 @@ fuzz_seeds (void (*add) (const void *data, size_t size))
   static const char *const messages[] = {
     "{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"status\"}",
     "{\"jsonrpc\":\"2.0\",\"method\":\"fail\",\"params\":{\"leg\":\"\\u00e4\\ud83d\\ude00\\n\"}}",
-    "[{\"jsonrpc\":\"2.0\",\"id\":\"\xc3\xa4\",\"method\":\"add\",\"params\":{\"full\":true}}, 1,"
-    "{\"jsonrpc\":\"2.0\",\"id\":-1.5e+3,\"method\":\"wait\",\"params\":[null,false,{},0.5]}]",
+    ("[{\"jsonrpc\":\"2.0\",\"id\":\"\xc3\xa4\",\"method\":\"add\",\"params\":{\"full\":true}}, 1,"
+     "{\"jsonrpc\":\"2.0\",\"id\":-1.5e+3,\"method\":\"wait\",\"params\":[null,false,{},0.5]}]"),
   };
   g_autoptr (GString) stream = g_string_new ("Content-Type: application/json\r\n");
 

@@ -452,7 +452,7 @@ __wrap_g_get_host_name (void)
   return sim_process ()->machine->name;
 }
 
-void
+[[gnu::format (printf, 3, 4)]] void
 __wrap_g_log (const char *domain, GLogLevelFlags level, const char *fmt, ...)
 {
   const bool is_fault = level & (G_LOG_LEVEL_ERROR | G_LOG_LEVEL_CRITICAL);
