@@ -11,20 +11,22 @@ AC_REQUIRE_AUX_FILE([tap-driver.sh])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 
-dnl Unless the user has named a compiler, take the first that is new enough.
-m4_define([DMIO_NEW_COMPILER], [
+is_new_compiler ()
+{
+  $1 -E - >/dev/null 2>&1 <<END
 #if defined __clang__ ? __clang_major__ < 19 : __GNUC__ < 16
-#error too old
+#error
 #endif
-])
-AS_IF([test -z "$CC"], [
-  for candidate in "${host_alias:+$host_alias-}gcc" gcc-16 clang clang-19; do
-    AS_IF([AS_ECHO(['DMIO_NEW_COMPILER']) | $candidate -E - >/dev/null 2>&1], [CC=$candidate; break])
-  done
-])
+END
+}
+
+dnl Unless the user has named a compiler, take the first that is new enough.
+for candidate in "${host_alias:+$host_alias-}gcc" gcc-16 clang clang-19; do
+  AS_IF([test -z "$CC" && is_new_compiler "$candidate"], [CC=$candidate])
+done
 AC_PROG_CC
-AC_PREPROC_IFELSE([AC_LANG_SOURCE([DMIO_NEW_COMPILER])], [],
-  [AC_MSG_ERROR([$CC is too old: dmio is written in C23, and needs GCC 16 or clang 19.  Name one with CC=, or install the package clang-19])])
+AS_IF([! is_new_compiler "$CC"],
+      [AC_MSG_ERROR([$CC is too old: dmio is written in C23, and needs GCC 16 or clang 19.  Name one with CC=, or install the package clang-19])])
 CC="$CC -std=gnu23"
 AC_USE_SYSTEM_EXTENSIONS
 AC_SYS_LARGEFILE
