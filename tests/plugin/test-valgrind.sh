@@ -13,7 +13,11 @@ requires_python_nbd
 [ -z "$DMIO_PRELOAD" ] || skip "valgrind cannot run a sanitizer's build"
 set -x
 
-launcher=(valgrind --quiet --error-exitcode=119 --leak-check=full
+# The dynamic linker compares whole words where a library has $ORIGIN in its search path, as those
+# of a compiler outside of /usr may.
+printf '%s\n' '{' origin Memcheck:Addr8 fun:strncmp fun:is_dst '}' > linker.supp
+
+launcher=(valgrind --quiet --error-exitcode=119 --leak-check=full --suppressions="$tmp/linker.supp"
           --errors-for-leak-kinds=definite --show-leak-kinds=definite
           --num-callers=20
           --log-file="$tmp/valgrind.log")
