@@ -14,8 +14,10 @@ packages_build=(autoconf automake gcc libblkid-dev libc6-dev libfuse3-dev libgli
                 nbdkit-plugin-dev perl pkg-config zlib1g-dev)
 
 # dmio needs GCC 16, which Debian 12 and 13 do not have.  Without it, configure takes their clang.
-packages_sanitizers=()
+packages_sanitizers=() lacks_gcc_16=
 if ! [[ $(gcc -dumpversion 2>/dev/null) =~ ^(1[6-9]|[2-9][0-9]) ]] && ! type -p gcc-16 >/dev/null; then
+  # shellcheck disable=SC2034
+  lacks_gcc_16=yes
   packages_build+=(clang-19)
   packages_sanitizers=(libclang-rt-19-dev)
 fi

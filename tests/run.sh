@@ -64,6 +64,10 @@ arguments=("${@:-short}")
 case $#:${1-} in
   0: | 1:ci) packages+=("${short[@]}") ;;
   1:long | *:release)
+    if [ -n "${lacks_gcc_16:-}" ]; then
+      echo "run.sh: '$1' needs the sanitizers of GCC 16; put that gcc on PATH, or use the short run" >&2
+      exit 2
+    fi
     packages+=("${short[@]}" "${packages_long[@]}" "${packages_machines[@]}" "${packages_cluster[@]}")
     warn_of_packages ;;
   *:without-vm) packages+=("${short[@]}" "${packages_long[@]}") ;;
