@@ -20,6 +20,13 @@ set -x
 export LIBGUESTFS_BACKEND=direct LIBGUESTFS_BACKEND_SETTINGS=force_tcg
 export LIBGUESTFS_TRACE=0 LIBGUESTFS_DEBUG=0 DMIO_TIMEOUT=300
 
+# The system of that machine is made of the files of packages.  A newer compiler may have
+# turned the name of the C++ library into a link to a file of its own, so add that file.
+mkdir appliance
+cp -r /usr/lib/*/guestfs/supermin.d appliance
+realpath /usr/lib/*/libstdc++.so.6 >> appliance/supermin.d/hostfiles
+export LIBGUESTFS_PATH=$tmp/appliance LIBGUESTFS_CACHEDIR=$tmp
+
 make_regions 128M a.img b.img
 random_file big 12345678
 random_file gone 20000000
