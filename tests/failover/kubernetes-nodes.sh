@@ -39,7 +39,7 @@ add_programs ()
     cp "$(type -P "$program")" root/bin
   done
   ldd root/bin/* "$plugins"/* | awk '/^\t.*\/.*\(0x/ { print $(NF - 1) }' | sort -u |
-    xargs cp --dereference --parents --target-directory root
+    xargs cp --dereference --parents --target-directory root /etc/ld.so.cache
   cp "$(command -v busybox)" root/bin
   for program in cat sh sleep stat tee; do
     ln -s busybox root/bin/$program

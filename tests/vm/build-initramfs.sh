@@ -32,7 +32,7 @@ root=$(mktemp -d)
 trap 'rm -rf -- "$root"' EXIT
 mkdir "$root"/{applets,bin,dev,mnt,modules,proc,sys,tmp}
 
-# The libraries keep their full names, which the dynamic linker knows.
+# The libraries keep their full names, which the dynamic linker finds in its cache.
 libraries ()
 {
   # ldd fails for a static program.
@@ -63,7 +63,7 @@ while read -r ko; do
 done
 
 mkdir "$root/etc"
-cp /etc/mke2fs.conf "$root/etc"
+cp /etc/mke2fs.conf /etc/ld.so.cache "$root/etc"
 install -m 0755 "$here/init" "$root/init"
 
 (cd "$root" && find . | cpio --quiet -o -H newc -R 0:0) | gzip -1 > "$output"
