@@ -376,7 +376,7 @@ undo_unfinished (const struct comparison *s)
   struct dm_mirror *m = s->mirror;
   bool any = false;
 
-  for (const struct finding *f = s->findings; f < s->findings + s->n; f++) {
+  FOR_EACH_FINDING (f, s) {
     if (f->data == NULL || f->trust == DM_SUM_SURE || f->unverified || m->log == NULL ||
         m->options.read_only || !are_needed (m, f->wrong, f) || !compare_may_differ (s, f))
       continue;

@@ -71,7 +71,7 @@ find_written (const struct comparison *s, unsigned long suspect, bool *differs)
 {
   unsigned long written = 0;
 
-  for (const struct finding *f = s->findings; f < s->findings + s->n; f++) {
+  FOR_EACH_FINDING (f, s) {
     if (f->wrong == 0 || compare_may_differ (s, f)) /* it will be reconciled anyway */
       continue;
     if (f->listed == DAMAGE_NONE && f->right & s->legs &&

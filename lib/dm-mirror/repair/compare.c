@@ -681,7 +681,7 @@ find_witnesses (const struct comparison *s)
 {
   unsigned long legs = 0;
 
-  for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
+  FOR_EACH_FINDING (f, s)
     if (f->listed != DAMAGE_NONE || f->unverified || f->verdict == VERDICT_UNREAD ||
         (f->trust != DM_SUM_UNKNOWN && !f->matches))
       return s->legs;
@@ -694,7 +694,7 @@ find_witnesses (const struct comparison *s)
 static bool
 needs_flush (const struct comparison *s)
 {
-  for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
+  FOR_EACH_FINDING (f, s)
     if (f->verdict != VERDICT_UNREAD &&
         ((f->wrong | (s->bad & s->legs)) != 0 || (f->trust >= DM_SUM_EARLIER && !f->matches)))
       return true;

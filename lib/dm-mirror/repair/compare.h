@@ -71,6 +71,11 @@ struct comparison {
   size_t size;
 };
 
+/* Findings are allocated when they are first needed, and C forbids arithmetic on a null pointer. */
+#define FOR_EACH_FINDING(f, s)                                                                     \
+  for (const struct finding *(f) = (s)->findings; (f) != nullptr && (f) < (s)->findings + (s)->n;  \
+       (f)++)
+
 /* Compare COUNT sectors from the beginning of a block on, or a part of one block.  Returns 0;
  * -EAGAIN if legs have changed their states or lost writes meanwhile; or -ENOMEM.  compare_clear
  * frees the memory.

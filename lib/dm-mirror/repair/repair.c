@@ -173,7 +173,7 @@ must_not_await (const struct repair *r)
 
   if (r->kind != REPAIR_RESYNC)
     return false;
-  for (const struct finding *f = s->findings; f < s->findings + s->n; f++)
+  FOR_EACH_FINDING (f, s)
     is_damaged |= f->verdict == VERDICT_UNPROVED && f->wrong != 0;
   return is_damaged && (mirror_count (r->mirror, s->legs & ~s->away) < mirror_quorum (r->mirror) ||
                         are_being_replaced (r->mirror, s->legs & s->away));
