@@ -63,16 +63,18 @@ struct condition {
 struct vote {
   struct condition how;
   bool ends_maintenance;
-  unsigned int voters;
+  const struct dm_log_copy *copies; /* the sets below have a bit for each */
+  struct log_voters voters;
   const struct term *last; /* the highest that a voter obeys */
   const struct dm_log_copy *silent[DM_IO_MAX_REGIONS];
   unsigned int num_silent;
+  unsigned long are_silent;
   const char *hearing;    /* a voter that could take the term once it has listened for longer */
   const char *old;        /* one of the next */
-  unsigned int num_old;   /* voters whose leg servers do not know the question */
+  unsigned long are_old;  /* voters whose leg servers do not know the question */
   const char *claimed;    /* a voter that has got another owner since this start chose its term */
   const char *unwritable; /* a voter that cannot store a term */
-  unsigned long taken;    /* those in silent that have taken the term */
+  unsigned long taken;    /* those that have taken the term */
 };
 
 uint64_t
@@ -132,14 +134,16 @@ poll_voter (struct vote *v, const struct dm_log_copy *copy)
     v->last = obeyed;
   if (why.code == MACHINE_REFUSES) {
     v->old = copy->name;
-    v->num_old++;
+    v->are_old |= 1UL << (copy - v->copies);
   }
   if (heard != NULL && strcmp (heard[OWNER], obeyed->owner) != 0 && !gives_way (v, heard))
     v->claimed = copy->name;
   if (heard != NULL && g_strcmp0 (heard[STORAGE], HEARD_UNWRITABLE) == 0)
     v->unwritable = copy->name;
-  else if (heard != NULL && (is_met (&v->how, heard) || gives_way (v, heard)))
+  else if (heard != NULL && (is_met (&v->how, heard) || gives_way (v, heard))) {
     v->silent[v->num_silent++] = copy;
+    v->are_silent |= 1UL << (copy - v->copies);
+  }
   else if (heard != NULL)
     v->hearing = copy->name;
 }
@@ -207,25 +211,24 @@ static bool
 claim_majority (struct vote *v, struct term *term, char **error)
 {
   g_autofree char *failure = NULL;
-  unsigned int taken = 0;
 
   term->number += v->ends_maintenance && term->number < TERM_MAX;
   qsort ((void *)v->silent, v->num_silent, sizeof (const struct dm_log_copy *), by_replica);
-  for (unsigned int i = 0; i < v->num_silent && taken <= v->voters / 2; i++) {
+  for (unsigned int i = 0; i < v->num_silent && !log_voters_suffice (&v->voters, v->taken); i++) {
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
     g_autofree char *answer = claim_or_outbid (v, v->silent[i], term, &why);
 
     if (answer != NULL && !g_str_has_prefix (answer, REPLICA_DONE))
       return refuse_as_heard (v->silent[i]->name, error);
-    taken += answer != NULL;
-    v->taken |= answer != NULL ? 1UL << i : 0;
+    v->taken |= answer != NULL ? 1UL << (v->silent[i] - v->copies) : 0;
     if (failure == NULL)
       failure = g_steal_pointer (&why.text);
   }
-  if (taken <= v->voters / 2 && v->hearing != NULL)
+  if (log_voters_suffice (&v->voters, v->taken))
+    return true;
+  if (v->hearing != NULL)
     return refuse_as_heard (v->hearing, error);
-  return taken > v->voters / 2 ||
-         refuse (error, "takeover=if-dead: no majority takes the term: %s; try again later",
+  return refuse (error, "takeover=if-dead: no majority takes the term: %s; try again later",
                  failure);
 }
 
@@ -238,7 +241,7 @@ withdraw (const struct vote *v, const struct term *term)
   for (unsigned long left = v->taken; left != 0; left &= left - 1) {
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
-    g_free (ask (v->silent[__builtin_ctzl (left)]->place, question, v->how.timeout, &why));
+    g_free (ask (v->copies[__builtin_ctzl (left)].place, question, v->how.timeout, &why));
   }
 }
 
@@ -251,22 +254,23 @@ predecessor_fence_if_dead (const struct predecessor_rule *rule, struct term *ter
     .how.stopped = rule->stopped != NULL ? rule->stopped : "",
     .how.timeout = rule->timeout != 0 ? MIN (rule->timeout, ASK_SECONDS) : ASK_SECONDS,
     .ends_maintenance = !term_is_maintenance (term),
+    .copies = copies,
+    .voters = log_rivals_find_voters (n, copies),
   };
-  const unsigned long seated = log_rivals_find_voters (n, copies, &v.voters);
 
   for (unsigned int i = 0; i < n; i++)
-    if (seated & 1UL << i && copies[i].region.bdev->leg_server != NULL)
+    if (v.voters.seated & 1UL << i && copies[i].region.bdev->leg_server != NULL)
       poll_voter (&v, &copies[i]);
   if (v.claimed != NULL)
     return refuse_as_heard (v.claimed, error);
-  if (v.num_silent > v.voters / 2) {
+  if (log_voters_suffice (&v.voters, v.are_silent)) {
     const bool has_majority = claim_majority (&v, term, error);
 
     if (!has_majority)
       withdraw (&v, term);
     return has_majority;
   }
-  if (v.num_silent + v.num_old > v.voters / 2)
+  if (log_voters_suffice (&v.voters, v.are_silent | v.are_old))
     return refuse (error, "takeover=if-dead: %s: " TOO_OLD "; upgrade that, or say takeover=yes",
                    v.old);
 
@@ -279,7 +283,7 @@ predecessor_fence_if_dead (const struct predecessor_rule *rule, struct term *ter
                  "takeover=if-dead: the server on host %s " PREDECESSOR_LIVES ": only %u of the %u "
                  "voters have listened for %g s (dead-after=) without hearing it%s; try again "
                  "later, or say takeover=yes",
-                 v.last != NULL ? term_host (v.last) : "?", v.num_silent, v.voters,
+                 v.last != NULL ? term_host (v.last) : "?", v.num_silent, v.voters.all,
                  (double)v.how.msec / 1000, remark ?: "");
 }
 

@@ -396,17 +396,22 @@ extern void log_trade_places (char **places, uint64_t seats, unsigned int number
 
 #define DM_LOG_LEAST_VOTERS 3
 
-/* The vote at the place FROM is taken away, or the place TO gets one, or both (Q4); the other is NULL.  Durable when
- * it returns 0.  Then the copy at FROM is to be removed, and one at TO to be added.  -ENODEV: FROM has no vote;
- * -EBUSY: too few copies are in use; -EDOM: too few voters would be left; -ENOSPC: there would be too many; -EFBIG: a
- * copy has no room for their places; -ENOMEM; -EIO: there is no majority, and the change may be made when there is;
- * -EDQUOT: too few voters could record the place TO.
+/* Whether the vote at the place FROM can be taken away, or the place TO can get one, or both (Q4); the other is NULL.
+ * -ENODEV: FROM has no vote; -EBUSY: too few copies are in use; -EDOM: too few voters would be left; -ENOSPC: there
+ * would be too many; -EFBIG: a copy has no room for their places.
  */
-extern int dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool only_check);
-/* Until dm_log_end_offer, a copy at the place TO becomes one more voter if it comes into use.  The caller has checked
- * the change as above, and the errors are the same, but the voters stay as they are.  One offer at a time.
+extern int dm_log_check_voters (struct dm_log *log, const char *from, const char *to);
+/* Take the vote at FROM away, which is durable when it returns 0.  Then the copy there is to be removed.  The errors are
+ * those above, and -EIO: there is no majority, and the change may be made when there is.
  */
-extern int dm_log_offer_vote (struct dm_log *log, const char *to);
+extern int dm_log_remove_voter (struct dm_log *log, const char *from);
+/* The place of a voter that is out of use, and whose successor has its vote already; or NULL.  Free it with g_free. */
+extern char *dm_log_leaving_voter (struct dm_log *log);
+/* Until dm_log_end_offer, a copy at the place TO becomes one more voter if it comes into use.  It is the successor of
+ * the voter at FROM, unless that is NULL.  The caller has checked the change as above.  One offer at a time.  -EBUSY;
+ * -ENOMEM; -EDQUOT: too few voters could record the place TO.
+ */
+extern int dm_log_offer_vote (struct dm_log *log, const char *from, const char *to);
 extern void dm_log_end_offer (struct dm_log *log);
 /* True if a majority of the copies vouches that no other has recorded more.  Then no copy counts as missing, and any
  * leg in sync has all that was acknowledged.

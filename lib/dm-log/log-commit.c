@@ -288,6 +288,7 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   log->super.only_damaged = log->unproven && log->only_damaged;
   log->super.features = log->features;
   log->super.seats = log->seats;
+  log->super.move = log->move;
   log->super.voters = log_count_voters (log);
   log->super.loss = log->loss;
   log->super.legs[LOG_RECORD] = log->legs[LOG_RECORD].info;

@@ -398,6 +398,31 @@ get_skipped (const void *block, unsigned int num_legs, struct damage_summary *da
     damage->holders = get64 (block, skipped_at (0));
 }
 
+/* AT_APPOINTED from this value on names the voter whose vote is moving to the newest one. */
+#define FIRST_LEAVING 2U
+
+static uint64_t
+newest_seat (const struct log_super *super)
+{
+  return UINT64_C (1) << (super->next_seat + LOG_MAX_COPIES - 1) % LOG_MAX_COPIES;
+}
+
+static unsigned char
+encode_appointed (const struct log_super *super)
+{
+  return super->move.to == newest_seat (super) ? FIRST_LEAVING + __builtin_ctzll (super->move.from) : super->appointed;
+}
+
+static struct log_move
+decode_move (const struct log_super *super, unsigned int appointed)
+{
+  if (appointed < FIRST_LEAVING || appointed >= FIRST_LEAVING + LOG_MAX_COPIES)
+    return (struct log_move) { 0 };
+
+  const struct log_move move = { UINT64_C (1) << (appointed - FIRST_LEAVING), newest_seat (super) };
+  return __builtin_popcountll ((move.from | move.to) & super->seats) == 2 ? move : (struct log_move) { 0 };
+}
+
 void
 log_encode_super (void *block, const struct log_super *super,
                   GChecksum *checksum)
@@ -431,7 +456,7 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_VOTERS, super->voters);
   put64 (block, AT_SEATS, super->seats);
   ((unsigned char *) block)[AT_NEXT_SEAT] = super->next_seat;
-  ((unsigned char *) block)[AT_APPOINTED] = super->appointed;
+  ((unsigned char *) block)[AT_APPOINTED] = encode_appointed (super);
   put32 (block, AT_READ_LEASE, super->read_lease);
   put64 (block, AT_LOSS, super->loss);
   memcpy ((char *) block + AT_OWNER, super->term.owner, TERM_OWNER);
@@ -528,6 +553,7 @@ log_decode_super (const void *block, struct log_super *super,
     super->seats = 0;
   super->next_seat = ((const unsigned char *) block)[AT_NEXT_SEAT] % LOG_MAX_COPIES;
   super->appointed = super->seats != 0 && ((const unsigned char *) block)[AT_APPOINTED] != 0;
+  super->move = decode_move (super, ((const unsigned char *) block)[AT_APPOINTED]);
   super->read_lease = MIN (get32 (block, AT_READ_LEASE), LOG_MAX_READ_LEASE);
   super->loss = get64 (block, AT_LOSS);
   memcpy (super->term.owner, (const char *) block + AT_OWNER, TERM_OWNER - 1);

@@ -168,6 +168,11 @@ log_room_for_skipped (unsigned int used_slots)
  * legs.  ORDERLY: the server has ended, and none of its writes can still land on a copy of the
  * log.
  */
+/* A vote that is moving from one voter to another: their bits in log_super.seats.  Both are 0 if there is none. */
+struct log_move {
+  uint64_t from, to;
+};
+
 struct log_super {
   uint32_t version;             /* in which it was written; set by log_decode_super */
   unsigned char uuid[LOG_UUID];
@@ -191,6 +196,7 @@ struct log_super {
   uint64_t seats;               /* the numbers of the voters, see log-voters.c; 0: only how many they are is known */
   unsigned int next_seat;       /* from which number on the next voter gets one */
   bool appointed;               /* the voters have been changed while the mirror ran, so log= does not name them */
+  struct log_move move;
   uint32_t read_lease;          /* msec for which its server may read after it has last heard a majority (Q6) */
   uint64_t loss;                /* see dm_log_set_loss */
   bool unproven, only_damaged;  /* see dm_log_set_unproven */

@@ -322,6 +322,7 @@ load (struct log_finds *f)
   }
   log->super = *super;
   log->seats = super->seats;
+  log->move = super->move;
   log->loss = super->loss;
   log->sums = super->sums;
   log->damage = super->damage;

@@ -213,9 +213,11 @@ struct dm_log {
    * thread that has set restoring and leading, or by the commit that it leads.  seats is atomic for others.
    */
   uint64_t seats, former_seats;
+  struct log_move move;         /* as in struct log_super; changed as the seats are */
   struct log_offer {            /* see dm_log_offer_vote; changed as the seats are */
     const char *place;          /* in old_strings; NULL once the seats have changed */
     unsigned int number;
+    uint64_t leaving;           /* the seat that is to end when this one is taken, or 0 */
     bool is_open;
   } offer;
   uint32_t reserved;            /* atomic: super.reserved, once that is committed */
@@ -407,6 +409,14 @@ log_is_majority (uint64_t numbers, uint64_t seats)
   return 2 * __builtin_popcountll (numbers & seats) > __builtin_popcountll (seats);
 }
 
+/* True if NUMBERS have enough of the SEATS without the two of the MOVE: see log-voters.c. */
+static inline bool
+log_wins_tie (uint64_t numbers, uint64_t seats, struct log_move move)
+{
+  return move.to != 0 &&
+    2 * __builtin_popcountll (numbers & seats & ~(move.from | move.to)) >= __builtin_popcountll (seats);
+}
+
 /* How many voters there are now.  Needs no lock. */
 static inline unsigned int
 log_count_voters (const struct dm_log *log)
@@ -424,7 +434,8 @@ log_are_enough (const struct dm_log *log, unsigned long copies)
 
   if (log->voters == 0 || log->seats == 0)
     return (unsigned int) __builtin_popcountl (copies) > log->voters / 2;
-  return log_is_majority (numbers, log->seats) && (log->former_seats == 0 || log_is_majority (numbers, log->former_seats));
+  return (log_is_majority (numbers, log->seats) || log_wins_tie (numbers, log->seats, log->move)) &&
+    (log->former_seats == 0 || log_is_majority (numbers, log->former_seats));
 }
 
 /* Locked.  Those of COPIES with which a dead log can be written again.  One of those that were in use last has to take

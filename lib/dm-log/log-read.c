@@ -483,5 +483,8 @@ log_count_votes (const struct log_find *finds, unsigned int n, const struct log_
       votes++;
       numbers |= find->labelled ? UINT64_C (1) << find->number : 0;
     }
-  return ruling->seats != 0 ? (unsigned int) __builtin_popcountll (numbers & ruling->seats) : votes;
+  if (ruling->seats == 0)
+    return votes;
+  return __builtin_popcountll (numbers & ruling->seats) +
+    (!log_is_majority (numbers, ruling->seats) && log_wins_tie (numbers, ruling->seats, ruling->move));
 }

@@ -86,7 +86,8 @@ extern void log_fan_out (const struct dm_log *log, unsigned long all, const stru
 extern bool log_is_unfinished (const struct log_find *find, const unsigned char *uuid);
 
 /* How many of N copies count for a majority, if RULING is the newest superblock among them: those that show that they
- * have taken part in no commit which that lacks (T4).  A copy that was erased shows it by its label.
+ * have taken part in no commit which that lacks (T4).  A copy that was erased shows it by its label.  A half
+ * that wins the tie (log_wins_tie) gets one vote more.
  */
 extern unsigned int log_count_votes (const struct log_find *finds, unsigned int n, const struct log_super *ruling);
 

@@ -67,11 +67,18 @@ extern uint64_t log_rivals_least_term (const struct log_super *super);
  */
 extern bool log_rivals_may_serve (const struct term_report *report, uint64_t least);
 
-/* Those of the N COPIES that have a vote, as a set, and in *VOTERS how many voters there are.  Only
- * reads, as dm_log_look_ahead does.
- */
-extern unsigned long log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies,
-                                             unsigned int *voters);
+/* The voters that a start finds.  The sets have a bit for each of the copies that it has opened. */
+struct log_voters {
+  unsigned int all;      /* with those that were not found */
+  unsigned long seated;  /* the copies that have a vote */
+  unsigned long staying; /* while a vote moves, those of them that take no part in that; else 0 */
+};
+
+/* The voters among the N COPIES.  Only reads, as dm_log_look_ahead does. */
+extern struct log_voters log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies);
+
+/* True if a start can go on with these seated COPIES alone (T4, Q4). */
+extern bool log_voters_suffice (const struct log_voters *voters, unsigned long copies);
 
 /* The places of the copies on leg servers that ARE_OUTBID, or else of those that this server
  * reaches; to be freed with g_strfreev.

@@ -33,6 +33,7 @@ struct glance {
   bool appointed;               /* see struct log_super */
   unsigned int voters, votes;   /* by the newest copy; no votes: there is no log */
   unsigned long seated;         /* the copies that have these votes */
+  unsigned long staying;        /* see struct log_voters */
   const char *last;             /* the name of one that has TERM_MAX, or NULL */
   struct term ended;            /* the highest in a local copy: its server has ended, or it would have that locked */
 };
@@ -84,6 +85,7 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
   struct log_find *newest = NULL;
   struct log_writer writer = { 0 };
   bool ok = log_writer_init (&writer);
+  uint64_t counted = 0;
   unsigned int i;
   int chosen;
 
@@ -121,9 +123,17 @@ glance_at_copies (struct glance *g, struct dm_log_outlook *o, unsigned int n, co
   g->voters = newest->super.voters;
   g->appointed = newest->super.appointed;
   g->votes = log_count_votes (finds, n, &newest->super);
-  for (i = 0; i < n; i++)
-    if (log_count_votes (finds, i + 1, &newest->super) > log_count_votes (finds, i, &newest->super))
-      g->seated |= 1UL << i;
+  for (i = 0; i < n; i++) {
+    const uint64_t number = finds[i].labelled ? UINT64_C (1) << finds[i].number : 0;
+
+    if (!log_has_vote (&finds[i], &newest->super) ||
+        (newest->super.seats != 0 && !(newest->super.seats & ~counted & number)))
+      continue;
+    counted |= number;
+    g->seated |= 1UL << i;
+    if (newest->super.move.to != 0 && number != newest->super.move.from && number != newest->super.move.to)
+      g->staying |= 1UL << i;
+  }
   return log_check_side (finds, copies, n, newest, error);
 }
 
@@ -282,16 +292,23 @@ dm_log_look_ahead (struct dm_log_outlook *o, const char *host, const struct dm_l
     (rules->takeover ? check_takeover (&g, rules, error) : check_unused (&g, rules, error));
 }
 
-unsigned long
-log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies, unsigned int *voters)
+struct log_voters
+log_rivals_find_voters (unsigned int n, const struct dm_log_copy *copies)
 {
   struct dm_log_outlook outlook = { .copy = NULL };
   struct glance g = { 0 };
   g_autofree char *error = NULL;
   const bool ok = glance_at_copies (&g, &outlook, n, copies, &error);
 
-  *voters = g.voters;
-  return ok && g.voters != 0 ? g.seated : 0;
+  return (struct log_voters) { g.voters, ok && g.voters != 0 ? g.seated : 0, g.staying };
+}
+
+bool
+log_voters_suffice (const struct log_voters *voters, unsigned long copies)
+{
+  const unsigned int staying = __builtin_popcountl (copies & voters->staying);
+
+  return 2U * __builtin_popcountl (copies) > voters->all || (staying > 0 && 2 * staying >= voters->all);
 }
 
 /* A leg server whose disk has failed cannot record a term, and must not keep a mirror from
@@ -369,6 +386,7 @@ dm_log_set_term (struct dm_log *log, const struct term *term, const struct dm_lo
   else {
     super->era = log->voters != 0 ? log_random () | 1 : 0;
     super->seats = log->seats = 0;
+    super->move = log->move = (struct log_move) { 0 };
     super->appointed = false;
   }
   log->current = log_seated (log, log->current);

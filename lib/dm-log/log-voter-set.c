@@ -4,8 +4,8 @@
  */
 
 /* The user adds, removes or moves a voter while the mirror runs (Q4).  A vote is offered to a new
- * place, and exists only once the copy there has the log.  The vote of a voter that is gone moves
- * at once, and is vacant until the copy at its new location takes it: see log-voters.c.
+ * place, and exists only once the copy there has the log.  A vote moves by such an offer and then a
+ * removal, whether or not the old voter answers: see log-voters.c.
  */
 
 #include <config.h>
@@ -61,15 +61,13 @@ check (const struct dm_log *log, uint64_t seats)
   return __builtin_popcountll (seats) > LOG_MAX_COPIES / 2 ? -ENOSPC : 0;
 }
 
-/* Locked, but for the I/O; restoring is set.  A voter that only leaves does not get the new
+/* Locked, but for the I/O; restoring is set.  A voter that leaves does not get the new
  * superblock.  If it alone had that, a start would leave it out, and the others would still need
  * it.
  */
 static int
 commit_seats (struct dm_log *log, uint64_t seats)
 {
-  const bool only_leaves = (seats & ~log->seats) == 0;
-
   log_wait_to_lead (log);
   if (!log->dead) {
     log_set_seats (log, seats);
@@ -77,43 +75,86 @@ commit_seats (struct dm_log *log, uint64_t seats)
   }
   log_end_to_lead (log);
   if (!log->dead)
-    log_expel (log, only_leaves ? log->current & ~log_seated (log, log->current) : 0);
+    log_expel (log, log->current & ~log_seated (log, log->current));
   return log->dead ? -EIO : 0;
 }
 
-/* Locked, but for the I/O; restoring is set. */
+/* Locked, but for the I/O; restoring is set.  The half that wins a tie need not meet a majority of
+ * other voters than those before and after the move.  So any other change begins with this.
+ */
 static int
-change (struct dm_log *log, const char *from, const char *to, bool only_check)
+end_tie (struct dm_log *log)
+{
+  if (log->move.to == 0)
+    return 0;
+  log_wait_to_lead (log);
+  const bool may =
+    log->former_seats == 0 && log_is_majority (log_numbers (log, log->current), log->seats);
+  if (may)
+    log->move = (struct log_move){ 0 };
+  log_end_to_lead (log);
+  log_try_copies (log);
+  return may && !log->dead ? 0 : -EBUSY;
+}
+
+/* Locked, but for the waiting; restoring is set.  The SEATS after a change. */
+static int
+plan (struct dm_log *log, const char *from, const char *to, uint64_t *seats)
 {
   const int old = from != NULL ? find_voter (log, from) : -1;
 
   if (from != NULL && old < 0)
     return log->seats == 0 ? -EBUSY : -ENODEV;
-  if (to != NULL && find_voter (log, to) >= 0 && find_voter (log, to) != old)
-    to = NULL; /* a vacant voter is waiting for it */
+  *seats = log->seats & ~(old >= 0 ? BIT (old) : 0);
   log_wait_to_lead (log);
-  const unsigned int fresh = log_fresh_number (log);
+  if (to != NULL && (find_voter (log, to) < 0 || find_voter (log, to) == old))
+    *seats |= BIT (log_fresh_number (log)); /* else a vacant voter is waiting for it */
   log_end_to_lead (log);
-
-  const uint64_t seats =
-    (log->seats & ~(old >= 0 ? BIT (old) : 0)) | (to != NULL ? BIT (fresh) : 0);
-  int r = check (log, seats);
-
-  if (r == 0 && !only_check && to != NULL)
-    r = set_location (log, seats, fresh, to);
-  return r < 0 || only_check ? r : commit_seats (log, seats);
+  return check (log, *seats);
 }
 
 int
-dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool only_check)
+dm_log_check_voters (struct dm_log *log, const char *from, const char *to)
 {
+  uint64_t seats;
+
   pthread_mutex_lock (&log->lock);
   log_begin_to_look (log);
   log_try_copies (log);
-  const int r = change (log, from, to, only_check);
+  const int r = plan (log, from, to, &seats);
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);
   return r;
+}
+
+int
+dm_log_remove_voter (struct dm_log *log, const char *from)
+{
+  uint64_t seats;
+
+  pthread_mutex_lock (&log->lock);
+  log_begin_to_look (log);
+  log_try_copies (log);
+  int r = plan (log, from, NULL, &seats);
+  if (r == 0 && ((log->move.from | log->move.to) & ~seats) == 0)
+    r = end_tie (log);
+  if (r == 0)
+    r = commit_seats (log, seats);
+  log_end_to_look (log);
+  pthread_mutex_unlock (&log->lock);
+  return r;
+}
+
+char *
+dm_log_leaving_voter (struct dm_log *log)
+{
+  pthread_mutex_lock (&log->lock);
+  const uint64_t leaving = log->move.from;
+  char *place = leaving != 0 && !(log_numbers (log, log->current) & leaving) ?
+                  g_strdup (log_place_of (log, __builtin_ctzll (leaving))) :
+                  NULL;
+  pthread_mutex_unlock (&log->lock);
+  return place;
 }
 
 /* Locked, but for the I/O; restoring is set.  The number is durably used up before a label block
@@ -121,8 +162,12 @@ dm_log_change_voters (struct dm_log *log, const char *from, const char *to, bool
  * takes the same number, so that the numbers do not go round quickly.
  */
 static int
-offer (struct dm_log *log, const char *to)
+offer (struct dm_log *log, const char *from, const char *to)
 {
+  const int old = from != NULL ? find_voter (log, from) : -1;
+
+  if (end_tie (log) < 0)
+    return -EBUSY;
   log_wait_to_lead (log);
   if (!log->dead && g_strcmp0 (log->offer.place, to) != 0) {
     log->old_strings = g_slist_prepend (log->old_strings, g_strdup (to));
@@ -130,6 +175,7 @@ offer (struct dm_log *log, const char *to)
     log->super.next_seat = (log->offer.number + 1) % LOG_MAX_COPIES;
     log->super.appointed = true;
   }
+  log->offer.leaving = old >= 0 ? BIT (old) : 0;
   log_end_to_lead (log);
   log_try_copies (log);
   if (log->dead)
@@ -138,11 +184,11 @@ offer (struct dm_log *log, const char *to)
 }
 
 int
-dm_log_offer_vote (struct dm_log *log, const char *to)
+dm_log_offer_vote (struct dm_log *log, const char *from, const char *to)
 {
   pthread_mutex_lock (&log->lock);
   log_begin_to_look (log);
-  const int r = offer (log, to);
+  const int r = offer (log, from, to);
   log->offer.is_open = r == 0;
   log_end_to_look (log);
   pthread_mutex_unlock (&log->lock);

@@ -7,14 +7,21 @@
  * and the superblock lists these numbers (log->seats).  So a vote goes with the disk, not with its
  * address.
  *
- * A copy without a vote takes over from a voter which is gone, under a new number, in the commit
- * that brings the copy into use.  That commit needs a majority of the old voters and of the new.
+ * A copy without a vote takes over from a vacant voter, under a new number, in the commit that
+ * brings the copy into use.  That commit needs a majority of the old voters and of the new.
  * The newcomer has no vote at a start before it has a superblock, and gets that only after the old
  * majority has (write_super).  So any majority includes a voter that knows of the change.
  *
  * A candidate is a copy that is to be one more voter.  It gets its superblock last, too, but its
  * label block is that of a voter beforehand (log_has_vote).  So it counts as soon as any superblock
  * lists it.  That is safe, since every majority with one more voter meets every majority without.
+ *
+ * A vote moves in two commits: the candidate is added, and then the old voter is removed.  If the
+ * voters are an even number in between, exactly half of them suffice, provided that neither of
+ * these two is among them (log_wins_tie).  Such a half is a majority both before and after the
+ * move, and it meets every majority in between.  So whoever of the two is gone, the move needs no
+ * voter that is not needed before or after it.  A release that does not know this rule needs a
+ * plain majority, which is safe for the same reason.
  *
  * A log whose voters are not known counts copies, until all of them are in use at once.
  */
@@ -152,7 +159,9 @@ may_admit (const struct dm_log *log, const struct log_copy *copy, unsigned long 
 {
   const unsigned long others = all_copies (log) & ~(1UL << (copy - log->copies));
 
-  if (log->former_seats != 0 || !log_are_enough (log, log->current | voting))
+  /* The half that wins a tie would be too few for the commit. */
+  if (log->former_seats != 0 ||
+      !log_is_majority (log_numbers (log, log->current | voting), log->seats))
     return false;
   if (!log->offer.is_open)
     return find_vacant (log, copy) >= 0;
@@ -206,6 +215,7 @@ log_set_seats (struct dm_log *log, uint64_t seats)
   /* Every majority of those who stay meets every majority with the one who leaves. */
   log->former_seats = new != 0 ? log->seats : seats;
   log->offer = (struct log_offer){ .place = NULL };
+  log->move = (struct log_move){ 0 };
   __atomic_store_n (&log->seats, seats, __ATOMIC_RELAXED);
   log->super_wanted++;
 }
@@ -220,8 +230,11 @@ log_seat (struct dm_log *log, unsigned long copies)
     return voting;
 
   const int vacant = has_offer (log, copy) ? -1 : find_vacant (log, copy);
+  const uint64_t leaving = has_offer (log, copy) ? log->offer.leaving : 0;
 
   log_set_seats (log, (log->seats & ~(vacant >= 0 ? BIT (vacant) : 0)) | BIT (copy->number));
+  if (leaving != 0)
+    log->move = (struct log_move){ leaving, BIT (copy->number) };
   return copies;
 }
 

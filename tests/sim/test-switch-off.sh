@@ -70,6 +70,8 @@ P2 block-device/file/timeout/timeout-watchdog.c check start_passes_a_hung_disk r
 P2 block-device/file/timeout/probe.c is_overdue start_passes_a_hung_disk return false;
 Q11 cluster/claim.c may_wait killed_claimant_costs_only_time return false;
 Q14 cluster/predecessor.c gives_way maintenance_loses_each_race return false;
+Q4 dm-log/log-voters.c log_seat new-voter-dies-while-a-gone-one-is-replaced.history s/if (leaving != 0)/if (false)/
+Q4 dm-log/log-term.c log_voters_suffice new-voter-dies-with-its-server.history s/staying > 0/false/
 Q7 dm-log/log-epochs.c has_lost_commit newest_copy_is_left_alone return false;
 E6 dm-mirror/start.c has_own_sums late-disk-serves-no-rot.history return false;
 E10 dm-mirror/io/undo.c undo_write full-file-undoes-a-write.history return true;

@@ -9,7 +9,6 @@
 
 #include <errno.h>
 
-#include "base/clock.h"
 #include "volume/members/log-files-private.h"
 
 /* R is the result of a change of the voters. */
@@ -44,16 +43,16 @@ explain (int r, const char *from, char **error)
   }
 }
 
-static bool
-change_voters (struct log_files *f, const char *from, const char *to, bool only_check, char **error)
-{
-  return explain (dm_log_change_voters (f->log, from, to, only_check), from, error);
-}
-
 bool
 log_files_may_change_voters (struct log_files *f, const char *from, const char *to, char **error)
 {
-  return change_voters (f, from, to, true, error);
+  return explain (dm_log_check_voters (f->log, from, to), from, error);
+}
+
+static bool
+remove_vote (struct log_files *f, const char *from, char **error)
+{
+  return explain (dm_log_remove_voter (f->log, from), from, error);
 }
 
 static bool
@@ -64,31 +63,13 @@ has_vote (const struct log_files *f, const struct copy *c)
   return g_strv_contains ((const char *const *)locations, c->dev.id);
 }
 
+/* C takes the vacant vote that waits for it.  Or it becomes one more voter once it has the log, and
+ * the successor of the one at FROM; if that fails, the log does not know it.
+ */
 static bool
-is_answering (const struct log_files *f, const struct copy *c)
+add_voter (struct log_files *f, const char *from, struct copy *c, char **error)
 {
-  const struct dm_log_copy_status status = copy_status (f, c);
-
-  return status.in_use || (status.is_slow && status.reachable);
-}
-
-/* A witness that was timed out early counts as gone only after the whole of timeout=. */
-static bool
-is_gone (struct log_files *f, const struct copy *c)
-{
-  const uint64_t since = copy_status (f, c).timed_out_at;
-
-  while (since != 0 && !dm_log_restore_copy (f->log, c->dev.region.bdev) && !is_answering (f, c) &&
-         clock_now () < since + f->params->timeout * NSEC_PER_SEC)
-    g_usleep (G_USEC_PER_SEC / 10);
-  return !is_answering (f, c);
-}
-
-/* C becomes one more voter, once it has the log.  If this fails, the log does not know it. */
-static bool
-add_voter (struct log_files *f, struct copy *c, char **error)
-{
-  if (!explain (dm_log_offer_vote (f->log, c->dev.id), NULL, error))
+  if (!has_vote (f, c) && !explain (dm_log_offer_vote (f->log, from, c->dev.id), NULL, error))
     return false;
   copy_give_to_log (f, c);
   dm_log_restore_copy (f->log, c->dev.region.bdev);
@@ -96,21 +77,7 @@ add_voter (struct log_files *f, struct copy *c, char **error)
   return has_vote (f, c) || copy_keep_or_refuse (f, c, error);
 }
 
-/* C takes the vote of the voter at FROM, which is gone, or a vacant one that waits for it.  A
- * change that could not be committed takes effect when the log is back: then this is true, with
- * *ERROR.
- */
-static bool
-swap_voter (struct log_files *f, const char *from, struct copy *c, char **error)
-{
-  if (!change_voters (f, from, c->dev.id, false, error) && !has_vote (f, c))
-    return false;
-  copy_give_to_log (f, c);
-  dm_log_restore_copy (f->log, c->dev.region.bdev);
-  return true;
-}
-
-/* Give a vote to a new copy at SPEC.  OLD, which may be NULL, keeps its own if it answers (Q4). */
+/* Give a vote to a new copy at SPEC.  OLD, which may be NULL, still keeps its own (Q4). */
 static bool
 give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char **error)
 {
@@ -121,18 +88,15 @@ give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char 
     return false;
   c->mode = S_IRUSR | S_IWUSR;
 
-  const bool is_ready =
-    change_voters (f, from, c->dev.id, true, error) && copy_prepare (f, c, error);
-  const bool swaps = has_vote (f, c) || (old != NULL && is_gone (f, old));
-  const bool is_kept =
-    is_ready && (swaps ? swap_voter (f, from, c, error) : add_voter (f, c, error));
+  const bool is_kept = log_files_may_change_voters (f, from, c->dev.id, error) &&
+                       copy_prepare (f, c, error) && add_voter (f, from, c, error);
 
   copy_settle (c, is_kept);
   if (!is_kept)
     copies_drop (f, c);
   else if (!copy_status (f, c).in_use)
     shortfall (f, "log copy '%s': cannot be written now, and is used when it can", c->dev.id);
-  return is_kept && *error == NULL;
+  return is_kept;
 }
 
 bool
@@ -152,7 +116,7 @@ copies_change_voter (struct log_files *f, struct copy *old, struct spec *spec, c
     return false;
   if (old == NULL)
     return true;
-  if ((spec == NULL || has_vote (f, old)) && !change_voters (f, old->dev.id, NULL, false, error))
+  if ((spec == NULL || has_vote (f, old)) && !remove_vote (f, old->dev.id, error))
     return false;
   if (!copy_remove (f, old, NULL, false, &why))
     shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
@@ -174,6 +138,10 @@ void
 log_files_remove_retired (struct log_files *f)
 {
   LOCK_COPIES (f, NULL);
+  g_autofree char *leaving = dm_log_leaving_voter (f->log), *why_not = NULL;
+
+  if (leaving != NULL && !remove_vote (f, leaving, &why_not))
+    owner_debug (f->owner, "%s", why_not);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 

@@ -140,7 +140,9 @@ extern void log_files_close_read_only (struct log_files *f);
 /* Add the voters that the start has not known of; log_files_unopened then opens them. */
 extern void log_files_follow_voters (struct log_files *f);
 
-/* Remove the copies that have lost their votes, under this server or the last one. */
+/* End an interrupted move of a vote if the old voter is gone, and remove the copies that have lost
+ * their votes, under this server or the last one.
+ */
 extern void log_files_remove_retired (struct log_files *f);
 
 /* With a majority log: true if the vote can pass from the location FROM to TO now. */

@@ -201,7 +201,9 @@ history_format (const struct history *h)
     g_string_append_printf (text, "finding: %s\n", *line);
   g_string_append_printf (text, "schedules: %" PRIu64 " from %" PRIu64 "\n%s%s\n", h->schedules,
                           h->first_schedule, h->is_cut_everywhere ? "cut: everywhere\n" : "",
-                          h->dies_everywhere ? "die: everywhere\n" : "");
+                          !h->dies_everywhere ? "" :
+                          h->has_one_victim   ? "die: at each count\n" :
+                                                "die: everywhere\n");
   FOR_EACH_ACT (a, h) {
     g_autofree char *line = act_format (a);
 
@@ -251,9 +253,11 @@ parse_line (struct history *h, char *line)
     h->is_cut_everywhere = true;
   else if (strcmp (key, "die") == 0 && strcmp (value, "everywhere") == 0)
     h->dies_everywhere = true;
+  else if (strcmp (key, "die") == 0 && strcmp (value, "at each count") == 0)
+    h->dies_everywhere = h->has_one_victim = true;
   else
-    return "the fields are 'cause:', 'finding:', 'schedules:', 'cut: everywhere' and 'die: "
-           "everywhere'";
+    return "the fields are 'cause:', 'finding:', 'schedules:', 'cut: everywhere', 'die: "
+           "everywhere' and 'die: at each count'";
   return NULL;
 }
 

@@ -41,7 +41,7 @@ struct history {
   char comments[MAX_TEXT];
   char cause[MAX_TEXT]; /* of one that is open */
   uint64_t first_schedule, schedules;
-  bool is_cut_everywhere, dies_everywhere;
+  bool is_cut_everywhere, dies_everywhere, has_one_victim;
   unsigned int num_acts;
   struct act acts[MAX_ACTS];
 };

@@ -89,12 +89,13 @@ survives_each_death (struct history *h, struct play how, const char *path)
   const unsigned int death = find_death (h, path);
   char *count = act_find (&h->acts[death - 1], "count")->value;
   char *member = act_find (&h->acts[death], "member")->value;
-  const uint64_t members = MIN (g_ascii_strtoull (member, NULL, 10), MAX_MEMBERS) + 1;
+  const uint64_t last = MIN (g_ascii_strtoull (member, NULL, 10), MAX_MEMBERS);
+  const uint64_t members = h->has_one_victim ? 1 : last + 1;
   const uint64_t stride = suite->most_cuts == UINT64_MAX ? 1 : DEATH_STRIDE;
 
   for (uint64_t n = 0; n < suite->most_cuts; n++) {
     g_snprintf (count, MAX_NAME, "%" PRIu64, n * stride / members + 1);
-    g_snprintf (member, MAX_NAME, "%" PRIu64, n * stride % members);
+    g_snprintf (member, MAX_NAME, "%" PRIu64, last + 1 - members + n * stride % members);
 
     const struct outcome *o = runs_play (h, how, 1);
     const bool passes = has_passed (o, path);
