@@ -267,6 +267,39 @@ struct search {
   unsigned int timeout;
 };
 
+static bool
+is_excluded (const struct search *s, const struct inventory_machine *m)
+{
+  return s->excluded != NULL && g_ptr_array_find ((GPtrArray *)s->excluded, m, NULL);
+}
+
+/* A machine that has a leg but no vote, as a cancelled replace can leave it; or NULL.  The two legs
+ * of a replace share one vote.  The machine may be drained: the vote leaves it with the leg.
+ */
+static const struct inventory_machine *
+find_leg_without_vote (const struct search *s)
+{
+  const struct log_super *super = &s->v->log->super;
+  uint64_t in_replace = 0;
+
+  for (unsigned int i = 0; i < s->v->legs->len; i++) {
+    const int slot = MEMBER (s->v->legs, i)->slot, replaces = super->legs[slot].replaces;
+
+    if (replaces >= 0)
+      in_replace |= UINT64_C (1) << slot | UINT64_C (1) << replaces;
+  }
+  for (unsigned int i = 0; i < s->v->legs->len; i++) {
+    const struct inventory_member *leg = MEMBER (s->v->legs, i);
+    const struct inventory_machine *m = leg->place.machine;
+
+    if (leg->is_found && !(in_replace >> leg->slot & 1) && m != s->leaving && !is_excluded (s, m) &&
+        !m->survey->cannot_store && !inventory_is_away (s->all, m, NULL) &&
+        placement_member_on (s->v->voters, m) == NULL)
+      return m;
+  }
+  return NULL;
+}
+
 static GPtrArray *
 machines_left_out (const struct search *s)
 {
@@ -275,8 +308,7 @@ machines_left_out (const struct search *s)
   for (unsigned int i = 0; i < s->all->machines->len; i++) {
     struct inventory_machine *m = s->all->machines->pdata[i];
 
-    if ((s->excluded != NULL && g_ptr_array_find ((GPtrArray *)s->excluded, m, NULL)) ||
-        placement_member_on (s->v->legs, m) != NULL ||
+    if (is_excluded (s, m) || placement_member_on (s->v->legs, m) != NULL ||
         placement_member_on (s->v->voters, m) != NULL)
       g_ptr_array_add (without, m);
   }
@@ -330,8 +362,10 @@ static const struct inventory_machine *
 find_member (const struct search *s, char **obstacles)
 {
   const struct inventory_member *old = placement_member_on (s->v->legs, s->leaving);
-  const struct inventory_machine *m = find_willing (s, true, obstacles);
+  const struct inventory_machine *m = s->is_leg ? NULL : find_leg_without_vote (s);
 
+  if (m == NULL)
+    m = find_willing (s, true, obstacles);
   if (m != NULL || !s->is_leg ||
       (old != NULL && old->is_found && !old->place.replica->cannot_store))
     return m;

@@ -46,9 +46,10 @@ extern const struct inventory_member *placement_member_on (const GArray *members
                                                            const struct inventory_machine *m);
 
 /* The machine for a new leg or witness of V in place of that on LEAVING, among those that V does
- * not use and that are not in EXCLUDED; both may be NULL.  One with the empty files of an
- * interrupted replace comes first, and one with a retired replica last.  If there is none,
- * *OBSTACLES is set as by placement_explain.  This is for a copy that nobody has asked for.
+ * not use and that are not in EXCLUDED; both may be NULL.  But a vote goes to a machine that has a
+ * leg and no vote.  Otherwise one with the empty files of an interrupted replace comes first, and
+ * one with a retired replica last.  If there is none, *OBSTACLES is set as by placement_explain.
+ * This is for a copy that nobody has asked for.
  */
 extern const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,
