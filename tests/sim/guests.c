@@ -299,6 +299,7 @@ detach (struct sim_device *d)
   call (serves (d->server) ? d->server : server_current (), volume_guest_end, d->id);
   if (serves (d->server)) {
     d->server->start.has_device = false;
+    world.promise = NULL; /* nothing is promised of a server that the user stops */
     server_stop (d->server);
     server_await_end (d->server);
   }

@@ -169,6 +169,8 @@ server_update_line (void)
       continue; /* the log knows if 'add' has got that far */
     if (m->belongs && m->has_leg)
       say_leg (world.line, m);
+    if (m->kind == MEMBER_MACHINE && m->is_added && !m->is_listed)
+      continue; /* the new machine of a replace gets its vote later than its leg */
     if ((m->belongs || (m->kind == MEMBER_MACHINE && m->is_removed)) && m->has_log &&
         (world.setup == SETUP_MACHINES || !world.has_labels || (world.says_log && !m->has_leg)))
       SAY (world.line, "log=%s", member_spec (m, "/v/log"));
