@@ -429,6 +429,7 @@ plain_tests = \
 	compat/test-duplicates.sh \
 	compat/test-guests.sh \
 	compat/test-labels.sh \
+	compat/test-moving-vote.sh \
 	compat/test-rebuilt.sh \
 	compat/test-backups.sh \
 	compat/test-releases.sh \

@@ -8,6 +8,7 @@
 #include <config.h>
 
 #include <errno.h>
+#include <string.h>
 
 #include "volume/members/log-files-private.h"
 
@@ -139,13 +140,15 @@ log_files_remove_retired (struct log_files *f)
 {
   LOCK_COPIES (f, NULL);
   g_autofree char *leaving = dm_log_leaving_voter (f->log), *why_not = NULL;
+  const bool has_left = leaving != NULL && remove_vote (f, leaving, &why_not);
 
-  if (leaving != NULL && !remove_vote (f, leaving, &why_not))
+  if (why_not != NULL)
     owner_debug (f->owner, "%s", why_not);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
-    if (is_retired (f, c) && !copy_remove (f, c, NULL, false, &why))
+    if ((is_retired (f, c) || (has_left && strcmp (c->dev.id, leaving) == 0)) &&
+        !copy_remove (f, c, NULL, false, &why))
       owner_debug (f->owner, "%s", why);
   }
 }
