@@ -310,6 +310,20 @@ listing_without (const struct sum_page *page)
   return listing;
 }
 
+/* True if the directory can stand for PAGE.  It has one trust for all blocks of a page, so a doubt
+ * about some of them would spread to the others (E7).
+ */
+static bool
+is_listable (const struct dm_sum *s, const struct sum_page *page)
+{
+  const enum sum_listing listing = listing_without (page);
+
+  for (size_t i = 0; i < SUM_PER_PAGE && page->index * SUM_PER_PAGE + i < s->blocks; i++)
+    if (page->trust[i] != (int)listing)
+      return false;
+  return listing != SUM_PAGE_UNKNOWN;
+}
+
 static void
 set_unstored (struct dm_sum *s, struct sum_page *page, bool unstored)
 {
@@ -339,8 +353,7 @@ has_sums (const struct sum_page *page)
 void
 sum_note_room (struct dm_sum *s, struct sum_page *page, unsigned long full)
 {
-  const bool is_needed =
-    listing_without (page) == SUM_PAGE_UNKNOWN && (page->unstored || has_sums (page));
+  const bool is_needed = !is_listable (s, page) && (page->unstored || has_sums (page));
   const bool may_wait = !is_needed && (page->unstored || s->num_unstored < most_unstored (s));
   const bool unstored =
     page->is_new && full & sum_usable (s) && (may_wait || !(sum_usable (s) & ~full));
@@ -360,10 +373,8 @@ sum_relist_unstored (struct dm_sum *s, GArray *snapshot)
     if (page->unstored && snapshot == NULL)
       s->group_changed[page->index / SUM_GROUP] = true;
     else if (page->unstored) {
-      const enum sum_listing listing = listing_without (page);
-
-      sum_directory_amend (s, snapshot, page->index, listing);
-      if (listing == SUM_PAGE_UNKNOWN)
+      sum_directory_amend (s, snapshot, page->index, listing_without (page));
+      if (!is_listable (s, page))
         s->unstored_from = MIN (s->unstored_from, page->index * SUM_PER_PAGE);
     }
   }
@@ -393,12 +404,12 @@ sum_limit_unstored (struct dm_sum *s)
     if (!page->unstored || page->dirty)
       continue;
 
-    const enum sum_listing listing = listing_without (page);
-    if (listing == SUM_PAGE_UNKNOWN && s->num_unstored <= most_unstored (s))
+    const bool is_lost = !is_listable (s, page);
+    if (is_lost && s->num_unstored <= most_unstored (s))
       continue;
-    if (listing == SUM_PAGE_UNKNOWN)
+    if (is_lost)
       note_dropped (s);
-    sum_list (s, page->index, listing);
+    sum_list (s, page->index, listing_without (page));
     set_unstored (s, page, false);
     sum_uncache (s, page);
     s->held = 0;

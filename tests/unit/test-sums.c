@@ -172,6 +172,25 @@ test_doubt_spares (void)
   sums_close (f);
 }
 
+/* Nor does a doubt spread over a page of zeroes that finds no room in the first copy. */
+static void
+test_doubt_without_room (const void *copies)
+{
+  struct sums *f = sums_make (GPOINTER_TO_UINT (copies), DM_SUM_CACHE);
+
+  f->devices[0]->may_fill = true;
+  mock_fault (f->devices[0],
+              &(struct mock_fault){ MOCK_WRITE, PAGE_AT (0), SUM_PAGE, .error = ENOSPC });
+  sums_zero (f, 7, 1);
+  dm_sum_doubt (f->sums);
+  g_assert_true (dm_sum_sync (f->sums));
+  if (f->n > 1)
+    sums_restart (f, KILL);
+  for (uint64_t b = 0; b < SPAN; b++)
+    g_assert_cmpint (sums_entry (f, b).trust, ==, b == 7 ? DM_SUM_EARLIER : DM_SUM_SURE);
+  sums_close (f);
+}
+
 /* A later flush, checkpoint or start does not make sure what a loss of writes has put in doubt. */
 static void
 test_doubt_lasts (void)
@@ -353,6 +372,10 @@ main (int argc, char *argv[])
   g_test_add_func ("/sums/clean-is-sure", test_clean_is_sure);
   g_test_add_func ("/sums/doubt-lasts", test_doubt_lasts);
   g_test_add_func ("/sums/doubt-spares", test_doubt_spares);
+  g_test_add_data_func ("/sums/doubt-without-room/one-copy", GUINT_TO_POINTER (1),
+                        test_doubt_without_room);
+  g_test_add_data_func ("/sums/doubt-without-room/two-copies", GUINT_TO_POINTER (2),
+                        test_doubt_without_room);
   g_test_add_func ("/sums/limit-lasts", test_limit_lasts);
   g_test_add_func ("/sums/before", test_before);
   g_test_add_func ("/sums/off-and-on", test_off_and_on);
