@@ -185,15 +185,18 @@ take_unverified (const struct chooser *s)
  * have been restored, with its times, to its state when the mirror was quiet last; or the last
  * writes have reached only other legs.  Either way the leg is no source, and the dirty chunks are
  * copied to it.
+ *
+ * Legs without times may have later writes, too, or none.  So this returns the other files that
+ * have not been written since their stamps, if there is such a leg.
  */
-static void
+static unsigned long
 choose_behind (struct chooser *s)
 {
   unsigned long stamped = 0, written = 0;
   uint64_t newest = 0;
 
   if (!s->e->is_dirty || s->c->unverified & s->changed)
-    return;
+    return 0;
   FOR_EACH_LEG (i, s->c->in_sync & s->stamped) {
     const struct leg_evidence *l = &s->e->legs[i];
 
@@ -208,9 +211,37 @@ choose_behind (struct chooser *s)
   FOR_EACH_LEG (i, stamped)
     if (s->e->legs[i].now.mtime + (written & 1UL << i ? BEHIND_NSEC : 0) < newest)
       s->behind |= 1UL << i;
-  if ((s->c->in_sync & ~stamped) != 0) /* those without times may have the last writes */
-    s->behind |= stamped & ~written;
   s->c->in_sync &= ~s->behind;
+  return (s->c->in_sync & ~stamped) != 0 ? s->c->in_sync & stamped & ~written : 0;
+}
+
+static void
+leave_behind (struct chooser *s, unsigned long legs)
+{
+  s->behind |= legs;
+  s->c->in_sync &= ~legs;
+}
+
+/* The times do not show whether these FILES are behind, so their dirty chunks decide.  A file that
+ * has the same as the other legs lacks no write, and the mirror may soon need it.  If the others go
+ * away before that is known, nothing is recorded, since neither side can be called stale.
+ */
+static enum choice_refusal
+compare_unwritten (struct chooser *s, unsigned long files)
+{
+  const unsigned long others = s->c->in_sync & ~files;
+
+  FOR_EACH_LEG (i, files) {
+    const enum answer is_level = s->e->legs[i].is_level;
+
+    if (is_level == ANSWER_NOT_ASKED)
+      ask (s, (struct question){ ASK_LEVEL, .leg = i, .legs = others });
+    else if (is_level == ANSWER_UNKNOWN)
+      return REFUSAL_NOT_COMPARED;
+    else if (is_level == ANSWER_NO)
+      leave_behind (s, 1UL << i);
+  }
+  return REFUSAL_NONE;
 }
 
 /* The user has agreed to a start without some copy of the log, which may have recorded later
@@ -262,7 +293,7 @@ choose_sources (struct chooser *s)
     return REFUSAL_NONE;
   if (!e->degraded)
     return REFUSAL_COPY_MISSING;
-  choose_behind (s);
+  leave_behind (s, choose_behind (s)); /* the missing copy may have had more dirty chunks */
   trust_one (s);
   return REFUSAL_NONE;
 }
@@ -511,9 +542,10 @@ choice_make (const struct evidence *e, struct choice *c)
   c->refusal = choose_sources (&s);
   if (c->refusal == REFUSAL_NONE)
     c->refusal = compare_sources (&s);
+  if (c->refusal == REFUSAL_NONE)
+    c->refusal = compare_unwritten (&s, choose_behind (&s));
   if (c->refusal != REFUSAL_NONE)
     return;
-  choose_behind (&s);
   c->current = c->in_sync | s.outvoted | s.unreadable;
   prefer_kept_caches (e, c);
   choose_doubtful (e, c);

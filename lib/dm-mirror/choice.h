@@ -64,7 +64,7 @@ struct leg_evidence {
   unsigned int rank; /* the leg that was given first has the lowest */
   struct dm_mirror_verdict verdict;
   struct bdev_stamp then, now;
-  enum answer is_blank, is_equal;
+  enum answer is_blank, is_equal, is_level;
   uint8_t samples[DM_IO_MAX_REGIONS]; /* enum sampling, by source */
   unsigned long samples_hung;         /* the sources with which a leg hung during that */
   unsigned long samples_few;          /* those from which it differs in only a few samples */
@@ -96,6 +96,7 @@ struct question {
     ASK_SUMS,    /* Can the checksums judge every block? */
     ASK_SAMPLES, /* What do samples of LEG and SOURCE show? */
     ASK_EQUAL,   /* Is all of LEG equal to SOURCE? */
+    ASK_LEVEL,   /* Is LEG shown to have the dirty chunks of LEGS?  Unknown if those have gone. */
   } kind;
   unsigned int leg, source;
   unsigned long legs;
@@ -107,7 +108,7 @@ enum choice_refusal {
   REFUSAL_NO_SOURCE,
   REFUSAL_LEG_MISSING,
   REFUSAL_COPY_MISSING,
-  /* These follow from the samples that were asked for last. */
+  /* These follow from the comparison that was asked for last. */
   REFUSAL_ALL_CHANGED,
   REFUSAL_NOT_COMPARED,
   REFUSAL_DIFFERENT,

@@ -24,7 +24,7 @@
 #include "dm-mirror/repair/recent-set.h"
 #include "dm-mirror/repair/scrub.h"
 
-/* How long a start compares a leg of unknown age with a source, unless it needs a full result. */
+/* How long a start compares a leg with the sources, unless it needs a full result. */
 #define COMPARE_NSEC (10 * NSEC_PER_SEC)
 
 struct findings {
@@ -38,7 +38,7 @@ struct findings {
     unsigned int source, leg;
     sector_t at;
     int result;
-  } sampled; /* the last call of examine_samples, for a refusal */
+  } sampled; /* the last comparison, for a refusal */
 };
 
 static char *
@@ -365,6 +365,19 @@ take_samples (struct dm_mirror *m, struct findings *f, const struct question *q,
   return true;
 }
 
+/* BUFFERS has room for twice COMPARE_SECTORS.  Unknown if either leg cannot be read. */
+static enum answer
+compare_range (struct dm_mirror *m, unsigned int source, unsigned int leg, sector_t at,
+               sector_t count, char *buffers)
+{
+  char *ours = buffers, *theirs = buffers + BYTES (COMPARE_SECTORS);
+
+  if (leg_io_read (m, leg, theirs, at, count, NULL) != 0 ||
+      leg_io_read (m, source, ours, at, count, NULL) != 0)
+    return ANSWER_UNKNOWN;
+  return memcmp (ours, theirs, BYTES (count)) == 0 ? ANSWER_YES : ANSWER_NO;
+}
+
 /* Only the start can show that a leg is equal, since clients then change the source.  So it takes
  * the time, unless the state file shows that the source is what this host last served.  Samples
  * come first, since they reach all over the leg.
@@ -382,11 +395,9 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
                        &at) > 0)
     return ANSWER_NO;
 
-  char *ours = g_malloc (2 * BYTES (COMPARE_SECTORS)), *theirs = ours + BYTES (COMPARE_SECTORS);
+  g_autofree char *buffers = g_malloc (2 * BYTES (COMPARE_SECTORS));
 
   for (at = 0; at < size && is_equal == ANSWER_YES; at += COMPARE_SECTORS) {
-    const sector_t count = MIN (COMPARE_SECTORS, size - at);
-
     if (clock_now () >= until) {
       if (m->options.log_is_last || m->options.read_only)
         break;
@@ -397,14 +408,47 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
           members_leg (m, leg)->name, members_leg (m, source)->name, BYTES (size - at));
       is_announced = true;
     }
-    if (leg_io_read (m, leg, theirs, at, count, NULL) != 0 ||
-        leg_io_read (m, source, ours, at, count, NULL) != 0)
-      is_equal = ANSWER_UNKNOWN;
-    else if (memcmp (ours, theirs, BYTES (count)) != 0)
-      is_equal = ANSWER_NO;
+    is_equal = compare_range (m, source, leg, at, MIN (COMPARE_SECTORS, size - at), buffers);
   }
-  g_free (ours);
   return at < size && is_equal == ANSWER_YES ? ANSWER_UNKNOWN : is_equal;
+}
+
+/* False also if the time UNTIL comes before all dirty chunks have been compared. */
+static bool
+has_equal_dirty_chunks (struct dm_mirror *m, unsigned int source, unsigned int leg, uint64_t until)
+{
+  const sector_t size = mirror_sectors (m), chunk = dm_log_chunk (m->log);
+  g_autofree char *buffers = g_malloc (2 * BYTES (COMPARE_SECTORS));
+
+  for (sector_t at = 0, count; at < size; at += count) {
+    at = MAX (at, dm_log_next_dirty (m->log, at / chunk) * chunk);
+    if (at >= size)
+      break;
+    count = MIN (MIN (COMPARE_SECTORS, chunk - at % chunk), size - at);
+    if (clock_now () >= until || compare_range (m, source, leg, at, count, buffers) != ANSWER_YES)
+      return false;
+  }
+  return true;
+}
+
+/* Any of the other legs may be an old copy, too, so the leg is compared with each. */
+static enum answer
+compare_dirty_chunks (struct dm_mirror *m, struct findings *f, const struct question *q)
+{
+  const uint64_t until = clock_now () + COMPARE_NSEC;
+  bool is_level = true;
+
+  FOR_EACH_LEG (i, q->legs)
+    is_level = is_level && has_equal_dirty_chunks (m, i, q->leg, until);
+  if (is_level)
+    return ANSWER_YES;
+  FOR_EACH_LEG (i, q->legs)
+    if (!bdev_is_away (members_bdev (m, i)) && !bdev_is_given_up (members_bdev (m, i)))
+      return ANSWER_NO;
+  f->sampled.source = FIRST (q->legs);
+  f->sampled.leg = q->leg;
+  f->sampled.result = -ENOTCONN;
+  return ANSWER_UNKNOWN;
 }
 
 /* After a crash, ask the leg servers which blocks were written last (E7).  That is of no use while
@@ -445,6 +489,9 @@ answer (struct dm_mirror *m, struct findings *f, const struct question *q, char 
     return take_samples (m, f, q, error);
   case ASK_EQUAL:
     e->legs[q->leg].is_equal = compare_in_full (m, q->source, q->leg);
+    break;
+  case ASK_LEVEL:
+    e->legs[q->leg].is_level = compare_dirty_chunks (m, f, q);
     break;
   }
   return true;

@@ -38,8 +38,8 @@ struct leg {
   uint32_t facts;
   int written; /* seconds after its stamp */
   bool is_unverified, is_twin, is_no_source, is_blank, differs_in_few;
-  enum sampling samples; /* with leg 0; by default they are alike */
-  enum answer is_equal;  /* by default that must not be asked */
+  enum sampling samples;          /* with leg 0; by default they are alike */
+  enum answer is_equal, is_level; /* by default these must not be asked */
 };
 
 /* STATES has a letter for each leg: S in sync, U the same but unverified, D the same but in doubt,
@@ -208,6 +208,29 @@ static const struct row {
     { { USED_FILE, .written = 5 }, { USED_FILE, .written = 90 } },
     "oS",
     .reason = "old copy" },
+  { "crash/unwritten",
+    DIRTY,
+    { { USED_FILE, .is_level = ANSWER_YES }, { .facts = BARE } },
+    .states = "SS" },
+  { "crash/unwritten-differs",
+    DIRTY,
+    { { USED_FILE, .is_level = ANSWER_NO }, { .facts = BARE } },
+    "oS",
+    .reason = "old copy" },
+  { "crash/unwritten-not-compared",
+    DIRTY | DEGRADED,
+    { { USED_FILE, .is_level = ANSWER_UNKNOWN }, { .facts = BARE } },
+    .refusal = REFUSAL_NOT_COMPARED },
+  { "crash/unwritten-beside-written",
+    DIRTY,
+    { { .facts = USED_FILE }, { .facts = BARE }, { USED_FILE, .written = 5 } },
+    "oSS",
+    .reason = "old copy" },
+  { "crash/unwritten-copy-missing",
+    DIRTY | LACKS_COPY | DEGRADED,
+    { { .facts = USED_FILE }, { .facts = BARE } },
+    "OS",
+    .reason = "without the copies" },
   { "crash/lost-cache",
     DIRTY | MAJORITY,
     { { .facts = BARE | FACT_LOST_CACHE }, { .facts = BARE | FACT_KEPT_CACHE } },
@@ -370,6 +393,10 @@ answer (const struct row *row, const struct question *q, struct evidence *e)
   case ASK_EQUAL:
     g_assert_cmpint (l->is_equal, !=, ANSWER_NOT_ASKED);
     e->legs[q->leg].is_equal = l->is_equal;
+    break;
+  case ASK_LEVEL:
+    g_assert_cmpint (l->is_level, !=, ANSWER_NOT_ASKED);
+    e->legs[q->leg].is_level = l->is_level;
     break;
   }
 }

@@ -710,6 +710,38 @@ test_s4_behind (struct volume *v, unsigned int behind)
                          "*leg0*may be an old copy*", 1);
 }
 
+/* After a crash leg 0 has the time of its stamp, and the others have no times.  It stays in sync
+ * unless it LACKS a write, which is at the end of the last dirty chunk.
+ */
+static void
+test_s4_unwritten (struct volume *v, unsigned int lacks)
+{
+  const sector_t last = 6 * CHUNK - 1;
+  struct dm_log_leg info;
+
+  for (unsigned int i = 1; i < LEGS; i++)
+    mock_hide_times (v->legs[i]);
+  volume_start_quiet (v);
+  g_assert_true (volume_write (v, 1, 0, SECTORS));
+  volume_stop (v);
+  volume_start_quiet (v);
+  g_assert_true (volume_write (v, 2, CHUNK, 1));
+  g_assert_true (volume_write (v, 2, last, 1));
+  g_assert_true (volume_flush (v));
+  volume_crash (v, 1);
+  volume_load (v);
+  dm_log_get_leg (v->log, 0, &info);
+  if (lacks)
+    leg_set (v, 0, 1, last, 1);
+  mock_touch (v->legs[0], info.stamp.mtime);
+  log_lines_clear ();
+  volume_start (v);
+  g_assert_cmpint (volume_read (v, last), ==, 2);
+  volume_await_in_sync (v);
+  volume_assert_alike (v, ALL_LEGS);
+  log_lines_await_count ("*leg0*may be an old copy*", lacks);
+}
+
 static struct volume *touched_volume;
 
 static int
@@ -830,6 +862,8 @@ static const struct volume_test tests[] = {
   { "s4-behind/some-time", test_s4_behind, SOME_TIME, &volume_stamped },
   { "s4-behind/before-cleaning", test_s4_behind, BEFORE_CLEANING,
     &volume_stamped },
+  { "s4-unwritten/level", test_s4_unwritten, false, &volume_stamped },
+  { "s4-unwritten/lacks-a-write", test_s4_unwritten, true, &volume_stamped },
   { "s4-stamp-during-touch", test_s4_stamp_during_touch, 0, &volume_stamped },
   { "s4-stamps", test_s4_stamps, 0, &volume_stamped },
   { "r16-crash/in-time", test_r16_crash, 0, &volume_stamped },
