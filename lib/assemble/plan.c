@@ -240,6 +240,61 @@ add_other_addresses (struct planner *p)
   }
 }
 
+/* True if REGION is the file of the leg in SLOT as the mirror has left it: it has the identity and
+ * the stamp, no mtime window is open (S4), and its own log copy names no other leg.
+ */
+static bool
+is_untouched (struct planner *p, unsigned int slot, const struct spec *region)
+{
+  const struct log_leg_description *known = &p->plan->log->log.legs[slot];
+  const struct inspection *seen = plan_see (p, region);
+  const struct membership *own = history_own_log (p, region);
+
+  return inspection_is (seen, LOCATION_FILE) &&
+         identity_is_same (&seen->identity, &p->plan->log->legs[slot].identity) &&
+         known->stamp.valid && known->until == 0 && inspection_mtime (seen) == known->stamp.mtime &&
+         (uint64_t)seen->medium->st.st_size == known->stamp.size &&
+         (own == NULL || own->log.leg < 0 || own->log.leg == (int)slot);
+}
+
+/* Give SLOT to the untouched file of its leg, if that has got the slot of one of its TWINS. */
+static void
+exchange_twins (struct planner *p, unsigned int slot, unsigned long twins)
+{
+  struct planned_leg *holder = NULL, *untouched = NULL;
+
+  FOR_EACH_PLANNED (leg, p->plan->legs)
+    if (leg->slot == (int)slot)
+      holder = leg;
+    else if (leg->slot >= 0 && twins & 1UL << leg->slot && is_untouched (p, slot, leg->spec) &&
+             !is_untouched (p, leg->slot, leg->spec))
+      untouched = leg;
+  if (holder != NULL && untouched != NULL && !is_untouched (p, slot, holder->spec)) {
+    holder->slot = untouched->slot;
+    untouched->slot = (int)slot;
+  }
+}
+
+/* Files with one identity have got their slots by name or location, unless their own log copies
+ * tell them apart.  But a file in the wrong slot passes for changed, so the stamps overrule that.
+ * Not if one of the legs is stale: mtimes may match by chance.
+ */
+static void
+sort_twins (struct planner *p)
+{
+  const struct membership *log = p->plan->log;
+  unsigned long stale = 0;
+
+  FOR_EACH_SLOT (i, log)
+    stale |= log->log.legs[i].state != DM_LOG_IN_SYNC ? 1UL << i : 0;
+  FOR_EACH_SLOT (i, log) {
+    const unsigned long twins = membership_slots_of (log, &log->legs[i].identity);
+
+    if ((twins & stale) == 0)
+      exchange_twins (p, i, twins);
+  }
+}
+
 /* The leg itself, wherever it is, takes precedence over whatever is at its recorded location.  The
  * members that are found may have a newer log, which lists other members, so this repeats.
  */
@@ -535,6 +590,7 @@ plan_with_log (struct planner *p)
     find_members (p);
   if (plan->refusal != NULL)
     return;
+  sort_twins (p);
   settle_legs (p);
   copies_plan (p);
   if (!p->is_copied && !state_file_is_reached (&p->given->state, &plan->log->log))

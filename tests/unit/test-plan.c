@@ -32,7 +32,8 @@ struct row {
  *   c  a clone: other hardware, or another inode       o  an older image
  *   u  used on another host since, without the others  m  of another mirror
  *   p  something has been put over its label           f  its log has leg 1 as failed
- *   s  another server has started with it
+ *   s  another server has started with it              t  the legs have one identity, and stamps
+ *   e  it was written after its stamp                  w  its log has open mtime windows
  * A leg with a question mark may be busy.
  * In a plan, a member in parentheses is left as it is.  "copy" says that the original is not used.
  * With the word "export", the state file has a log copy on an NBD server, whose place is n.
@@ -81,6 +82,11 @@ static const struct row files[] = {
   { "missing", "a:0", "a b", "0=a 1=b | a b" },
   { "copy-in-its-place", "a:0 b:1c", "a b", "0=a 1=b | a b" },
   { "other-mirror-in-its-place", "a:0 b:1m", "a b state", "0=a (1=b) | a" },
+  { "twins-swapped", "a:1t b:0t", "a b", "1=a 0=b | a b" },
+  { "twin-is-overwritten", "a:1te b:1t", "a b", "0=a 1=b | a b" },
+  { "twin-is-overwritten-and-swapped", "a:1t b:1te", "a b", "1=a 0=b | a b" },
+  { "twin-may-be-an-old-image", "a:1tw b:1twe", "a b", "0=a 1=b | a b" },
+  { "twin-is-stale", "a:0tfe b:0tf", "a b", "0=a ?1=b | a b" },
   { "never-a-leg", "a:0 b:1 d:x", "a b d", "0=a 1=b -1=d | a b d" },
   { "copy-is-named", "a:0 b:1 d:1c", "d", "1=d | d copy" },
   { "copy-and-original", "a:0 b:1 d:1c", "a d", "is a copy of leg 1" },
@@ -163,6 +169,7 @@ static struct membership *
 make_log (unsigned int member, const char *how)
 {
   const bool is_theirs = strchr (how, 'm') != NULL, is_used = strchr (how, 'u') != NULL;
+  const bool are_twins = strchr (how, 't') != NULL;
   struct log_description d = {
     .sequence = strchr (how, 'o') != NULL ? SEQUENCE - 5 : SEQUENCE + 4 * is_used,
     .generation = 1 + is_used,
@@ -187,9 +194,12 @@ make_log (unsigned int member, const char *how)
                                 .history = { 1 } };
   for (unsigned int i = 0; i < d.num_legs; i++)
     d.legs[i] = (struct log_leg_description){
-      .names = { .id = leg_at ("ab"[i]), .identity = g_strdup (label_of (i, is_theirs).text) },
+      .names = { .id = leg_at ("ab"[i]),
+                 .identity = g_strdup (label_of (are_twins ? 0 : i, is_theirs).text) },
       .number = i,
       .state = !is_used || i == member ? DM_LOG_IN_SYNC : DM_LOG_FAILED,
+      .stamp = { .valid = are_twins, .mtime = 1 + i },
+      .until = strchr (how, 'w') != NULL ? 100 : 0,
       .label = MIN (d.sequence, SEQUENCE),
     };
   for (unsigned int i = 0; i < d.num_legs + on_disks; i++)
@@ -203,7 +213,8 @@ assume (struct inspections *all, const char *word)
   const char place = word[0], *how = word + 3;
   const bool is_blank = word[2] == 'x', is_theirs = strchr (how, 'm') != NULL;
   const unsigned int member = word[2] - '0';
-  const struct identity thing = thing_of (member, strchr (how, 'c') != NULL, is_theirs);
+  const struct identity thing =
+    thing_of (strchr (how, 't') != NULL ? 0 : member, strchr (how, 'c') != NULL, is_theirs);
   g_autofree char *path = path_of (place, ""), *sidecar = log_at (place);
   struct membership *log = is_blank ? NULL : make_log (member, how);
   struct medium m = {
@@ -211,6 +222,7 @@ assume (struct inspections *all, const char *word)
     .st = { .st_mode = on_disks ? S_IFBLK : S_IFREG, .st_rdev = place, .st_ino = place }
   };
 
+  m.st.st_mtim.tv_nsec = strchr (how, 'e') != NULL ? 50 : 1 + member;
   if (log != NULL && strchr (how, 'f') != NULL)
     log->log.legs[1].state = DM_LOG_FAILED;
   if (log != NULL && strchr (how, 's') != NULL)
