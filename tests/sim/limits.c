@@ -730,17 +730,30 @@ oracle_note_pull (void)
       note_members_in_sight (s);
 }
 
-/* Outdated checksums say nothing of a page of the table that has never been stored. */
+/* Outdated checksums say nothing of a page of the table that has never been stored.  It IS_LOST if
+ * its server has ended while no copy had room for it.
+ */
 static void
-note_unwritten_blocks (void)
+note_unwritten_blocks (bool is_lost)
 {
   static const unsigned char zeroes[BLOCK];
 
   for (uint32_t b = 0; b < world.blocks; b++)
     if (versions_is_flushed (b) && !versions_match (b, zeroes))
       return;
-  for (uint32_t b = 0; b < world.blocks; b++)
+  for (uint32_t b = 0; b < world.blocks; b++) {
     blocks[b].is_bare |= !blocks[b].has_taken_write;
+    blocks[b].is_destroyed |= !blocks[b].has_taken_write && is_lost;
+  }
+}
+
+static bool
+are_all_copies_full (void)
+{
+  FOR_EACH_MEMBER (m)
+    if (m->belongs && m->has_log && m->full_until <= sim_now)
+      return false;
+  return true;
 }
 
 void
@@ -749,7 +762,7 @@ limits_started (const struct server *s, bool ok)
   limits.may_be_weak |= lacks_log_of_others (); /* it may have gone during the start */
   limits.may_have_lapsed |= limits.may_be_weak;
   if (ok && (usable_sums () == 0 || limits.may_be_weak))
-    note_unwritten_blocks ();
+    note_unwritten_blocks (false);
   if (ok && limits.rollback == LIMIT_NONE && !s->start.readonly)
     limits.rollback = limits.may_roll_back;
   if (!ok || !s->start.readonly)
@@ -790,6 +803,8 @@ limits_end (const struct server *s, bool in_order)
     blocks[b].is_lied |= blocks[b].is_edited && limits.has_fresh_edit && !in_order; /* unnoticed */
   }
   limits.has_fresh_edit = false;
+  if (are_all_copies_full ())
+    note_unwritten_blocks (true);
   note_dirty_chunks ();
   oracle_review ();
 }
