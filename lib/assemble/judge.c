@@ -346,6 +346,21 @@ is_no_newer (const struct facts *f)
          !is_ahead (f) && log_description_knows_no_more (&f->own->log, &f->log->log);
 }
 
+/* A leg stays recorded as foreign only for want of better evidence, which its own log copy gives if
+ * it is still the one from before that record.  A copy that the mirror has written since has the
+ * record itself, and says nothing about the leg.
+ */
+static bool
+is_cleared (const struct facts *f)
+{
+  const struct bdev_stamp *stamp = &f->known.stamp;
+
+  return is_no_newer (f) && !f->own->log.super.legs[f->c->slot].foreign &&
+         identity_is_same (&f->leg.identity, &f->seen->identity) &&
+         (!stamp->valid || ((uint64_t)f->seen->medium->st.st_size >= stamp->size &&
+                            inspection_mtime (f->seen) <= MAX (stamp->mtime, f->known.until)));
+}
+
 /* A copied file that has kept its mtime has the size and mtime that its own log copy records. */
 static bool
 is_copied_with_own_log (const struct facts *f)
@@ -408,7 +423,8 @@ find_foreign (const struct facts *f, const char *command, struct judgement *j)
   j->is_ahead = claim == NULL && (is_ahead (f) || was_written_without_own_log (f));
 
   const bool may_be_ahead =
-    j->is_ahead || (f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign);
+    j->is_ahead ||
+    (f->c->slot >= 0 && f->log->log.super.legs[f->c->slot].foreign && !is_cleared (f));
 
   if (claim == NULL && (may_be_ahead || has_unknown_age (f)))
     claim = g_strconcat (is_own_log_unread (f) ? JUDGE_LOG_UNREAD :

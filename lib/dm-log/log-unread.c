@@ -46,6 +46,15 @@ log_write_off (struct dm_log *log, unsigned int leg)
   }
 }
 
+void
+log_clear_foreign (struct dm_log *log, unsigned int leg)
+{
+  pthread_mutex_lock (&log->lock);
+  log->legs[leg].info.foreign = false;
+  log->super_wanted++;
+  pthread_mutex_unlock (&log->lock);
+}
+
 static void
 erase_if_unreadable (struct dm_log *log, unsigned int copy)
 {

@@ -26,6 +26,11 @@ extern bool log_is_written_off (const struct dm_log *log, unsigned int leg);
  */
 extern void log_write_off (struct dm_log *log, unsigned int leg);
 
+/* Before dm_log_start: LEG is recorded as foreign, but has been shown to have no newer data.  It
+ * stays failed, since the user may have failed it, too.
+ */
+extern void log_clear_foreign (struct dm_log *log, unsigned int leg);
+
 /* The user has given up what the leg with this ID holds.  If its own copy cannot be read, erase
  * that, so that dm_log_restore can bring it into use.  Waits for I/O, and reports a failure.
  */

@@ -216,11 +216,20 @@ misses_voter (struct volume *v)
   rebuilder_wake (v->rebuilder);
 }
 
+/* A leg's number is no consent to overwrite another device at its location (L8). */
+static bool
+take_back (struct volume *v, unsigned int slot, char **error)
+{
+  g_autofree char *number = g_strdup_printf ("%u", dm_mirror_leg_number (v->mirror, slot));
+
+  return volume_leg_add (v, &(struct volume_change){ .what = number }, error);
+}
+
 static void
 follow_log (struct volume *v)
 {
   v->spares = spares_new (v, volume_use_spare);
-  v->returns = returns_new (v, volume_remove_replaced);
+  v->returns = returns_new (v, volume_remove_replaced, take_back);
   v->cluster = cluster_new (v, misses_voter);
   v->rebuilder = rebuilder_new (v, volume_rebuild, volume_follow_member);
   dm_log_listen (v->log, log_has_changed, v);

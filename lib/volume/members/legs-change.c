@@ -154,6 +154,15 @@ close_failed (struct legs *legs, unsigned int slot, int r, char **error)
 bool
 legs_fail (struct legs *legs, unsigned int slot, char **error)
 {
+  const char *id = dm_mirror_leg_id (legs->mirror, slot);
+
+  pthread_mutex_lock (&legs->lock);
+
+  struct leg_row *row = legs_find_id (legs, id);
+
+  if (row != NULL)
+    row->is_awaited = false;
+  pthread_mutex_unlock (&legs->lock);
   return close_failed (legs, slot, dm_mirror_fail (legs->mirror, slot), error);
 }
 

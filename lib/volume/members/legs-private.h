@@ -37,6 +37,7 @@ struct leg_row {
   /* Owned by lock. */
   bool held;
   bool discarding;         /* see legs_is_discarding */
+  bool is_awaited;         /* see legs_awaited */
   bool announced;          /* it was judged, and what its next resync overwrites was reported */
   uint64_t judged_replica; /* its replica id at that time: see bdev_replica */
   char *refusal;           /* the last report that it is foreign, which is not repeated; or NULL */

@@ -119,6 +119,23 @@ legs_is_unclaimed (struct legs *legs, const char *id, char **error)
   return !j.is_claimed || refuse (error, "%s", j.foreign);
 }
 
+unsigned long
+legs_awaited (struct legs *legs)
+{
+  struct dm_log_leg leg;
+  unsigned long slots = 0;
+
+  for (unsigned int slot = 0; dm_log_next_leg (legs->log, &slot, &leg); slot++) {
+    pthread_mutex_lock (&legs->lock);
+
+    const struct leg_row *row = legs_find_id (legs, leg.id);
+
+    slots |= leg.foreign && row != NULL && row->is_awaited ? 1UL << slot : 0;
+    pthread_mutex_unlock (&legs->lock);
+  }
+  return slots;
+}
+
 bool
 legs_is_free (struct legs *legs, const struct spec *spec, char **error)
 {

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "dm-log/log-unread.h"
 #include "dm-log/record.h"
 #include "volume/members/legs-private.h"
 
@@ -237,7 +238,8 @@ has_unreadable_disk (const struct adoption *a, const struct planned_leg *leg)
 }
 
 /* A file at a leg's location is sampled later, before the mirror writes there.  A disk is sampled
- * at once, as somebody else may want it.  A leg that the log has marked as foreign stays foreign.
+ * at once, as somebody else may want it.  If a leg that the log has marked as foreign shows that it
+ * is not, that is recorded now, since the start overwrites its own log copy.
  */
 static void
 judge_row (const struct adoption *a, guint i, const struct io_region *source)
@@ -270,6 +272,14 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
   row->verdict = j.verdict;
   row->verdict.is_unreadable = is_unreadable;
   row->is_copy = j.is_copy;
+  row->is_awaited = known->state != DM_LOG_FAILED;
+  if (source == NULL && j.foreign == NULL && a->log->log.super.legs[leg->slot].foreign) {
+    log_clear_foreign (legs->log, leg->slot);
+    owner_message (legs->owner,
+                   "region '%s': its copy of the log shows that it has no newer data; 'dmioctl "
+                   "add' takes it back",
+                   row->dev.spec->text);
+  }
   if (j.foreign != NULL && has_log_too (a, row))
     refuse_also (legs->owner, a->error, "%s (start without it, and without the log= on it, first)",
                  j.foreign);

@@ -110,6 +110,11 @@ extern void legs_before_recovery (struct legs *legs, const char *id, const struc
 /* Try to open the legs that are missing, and give them to the mirror.  True if any is left. */
 extern bool legs_reopen (struct legs *legs);
 
+/* The slots of the legs that this start has recorded as foreign, and that the user has not failed.
+ * They are to be added again if legs_is_unclaimed says so (L8).
+ */
+extern unsigned long legs_awaited (struct legs *legs);
+
 /* False if SPEC, which is no leg, has a log copy or replica label of another mirror or history. */
 extern bool legs_is_free (struct legs *legs, const struct spec *spec, char **error);
 

@@ -11,12 +11,14 @@
 
 #include "assemble/judge.h"
 #include "base/clock.h"
+#include "block-device/file/timeout/timeout.h"
 #include "volume/members/returns.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 
 #define ROUND_NSEC NSEC_PER_SEC
 #define DISKS_NSEC (2 * NSEC_PER_SEC)
+#define AGES_NSEC (60 * NSEC_PER_SEC)
 #define LABELS_NSEC (86400 * NSEC_PER_SEC)
 
 #define ANNOUNCEMENTS "/sys/kernel/uevent_seqnum"
@@ -27,9 +29,10 @@
 
 struct returns {
   struct volume *v;
-  returns_remove *remove_replaced;
-  struct job *reopen, *remove, *disks;
-  uint64_t remove_at; /* back-off: a failed removal may change the log, which wakes the job */
+  returns_change *remove_replaced, *take_back;
+  struct job *reopen, *remove, *disks, *ages;
+  uint64_t ages_delay; /* it doubles up to AGES_NSEC, since a disk may stay unreadable */
+  uint64_t remove_at;  /* back-off: a failed removal may change the log, which wakes the job */
 
   /* What the job for disks saw when it last read the disk labels. */
   unsigned long away, in_sync;
@@ -68,6 +71,41 @@ reopen_job (void *context)
              (dm_log_voters (v->log) != 0 && all > dm_log_voters (v->log)) ?
            clock_now () + ROUND_NSEC :
            JOB_NEVER;
+}
+
+static void
+take_back_if_cleared (const struct returns *r, unsigned int slot)
+{
+  struct volume *v = r->v;
+  const char *id = dm_mirror_leg_id (v->mirror, slot);
+  AUTO_SPEC *spec = legs_find_spec (v->legs, id);
+  g_autofree char *why = NULL;
+
+  if (spec == NULL || timeout_path_hangs (spec->absolute, NULL))
+    return;
+  /* The user may have failed the leg while it was read. */
+  if (legs_is_unclaimed (v->legs, id, &why) && legs_awaited (v->legs) & 1UL << slot &&
+      r->take_back (v, slot, &why))
+    owner_message (&v->owner,
+                   "region '%s': its copy of the log shows that it has no newer data, so it is "
+                   "taken back",
+                   spec->text);
+  else if (why != NULL)
+    owner_debug (&v->owner, "%s", why);
+}
+
+/* A leg of unknown age stays out until its own log copy can be read (L8). */
+static uint64_t
+ages_job (void *context)
+{
+  struct returns *r = context;
+  const unsigned long awaited = legs_awaited (r->v->legs);
+
+  for (unsigned int slot = 0; slot < DM_IO_MAX_REGIONS; slot++)
+    if (awaited & 1UL << slot)
+      take_back_if_cleared (r, slot);
+  r->ages_delay = CLAMP (2 * r->ages_delay, ROUND_NSEC, AGES_NSEC);
+  return awaited != 0 ? clock_now () + r->ages_delay : JOB_NEVER;
 }
 
 static bool
@@ -392,16 +430,20 @@ disks_job (void *context)
  */
 
 struct returns *
-returns_new (struct volume *v, returns_remove *remove_replaced)
+returns_new (struct volume *v, returns_change *remove_replaced, returns_change *take_back)
 {
   struct returns *r = g_new0 (struct returns, 1);
 
   r->v = v;
   r->remove_replaced = remove_replaced;
+  r->take_back = take_back;
   r->reported = g_hash_table_new_full (g_str_hash, g_str_equal, g_free, NULL);
   r->reopen = job_new (v->scheduler, reopen_job, r);
   r->remove = job_new (v->scheduler, remove_job, r);
   r->disks = job_new (v->scheduler, disks_job, r);
+  r->ages = job_new (v->scheduler, ages_job, r);
+  if (legs_awaited (v->legs) != 0)
+    job_schedule (r->ages, clock_now () + ROUND_NSEC);
   returns_review (r);
   return r;
 }
@@ -426,6 +468,7 @@ returns_stop (struct returns *r)
 {
   if (r == NULL)
     return;
+  job_stop (r->ages);
   job_stop (r->reopen);
   job_stop (r->disks);
   job_stop (r->remove);
@@ -441,6 +484,7 @@ returns_stop (struct returns *r)
 void
 returns_free (struct returns *r)
 {
+  job_free (r->ages);
   job_free (r->disks);
   job_free (r->reopen);
   job_free (r->remove);

@@ -4,9 +4,9 @@
  */
 
 /* The jobs that maintain the members of a running volume.  They open missing legs and copies of the
- * log, close disks that are pulled and find them again under any name, and remove legs that have
- * been replaced.  Any thread can call these functions, except for returns_new, returns_stop and
- * returns_free.
+ * log, close disks that are pulled and find them again under any name, take back legs whose ages
+ * have become known, and remove legs that have been replaced.  Any thread can call these functions,
+ * except for returns_new, returns_stop and returns_free.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_RETURNS_H
@@ -17,10 +17,13 @@
 struct returns;
 struct volume;
 
-/* Called by a job, perhaps repeatedly, to remove the leg in SLOT, whose successor is in sync. */
-typedef bool returns_remove (struct volume *v, unsigned int slot, char **error);
+/* Called by a job for the leg in SLOT, perhaps repeatedly. */
+typedef bool returns_change (struct volume *v, unsigned int slot, char **error);
 
-extern struct returns *returns_new (struct volume *v, returns_remove *remove_replaced);
+/* REMOVE_REPLACED removes a leg whose successor is in sync, and TAKE_BACK adds one that is failed.
+ */
+extern struct returns *returns_new (struct volume *v, returns_change *remove_replaced,
+                                    returns_change *take_back);
 
 /* A member has joined: start the job for disks if it is needed. */
 extern void returns_review (struct returns *r);
