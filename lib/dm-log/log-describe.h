@@ -72,6 +72,12 @@ extern bool log_description_knows_no_more (const struct log_description *a, cons
 extern bool log_descriptions_conflict (const struct log_description *a, const struct log_description *b);
 /* True if D is in this EPOCH, whose generation that is, or has been, or may have forgotten it. */
 extern bool log_description_follows (const struct log_description *d, uint64_t generation, uint64_t epoch);
+/* True if D has epochs that OTHER has not, and all are quiet.  *SEQUENCE is then that of its
+ * last superblock before them.  Otherwise, or if an earlier release has begun them, it is that of
+ * its newest.
+ */
+extern bool log_description_left_quietly (const struct log_description *d,
+                                          const struct log_description *other, uint64_t *sequence);
 extern void log_description_clear (struct log_description *d);
 
 #endif /* DMIO_LOG_DESCRIBE_H */

@@ -37,13 +37,21 @@ find_epoch (const struct log_super *super, uint64_t epoch)
 
 /* With a majority, these bits of an epoch are the sequence number of its first superblock. */
 #define BEGINNING ((UINT64_C (1) << 36) - 1)
+/* Without one it is only these, since nothing but the random bits tells apart the two sides
+ * of a split brain.
+ */
+#define SHORT_BEGINNING ((UINT64_C (1) << 24) - 1)
+/* Quiet epochs have few superblocks.  If they seem to have more, those bits are the random ones of
+ * an earlier release.
+ */
+#define MOST_QUIET_SUPERS 1024
 
 uint64_t
 log_next_epoch (const struct log_super *super)
 {
-  const uint64_t random = log_random ();
+  const uint64_t beginning = super->era != 0 ? BEGINNING : SHORT_BEGINNING;
 
-  return super->era != 0 ? (random & ~BEGINNING) | ((super->sequence + 1) & BEGINNING) : random;
+  return (log_random () & ~beginning) | ((super->sequence + 1) & beginning);
 }
 
 /* How many epochs SUPER alone has in its history, before the newest one that both have. */
@@ -93,6 +101,21 @@ log_knows_no_more (const struct log_super *super,
   own = count_own (super, other);
   /* Both have history[own].  SUPER alone has the OWN epochs since, and its present one. */
   return own < super->num_history && own + 1 <= super->quiet;
+}
+
+bool
+log_description_left_quietly (const struct log_description *d, const struct log_description *other,
+                              uint64_t *sequence)
+{
+  const struct log_super *super = &d->super;
+  const unsigned int own = count_own (super, &other->super);
+  const uint64_t first = own == 0 ? super->epoch : super->history[own - 1];
+  const uint64_t supers = ((super->sequence - first) & SHORT_BEGINNING) + 1;
+  const bool has_left = find_epoch (&other->super, super->epoch) < 0 && own < super->quiet &&
+    log_knows_no_more (super, &other->super) && supers <= MIN (MOST_QUIET_SUPERS, super->sequence);
+
+  *sequence = d->sequence - (has_left ? supers : 0);
+  return has_left;
 }
 
 /* See new_epoch for when one is forgotten. */

@@ -123,7 +123,10 @@ bool
 membership_is_ahead (const struct membership *own, uint64_t mtime, const struct membership *log)
 {
   const int slot = own->log.leg;
+  uint64_t sequence;
 
+  /* Superblocks of its own quiet epochs, as a failed start leaves them, stand for no writes. */
+  log_description_left_quietly (&own->log, &log->log, &sequence);
   if (slot < 0 || own->log.generation >= log->log.generation ||
       identity_differs (&own->legs[slot].identity, &log->legs[slot].identity))
     return false;
@@ -132,7 +135,7 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
   const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
 
   if (!known->stamp.valid)
-    return known->label != 0 && own->log.sequence > known->label + MOST_AHEAD &&
+    return known->label != 0 && sequence > known->label + MOST_AHEAD &&
            (own->log.term.number == 0 || /* else one server has written both */
             strcmp (own->log.term.owner, log->log.term.owner) != 0);
   /* The file's own mtime counts, too: it goes back if the file has lost its cache. */
