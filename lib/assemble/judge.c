@@ -79,13 +79,25 @@ lacks_own_log (const struct facts *f)
  * Labelled disks, and copies of the log
  */
 
+/* How far OWN has followed LOG.  A start that has changed no leg does not make an old image newer.
+ */
+static uint64_t
+sequence_reached (const struct membership *log, const struct membership *own)
+{
+  uint64_t sequence;
+
+  log_description_left_quietly (&own->log, &log->log, &sequence);
+  return sequence;
+}
+
 /* A leg's own log copy is erased before it is used again, and a crash may leave only its older
- * superblock.
+ * superblock.  A start with that copy hides that the other was missing.
  */
 static bool
-may_be_torn (const struct membership *own, uint64_t recorded)
+may_be_torn (const struct membership *log, const struct membership *own, uint64_t recorded)
 {
-  return own != NULL && own->log.has_one_super && own->log.sequence + 1 == recorded;
+  return own != NULL && sequence_reached (log, own) + 1 == recorded &&
+         (own->log.has_one_super || own->log.sequence >= recorded);
 }
 
 enum disk_verdict
@@ -105,8 +117,9 @@ judge_disk (const struct membership *log, const struct inspection *seen,
     own->log.leg >= 0 && identity_is_same (&log->legs[own->log.leg].identity, &seen->identity);
   const uint64_t recorded = log->log.legs[says_slot ? own->log.leg : slot].label;
 
-  return own->log.sequence < recorded && !may_be_torn (own, recorded) ? DISK_IS_OLD_IMAGE :
-                                                                        DISK_IS_LEG;
+  return sequence_reached (log, own) < recorded && !may_be_torn (log, own, recorded) ?
+           DISK_IS_OLD_IMAGE :
+           DISK_IS_LEG;
 }
 
 char *
@@ -490,7 +503,7 @@ is_set_back (const struct facts *f)
   const uint64_t mark = has_other_identity (f) ? 0 : f->seen->export.mark;
 
   return mark != 0 ? mark < f->known.label :
-                     f->own != NULL && f->own->log.sequence < f->known.label;
+                     f->own != NULL && sequence_reached (f->log, f->own) < f->known.label;
 }
 
 /* Another file at the leg's location may hold anything, whatever the mtime window says. */
@@ -574,7 +587,7 @@ judge_region (const struct membership *log, struct inspections *all, const struc
     .is_twin = is_ambiguous (f),
     .is_no_newer = is_no_newer (f),
     .is_same = identity_is_same (&f->leg.identity, &f->seen->identity),
-    .is_no_source = (is_set_back (f) && !may_be_torn (f->own, f->known.label)) ||
+    .is_no_source = (is_set_back (f) && !may_be_torn (f->log, f->own, f->known.label)) ||
                     (has_other_identity (f) && !c->spec->is_uri && !is_file (f)) ||
                     is_other_leg (f),
   };

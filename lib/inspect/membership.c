@@ -125,9 +125,11 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
   const int slot = own->log.leg;
   uint64_t sequence;
 
-  /* Superblocks of its own quiet epochs, as a failed start leaves them, stand for no writes. */
-  log_description_left_quietly (&own->log, &log->log, &sequence);
-  if (slot < 0 || own->log.generation >= log->log.generation ||
+  /* Its own quiet epochs, as a failed start leaves them, neither stand for writes nor hide any. */
+  const bool has_parted = log_description_left_quietly (&own->log, &log->log, &sequence) &&
+                          !log_description_follows (&own->log, log->log.generation, log->log.epoch);
+
+  if (slot < 0 || (own->log.generation >= log->log.generation && !has_parted) ||
       identity_differs (&own->legs[slot].identity, &log->legs[slot].identity))
     return false;
 

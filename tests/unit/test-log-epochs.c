@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "dm-log/log-describe.h"
 #include "log-changes.h"
 #include "log-fixture.h"
 
@@ -138,6 +139,40 @@ test_log_fails_with_change (void)
   copy_mend (&f, 0);
   g_assert_true (dm_log_restore (f.log));
   g_assert_cmpuint (quiet_on (&f, 0), ==, 0);
+  logs_close (&f);
+}
+
+static bool
+has_left_quietly (struct logs *f, unsigned int copy, unsigned int other, uint64_t *sequence)
+{
+  struct log_description a = { .super = copy_super (f, copy) };
+  struct log_description b = { .super = copy_super (f, other) };
+
+  a.sequence = a.super.sequence;
+  return log_description_left_quietly (&a, &b, sequence);
+}
+
+/* Starts that change no leg make a copy seem no newer (L2), however many there are. */
+static void
+test_sequence_before_quiet (void)
+{
+  struct logs f;
+  uint64_t sequence;
+
+  logs_make (&f, 3);
+  const uint64_t shared = copy_super (&f, 0).sequence;
+  logs_restart (&f, 3);
+  g_assert_false (has_left_quietly (&f, 0, 1, &sequence));
+  for (unsigned int i = 0; i < 4; i++) {
+    logs_restart (&f, 1);
+    g_assert_true (has_left_quietly (&f, 0, 2, &sequence));
+    g_assert_cmpuint (sequence, ==, shared);
+    g_assert_true (has_left_quietly (&f, 0, 1, &sequence));
+    g_assert_cmpuint (sequence, ==, copy_super (&f, 1).sequence);
+  }
+  chunk_write (f.log, 7);
+  g_assert_false (has_left_quietly (&f, 0, 2, &sequence));
+  g_assert_cmpuint (sequence, ==, copy_super (&f, 0).sequence);
   logs_close (&f);
 }
 
@@ -700,6 +735,7 @@ main (int argc, char *argv[])
   g_test_add_func ("/log-epochs/s2-copy-fails", test_copy_fails);
   g_test_add_func ("/log-epochs/s2-copy-fails-after-change", test_copy_fails_after_change);
   g_test_add_func ("/log-epochs/s2-log-fails-with-change", test_log_fails_with_change);
+  g_test_add_func ("/log-epochs/l2-sequence-before-quiet", test_sequence_before_quiet);
   g_test_add_func ("/log-epochs/s2-sessions", test_sessions);
   g_test_add_func ("/log-epochs/s2-turns-up", test_turns_up);
   g_test_add_func ("/log-epochs/s2-turns-up-quiet", test_turns_up_quiet);
