@@ -50,16 +50,17 @@
  * The superblock
  */
 
-/* True if a copy that misses this commit may miss a change of the legs: chunks are dirty, or see
- * legs_change.
+/* True if a copy that misses this commit may miss a change of the legs: chunks are dirty, and
+ * not just from the last server; or see legs_change.
  */
 static bool
 is_changing (const struct dm_log *log)
 {
   uint64_t n = log->g.chunks;
 
-  return log->legs_change || log_next_bit (log->dirty.staged, 0, n) < n ||
-    log_next_bit (log->dirty.disk, 0, n) < n;
+  return log->legs_change ||
+    (!log->only_inherits && (log_next_bit (log->dirty.staged, 0, n) < n ||
+                             log_next_bit (log->dirty.disk, 0, n) < n));
 }
 
 /* Begin a new epoch, since a copy that was in use no longer is.  The old epoch goes into the
@@ -151,6 +152,7 @@ write_super (struct dm_log *log, unsigned long *copies, unsigned long failed, bo
     if (is_new)
       new_epoch (log);
     missing = log->copy_missing = false;
+    log->super.inherited = log->super.quiet > 0 && (log->super.inherited || log->only_inherits);
     log->super.copies = numbers;
     log->super.term = log->term;
     log->super.orderly = log->ended && !log->unseen && !log_is_doubtful (log);
@@ -273,6 +275,11 @@ snapshot (struct dm_log *log, bool clears, uint64_t *super_version)
   log_exact_check (log);
   log->legs_change = log->legs_changed || is_recovering (log);
   log->legs_changed = false;
+  /* A copy that joins may have been all that showed its leg to be old. */
+  if (log->dirty_use == LOG_DIRTY_INHERITED &&
+      (log->growing || log->joining != 0 || log->voters != 0))
+    log->dirty_use = LOG_DIRTY_CLAIMED;
+  log->only_inherits = log->dirty_use == LOG_DIRTY_INHERITED;
   if (log->super.quiet > 0 && is_changing (log)) {
     log->super.quiet = 0;
     log->super_wanted++;
@@ -343,6 +350,8 @@ super_done (struct dm_log *log, uint64_t version)
   log->kept_descriptions = 0;
   log_keep_descriptions (log);
   log->quiet = log->super.quiet;
+  if (!log->only_inherits)
+    log->dirty_use = LOG_DIRTY_OWN;
   log->maybe_in_sync = 0;
   for (i = 0; i < log->super.num_legs; i++) {
     log->legs[i].until = log->super.legs[i].until;
@@ -609,6 +618,16 @@ log_step (struct dm_log *log)
     pthread_cond_wait (&log->progress, &log->lock);
   else
     lead (log);
+}
+
+int
+log_claim_dirty (struct dm_log *log)
+{
+  if (log->dirty_use == LOG_DIRTY_INHERITED)
+    log->dirty_use = LOG_DIRTY_CLAIMED;
+  while (log->dirty_use != LOG_DIRTY_OWN && !log->dead)
+    log_step (log);
+  return log->dirty_use == LOG_DIRTY_OWN ? 0 : -EIO;
 }
 
 /* Locked.  True if all that has to be set is durable or part of the commit under way. */

@@ -87,6 +87,8 @@ begin (struct dm_log *log, sector_t sector, sector_t count, enum write_kind kind
   log_get_chunks (log, sector, count, &first, &end);
   pthread_mutex_lock (&log->lock);
   count_in_flight (log, first, end, 1);
+  if (log->dirty_use != LOG_DIRTY_OWN && log_claim_dirty (log) == 0)
+    now = clock_date ();
   if (widens)
     log_wide_count (log, first, end);
   for (; !log->dead; now = clock_date ()) {
@@ -341,6 +343,11 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
     bdev_whole (log->copies[__builtin_ctzl (log->current)].region.bdev)->read_only;
   unsigned long copies;
   const bool hands_over = log_read_only_copy (log) != NULL;
+
+  /* A start that serves nothing leaves only quiet epochs, which contradict no other copy (S2). */
+  log->only_inherits = version != 0 && log->voters == 0 && !log->unproven && log_has_dirty (log);
+  log->dirty_use = log->only_inherits ? LOG_DIRTY_INHERITED : LOG_DIRTY_OWN;
+
   int r = hands_over ? 0 : log_catch_up (log);
 
   if (r < 0 && !log->may_hand_over)

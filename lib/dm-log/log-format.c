@@ -30,6 +30,7 @@
 
 /* The superblock. */
 #define AT_FEATURES AT_SLOT
+#define AT_QUIET_INHERITED AT_INDEX
 #define AT_LOSS 48
 #define AT_SEATS 56
 #define AT_GENERATION 64
@@ -441,7 +442,7 @@ log_encode_super (void *block, const struct log_super *super,
   put32 (block, AT_NUM_LEGS, super->num_legs);
   put32 (block, AT_NUM_HISTORY, super->num_history);
   put64 (block, AT_COPIES, super->copies);
-  put32 (block, AT_QUIET, super->quiet);
+  put32 (block, super->inherited ? AT_QUIET_INHERITED : AT_QUIET, super->quiet);
   put32 (block, AT_ORDERLY, super->orderly);
   put32 (block, AT_MAP_BLOCKS, super->map_blocks);
   put64 (block, AT_SUMS, super->sums);
@@ -561,7 +562,8 @@ log_decode_super (const void *block, struct log_super *super,
   if (super->features & DM_LOG_LOST_BLOCKS)
     get_skipped (block, super->num_legs, &super->damage);
   get_overruled (block, super->num_legs, &super->overruled);
-  super->quiet = get32 (block, AT_QUIET);
+  super->inherited = get32 (block, AT_QUIET_INHERITED) != 0;
+  super->quiet = get32 (block, super->inherited ? AT_QUIET_INHERITED : AT_QUIET);
   super->orderly = get32 (block, AT_ORDERLY) != 0;
   super->map_blocks = super->version > 1 ? get32 (block, AT_MAP_BLOCKS) :
     log_least_blocks (super->volume, super->chunk);

@@ -180,6 +180,8 @@ struct log_super {
   unsigned int num_history;
   uint64_t history[LOG_HISTORY];
   unsigned int quiet;
+  bool inherited;               /* chunks were dirty in those epochs, so earlier releases are
+                                 * not told that they are quiet */
   bool orderly;
   sector_t volume, chunk;
   unsigned int map_blocks;      /* see struct log_geometry */

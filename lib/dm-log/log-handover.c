@@ -67,6 +67,7 @@ log_hand_over (struct dm_log *log)
 
   if (!log->may_hand_over)
     return false;
+  log->dirty_use = LOG_DIRTY_OWN; /* the copy that takes over is overwritten */
   log->copy_missing = true;
   log->last = ~failed; /* any other copy may revive the log */
   for (unsigned long left = log_unused_copies (log) & ~log->unread; left != 0; left &= left - 1) {

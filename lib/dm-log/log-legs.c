@@ -75,9 +75,9 @@ dm_log_drop (struct dm_log *log, unsigned long legs)
 static int
 commit_if_needed (struct dm_log *log, bool only_for_drops)
 {
-  int r = 0;
-
   pthread_mutex_lock (&log->lock);
+  int r = only_for_drops ? log_claim_dirty (log) : 0;
+
   if (log->drops_durable != log->drops_wanted ||
       (!only_for_drops && log->super_durable != log->super_wanted))
     r = log_commit (log, false);

@@ -245,6 +245,10 @@ struct dm_log {
   bool ended;                   /* the server ends: see dm_log_quiesce */
   bool legs_changed;            /* since the last commit began, without a write: a leg was added,
                                  * removed, set failed, or set all out of sync */
+  /* Chunks that the last server has left dirty are no change of the legs until this one uses
+   * them: see log_claim_dirty.  They are CLAIMED until a commit has recorded that.
+   */
+  enum { LOG_DIRTY_OWN, LOG_DIRTY_INHERITED, LOG_DIRTY_CLAIMED } dirty_use;
   uint64_t loaded;              /* clock_now of the load; 0: the last server ended in order */
   uint64_t *lost;               /* chunks that are new in a volume that could not grow, or NULL: a copy
                                  * may have the superblock with the new size, so their bits stay
@@ -278,6 +282,7 @@ struct dm_log {
   unsigned long joining;        /* copies that this commit brings into use; atomic for others */
   bool legs_change;             /* this commit records that legs have changed (legs_changed), or a
                                  * leg was recovering when it began */
+  bool only_inherits;           /* dirty_use was INHERITED when this commit began */
   /* Copies, by number: those whose superblocks surely have the current epoch and no other; those
    * that may have the current epoch; those that may have the one before it.  See new_epoch.
    */
@@ -679,6 +684,11 @@ extern void log_defer_descriptions (struct dm_log *log);
 
 /* Wait until the commit under way makes progress; if there is none, lead one. */
 extern void log_step (struct dm_log *log);
+
+/* To be called before a leg is written, or a client sees a chunk that was dirty at the start.  When
+ * it returns 0, dirty chunks keep an epoch from being quiet.  -EIO: no copy can be written.
+ */
+extern int log_claim_dirty (struct dm_log *log);
 
 /* When it returns 0, all that is set in memory now is durable; with CLEARS, what is cleared, too.
  * -EIO: no copy can be written.

@@ -17,10 +17,10 @@
 int
 dm_log_keep_lease (struct dm_log *log)
 {
-  uint64_t now = clock_date ();
-  int r = 0;
-
   pthread_mutex_lock (&log->lock);
+  int r = log_claim_dirty (log);
+  uint64_t now = clock_date ();
+
   if (log->dead)
     r = -EIO;
   else if (log_lease_is_short (log, now))

@@ -58,19 +58,26 @@ test_quiet_until_recovery (void)
   logs_close (&f);
 }
 
-/* Chunks that are dirty at the start will be reconciled, which changes legs: the new epoch is not
- * quiet.
+/* Chunks that are dirty at the start end the quiet only when they are written, reconciled or read.
  */
 static void
-test_not_quiet_if_dirty (void)
+test_quiet_until_dirty_is_used (void)
 {
   struct logs f;
 
-  logs_make (&f, 2);
-  chunk_write (f.log, 7);
-  logs_restart (&f, 1);
-  g_assert_cmpuint (quiet_on (&f, 0), ==, 0);
-  logs_close (&f);
+  for (unsigned int use = 0; use < 3; use++) {
+    logs_make (&f, 2);
+    chunk_write (f.log, 7);
+    logs_restart (&f, 1);
+    g_assert_cmpuint (quiet_on (&f, 0), ==, 1);
+    g_assert_true (copy_super (&f, 0).inherited);
+    if (use == 0)
+      chunk_write (f.log, 7);
+    else
+      g_assert_cmpint ((use == 1 ? dm_log_keep_lease : dm_log_await_drops) (f.log), ==, 0);
+    g_assert_cmpuint (quiet_on (&f, 0), ==, 0);
+    logs_close (&f);
+  }
 }
 
 /* A copy fails, so an epoch begins: it is not quiet while a write is in flight, and is if none is.
@@ -730,8 +737,8 @@ main (int argc, char *argv[])
                    test_quiet_until_written);
   g_test_add_func ("/log-epochs/s2-quiet-until-recovery",
                    test_quiet_until_recovery);
-  g_test_add_func ("/log-epochs/s2-not-quiet-if-dirty",
-                   test_not_quiet_if_dirty);
+  g_test_add_func ("/log-epochs/s2-quiet-until-dirty-is-used",
+                   test_quiet_until_dirty_is_used);
   g_test_add_func ("/log-epochs/s2-copy-fails", test_copy_fails);
   g_test_add_func ("/log-epochs/s2-copy-fails-after-change", test_copy_fails_after_change);
   g_test_add_func ("/log-epochs/s2-log-fails-with-change", test_log_fails_with_change);
