@@ -492,7 +492,7 @@ why_failed (const struct chooser *s, unsigned int i)
 {
   if ((s->unknown_age | evidence_legs (s->e, FACT_FOREIGN | FACT_LOG_UNREAD)) & 1UL << i)
     return "its copy of the log cannot be read, and it may have newer data than the other legs; "
-           "'dmioctl add --overwrite' gives that up";
+           "make that copy readable, or give the data up with 'dmioctl add --overwrite'";
   if (s->c->foreign & 1UL << i || s->e->legs[i].facts & FACT_FOREIGN)
     return "it was written while a copy of the log was missing; 'dmioctl add --overwrite' gives "
            "that up";
