@@ -395,7 +395,7 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
                        &at) > 0)
     return ANSWER_NO;
 
-  g_autofree char *buffers = g_malloc (2 * BYTES (COMPARE_SECTORS));
+  char *buffers = g_malloc (2 * BYTES (COMPARE_SECTORS));
 
   for (at = 0; at < size && is_equal == ANSWER_YES; at += COMPARE_SECTORS) {
     if (clock_now () >= until) {
@@ -410,6 +410,7 @@ compare_in_full (struct dm_mirror *m, unsigned int source, unsigned int leg)
     }
     is_equal = compare_range (m, source, leg, at, MIN (COMPARE_SECTORS, size - at), buffers);
   }
+  g_free (buffers);
   return at < size && is_equal == ANSWER_YES ? ANSWER_UNKNOWN : is_equal;
 }
 
@@ -418,17 +419,19 @@ static bool
 has_equal_dirty_chunks (struct dm_mirror *m, unsigned int source, unsigned int leg, uint64_t until)
 {
   const sector_t size = mirror_sectors (m), chunk = dm_log_chunk (m->log);
-  g_autofree char *buffers = g_malloc (2 * BYTES (COMPARE_SECTORS));
+  char *buffers = g_malloc (2 * BYTES (COMPARE_SECTORS));
+  bool is_equal = true;
 
-  for (sector_t at = 0, count; at < size; at += count) {
+  for (sector_t at = 0, count; at < size && is_equal; at += count) {
     at = MAX (at, dm_log_next_dirty (m->log, at / chunk) * chunk);
     if (at >= size)
       break;
     count = MIN (MIN (COMPARE_SECTORS, chunk - at % chunk), size - at);
-    if (clock_now () >= until || compare_range (m, source, leg, at, count, buffers) != ANSWER_YES)
-      return false;
+    is_equal =
+      clock_now () < until && compare_range (m, source, leg, at, count, buffers) == ANSWER_YES;
   }
-  return true;
+  g_free (buffers);
+  return is_equal;
 }
 
 /* Any of the other legs may be an old copy, too, so the leg is compared with each. */
