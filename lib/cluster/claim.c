@@ -209,6 +209,10 @@ await_claimant (struct claim *c)
     c->fenced_since = c->heard_at = clock_now ();
     c->shares_voters = false;
   }
+
+  /* One voter that hangs can make a single look last for the whole timeout. */
+  const bool is_last_look = clock_now () - c->heard_at >= c->timeout;
+
   switch (predecessor_reclaim (c->log, &term, c->timeout / NSEC_PER_SEC, &why)) {
   case CLAIMANT_SERVES:
     give_way (c, !c->shares_voters);
@@ -225,7 +229,7 @@ await_claimant (struct claim *c)
     c->heard_at = clock_now ();
     break;
   case CLAIMANT_UNKNOWN:
-    if (is_fenced && clock_now () - c->heard_at < c->timeout)
+    if (is_fenced && !is_last_look)
       break;
     if (why != NULL)
       owner_error (c->owner, "%s", why);

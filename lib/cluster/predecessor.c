@@ -335,7 +335,8 @@ look_at_voter (struct reclaim *r, unsigned int i)
 
   if (why.code == MACHINE_REFUSES)
     refuse (r->why, "%s: " TOO_OLD "; upgrade that", r->places[i]);
-  if (heard == NULL || bdev->leg_server->term.number >= TERM_MAX - 1)
+  if (heard == NULL || g_strcmp0 (heard[STORAGE], HEARD_UNWRITABLE) == 0 ||
+      bdev->leg_server->term.number >= TERM_MAX - 1)
     return CLAIMANT_UNKNOWN;
 
   const struct condition connected = { .msec = r->connected_msec, .stopped = r->how.stopped };
