@@ -51,10 +51,10 @@ G2 volume/volume.c use_run first-write-ends-the-source.history return true;
 G2 volume/run.c run_serve_guest failed-migration-needs-no-repair.history s/if (is_owner)/if (true)/
 G4 volume/run.c is_borrowed failed-migration-needs-no-repair.history return false;
 G4 volume/run.c run_incoming_guest idle-disk-follows-its-guest.history return NULL;
-H4 cluster/inventory.c inventory_can_serve takeover_is_promised_truly return true;
-H4 cluster/inventory.c inventory_can_serve dead_server_is_taken_over return false;
-H4 cluster/inventory.c inventory_goes_on needed_machine_stays_on return true;
-H4 cluster/inventory.c inventory_goes_on dead_server_is_taken_over return false;
+H4 cluster/inventory-volume.c inventory_can_serve takeover_is_promised_truly return true;
+H4 cluster/inventory-volume.c inventory_can_serve dead_server_is_taken_over return false;
+H4 cluster/inventory-volume.c inventory_goes_on needed_machine_stays_on return true;
+H4 cluster/inventory-volume.c inventory_goes_on dead_server_is_taken_over return false;
 H4 cluster/machines/switch-off.c check_server serving_machine_stays_on return;
 L7 devices/write-gate.c permit_of_log stranger_comes_during_a_start return permit_of_user (NULL);
 L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
