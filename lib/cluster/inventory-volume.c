@@ -12,6 +12,7 @@
 #include "cluster/inventory.h"
 #include "cluster/predecessor.h"
 #include "cluster/tombstone.h"
+#include "dm-log/log-rivals.h"
 #include "dm-log/record.h"
 
 #define MEMBER(array, i) (&g_array_index (array, struct inventory_member, i))
@@ -56,7 +57,7 @@ find_successor (const struct inventory_volume *v, const struct inventory_member 
 }
 
 /* A server may end a replace before it notices that WITHOUT are off.  The old leg then leaves, and
- * its vote is vacant until a majority of the other voters has committed the new one (Q4).
+ * so does its vote (Q4).
  */
 static bool
 may_leave (const struct inventory_volume *v, const struct inventory_member *m,
@@ -72,6 +73,23 @@ may_leave (const struct inventory_volume *v, const struct inventory_member *m,
   return false;
 }
 
+/* The MEMBERS that count, with a bit for each index. */
+static uint64_t
+find_counting (const struct inventory_volume *v, const GArray *members, const GPtrArray *without,
+               bool only_used)
+{
+  uint64_t found = 0;
+
+  for (unsigned int i = 0; i < members->len; i++) {
+    const struct inventory_member *m = MEMBER (members, i);
+
+    if ((only_used ? m->is_used : m->works) && !is_on_any (v, m, without) &&
+        !(only_used && may_leave (v, m, without)))
+      found |= UINT64_C (1) << i;
+  }
+  return found;
+}
+
 static unsigned int
 count (const struct inventory_volume *v, const GArray *members, const GPtrArray *without,
        bool only_used)
@@ -79,12 +97,10 @@ count (const struct inventory_volume *v, const GArray *members, const GPtrArray 
   uint64_t slots = 0;
   unsigned int voters = 0;
 
-  for (unsigned int i = 0; i < members->len; i++) {
-    const struct inventory_member *m = MEMBER (members, i);
+  for (uint64_t left = find_counting (v, members, without, only_used); left != 0;
+       left &= left - 1) {
+    const struct inventory_member *m = MEMBER (members, __builtin_ctzll (left));
 
-    if (!(only_used ? m->is_used : m->works) || is_on_any (v, m, without) ||
-        (only_used && may_leave (v, m, without)))
-      continue;
     if (m->slot < 0) {
       voters++;
       continue;
@@ -106,29 +122,52 @@ inventory_count (const struct inventory_volume *v, const GArray *members,
   return count (v, members, one, false);
 }
 
+/* The voters are in the order of their numbers. */
+bool
+inventory_are_enough (const struct inventory_volume *v, uint64_t voters)
+{
+  const struct log_super *super = &v->log->super;
+  struct log_voters all = { .all = v->log->voters };
+  uint64_t seats = super->move.to != 0 ? super->seats : 0;
+
+  for (unsigned int i = 0; seats != 0; i++, seats &= seats - 1)
+    if (!(seats & -seats & (super->move.from | super->move.to)))
+      all.staying |= 1UL << i;
+  return log_voters_suffice (&all, voters);
+}
+
+bool
+inventory_has_majority (const struct inventory_volume *v, const struct inventory_machine *without)
+{
+  g_autoptr (GPtrArray) one = g_ptr_array_new ();
+
+  g_ptr_array_add (one, (void *)without);
+  return inventory_are_enough (v, find_counting (v, v->voters, one, false));
+}
+
 bool
 inventory_can_serve (const struct inventory_volume *v, const struct inventory_machine *without)
 {
-  return inventory_count (v, v->voters, without) > v->log->voters / 2 &&
-         inventory_count (v, v->legs, without) >= v->quorum;
+  return inventory_has_majority (v, without) && inventory_count (v, v->legs, without) >= v->quorum;
 }
 
 bool
 inventory_goes_on (const struct inventory_volume *v, const GPtrArray *without, unsigned int quorum)
 {
-  return count (v, v->voters, without, true) > v->log->voters / 2 &&
+  return inventory_are_enough (v, find_counting (v, v->voters, without, true)) &&
          count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
 }
 
 bool
 inventory_is_silent (const struct inventory_volume *v, uint64_t msec)
 {
-  unsigned int silent = 0;
+  uint64_t silent = 0;
 
   for (unsigned int i = 0; i < v->voters->len; i++)
-    silent +=
-      MEMBER (v->voters, i)->is_found && MEMBER (v->voters, i)->place.replica->log.silence >= msec;
-  return silent > v->log->voters / 2;
+    if (MEMBER (v->voters, i)->is_found &&
+        MEMBER (v->voters, i)->place.replica->log.silence >= msec)
+      silent |= UINT64_C (1) << i;
+  return inventory_are_enough (v, silent);
 }
 
 bool
@@ -157,11 +196,11 @@ inventory_damage (const struct inventory_volume *v)
 bool
 inventory_is_certain (const struct inventory_volume *v)
 {
-  unsigned int found = 0;
+  uint64_t found = 0;
 
   for (unsigned int i = 0; i < v->voters->len; i++)
-    found += MEMBER (v->voters, i)->is_found;
-  return found > v->log->voters / 2;
+    found |= (uint64_t)MEMBER (v->voters, i)->is_found << i;
+  return inventory_are_enough (v, found);
 }
 
 static bool

@@ -613,7 +613,7 @@ follow (struct inventory *all, const char *text, const char *uuid)
 
   const struct inventory_volume *v = inventory_volume (all, uuid);
   g_autofree char *destroyed = tombstone_destroyed (all->surveys, uuid, NULL);
-  if (destroyed != NULL || (v != NULL && inventory_count (v, v->voters, NULL) > v->log->voters / 2))
+  if (destroyed != NULL || (v != NULL && inventory_has_majority (v, NULL)))
     return;
 
   g_auto (GStrv) addresses = tombstone_addresses (text, uuid);

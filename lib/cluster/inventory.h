@@ -108,6 +108,11 @@ extern const struct survey_export *inventory_export (const struct inventory_memb
  */
 extern unsigned int inventory_count (const struct inventory_volume *v, const GArray *members,
                                      const struct inventory_machine *without);
+/* True if these VOTERS, with a bit for each index in V->voters, suffice for a start (T4, Q4). */
+extern bool inventory_are_enough (const struct inventory_volume *v, uint64_t voters);
+/* True if the voters that work do, apart from one on WITHOUT, which may be NULL. */
+extern bool inventory_has_majority (const struct inventory_volume *v,
+                                    const struct inventory_machine *without);
 /* True if a majority of the voters and a quorum of the legs work, apart from those on WITHOUT. */
 extern bool inventory_can_serve (const struct inventory_volume *v,
                                  const struct inventory_machine *without);

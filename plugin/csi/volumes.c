@@ -95,14 +95,14 @@ bool
 volumes_may_return (const struct inventory_volume *v, unsigned int seconds)
 {
   g_autofree char *stopped = run_stopped_owner (v->log->record);
-  unsigned int recent = 0;
+  uint64_t recent = 0;
 
   for (guint i = 0; i < v->voters->len; i++) {
     const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
 
-    recent += m->is_found && m->place.replica->log.silence / 1000 < seconds;
+    recent |= (uint64_t)(m->is_found && m->place.replica->log.silence / 1000 < seconds) << i;
   }
-  return volumes_is_finished (v) && recent > v->log->voters / 2 &&
+  return volumes_is_finished (v) && inventory_are_enough (v, recent) &&
          !term_is_maintenance (&v->log->term) && g_strcmp0 (stopped, v->log->term.owner) != 0;
 }
 

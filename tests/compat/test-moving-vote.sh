@@ -17,33 +17,18 @@
 . "$srcdir/names/cluster.sh"
 # shellcheck source=compat/releases.sh
 . "$srcdir/compat/releases.sh"
-requires python3 python3
 set -x
 
 earlier=d8e7ba04
 
-# half_moved NAME: a stopped volume with legs on n and s, whose third vote is moving from w to e.  A
-# signal would seldom strike between two commits, so this adds the witness and marks the superblocks.
+# half_moved NAME: a stopped volume with legs on n and s, whose third vote is moving from w to e.
 half_moved ()
 {
   dmioctl create "$1" --size 4M "$(at n)" "$(at s)" "$(at w),witness"
   dmioctl -m "$1" add "$(at e),witness"
   bounded nbdcopy --flush data "$(dmioctl uri "$1")"
   dmioctl stop "$1"
-  bounded python3 - "w/$1/log.img" {n,s,e}"/$1/log.img" <<'END'
-import hashlib, sys
-with open(sys.argv[1], "rb") as log:
-    leaving = log.read(3 * 4096)[2 * 4096 + 40]
-for path in sys.argv[1:]:
-    with open(path, "r+b") as log:
-        for at in range(0, 68 << 20, 4096):
-            log.seek(at)
-            block = bytearray(log.read(4064))
-            if block[:8] == b"DMIO LOG" and block[12] == 1:
-                block[4051] = 2 + leaving
-                log.seek(at)
-                log.write(block + hashlib.sha256(block).digest())
-END
+  mark_move "$1" w n s e
 }
 
 build_release $earlier
@@ -67,6 +52,7 @@ boot n
 boot s
 
 kill_named w e
+listed here .takeover true
 dmioctl start here
 serves here data
 

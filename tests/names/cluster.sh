@@ -38,6 +38,30 @@ swap ()
   mv was "$2"
 }
 
+# mark_move NAME MACHINE OTHER...: the logs of the stopped volume on these machines say that the vote of
+# MACHINE is moving to the voter that was added last.  A signal would seldom strike in that moment.
+mark_move ()
+{
+  local machine logs=()
+  for machine in "${@:2}"; do
+    logs+=("$machine/$1/log.img")
+  done
+  bounded python3 - "${logs[@]}" <<'END'
+import hashlib, sys
+with open(sys.argv[1], "rb") as log:
+    leaving = log.read(3 * 4096)[2 * 4096 + 40]
+for path in sys.argv[1:]:
+    with open(path, "r+b") as log:
+        for at in range(0, 68 << 20, 4096):
+            log.seek(at)
+            block = bytearray(log.read(4064))
+            if block[:8] == b"DMIO LOG" and block[12] == 1:
+                block[4051] = 2 + leaving
+                log.seek(at)
+                log.write(block + hashlib.sha256(block).digest())
+END
+}
+
 # ask NAME REQUEST...: see client.py.
 ask ()
 {

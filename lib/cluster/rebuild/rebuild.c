@@ -130,19 +130,32 @@ is_absent (const struct inventory_volume *v, const struct inventory_member *m)
   return find_fault (v, m) != NULL;
 }
 
-/* The absent legs, and then the absent witnesses. */
+static void
+add_absent_legs (const struct inventory_volume *v, bool with_vote, GPtrArray *absent)
+{
+  for (unsigned int i = 0; i < v->legs->len; i++) {
+    struct inventory_member *leg = MEMBER (v->legs, i);
+    const bool has_vote = placement_member_on (v->voters, leg->place.machine) != NULL ||
+                          predecessor_of (v, leg) != NULL;
+
+    if (is_absent (v, leg) && has_vote == with_vote)
+      g_ptr_array_add (absent, leg);
+  }
+}
+
+/* The absent legs, and then the absent witnesses.  But a leg without a vote comes last: its
+ * successor is one more voter, for which those witnesses may be needed. */
 static GPtrArray *
 list_absent (const struct inventory_volume *v)
 {
   GPtrArray *absent = g_ptr_array_new ();
 
-  for (unsigned int i = 0; i < v->legs->len; i++)
-    if (is_absent (v, MEMBER (v->legs, i)))
-      g_ptr_array_add (absent, MEMBER (v->legs, i));
+  add_absent_legs (v, true, absent);
   for (unsigned int i = 0; i < v->voters->len; i++)
     if (is_absent (v, MEMBER (v->voters, i)) &&
         placement_member_on (v->legs, MEMBER (v->voters, i)->place.machine) == NULL)
       g_ptr_array_add (absent, MEMBER (v->voters, i));
+  add_absent_legs (v, false, absent);
   return absent;
 }
 
@@ -165,12 +178,6 @@ rebuild_is_running (const struct inventory_volume *v)
   return find_running (v) != NULL;
 }
 
-static bool
-has_majority (const struct inventory_volume *v)
-{
-  return inventory_count (v, v->voters, NULL) > v->log->voters / 2;
-}
-
 /* Time without a majority does not count, or the last machine to boot after a power cut would be
  * replaced.
  */
@@ -179,7 +186,7 @@ rebuild_observe (struct rebuild *r, const struct inventory_volume *v, GHashTable
 {
   g_autoptr (GPtrArray) absent = list_absent (v), addresses = g_ptr_array_new ();
 
-  for (unsigned int i = 0; i < absent->len && has_majority (v); i++) {
+  for (unsigned int i = 0; i < absent->len && inventory_has_majority (v, NULL); i++) {
     const struct inventory_member *m = absent->pdata[i];
 
     if (missed == NULL || m->place.machine->survey != NULL ||
@@ -195,7 +202,7 @@ find_obstacle (const struct inventory_volume *v, const struct inventory_member *
 {
   if (v->clones != NULL)
     return "one of the machines has a clone; see 'dmioctl machine list'";
-  if (!has_majority (v))
+  if (!inventory_has_majority (v, NULL))
     return "no majority of the machines answers; bring more of them back";
   if (inventory_count (v, v->legs, NULL) == 0)
     return "no leg in sync answers; bring one back";
@@ -254,7 +261,7 @@ find_queue (const struct inventory *all, const struct inventory_volume *v, uint6
 
     if (other == v || !inventory_has_living_server (other))
       continue;
-    if (leg != NULL && has_majority (other)) {
+    if (leg != NULL && inventory_has_majority (other, NULL)) {
       q.running++;
       q.copied += leg->place.replica->leg.used;
       q.is_target_busy |= leg->place.machine == target;
@@ -385,7 +392,7 @@ consider (struct rebuild *r, const struct inventory *all, const struct inventory
 {
   const struct inventory_member *next = successor_of (v, m), *old = predecessor_of (v, m);
 
-  if (!has_majority (v))
+  if (!inventory_has_majority (v, NULL))
     return plan_member (r, all, v, m, delay);
   if (next != NULL && next->address != NULL && !is_absent (v, next))
     return (struct rebuild_plan){ REBUILD_RUNNING, m, .target = next->place.machine };

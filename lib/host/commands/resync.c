@@ -152,7 +152,7 @@ resync_is_possible (const struct inventory_volume *v, char **error)
     return refuse (error, "'dmioctl create' has not finished; run that command again");
   if (v->rescued_as != NULL && (v->is_given_up || v->server == NULL))
     return refuse (error, "it %s", v->rescue_advice);
-  return inventory_count (v, v->voters, NULL) > v->log->voters / 2 ||
+  return inventory_has_majority (v, NULL) ||
          refuse (error, "no majority of its machines has it; bring more of them back, or rescue it "
                         "with 'dmioctl create --from'");
 }

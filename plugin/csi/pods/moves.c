@@ -19,15 +19,16 @@
 static bool
 has_moved_away (const struct inventory *all, const struct inventory_volume *v)
 {
-  unsigned int reached = 0;
+  uint64_t reached = 0;
 
   for (guint i = 0; i < v->voters->len; i++) {
     const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
 
-    reached +=
-      m->is_found && m->address != NULL && inventory_machine (all, m->address) == m->place.machine;
+    if (m->is_found && m->address != NULL &&
+        inventory_machine (all, m->address) == m->place.machine)
+      reached |= UINT64_C (1) << i;
   }
-  return reached <= v->log->voters / 2;
+  return !inventory_are_enough (v, reached);
 }
 
 /* An inventory from before the claim may be older than the stage.  A server whose machines have all

@@ -53,7 +53,7 @@ rescue_announce (const char *from, const char *name)
   const struct survey_replica *r = survey_find (m->survey, old_name);
   const struct inventory_volume *v =
     r != NULL && survey_uuid (r) != NULL ? inventory_volume (all, survey_uuid (r)) : NULL;
-  if (v == NULL || inventory_count (v, v->voters, NULL) > v->log->voters / 2)
+  if (v == NULL || inventory_has_majority (v, NULL))
     return;
 
   announced = rescue_note (v->uuid, name);
