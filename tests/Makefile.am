@@ -257,6 +257,7 @@ plugin_tests = \
 	names/test-cluster-dead.sh \
 	names/test-blank-machine.sh \
 	names/test-calls.sh \
+	names/test-cancelled-move.sh \
 	names/test-costs.sh \
 	names/test-drain.sh \
 	names/test-heal.sh \

@@ -407,6 +407,8 @@ extern int dm_log_check_voters (struct dm_log *log, const char *from, const char
 extern int dm_log_remove_voter (struct dm_log *log, const char *from);
 /* The place of a voter that is out of use, and whose successor has its vote already; or NULL.  Free it with g_free. */
 extern char *dm_log_leaving_voter (struct dm_log *log);
+/* True if the voter at PLACE is the successor of one that has not been removed yet. */
+extern bool dm_log_is_new_voter (struct dm_log *log, const char *place);
 /* Until dm_log_end_offer, a copy at the place TO becomes one more voter if it comes into use.  It is the successor of
  * the voter at FROM, unless that is NULL.  The caller has checked the change as above.  One offer at a time.  -EBUSY;
  * -ENOMEM; -EDQUOT: too few voters could record the place TO.

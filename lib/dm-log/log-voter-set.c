@@ -157,6 +157,16 @@ dm_log_leaving_voter (struct dm_log *log)
   return place;
 }
 
+bool
+dm_log_is_new_voter (struct dm_log *log, const char *place)
+{
+  pthread_mutex_lock (&log->lock);
+  const int number = find_voter (log, place);
+  const bool is_new = number >= 0 && log->move.to == BIT (number);
+  pthread_mutex_unlock (&log->lock);
+  return is_new;
+}
+
 /* Locked, but for the I/O; restoring is set.  The number is durably used up before a label block
  * has it, or a copy that never joined could pass for a later voter.  Another try at the same place
  * takes the same number, so that the numbers do not go round quickly.

@@ -398,11 +398,9 @@ find_predecessor (struct volume *v, unsigned int slot)
   return leg.replaces >= 0 && answering & 1UL << leg.replaces ? leg.replaces : -1;
 }
 
-/* True if the leg in SLOT was to replace one whose vote has not begun to move.  An interrupted move
- * leaves an even number of voters.
- */
+/* True if the leg in SLOT was to replace one whose vote has not begun to move to LOCATION. */
 static bool
-has_got_no_vote (struct volume *v, unsigned int slot)
+has_got_no_vote (struct volume *v, unsigned int slot, const char *location)
 {
   struct dm_log_leg leg;
 
@@ -411,7 +409,7 @@ has_got_no_vote (struct volume *v, unsigned int slot)
   g_autofree char *vote =
     leg.replaces >= 0 ? cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, leg.replaces)) :
                         NULL;
-  return vote != NULL && dm_log_voters (v->log) % 2 == 1;
+  return vote != NULL && !dm_log_is_new_voter (v->log, location);
 }
 
 /* The machine of a leg that is removed gives its vote to that of the leg's successor.  If a replace
@@ -426,7 +424,7 @@ pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, cha
   g_autofree char *to = next >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, next)) : NULL;
   struct command_context nobody = { .remarks = NULL };
 
-  if (successor < 0 && from != NULL && has_got_no_vote (v, slot))
+  if (successor < 0 && from != NULL && has_got_no_vote (v, slot, from))
     return true;
   return cluster_pass_vote (v->cluster, from, to, cmd != NULL ? cmd : &nobody, error);
 }
@@ -471,6 +469,18 @@ struct removal {
   struct command_context *cmd; /* NULL for the job that ends a replace */
 };
 
+/* A leg that works is not given up for a successor that is in sync, but has gone since. */
+static bool
+has_working_successor (struct volume *v, unsigned int slot, char **error)
+{
+  const struct dm_mirror_slots s = dm_mirror_get_slots (v->mirror);
+  const int next = dm_mirror_find_replacement (v->mirror, slot);
+
+  return next < 0 || !(s.in_sync & s.answering & 1UL << slot) || s.answering & 1UL << next ||
+         refuse (error, "region '%s' does not answer; bring it back",
+                 dm_mirror_leg_id (v->mirror, next));
+}
+
 static bool
 may_remove (struct volume *v, const struct removal *r, char **error)
 {
@@ -481,7 +491,8 @@ may_remove (struct volume *v, const struct removal *r, char **error)
     return r->cmd != NULL &&
            refuse (error, "the legs have changed meanwhile; see 'dmioctl status', and try again");
   return (r->kind != REMOVAL_NAMED || quorum_may_remove (v, r->slot, error)) &&
-         dm_mirror_may_remove (v->mirror, r->slot, error);
+         dm_mirror_may_remove (v->mirror, r->slot, error) &&
+         has_working_successor (v, r->slot, error);
 }
 
 /* The job does not wait for a command that is changing the legs: it tries again. */
@@ -508,7 +519,8 @@ remove_slot (struct volume *v, unsigned int slot, struct command_context *cmd, c
 {
   const char *id = dm_mirror_leg_id (v->mirror, slot);
 
-  if (!pass_vote (v, slot, cmd, error) || !log_files_remove_sidecar (v->files, id, cmd, error))
+  if (!pass_vote (v, slot, cmd, error) || !has_working_successor (v, slot, error) ||
+      !log_files_remove_sidecar (v->files, id, cmd, error))
     return false;
 
   const bool ok = legs_remove (v->legs, slot, error);

@@ -23,7 +23,7 @@ explain (int r, const char *from, char **error)
     return refuse (error, "log copy '%s': has no vote; 'dmioctl log list' shows the copies", from);
   case EBUSY:
     return refuse (error, "too few voters are in use for a majority after that change; bring back "
-                          "one that is away, or replace it");
+                          "one that is away, or replace it first; 'dmioctl status' names them");
   case EDOM:
     return refuse (
       error, "of fewer than %d voters none could fail; replace this one, or add another first",
