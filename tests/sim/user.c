@@ -252,6 +252,18 @@ remove_leg (struct server *s)
     user_remove (s, m);
 }
 
+/* The server knows the leg of M by the name that its disk had when it was last opened. */
+static bool
+is_known_as (const struct server *s, const struct member *m, const char *path)
+{
+  struct dm_mirror *mirror = volume_mirror (s->volume);
+  const int slot = dm_mirror_find_leg (mirror, number_of (m));
+  const char *id = slot >= 0 ? dm_mirror_leg_id (mirror, slot) : "";
+
+  return strcmp (path, m->drive->path) == 0 ||
+         (g_str_has_prefix (id, path) && id[strlen (path)] == ',');
+}
+
 void
 user_replace (struct server *s, struct member *old, bool cancels)
 {
@@ -262,7 +274,7 @@ user_replace (struct server *s, struct member *old, bool cancels)
   begin_change (old);
   old->is_leaving = true;
   /* Under the same name it may be the same disk, whose flush has failed. */
-  m->may_be_rewritten |= old->may_be_rewritten && strcmp (m->drive->path, old->drive->path) == 0;
+  m->may_be_rewritten |= old->may_be_rewritten && is_known_as (s, old, m->drive->path);
   const bool ok = COMMAND (s, volume_leg_replace, .what = number_of (old), .to = spec_of (m));
 
   old->is_changing = false;
