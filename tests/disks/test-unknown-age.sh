@@ -63,6 +63,8 @@ see_split_brain ()
   dmioctl start m
   wait_for shows '.legs[0].reason' 'split brain'
   dmioctl stop m
+  exits 0 'region 0 .* is missing .*split brain' start m # its new name is known now
+  dmioctl stop m
   exits 0 'split brain' create half --from "${dev[b]}" half.img
   dmioctl destroy --data --yes half
 }

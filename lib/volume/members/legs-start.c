@@ -237,6 +237,15 @@ has_unreadable_disk (const struct adoption *a, const struct planned_leg *leg)
   return false;
 }
 
+static bool
+is_split_brain (const struct adoption *a, const struct planned_leg *leg)
+{
+  const struct membership *own = inspect (a->seen, inspect (a->seen, leg->spec)->own_log)->log;
+
+  return own != NULL && strcmp (own->log.uuid, a->log->log.uuid) == 0 &&
+         log_descriptions_conflict (&own->log, &a->log->log);
+}
+
 /* A file at a leg's location is sampled later, before the mirror writes there.  A disk is sampled
  * at once, as somebody else may want it.  If a leg that the log has marked as foreign shows that it
  * is not, that is recorded now, since the start overwrites its own log copy.
@@ -294,6 +303,8 @@ judge_row (const struct adoption *a, guint i, const struct io_region *source)
       row->foreign = row->identity;
     device_close (legs->devices, &row->dev);
   }
+  else if (!is_open && is_split_brain (a, leg))
+    row->dev.fault = "it has changes that this mirror has not (split brain), and is left as it is";
   else if (is_open && bdev_has_shrunk (&row->dev.region, known->sectors) &&
            (!leg->is_named || a->plan->degraded || dm_log_is_vouched (legs->log))) {
     owner_error (legs->owner, "region '%s': is smaller than it was, and is not used",
