@@ -224,11 +224,14 @@ holds_in_epoch (struct planner *p, relation *holds, const struct membership *a,
   return false;
 }
 
-/* Writes to a clone say nothing about the disks of the mirror. */
+/* Writes to a clone say nothing about the disks of the mirror.  A copy that continues LOG is not on
+ * another side: no server goes on from LOG yet, so that is merely outdated.
+ */
 static bool
 is_ahead (struct planner *p, const struct find *own, const struct membership *log)
 {
-  return membership_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log) &&
+  return !log_description_follows (&own->log->log, log->log.generation, log->log.epoch) &&
+         membership_is_ahead (own->log, own->leg != NULL ? inspection_mtime (own->leg) : 0, log) &&
          !is_wrong_disk (p, own->leg);
 }
 

@@ -78,6 +78,14 @@ extern bool log_description_follows (const struct log_description *d, uint64_t g
  */
 extern bool log_description_left_quietly (const struct log_description *d,
                                           const struct log_description *other, uint64_t *sequence);
+/* True if D has got a few superblocks further in their last common epoch than a crash explains, so OTHER has gone on
+ * from an old image.  Never with a majority.
+ */
+extern bool log_description_went_further (const struct log_description *d, const struct log_description *other);
+/* The sequence number of D without the superblocks since EPOCH, if all later epochs are quiet and show
+ * where they began.  With a majority it is always that of the newest.
+ */
+extern uint64_t log_description_sequence_in (const struct log_description *d, uint64_t epoch);
 extern void log_description_clear (struct log_description *d);
 
 #endif /* DMIO_LOG_DESCRIBE_H */

@@ -45,6 +45,8 @@ find_epoch (const struct log_super *super, uint64_t epoch)
  * an earlier release.
  */
 #define MOST_QUIET_SUPERS 1024
+/* So may they be if a copy seems to be further ahead than this.  The number of its label shows that much. */
+#define MOST_LEAD 4
 
 uint64_t
 log_next_epoch (const struct log_super *super)
@@ -103,19 +105,54 @@ log_knows_no_more (const struct log_super *super,
   return own < super->num_history && own + 1 <= super->quiet;
 }
 
+/* How many superblocks SUPER has had since it left history[AT].  0: not known, or not all were quiet. */
+static uint64_t
+count_quiet_supers (const struct log_super *super, unsigned int at)
+{
+  const uint64_t first = at == 0 ? super->epoch : super->history[at - 1];
+  const uint64_t supers = ((super->sequence - first) & SHORT_BEGINNING) + 1;
+
+  return at < super->quiet && supers <= MIN (MOST_QUIET_SUPERS, super->sequence) ? supers : 0;
+}
+
 bool
 log_description_left_quietly (const struct log_description *d, const struct log_description *other,
                               uint64_t *sequence)
 {
   const struct log_super *super = &d->super;
-  const unsigned int own = count_own (super, &other->super);
-  const uint64_t first = own == 0 ? super->epoch : super->history[own - 1];
-  const uint64_t supers = ((super->sequence - first) & SHORT_BEGINNING) + 1;
-  const bool has_left = find_epoch (&other->super, super->epoch) < 0 && own < super->quiet &&
-    log_knows_no_more (super, &other->super) && supers <= MIN (MOST_QUIET_SUPERS, super->sequence);
+  const uint64_t supers = count_quiet_supers (super, count_own (super, &other->super));
+  const bool has_left = supers != 0 && find_epoch (&other->super, super->epoch) < 0 &&
+    log_knows_no_more (super, &other->super);
 
   *sequence = d->sequence - (has_left ? supers : 0);
   return has_left;
+}
+
+/* A superblock is written only when all copies in use have the last one.  So a crash can leave D with the number
+ * at which OTHER has begun its next epoch, but with none beyond.
+ */
+bool
+log_description_went_further (const struct log_description *d, const struct log_description *other)
+{
+  const struct log_super *super = &d->super, *theirs = &other->super;
+  uint64_t sequence;
+  const bool has_left = log_description_left_quietly (d, other, &sequence);
+  const int at = find_epoch (theirs, has_left ? super->history[count_own (super, theirs)] : super->epoch);
+
+  if (at <= 0 || d->voters != 0 || other->voters != 0)
+    return false;
+
+  const uint64_t lead = (sequence - (at == 1 ? theirs->epoch : theirs->history[at - 2])) & SHORT_BEGINNING;
+
+  return lead > 0 && lead <= MOST_LEAD;
+}
+
+uint64_t
+log_description_sequence_in (const struct log_description *d, uint64_t epoch)
+{
+  const int at = find_epoch (&d->super, epoch);
+
+  return d->sequence - (at > 0 && d->voters == 0 ? count_quiet_supers (&d->super, at - 1) : 0);
 }
 
 /* See new_epoch for when one is forgotten. */

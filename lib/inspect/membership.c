@@ -119,17 +119,67 @@ membership_own_identity (const struct membership *r)
   return r->log.leg >= 0 ? &r->legs[r->log.leg].identity : &none;
 }
 
+static bool
+has_same_server (const struct log_description *a, const struct log_description *b)
+{
+  return a->term.number != 0 && strcmp (a->term.owner, b->term.owner) == 0;
+}
+
+/* Within an epoch copies only join, and the others record that first.  So if OWN has been in the
+ * epoch of LOG with a copy that LOG lacks, LOG is from before that copy joined.  The server of both
+ * has merely described its log too early.
+ */
+static bool
+has_joined_later (const struct log_description *own, const struct log_description *log)
+{
+  return log->voters == 0 && (own->copies & ~log->copies) != 0 && !has_same_server (own, log);
+}
+
+/* The quiet epochs of an earlier release do not show where they began.  But OWN has stopped
+ * counting for the legs that went on without it, so it had reached the lowest of their numbers by
+ * then.
+ */
+static uint64_t
+sequence_with_others (const struct membership *own, const struct membership *log)
+{
+  uint64_t sequence = own->log.sequence;
+
+  FOR_EACH_SLOT (i, own) {
+    const uint64_t label = own->log.legs[i].label;
+
+    if ((int)i != own->log.leg && label != 0 && own->legs[i].identity.kind != IDENTITY_EXPORT &&
+        log->log.legs[i].state == DM_LOG_IN_SYNC)
+      sequence = MIN (sequence, label);
+  }
+  return sequence;
+}
+
+/* False if OWN can only be LOG itself, or continue it, or is a split brain by its epochs alone.
+ * Otherwise *SEQUENCE is how far it got in the epochs of LOG: its own quiet epochs, as a failed
+ * start leaves them, neither stand for writes nor hide any.
+ */
+static bool
+was_left_behind (const struct membership *own, const struct membership *log, uint64_t *sequence)
+{
+  const bool has_beginning = log_description_left_quietly (&own->log, &log->log, sequence);
+
+  if (own->log.generation < log->log.generation)
+    return true;
+  if (log_description_follows (&own->log, log->log.generation, log->log.epoch))
+    return has_joined_later (&own->log, &log->log);
+  if (has_beginning)
+    return true;
+  *sequence = sequence_with_others (own, log);
+  return log->log.voters == 0 && log_description_knows_no_more (&own->log, &log->log);
+}
+
 bool
 membership_is_ahead (const struct membership *own, uint64_t mtime, const struct membership *log)
 {
   const int slot = own->log.leg;
   uint64_t sequence;
 
-  /* Its own quiet epochs, as a failed start leaves them, neither stand for writes nor hide any. */
-  const bool has_parted = log_description_left_quietly (&own->log, &log->log, &sequence) &&
-                          !log_description_follows (&own->log, log->log.generation, log->log.epoch);
-
-  if (slot < 0 || (own->log.generation >= log->log.generation && !has_parted) ||
+  if (slot < 0 || !was_left_behind (own, log, &sequence) ||
       identity_differs (&own->legs[slot].identity, &log->legs[slot].identity))
     return false;
 
@@ -137,9 +187,9 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
   const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
 
   if (!known->stamp.valid)
-    return known->label != 0 && sequence > known->label + MOST_AHEAD &&
-           (own->log.term.number == 0 || /* else one server has written both */
-            strcmp (own->log.term.owner, log->log.term.owner) != 0);
+    return known->label != 0 && !has_same_server (&own->log, &log->log) &&
+           (sequence > known->label + MOST_AHEAD ||
+            log_description_went_further (&own->log, &log->log));
   /* The file's own mtime counts, too: it goes back if the file has lost its cache. */
   return stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until);
 }

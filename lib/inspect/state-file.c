@@ -101,15 +101,17 @@ append_location (GString *text, const char *prefix, const char *location)
 }
 
 /* Whenever the mirror goes on without a copy of the log, the others begin an epoch; and an old
- * image has a lower sequence number.  The newest superblock alone may be damaged.
+ * image has a lower sequence number, which an idle start does not raise (L2).  The newest
+ * superblock alone may be damaged.
  */
 bool
 state_file_is_reached (const struct state_file *state, const struct log_description *log)
 {
   const struct dm_log_progress *last = &state->progress;
 
-  return state->uuid == NULL || (log->sequence + 1 >= last->sequence &&
-                                 log_description_follows (log, last->generation, last->epoch));
+  return state->uuid == NULL ||
+         (log_description_sequence_in (log, last->epoch) + 1 >= last->sequence &&
+          log_description_follows (log, last->generation, last->epoch));
 }
 
 char *

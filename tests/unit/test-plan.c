@@ -345,6 +345,111 @@ test_row (const void *data)
   params_clear (&params);
 }
 
+/*----------------------------------------------------------------------
+ * Idle starts
+ */
+
+/* D is started without the other copies, and changes no leg.  An earlier release does not note in
+ * the new epoch where that begins.
+ */
+static void
+start_idly (struct log_description *d, uint64_t random, bool notes_beginning)
+{
+  struct log_super *super = &d->super;
+
+  memmove (super->history + 1, super->history, super->num_history++ * sizeof *super->history);
+  super->history[0] = super->epoch;
+  super->quiet++;
+  d->epoch = super->epoch = random << 40 | (notes_beginning ? d->sequence + 1 : 0x777777);
+  d->generation = ++super->generation;
+  d->sequence = super->sequence = d->sequence + 6;
+  d->legs[d->leg].label = d->sequence - 1;
+}
+
+/* The copy of MEMBER when both legs had got to SEQUENCE. */
+static struct membership *
+make_log_at (unsigned int member, uint64_t sequence)
+{
+  struct membership *r = make_log (member, "");
+
+  r->log.sequence = r->log.super.sequence = sequence;
+  r->log.legs[0].label = r->log.legs[1].label = sequence - 1;
+  return r;
+}
+
+/* Whichever release has made the idle start, it neither hides writes nor stands for any (L2). */
+static void
+test_idle_start_and_writes (void)
+{
+  on_disks = true;
+  for (unsigned int i = 0; i < 4; i++) {
+    const bool is_written = i & 1, notes_beginning = i & 2;
+    g_autoptr (Membership) log = make_log_at (0, SEQUENCE);
+    g_autoptr (Membership) own = make_log_at (1, SEQUENCE + (is_written ? 4 : 1));
+
+    start_idly (&own->log, 1, notes_beginning);
+    start_idly (&log->log, 2, true);
+    log->log.super.quiet = 0;
+    log->log.term.owner[0]++;
+    g_assert_cmpint (membership_is_ahead (own, 0, log), ==, is_written);
+  }
+}
+
+/* The mirror has gone on from an image that was taken before the other disk rejoined. */
+static void
+test_image_lacks_a_join (void)
+{
+  on_disks = true;
+  for (unsigned int i = 0; i < 4; i++) {
+    const bool is_started = i & 1, has_same_server = i & 2;
+    g_autoptr (Membership) log = make_log_at (0, SEQUENCE);
+    g_autoptr (Membership) own = make_log_at (1, SEQUENCE + 10);
+
+    if (is_started)
+      start_idly (&own->log, 1, true);
+    log->log.term.owner[0] += !has_same_server;
+    g_assert_false (membership_is_ahead (own, 0, log));
+    log->log.copies = 1;
+    g_assert_cmpint (membership_is_ahead (own, 0, log), ==, !has_same_server);
+  }
+}
+
+/* A crash explains one superblock that the other copy has not got, but not two. */
+static void
+test_last_superblocks (void)
+{
+  on_disks = true;
+  for (uint64_t lead = 0; lead < 10; lead++)
+    for (uint64_t starts = 0; starts < 3; starts++) {
+      g_autoptr (Membership) log = make_log_at (0, SEQUENCE);
+      g_autoptr (Membership) own = make_log_at (1, SEQUENCE + lead);
+
+      for (uint64_t i = 0; i < starts; i++)
+        start_idly (&own->log, 1 + i, true);
+      start_idly (&log->log, 9, true);
+      log->log.term.owner[0]++;
+      g_assert_cmpint (membership_is_ahead (own, 0, log), ==, lead > 1);
+    }
+}
+
+static void
+test_idle_start_and_state_file (void)
+{
+  on_disks = true;
+  for (uint64_t behind = 0; behind < 4; behind++) {
+    g_autoptr (Membership) own = make_log_at (0, SEQUENCE);
+    const struct state_file state = {
+      .uuid = own->log.uuid,
+      .progress = { own->log.generation, own->log.epoch, SEQUENCE + behind },
+    };
+
+    for (uint64_t starts = 1; starts < 4; starts++) {
+      start_idly (&own->log, starts, true);
+      g_assert_cmpint (state_file_is_reached (&state, &own->log), ==, behind <= 1);
+    }
+  }
+}
+
 static void
 add_rows (const char *prefix, const struct row *rows, size_t n)
 {
@@ -361,5 +466,9 @@ main (int argc, char *argv[])
   g_test_init (&argc, &argv, NULL);
   add_rows ("/plan/disks/", disks, G_N_ELEMENTS (disks));
   add_rows ("/plan/files/", files, G_N_ELEMENTS (files));
+  g_test_add_func ("/plan/idle-start/writes", test_idle_start_and_writes);
+  g_test_add_func ("/plan/idle-start/last-superblocks", test_last_superblocks);
+  g_test_add_func ("/plan/idle-start/image-lacks-a-join", test_image_lacks_a_join);
+  g_test_add_func ("/plan/idle-start/state-file", test_idle_start_and_state_file);
   return g_test_run ();
 }
