@@ -242,6 +242,8 @@ libdmio_core_la_SOURCES = \
 	dm-mirror/range-lock.h \
 	dm-mirror/read-balance.c \
 	dm-mirror/read-balance.h \
+	dm-mirror/start-answers.c \
+	dm-mirror/start-answers.h \
 	dm-mirror/start.c \
 	dm-mirror/status.c \
 	dm-mirror/io/hold.c \

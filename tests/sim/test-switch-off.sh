@@ -39,7 +39,7 @@ E11 block-device/nbd/nbd-commands.c has_to_repeat failing_log_costs_no_leg retur
 E11 dm-sum/sum-load.c take_copies takeover_merges_the_journals s/kept |= /kept = /
 E11 dm-sum/sum-load.c lead_legs_in_sync lost_journal_leaves_a_doubt return true;
 E11 dm-sum/sum-leads.c sum_leads_write earlier_server_takes_its_writes s/s->lead); /s->has_pairs \&\& legs ? 0 : s->lead); /
-E11 dm-mirror/start.c tell_legs half_a_flush_is_none s/MIN (/MAX (/
+E11 dm-mirror/start-answers.c tell_legs half_a_flush_is_none s/MIN (/MAX (/
 P1 ../plugin/leg/connections/connection-batches.c write_parts slow_writes_share_no_batch s/return REPEAT;/continue;/
 P4 dm-log/log-exact.c add_chunks journal_is_the_exact_record return;
 P4 dm-log/log-exact.c log_exact_complete record_takes_over_from_the_journal return false;
