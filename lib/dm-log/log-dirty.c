@@ -62,7 +62,8 @@ mark (struct dm_log *log, uint64_t first, uint64_t end, uint64_t now)
   for (; first < end; first = (first | 63) + 1)
     if (!mark_word (log, first / 64, log_bits (first, end)))
       durable = false;
-  return log_want_lease (log, now) && durable;
+  durable = log_want_lease (log, now) && durable;
+  return log_want_lead (log) && durable;
 }
 
 /* Locked. */
@@ -231,6 +232,7 @@ dm_log_clean_end (struct dm_log *log)
   if (!log_has_dirty (log)) {
     log_wide_end (log);
     log_end_lease (log);
+    log->is_written = false;
   }
   if (n > 0 && log->sums != 0 && log->next_sums != 0) {
     log->sums = log->next_sums; /* a commit writes the superblock before it clears bits (I1) */

@@ -229,6 +229,8 @@ struct dm_log {
    * latest time of a stamp.
    */
   uint64_t lease, latest_stamp;
+  bool is_written;              /* a write has begun since the start, and since nothing was dirty */
+  uint64_t lead_sequence;       /* the superblock that writes wait for: see log_want_lead */
   unsigned int quiet;           /* log_super.quiet, as the copies have it */
   uint64_t sums;                /* see dm_log_sums; for the next superblock */
   struct damage_summary damage; /* for the next superblock */
@@ -526,6 +528,10 @@ extern void log_lease_legs (struct dm_log *log, unsigned long legs, uint64_t now
 extern void log_end_lease (struct dm_log *log);
 /* If a leg has no stamp but a label: the next commit gives that a new number (L2). */
 extern void log_advance_labels (struct dm_log *log);
+/* Before a write: true if such labels show that they are newer than any image from the time when
+ * nothing was dirty (L2).  Otherwise the next commit advances them.
+ */
+extern bool log_want_lead (struct dm_log *log);
 extern void log_set_stamp (struct dm_log *log, unsigned int leg,
                            const struct bdev_stamp *stamp);
 
