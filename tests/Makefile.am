@@ -429,6 +429,7 @@ plain_tests = \
 	compat/test-device.sh \
 	compat/test-duplicates.sh \
 	compat/test-guests.sh \
+	compat/test-idle-starts.sh \
 	compat/test-labels.sh \
 	compat/test-moving-vote.sh \
 	compat/test-rebuilt.sh \
