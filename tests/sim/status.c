@@ -428,7 +428,10 @@ status_find_unused_copy (struct server *s)
     }
 
   char *name = unused == 1 ? g_strdup (place) : NULL;
+  char *reason = name != NULL ? strstr (name, ": ") : NULL;
 
+  if (reason != NULL)
+    *reason = '\0';
   dm_mirror_status_clear (&status);
   return name;
 }
