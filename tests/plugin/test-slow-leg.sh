@@ -27,8 +27,8 @@ h.connect_uri(sys.argv[1])
 data = nbd.Buffer.from_bytearray(bytearray(os.urandom(int(sys.argv[3]))))
 cookies, n = [], 0
 print("running", flush=True)
-while cookies or not os.path.exists("enough"):
-    if len(cookies) < int(sys.argv[2]) and not os.path.exists("enough"):
+while (goes_on := not os.path.exists("enough")) or cookies:
+    if len(cookies) < int(sys.argv[2]) and goes_on:
         cookies.append(h.aio_pwrite(data, n % 256 * 4096))
         n += 1
         time.sleep(0.005)
