@@ -299,6 +299,7 @@ plugin_tests = \
 	names/test-create-disks.sh \
 	names/test-many.sh \
 	names/test-named.sh \
+	names/test-newer-file.sh \
 	names/test-user.sh \
 	plugin/test-device-names.sh \
 	plugin/test-dmioctl.sh \

@@ -78,7 +78,7 @@ extern bool log_description_follows (const struct log_description *d, uint64_t g
  */
 extern bool log_description_left_quietly (const struct log_description *d,
                                           const struct log_description *other, uint64_t *sequence);
-/* True if D has got a few superblocks further in their last common epoch than a crash explains, so OTHER has gone on
+/* True if D has got further in their last common epoch than a crash explains, so OTHER has gone on
  * from an old image.  Never with a majority.
  */
 extern bool log_description_went_further (const struct log_description *d, const struct log_description *other);

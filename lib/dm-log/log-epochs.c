@@ -45,15 +45,15 @@ find_epoch (const struct log_super *super, uint64_t epoch)
  * an earlier release.
  */
 #define MOST_QUIET_SUPERS 1024
-/* So may they be if a copy seems to be further ahead than this.  The number of its label shows that much. */
-#define MOST_LEAD 4
+/* So may they be if a copy seems to be further ahead than this. */
+#define MOST_LEAD (UINT64_C (1) << 20)
 
 uint64_t
-log_next_epoch (const struct log_super *super)
+log_next_epoch (const struct log_super *super, bool replaces)
 {
   const uint64_t beginning = super->era != 0 ? BEGINNING : SHORT_BEGINNING;
 
-  return (log_random () & ~beginning) | ((super->sequence + 1) & beginning);
+  return (log_random () & ~beginning) | ((replaces ? super->epoch : super->sequence + 1) & beginning);
 }
 
 /* How many epochs SUPER alone has in its history, before the newest one that both have. */
@@ -105,14 +105,24 @@ log_knows_no_more (const struct log_super *super,
   return own < super->num_history && own + 1 <= super->quiet;
 }
 
+/* How many sequence numbers up to SEQUENCE there are since SUPER left history[AT].  0: not known. */
+static uint64_t
+count_supers (const struct log_super *super, unsigned int at, uint64_t sequence)
+{
+  const uint64_t next = at == 0 ? super->epoch : super->history[at - 1];
+  const uint64_t supers = (sequence + 1 - next) & SHORT_BEGINNING;
+  const bool was_to_replace = ((next ^ super->history[at]) & SHORT_BEGINNING) == 0;
+
+  return !was_to_replace && supers <= sequence ? supers : 0;
+}
+
 /* How many superblocks SUPER has had since it left history[AT].  0: not known, or not all were quiet. */
 static uint64_t
 count_quiet_supers (const struct log_super *super, unsigned int at)
 {
-  const uint64_t first = at == 0 ? super->epoch : super->history[at - 1];
-  const uint64_t supers = ((super->sequence - first) & SHORT_BEGINNING) + 1;
+  const uint64_t supers = at < super->quiet ? count_supers (super, at, super->sequence) : 0;
 
-  return at < super->quiet && supers <= MIN (MOST_QUIET_SUPERS, super->sequence) ? supers : 0;
+  return supers <= MOST_QUIET_SUPERS ? supers : 0;
 }
 
 bool
@@ -142,9 +152,9 @@ log_description_went_further (const struct log_description *d, const struct log_
   if (at <= 0 || d->voters != 0 || other->voters != 0)
     return false;
 
-  const uint64_t lead = (sequence - (at == 1 ? theirs->epoch : theirs->history[at - 2])) & SHORT_BEGINNING;
+  const uint64_t lead = count_supers (theirs, at - 1, sequence);
 
-  return lead > 0 && lead <= MOST_LEAD;
+  return lead > 1 && lead <= MOST_LEAD;
 }
 
 uint64_t

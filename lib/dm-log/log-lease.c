@@ -149,23 +149,23 @@ log_end_lease (struct dm_log *log)
   log_recompute_lease (log);
 }
 
-/* True if only the number of its label shows the age of some leg. */
-static bool
-has_labelled_leg (const struct dm_log *log)
+void
+log_advance_labels (struct dm_log *log)
 {
   for (unsigned long legs = log_all_legs (log) & ~log->absent; legs != 0; legs &= legs - 1) {
     const struct log_super_leg *info = &log->legs[__builtin_ctzl (legs)].info;
 
-    if (info->label != 0 && !info->stamp.valid)
-      return true;
+    log->super_wanted += info->label != 0 && !info->stamp.valid;
   }
-  return false;
 }
 
-void
-log_advance_labels (struct dm_log *log)
+static bool
+has_leg_with_copy (const struct dm_log *log)
 {
-  log->super_wanted += has_labelled_leg (log);
+  for (unsigned long legs = log_all_legs (log) & ~log->absent; legs != 0; legs &= legs - 1)
+    if (log->legs[__builtin_ctzl (legs)].info.label != 0)
+      return true;
+  return false;
 }
 
 /* A crash can leave one copy a superblock ahead of another.  So it takes two to tell the legs that
@@ -175,7 +175,7 @@ bool
 log_want_lead (struct dm_log *log)
 {
   if (!log->is_written)
-    log->lead_sequence = log->voters == 0 && has_labelled_leg (log) ? log->durable_sequence + 2 : 0;
+    log->lead_sequence = log->voters == 0 && has_leg_with_copy (log) ? log->durable_sequence + 2 : 0;
   log->is_written = true;
   if (log->durable_sequence >= log->lead_sequence)
     return true;

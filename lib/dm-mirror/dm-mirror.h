@@ -465,8 +465,8 @@ extern void dm_mirror_note_open (struct dm_mirror *mirror, unsigned int leg, con
 /* The disk of a leg has got another name.  Its ID has to be recorded in the log first. */
 extern void dm_mirror_set_place (struct dm_mirror *mirror, unsigned int leg, const char *name, const char *id);
 
-/* For the status of a leg that is not used: WHY a disk with its label is left as it is (L8).  IS_STUCK: that is
- * the disk of the leg, so only the user can bring the leg back.
+/* For the status of a leg that is not used: WHY a disk or file that claims to be it is left as it is (L8).  IS_STUCK:
+ * that is the leg's own, so only the user can bring the leg back.
  */
 extern void dm_mirror_note_left (struct dm_mirror *mirror, unsigned int leg, const char *why, bool is_stuck);
 

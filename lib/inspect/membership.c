@@ -185,11 +185,15 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
 
   const struct log_leg_description *known = &log->log.legs[slot];
   const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
+  const bool has_other_server = !has_same_server (&own->log, &log->log);
+  const bool went_further = has_other_server && log_description_went_further (&own->log, &log->log);
 
   if (!known->stamp.valid)
-    return known->label != 0 && !has_same_server (&own->log, &log->log) &&
-           (sequence > known->label + MOST_AHEAD ||
-            log_description_went_further (&own->log, &log->log));
-  /* The file's own mtime counts, too: it goes back if the file has lost its cache. */
-  return stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until);
+    return known->label != 0 &&
+           (went_further || (has_other_server && sequence > known->label + MOST_AHEAD));
+  /* A stamp is recorded only when chunks become clean.  The file's own mtime counts, too: it goes
+   * back if the file has lost its cache.
+   */
+  return (went_further && mtime > known->stamp.mtime) ||
+         (stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until));
 }

@@ -3,8 +3,8 @@
 # Copyright the dmio authors
 # SPDX-License-Identifier: BSD-3-Clause
 #
-# An image is taken of one disk of an idle mirror, whose server crashes just after the next write.
-# The mirror goes on from the image.  The other disk alone has that write, and keeps it (L2, L8).
+# The mirror goes on from an image of one disk.  The other disk alone has a later write, and keeps
+# it (L2, L8).
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
@@ -25,6 +25,7 @@ idle_since_write ()
   wait_for eval "dmioctl log ${dev[a]} | grep '^0 bytes dirty'"
 }
 
+# The server crashes just after the first write that the image lacks.
 for idle in idle_since_start idle_since_write; do
   new_disks a b
   create_on a b
@@ -45,3 +46,35 @@ for idle in idle_since_start idle_since_write; do
   are_untouched b
   start_over
 done
+
+# The image was taken while the other disk was away, which has then joined in the same epoch.
+new_disks a b
+create_on a b
+pull_idle b
+write_new data
+dmioctl stop m
+copy_disk a image
+plug b
+dmioctl start m
+is_whole
+write_new data
+dmioctl stop m
+name=${dev[a]}
+unplug a b
+cp --sparse=always image.disk a.disk
+plug a "$name"
+DMIO_ROOT=$tmp/elsewhere
+make_root
+dmioctl import "${dev[a]}"
+for _ in {1..8}; do
+  write_new other
+  dmioctl restart m
+done
+dmioctl stop m
+DMIO_ROOT=$tmp/root
+seal a
+plug b
+exits 0 'region 0 .* is missing .*split brain' start m
+serves m data
+dmioctl stop m
+are_untouched a

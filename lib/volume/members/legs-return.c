@@ -206,10 +206,10 @@ is_foreign (struct legs *legs, struct leg_row *row, unsigned int slot, struct in
 
   if (j.foreign != NULL)
     legs_report_foreign (legs, row, dm_mirror_leg_number (legs->mirror, slot), j.foreign);
-  if (j.is_ahead && inspect (all, row->dev.spec)->identity.kind == IDENTITY_LABEL) {
+  if (j.is_ahead && inspect (all, row->dev.spec)->identity.kind == IDENTITY_LABEL)
     log_write_off (legs->log, slot);
+  if (j.is_ahead)
     dm_mirror_note_left (legs->mirror, slot, j.foreign, true);
-  }
   return j.verdict.kind == DM_MIRROR_FOREIGN;
 }
 

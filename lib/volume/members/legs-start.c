@@ -243,7 +243,7 @@ is_split_brain (const struct adoption *a, const struct planned_leg *leg)
   const struct membership *own = inspect (a->seen, inspect (a->seen, leg->spec)->own_log)->log;
 
   return own != NULL && strcmp (own->log.uuid, a->log->log.uuid) == 0 &&
-         log_descriptions_conflict (&own->log, &a->log->log);
+         !log_description_knows_no_more (&own->log, &a->log->log);
 }
 
 /* A file at a leg's location is sampled later, before the mirror writes there.  A disk is sampled

@@ -1,0 +1,101 @@
+#!/usr/bin/env bash
+# dmio
+# Copyright the dmio authors
+# SPDX-License-Identifier: BSD-3-Clause
+#
+# A mirror of files goes on from an old copy of one.  No file is overwritten that alone has a write
+# (L2, L8).  One that was only away returns by itself, however often the mirror has started since.
+
+# shellcheck source=lib/functions.sh
+. "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=names/named.sh
+. "$srcdir/names/named.sh"
+set -x
+
+# write_new FILE: the volume begins with new data, which that file gets, too.
+write_new ()
+{
+  random_file "$1" $(( 1 << 20 ))
+  bounded nbdcopy --flush "$1" "$(dmioctl uri m)"
+}
+
+begin ()
+{
+  rm -rf legs/* old
+  mkdir legs/{a,b}
+  dmioctl create m --size 8M legs/{a,b}/leg
+  write_new data
+  dmioctl wait --timeout "$patience"
+  dmioctl restart m
+}
+
+go_on_from_copy ()
+{
+  dmioctl destroy m
+  mv legs/b legs/away
+  cp -a old/. legs/a
+  dmioctl import legs/a/leg
+}
+
+# go_on_without_b: it has missed a write.
+go_on_without_b ()
+{
+  dmioctl stop m
+  mv legs/b legs/away
+  dmioctl start m
+  write_new data
+  dmioctl stop m
+}
+
+is_left_out ()
+{
+  status m '.legs[1].reason' | grep -E 'split brain|may have writes that this mirror has not'
+}
+
+# fork: the copy was taken while b was away, which has then joined in the same epoch.
+fork ()
+{
+  cp -a legs/a old
+  mv legs/away legs/b
+  dmioctl start m
+  dmioctl wait --timeout "$patience"
+  for _ in 1 2 3; do
+    write_new data
+    dmioctl restart m
+  done
+  go_on_from_copy
+  write_new other
+  dmioctl stop m
+  mv legs/away legs/b
+  dmioctl start m
+  wait_for is_left_out
+  serves m other
+  dmioctl destroy m
+  cmp -n 1M data legs/b/leg
+}
+
+# The server crashes just after the first write that the copy lacks.
+begin
+cp -a legs/a old
+write_new data
+signal_server KILL m
+wait_for eval '! dmioctl -m m status'
+go_on_from_copy
+mv legs/away legs/b
+wait_for is_left_out
+dmioctl destroy m
+cmp -n 1M data legs/b/leg
+
+begin
+go_on_without_b
+fork
+
+# The history of a log has 64 epochs.
+begin
+go_on_without_b
+for _ in {1..70}; do
+  dmioctl start m
+  write_new data
+  dmioctl stop m
+done
+fork
