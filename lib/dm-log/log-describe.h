@@ -78,10 +78,10 @@ extern bool log_description_follows (const struct log_description *d, uint64_t g
  */
 extern bool log_description_left_quietly (const struct log_description *d,
                                           const struct log_description *other, uint64_t *sequence);
-/* True if D has got further in their last common epoch than a crash explains, so OTHER has gone on
- * from an old image.  Never with a majority.
+/* How many more superblocks D has got in their last common epoch than a crash explains.  If any, OTHER
+ * has gone on from an old image, or an earlier release has begun its next epoch.  0 with a majority.
  */
-extern bool log_description_went_further (const struct log_description *d, const struct log_description *other);
+extern uint64_t log_description_lead (const struct log_description *d, const struct log_description *other);
 /* The sequence number of D without the superblocks since EPOCH, if all later epochs are quiet and show
  * where they began.  With a majority it is always that of the newest.
  */

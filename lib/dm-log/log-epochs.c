@@ -45,8 +45,6 @@ find_epoch (const struct log_super *super, uint64_t epoch)
  * an earlier release.
  */
 #define MOST_QUIET_SUPERS 1024
-/* So may they be if a copy seems to be further ahead than this. */
-#define MOST_LEAD (UINT64_C (1) << 20)
 
 uint64_t
 log_next_epoch (const struct log_super *super, bool replaces)
@@ -141,8 +139,8 @@ log_description_left_quietly (const struct log_description *d, const struct log_
 /* A superblock is written only when all copies in use have the last one.  So a crash can leave D with the number
  * at which OTHER has begun its next epoch, but with none beyond.
  */
-bool
-log_description_went_further (const struct log_description *d, const struct log_description *other)
+uint64_t
+log_description_lead (const struct log_description *d, const struct log_description *other)
 {
   const struct log_super *super = &d->super, *theirs = &other->super;
   uint64_t sequence;
@@ -150,11 +148,11 @@ log_description_went_further (const struct log_description *d, const struct log_
   const int at = find_epoch (theirs, has_left ? super->history[count_own (super, theirs)] : super->epoch);
 
   if (at <= 0 || d->voters != 0 || other->voters != 0)
-    return false;
+    return 0;
 
-  const uint64_t lead = count_supers (theirs, at - 1, sequence);
+  const uint64_t supers = count_supers (theirs, at - 1, sequence);
 
-  return lead > 1 && lead <= MOST_LEAD;
+  return supers - (supers > 0);
 }
 
 uint64_t

@@ -13,6 +13,10 @@
  * it.
  */
 #define MOST_AHEAD 3
+/* The random epochs of an earlier release can feign any lead.  So a greater one than this counts
+ * only if the label or the mtime shows it, too.
+ */
+#define MOST_LEAD 4
 
 /* A running server follows a replica to another address without recording its identity anew.  But
  * an export without a label at the former address is not that replica.
@@ -186,14 +190,16 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
   const struct log_leg_description *known = &log->log.legs[slot];
   const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
   const bool has_other_server = !has_same_server (&own->log, &log->log);
-  const bool went_further = has_other_server && log_description_went_further (&own->log, &log->log);
+  const uint64_t lead = has_other_server ? log_description_lead (&own->log, &log->log) : 0;
 
   if (!known->stamp.valid)
-    return known->label != 0 &&
-           (went_further || (has_other_server && sequence > known->label + MOST_AHEAD));
-  /* A stamp is recorded only when chunks become clean.  The file's own mtime counts, too: it goes
-   * back if the file has lost its cache.
+    return known->label != 0 && has_other_server &&
+           (sequence > known->label + MOST_AHEAD || (lead > 0 && lead <= MOST_LEAD));
+
+  /* A stamp is recorded only when chunks become clean, so a lead stands in for it.  The file's own
+   * mtime counts, too: it goes back if the file has lost its cache.
    */
-  return (went_further && mtime > known->stamp.mtime) ||
-         (stamp->valid && MIN (stamp->mtime, mtime) > MAX (known->stamp.mtime, known->until));
+  const uint64_t written = lead > 0 ? mtime : stamp->valid ? MIN (stamp->mtime, mtime) : 0;
+
+  return written > MAX (known->stamp.mtime, known->until);
 }
