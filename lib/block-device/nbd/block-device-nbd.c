@@ -784,8 +784,11 @@ static int
 init_common (struct nbdev *nbd, const char *name, unsigned int flags)
 {
   const struct nbdev_export *export = &nbd->export;
-  int r = bdev_init (&nbd->common, &ops, name, export->size);
+  int r;
 
+  pthread_mutex_lock (&open_lock);      /* add_open reads nbd->common */
+  r = bdev_init (&nbd->common, &ops, name, export->size);
+  pthread_mutex_unlock (&open_lock);
   if (r < 0)
     return r;
   if (export->is_leg_server)
