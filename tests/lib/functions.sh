@@ -215,6 +215,8 @@ is_listening ()
 start_nbdkit ()
 {
   local n=$(( ${server_number:=0} + 1 ))
+  # That plugin forks for each request, which can take seconds under a sanitizer.
+  [ "$1" != eval ] || local nbdkit=(nbdkit)
   server_number=$n
   server_socket=$tmp/server$n.sock
   server_log=$tmp/server$n.log
