@@ -168,7 +168,7 @@ was_left_behind (const struct membership *own, const struct membership *log, uin
   const bool has_beginning = log_description_left_quietly (&own->log, &log->log, sequence);
 
   if (own->log.generation < log->log.generation)
-    return true;
+    return !log_descriptions_conflict (&own->log, &log->log);
   if (log_description_follows (&own->log, log->log.generation, log->log.epoch))
     return has_joined_later (&own->log, &log->log);
   if (has_beginning)
