@@ -273,8 +273,8 @@ is_excluded (const struct search *s, const struct inventory_machine *m)
   return s->excluded != NULL && g_ptr_array_find ((GPtrArray *)s->excluded, m, NULL);
 }
 
-/* A machine that has a leg but no vote, as a cancelled replace can leave it; or NULL.  The two legs
- * of a replace share one vote.  The machine may be drained: the vote leaves it with the leg.
+/* A machine that has a leg but no vote, as an interrupted 'add' can leave it; or NULL.  The two
+ * legs of a replace share one vote.  The machine may be drained: the vote leaves it with the leg.
  */
 static const struct inventory_machine *
 find_leg_without_vote (const struct search *s)

@@ -402,10 +402,13 @@ extern void log_trade_places (char **places, uint64_t seats, unsigned int number
  */
 extern int dm_log_check_voters (struct dm_log *log, const char *from, const char *to);
 /* Take the vote at FROM away, which is durable when it returns 0.  Then the copy there is to be removed.  The errors are
- * those above, and -EIO: there is no majority, and the change may be made when there is.
+ * those above; -ENOTCONN: FROM is in use, and the voter to which its vote is moving is not; and -EIO: there is no
+ * majority, and the change may be made when there is.
  */
 extern int dm_log_remove_voter (struct dm_log *log, const char *from);
-/* The place of a voter that is out of use, and whose successor has its vote already; or NULL.  Free it with g_free. */
+/* While a vote moves: the place of the old voter if that is out of use, or else of the new one if that is.  Otherwise
+ * NULL.  Free it with g_free.
+ */
 extern char *dm_log_leaving_voter (struct dm_log *log);
 /* True if the voter at PLACE is the successor of one that has not been removed yet. */
 extern bool dm_log_is_new_voter (struct dm_log *log, const char *place);

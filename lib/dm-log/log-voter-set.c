@@ -127,6 +127,17 @@ dm_log_check_voters (struct dm_log *log, const char *from, const char *to)
   return r;
 }
 
+/* Locked.  Of the two voters of a move, the one that is out of use, as a set; or 0.  If both are,
+ * it is the old one.
+ */
+static uint64_t
+find_leaving (const struct dm_log *log)
+{
+  const uint64_t unused = ~log_numbers (log, log->current);
+
+  return log->move.from & unused ?: log->move.to & unused;
+}
+
 int
 dm_log_remove_voter (struct dm_log *log, const char *from)
 {
@@ -136,6 +147,8 @@ dm_log_remove_voter (struct dm_log *log, const char *from)
   log_begin_to_look (log);
   log_try_copies (log);
   int r = plan (log, from, NULL, &seats);
+  if (r == 0 && log->move.from & ~seats && find_leaving (log) == log->move.to)
+    r = -ENOTCONN;
   if (r == 0 && ((log->move.from | log->move.to) & ~seats) == 0)
     r = end_tie (log);
   if (r == 0)
@@ -149,10 +162,8 @@ char *
 dm_log_leaving_voter (struct dm_log *log)
 {
   pthread_mutex_lock (&log->lock);
-  const uint64_t leaving = log->move.from;
-  char *place = leaving != 0 && !(log_numbers (log, log->current) & leaving) ?
-                  g_strdup (log_place_of (log, __builtin_ctzll (leaving))) :
-                  NULL;
+  const uint64_t leaving = find_leaving (log);
+  char *place = leaving != 0 ? g_strdup (log_place_of (log, __builtin_ctzll (leaving))) : NULL;
   pthread_mutex_unlock (&log->lock);
   return place;
 }

@@ -39,6 +39,7 @@ static const char *const names[RECORD_KEYS] = {
   [RECORD_DISK] = "disk",
   [RECORD_LOCATION] = "at",
   [RECORD_RETIRED] = "retired",
+  [RECORD_OWED] = "owed",
   [RECORD_COPIED] = "copied",
   [RECORD_SECTOR_SIZE] = "sector-size",
   [RECORD_COUNTED] = "counted",

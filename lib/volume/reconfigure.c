@@ -413,7 +413,8 @@ has_got_no_vote (struct volume *v, unsigned int slot, const char *location)
 }
 
 /* The machine of a leg that is removed gives its vote to that of the leg's successor.  If a replace
- * is cancelled after that, the vote goes back; a witness keeps its own.
+ * is cancelled after that, the vote goes back; a witness keeps its own.  A leg that is away then
+ * gets its vote from retire_return_votes.
  */
 static bool
 pass_vote (struct volume *v, unsigned int slot, struct command_context *cmd, char **error)

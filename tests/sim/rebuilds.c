@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "cluster/placement.h"
 #include "dmioctl.h"
 #include "host/commands/announce.h"
 #include "host/commands/heal.h"
@@ -193,22 +194,42 @@ announce (void)
  */
 
 /* Without an ADDRESS the volume has to be whole.  Else that has to be a member still. */
+struct expectation {
+  char *address;
+  bool leg, vote; /* it has that, and that works */
+};
+
 static bool
-run_check (const struct host *host, void *address, char **error)
+works_on (const GArray *members, const struct inventory_machine *machine)
 {
+  const struct inventory_member *m = placement_member_on (members, machine);
+
+  return m != NULL && m->works;
+}
+
+static bool
+run_check (const struct host *host, void *expectation, char **error)
+{
+  const struct expectation *e = expectation;
   g_autoptr (Inventory) all = host_inventory (host, NULL, world.timeout, error);
   const struct inventory_volume *v = all != NULL ? inventory_volume (all, world.uuid) : NULL;
 
   if (v == NULL)
     return refuse (error, "the volume is not found");
-  if (address == NULL)
+  if (e->address == NULL)
     return inventory_is_whole (v) || refuse (error, "the volume is not whole");
-  return inventory_has_member (v, inventory_machine (all, address)) ||
-         refuse (error, "%s has been replaced", (const char *)address);
+
+  const struct inventory_machine *m = inventory_machine (all, e->address);
+
+  if (!inventory_has_member (v, m))
+    return refuse (error, "%s has been replaced", e->address);
+  if (e->leg && !works_on (v->legs, m))
+    return refuse (error, "%s has no leg in sync", e->address);
+  return !e->vote || works_on (v->voters, m) || refuse (error, "%s has no vote", e->address);
 }
 
 static void
-expect (char *address)
+expect (struct expectation e)
 {
   struct sim_machine *host = choose_idle_host ();
   const char *said;
@@ -216,7 +237,7 @@ expect (char *address)
   if (host == NULL)
     return;
   act_judges ();
-  dmioctl_start (host, run_check, address);
+  dmioctl_start (host, run_check, &e);
   if (dmioctl_await (host, &said) != 0)
     sim_fail ("promise: %s (Q19)", said);
 }
@@ -224,13 +245,22 @@ expect (char *address)
 static void
 expect_whole (void)
 {
-  expect (NULL);
+  expect ((struct expectation){ .address = NULL });
 }
 
+/* For a member that has left, choose_member would give another. */
 static void
 expect_member (void)
 {
-  expect (member_spec (choose_member ("member"), ""));
+  const unsigned int index = choose_number ("member", 0, 0, MAX_MEMBERS - 1, 0);
+
+  if (index >= world.num_members)
+    return;
+
+  char *address = member_spec (&world.members[index], "");
+  const bool leg = choose_flag ("leg", false), vote = choose_flag ("vote", false);
+
+  expect ((struct expectation){ address, leg, vote });
 }
 
 const struct act_kind rebuild_acts[] = {

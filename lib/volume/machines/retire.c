@@ -9,6 +9,7 @@
 #include "cluster/machine.h"
 #include "config/retired.h"
 #include "volume/machines/retire.h"
+#include "volume/members/cluster.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
 
@@ -49,6 +50,12 @@ next_id (const struct record *record)
   return id;
 }
 
+static char *
+number_of (const struct volume *v, unsigned int slot)
+{
+  return g_strdup_printf ("%u", dm_mirror_leg_number (v->mirror, slot));
+}
+
 void
 retire_record (struct volume *v, const char *location)
 {
@@ -59,11 +66,117 @@ retire_record (struct volume *v, const char *location)
     return;
 
   g_autofree char *forgotten = read_forgotten (v), *why = NULL;
+  g_autofree char *vote = cluster_vote_of (v->cluster, location);
+  const int slot = vote != NULL ? dm_mirror_find_leg (v->mirror, location) : -1;
+  g_autofree char *owed = slot >= 0 ? number_of (v, slot) : NULL;
   struct record *record = registry_begin (v->registry);
+
+  if (owed != NULL && !record_has (record, RECORD_OWED, owed))
+    record_add (record, RECORD_OWED, owed);
   retired_add (record, address, next_id (record));
   retired_forget (record, forgotten);
   if (!registry_end (v->registry, record, &why))
     owner_message (&v->owner,
                    "'dmioctl machine prune' may need the address %s to find the replica there: %s",
                    address, why);
+}
+
+/*----------------------------------------------------------------------
+ * Legs that stay after all
+ */
+
+/* The voter in whose place a leg gets its vote back, or NULL.  That is the leg's SUCCESSOR, unless
+ * that is -1; or a lost witness, if one more voter would make their number even.
+ */
+static char *
+find_donor (const struct volume *v, int successor)
+{
+  if (successor >= 0)
+    return cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, successor));
+  if (dm_log_voters (v->log) % 2 == 0)
+    return NULL;
+
+  g_autofree struct dm_mirror_status *status = g_new (struct dm_mirror_status, 1);
+  AUTO_MEMBER witness = { .log = NULL };
+
+  dm_mirror_get_status (v->mirror, status);
+
+  g_autofree char *address = cluster_lost_witness (v->cluster, status);
+
+  dm_mirror_status_clear (status);
+  if (address != NULL)
+    cluster_parse (v->cluster, address, &witness);
+  return g_steal_pointer (&witness.log);
+}
+
+/* True if the leg with this NUMBER is owed no vote any more. */
+static bool
+return_vote (struct volume *v, const char *number)
+{
+  const int slot = dm_mirror_find_leg (v->mirror, number);
+  g_autofree char *to = slot >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, slot)) : NULL;
+
+  if (to == NULL)
+    return true;
+
+  const struct dm_mirror_slots slots = dm_mirror_get_slots (v->mirror);
+  const unsigned long working = slots.in_sync & slots.answering;
+  const int successor = dm_mirror_find_replacement (v->mirror, slot);
+  struct dm_log_leg leg;
+
+  dm_log_get_leg (v->log, slot, &leg);
+  if (leg.replaces >= 0) /* it gets a vote when its replace ends */
+    return true;
+  if (cluster_has_vote (v->cluster, to))
+    return successor < 0; /* an interrupted move may still take it */
+  if (!(working & 1UL << slot) || (successor >= 0 && working & 1UL << successor))
+    return false;
+
+  g_autofree char *from = find_donor (v, successor), *why = NULL;
+  struct command_context nobody = { .remarks = NULL };
+
+  if (cluster_pass_vote (v->cluster, from, to, &nobody, &why))
+    owner_message (&v->owner, "%s has a vote again, since its leg stays", to);
+  else
+    owner_debug (&v->owner, "%s", why);
+  return why == NULL && successor < 0;
+}
+
+static void
+forget_debt (struct volume *v, const char *number)
+{
+  struct record *record = registry_begin (v->registry);
+  g_autofree char *why = NULL;
+
+  record_remove (record, RECORD_OWED, number);
+  if (!registry_end (v->registry, record, &why))
+    owner_debug (&v->owner, "%s", why);
+}
+
+static char **
+list_owed (const struct volume *v)
+{
+  g_autoptr (Record) record = dm_log_record (v->log);
+
+  return record_values (record, RECORD_OWED);
+}
+
+bool
+retire_return_votes (struct volume *v)
+{
+  g_auto (GStrv) owed = dm_log_voters (v->log) != 0 && !v->params.readonly ? list_owed (v) : NULL;
+  bool is_left = false;
+
+  if (owed == NULL || *owed == NULL)
+    return false;
+  if (v->cluster == NULL || !dm_log_may_read (v->log, 0, 0) || legs_are_changing (v->legs) ||
+      pthread_mutex_trylock (&v->removal_lock) != 0)
+    return true;
+  for (char **number = owed; *number != NULL; number++)
+    if (return_vote (v, *number))
+      forget_debt (v, *number);
+    else
+      is_left = true;
+  pthread_mutex_unlock (&v->removal_lock);
+  return is_left;
 }

@@ -36,6 +36,11 @@ explain (int r, const char *from, char **error)
   case EDQUOT:
     return refuse (error, "most voters cannot record where the new one is, as their file systems "
                           "are full or fail; free some space there");
+  case ENOTCONN:
+    return refuse (error,
+                   "log copy '%s': keeps its vote, since the copy that was to take it has failed; "
+                   "bring that back, or choose another place",
+                   from);
   case EIO:
     return refuse (error, "no majority of the copies of the log can be written; see 'dmioctl log "
                           "list' when it can, since the change may have been made");
@@ -50,10 +55,29 @@ log_files_may_change_voters (struct log_files *f, const char *from, const char *
   return explain (dm_log_check_voters (f->log, from, to), from, error);
 }
 
+/* If one of the two voters of a move is out of use, the other keeps the vote. */
+static void
+end_broken_move (struct log_files *f)
+{
+  g_autofree char *leaving = dm_log_leaving_voter (f->log), *why = NULL;
+
+  if (leaving != NULL && explain (dm_log_remove_voter (f->log, leaving), leaving, &why))
+    FOR_EACH_COPY (c, f)
+      if (why == NULL && strcmp (c->dev.id, leaving) == 0)
+        copy_remove (f, c, NULL, false, &why);
+  if (why != NULL)
+    owner_debug (f->owner, "%s", why);
+}
+
 static bool
 remove_vote (struct log_files *f, const char *from, char **error)
 {
-  return explain (dm_log_remove_voter (f->log, from), from, error);
+  const int r = dm_log_remove_voter (f->log, from);
+  const bool ok = explain (r, from, error);
+
+  if (r == -ENOTCONN)
+    end_broken_move (f);
+  return ok;
 }
 
 static bool
@@ -103,10 +127,10 @@ give_vote (struct log_files *f, const struct copy *old, struct spec *spec, char 
 bool
 copies_change_voter (struct log_files *f, struct copy *old, struct spec *spec, char **error)
 {
-  struct copy *same = spec != NULL && old != NULL ? copies_find (f, spec) : NULL;
+  struct copy *same = spec != NULL ? copies_find (f, spec) : NULL;
   const bool is_known = same != NULL && same != old;
   const bool has_begun =
-    is_known && has_vote (f, same) && dm_log_voters (f->log) > DM_LOG_LEAST_VOTERS;
+    is_known && old != NULL && has_vote (f, same) && dm_log_voters (f->log) > DM_LOG_LEAST_VOTERS;
   g_autofree char *why = NULL;
 
   /* The vote may return to a replica whose retired copy could not be removed yet. */
@@ -117,10 +141,22 @@ copies_change_voter (struct log_files *f, struct copy *old, struct spec *spec, c
     return false;
   if (old == NULL)
     return true;
+
+  AUTO_SPEC *origin = spec != NULL && copy_status (f, old).in_use ? spec_ref (old->dev.spec) : NULL;
+
   if ((spec == NULL || has_vote (f, old)) && !remove_vote (f, old->dev.id, error))
     return false;
+
+  /* The commit that takes the old vote may be the first that the successor misses. */
+  struct copy *successor = origin != NULL ? copies_find (f, spec) : NULL;
+  const bool goes_back = successor != NULL && !copy_status (f, successor).in_use;
+
   if (!copy_remove (f, old, NULL, false, &why))
     shortfall (f, "%s; it has no vote any more, and is removed as soon as it can be", why);
+  else if (goes_back && copies_change_voter (f, successor, origin, &why))
+    return explain (-ENOTCONN, origin->text, error);
+  else if (goes_back)
+    shortfall (f, "log copy '%s': has failed, and its vote cannot go back: %s", spec->text, why);
   return true;
 }
 
@@ -139,16 +175,11 @@ void
 log_files_remove_retired (struct log_files *f)
 {
   LOCK_COPIES (f, NULL);
-  g_autofree char *leaving = dm_log_leaving_voter (f->log), *why_not = NULL;
-  const bool has_left = leaving != NULL && remove_vote (f, leaving, &why_not);
-
-  if (why_not != NULL)
-    owner_debug (f->owner, "%s", why_not);
+  end_broken_move (f);
   FOR_EACH_COPY (c, f) {
     g_autofree char *why = NULL;
 
-    if ((is_retired (f, c) || (has_left && strcmp (c->dev.id, leaving) == 0)) &&
-        !copy_remove (f, c, NULL, false, &why))
+    if (is_retired (f, c) && !copy_remove (f, c, NULL, false, &why))
       owner_debug (f->owner, "%s", why);
   }
 }

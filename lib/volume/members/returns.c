@@ -12,6 +12,7 @@
 #include "assemble/judge.h"
 #include "base/clock.h"
 #include "block-device/file/timeout/timeout.h"
+#include "volume/machines/retire.h"
 #include "volume/members/returns.h"
 #include "volume/registry.h"
 #include "volume/volume-private.h"
@@ -137,7 +138,13 @@ remove_job (void *context)
       dm_mirror_note_not_replaced (v->mirror, slot,
                                    r->remove_replaced (v, slot, &why) ? NULL : why);
   }
-  return replaced != 0 || has_successor (v->log) ? clock_now () + ROUND_NSEC : JOB_NEVER;
+
+  const bool owes_vote = retire_return_votes (v);
+
+  if (owes_vote)
+    r->remove_at = clock_now () + ROUND_NSEC;
+  return replaced != 0 || owes_vote || has_successor (v->log) ? clock_now () + ROUND_NSEC :
+                                                                JOB_NEVER;
 }
 
 /*----------------------------------------------------------------------

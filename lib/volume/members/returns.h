@@ -5,8 +5,8 @@
 
 /* The jobs that maintain the members of a running volume.  They open missing legs and copies of the
  * log, close disks that are pulled and find them again under any name, take back legs whose ages
- * have become known, and remove legs that have been replaced.  Any thread can call these functions,
- * except for returns_new, returns_stop and returns_free.
+ * have become known, remove legs that have been replaced, and return the votes of those that stay.
+ * Any thread can call these functions, except for returns_new, returns_stop and returns_free.
  */
 
 #ifndef DMIO_VOLUME_MEMBERS_RETURNS_H
