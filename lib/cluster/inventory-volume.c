@@ -136,13 +136,30 @@ inventory_are_enough (const struct inventory_volume *v, uint64_t voters)
   return log_voters_suffice (&all, voters);
 }
 
+/* True if the voters apart from those on WITHOUT suffice for a start, which needs no superblock on
+ * each (Q4).
+ */
+static bool
+can_start (const struct inventory_volume *v, const GPtrArray *without)
+{
+  uint64_t voting = 0;
+
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    const struct inventory_member *m = MEMBER (v->voters, i);
+
+    if (m->is_found && !m->place.replica->cannot_store && !is_on_any (v, m, without))
+      voting |= UINT64_C (1) << i;
+  }
+  return inventory_are_enough (v, voting);
+}
+
 bool
 inventory_has_majority (const struct inventory_volume *v, const struct inventory_machine *without)
 {
   g_autoptr (GPtrArray) one = g_ptr_array_new ();
 
   g_ptr_array_add (one, (void *)without);
-  return inventory_are_enough (v, find_counting (v, v->voters, one, false));
+  return can_start (v, one);
 }
 
 bool
@@ -154,8 +171,11 @@ inventory_can_serve (const struct inventory_volume *v, const struct inventory_ma
 bool
 inventory_goes_on (const struct inventory_volume *v, const GPtrArray *without, unsigned int quorum)
 {
-  return inventory_are_enough (v, find_counting (v, v->voters, without, true)) &&
-         count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
+  const bool has_votes = v->server == NULL ?
+                           can_start (v, without) :
+                           inventory_are_enough (v, find_counting (v, v->voters, without, true));
+
+  return has_votes && count (v, v->legs, without, true) >= MAX (quorum, v->run_quorum);
 }
 
 bool

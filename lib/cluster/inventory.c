@@ -256,13 +256,15 @@ note_log (struct inventory *all, const struct survey_replica *r)
     v->log = r->description;
 }
 
-/* COPY is the number of a voter. */
+/* COPY is the number of a voter.  As at a start, it may have a vote without a superblock (Q4). */
 static bool
 is_voter (const struct inventory_volume *v, int copy, const struct survey_replica *r)
 {
-  return has_label (&r->log, true, v->uuid) && r->description != NULL &&
-         strcmp (r->description->uuid, v->uuid) == 0 && r->description->copy == copy &&
-         !log_descriptions_conflict (r->description, v->log);
+  const struct log_description *d = r->description;
+
+  return has_label (&r->log, true, v->uuid) && r->head.labelled && (int)r->head.number == copy &&
+         log_has_vote (&r->head, &v->log->super) &&
+         (d == NULL || (strcmp (d->uuid, v->uuid) == 0 && !log_descriptions_conflict (d, v->log)));
 }
 
 /* A leg that was recorded without its replica label is known by its address. */
@@ -391,7 +393,8 @@ is_held_up (const struct inventory_volume *v, const struct inventory_member *leg
 static void
 judge (const struct inventory_volume *v, struct inventory_member *m)
 {
-  if (!m->is_found || m->place.replica->cannot_store)
+  if (!m->is_found || m->place.replica->cannot_store ||
+      (m->slot < 0 && m->place.replica->description == NULL))
     return;
 
   const struct survey_export *e = inventory_export (m, m->place.replica);

@@ -32,8 +32,8 @@ struct inventory_member {
   const char *spec; /* as the log has it; or NULL */
   char *address;    /* of that; NULL if it is not on a machine */
   int slot;         /* of a leg in the log; -1 for a voter */
-  bool is_found;    /* a machine has it, with its label */
-  bool works;       /* a voter that is found; or a leg that is found, in sync and not set back */
+  bool is_found;    /* a machine has it, with its label; such a voter has its vote */
+  bool works;       /* a voter with a superblock too; or a leg that is in sync and not set back */
   bool is_used;     /* it works, and the server of the volume, if there is one, is using it */
   /* Its address; but if it is not found and another member is there, the one left vacant (Q8). */
   const char *expected_at;
@@ -110,7 +110,7 @@ extern unsigned int inventory_count (const struct inventory_volume *v, const GAr
                                      const struct inventory_machine *without);
 /* True if these VOTERS, with a bit for each index in V->voters, suffice for a start (T4, Q4). */
 extern bool inventory_are_enough (const struct inventory_volume *v, uint64_t voters);
-/* True if the voters that work do, apart from one on WITHOUT, which may be NULL. */
+/* True if those that are found and can store do, apart from one on WITHOUT, which may be NULL. */
 extern bool inventory_has_majority (const struct inventory_volume *v,
                                     const struct inventory_machine *without);
 /* True if a majority of the voters and a quorum of the legs work, apart from those on WITHOUT. */

@@ -85,7 +85,7 @@ describe_log (struct survey_replica *r, const struct io_region *region)
   g_autofree struct log_description *d = g_new (struct log_description, 1);
   g_autofree char *why = NULL;
 
-  if (!log_describe_members (region, d, &why))
+  if (!log_describe_voter (region, d, &r->head, &why))
     return !d->is_unreadable;
   r->description = g_steal_pointer (&d);
   return true;

@@ -13,6 +13,7 @@
 #include "cluster/machine.h"
 #include "cluster/survey-format.h"
 #include "dm-log/log-describe.h"
+#include "dm-log/log-read.h"
 
 struct survey_replica {
   char *name;
@@ -20,6 +21,7 @@ struct survey_replica {
   bool cannot_store; /* its machine cannot, or the disk that is mounted for it */
   struct survey_export leg, log;
   struct log_description *description; /* without bitmaps; NULL if there is no valid log */
+  struct log_find head;                /* the first blocks of the log, valid or not */
   GHashTable *notes;                   /* the texts by their keys: see machine_note */
 };
 

@@ -233,7 +233,8 @@ describe_blocks (struct describer *r, bool bitmaps)
 }
 
 static bool
-describe (const struct io_region *region, struct log_description *d, bool bitmaps, char **error)
+describe (const struct io_region *region, struct log_description *d, bool bitmaps, struct log_find *head,
+          char **error)
 {
   struct describer r = { .region = region, .d = d };
   bool ok = false;
@@ -260,6 +261,8 @@ describe (const struct io_region *region, struct log_description *d, bool bitmap
   if (!ok)
     log_description_clear (d);
   d->is_unreadable = r.find.what == LOG_FIND_UNREADABLE && region->count >= LOG_DIRTY_AT * LOG_BLOCK_SECTORS;
+  if (head != NULL)
+    *head = r.find;
   return ok;
 }
 
@@ -267,14 +270,20 @@ bool
 log_describe (const struct io_region *region, struct log_description *d,
               char **error)
 {
-  return describe (region, d, true, error);
+  return describe (region, d, true, NULL, error);
 }
 
 bool
 log_describe_members (const struct io_region *region, struct log_description *d,
                       char **error)
 {
-  return describe (region, d, false, error);
+  return describe (region, d, false, NULL, error);
+}
+
+bool
+log_describe_voter (const struct io_region *region, struct log_description *d, struct log_find *head, char **error)
+{
+  return describe (region, d, false, head, error);
 }
 
 bool

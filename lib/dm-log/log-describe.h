@@ -60,6 +60,10 @@ extern bool log_describe (const struct io_region *region,
  */
 extern bool log_describe_members (const struct io_region *region,
                                   struct log_description *d, char **error);
+/* The same.  *HEAD is what a start would find there, also if that is no valid copy: see log_has_vote. */
+struct log_find;
+extern bool log_describe_voter (const struct io_region *region, struct log_description *d,
+                                struct log_find *head, char **error);
 /* The same of a log in memory, which is no copy and no leg's.  Waits for a commit that is under way. */
 extern void log_describe_loaded (struct dm_log *log, struct log_description *d);
 

@@ -62,6 +62,22 @@ for path in sys.argv[1:]:
 END
 }
 
+# erase_supers NAME MACHINE: the log of the stopped volume there has its label block and no superblock,
+# as if the server had died while it wrote that copy.
+erase_supers ()
+{
+  bounded python3 - "$2/$1/log.img" <<'END'
+import sys
+with open(sys.argv[1], "r+b") as log:
+    for at in range(0, 68 << 20, 4096):
+        log.seek(at)
+        block = log.read(16)
+        if block[:8] == b"DMIO LOG" and block[12] == 1:
+            log.seek(at)
+            log.write(bytes(4096))
+END
+}
+
 # ask NAME REQUEST...: see client.py.
 ask ()
 {

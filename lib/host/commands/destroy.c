@@ -177,7 +177,7 @@ delete_rescued (const struct host *host, const struct inventory *all,
       continue;
 
     const struct inventory_place at = voter->place;
-    g_autofree char *vote = former_tombstone (all, v, at.machine, at.replica->description->copy);
+    g_autofree char *vote = former_tombstone (all, v, at.machine, (int)at.replica->head.number);
     g_autofree char *tombstone = g_strconcat (vote, rescue, NULL);
     char use[REPLICA_USE];
 

@@ -31,13 +31,7 @@ vote_of (const struct inventory_volume *v, unsigned int index)
   return seats & -seats;
 }
 
-static bool
-is_majority (const struct inventory_volume *v, uint64_t votes)
-{
-  return (unsigned int)__builtin_popcountll (votes) > v->log->voters / 2;
-}
-
-/* A server that dies while it rewrites a voter leaves it without a superblock.  A retired voter has
+/* A server that dies while it rewrites a voter may leave it without a vote.  A retired voter has
  * none either, but says where the volume has gone.  No machine with a later log may be missing.
  */
 static bool
