@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cluster/tombstone.h"
+#include "dm-log/log-rivals.h"
 
 #define RETIRED "retired"
 #define DESTROYED TOMBSTONE_DESTROYED
@@ -122,6 +123,13 @@ set_former (GKeyFile *keys, char *const *former)
   g_key_file_set_string_list (keys, DESTROYED, "machines", (const char *const *)former, n);
 }
 
+/* While a vote moves, the numbers of the voters that take no part in that; else 0. */
+static uint64_t
+staying_of (const struct log_super *super)
+{
+  return super->move.to != 0 ? super->seats & ~(super->move.from | super->move.to) : 0;
+}
+
 /* It has as much of the last superblock as tells an older copy of the log from a split brain. */
 char *
 tombstone_of_voter (const char *name, const struct log_description *log, int number,
@@ -136,6 +144,8 @@ tombstone_of_voter (const char *name, const struct log_description *log, int num
   g_key_file_set_string (keys, DESTROYED, "name", name);
   g_key_file_set_uint64 (keys, DESTROYED, "vote", UINT64_C (1) << number);
   g_key_file_set_uint64 (keys, DESTROYED, "voters", last->seats);
+  if (staying_of (last) != 0)
+    g_key_file_set_uint64 (keys, DESTROYED, "staying", staying_of (last));
   g_key_file_set_uint64 (keys, DESTROYED, "copies", last->copies);
   g_key_file_set_uint64 (keys, DESTROYED, "term", last->term.number);
   g_key_file_set_uint64 (keys, DESTROYED, "era", last->era);
@@ -175,24 +185,46 @@ find (const GPtrArray *surveys, unsigned int index, const char *uuid)
   return text != NULL ? parse (text, DESTROYED, uuid) : NULL;
 }
 
-uint64_t
-tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats)
+/* The votes among SEATS that have left a tombstone, together with MORE; or 0 if a start could not
+ * go on with these alone.  Any two sets that can start have a voter in common (Q4), so none is left
+ * then.
+ *
+ * A half wins the tie only with tombstones that name the same STAYING voters.  One that does not is
+ * from after that rule had ended, when other majorities may have arisen.
+ */
+static uint64_t
+find_enough (const GPtrArray *surveys, const char *uuid, uint64_t seats, uint64_t staying,
+             uint64_t more)
 {
-  uint64_t votes = 0;
+  uint64_t votes = more & seats, in_move = votes;
 
   for (unsigned int i = 0; i < surveys->len; i++) {
     g_autoptr (GKeyFile) keys = find (surveys, i, uuid);
 
-    if (keys != NULL && get_number (keys, "voters") == seats)
-      votes |= get_number (keys, "vote") & seats;
+    if (keys == NULL || get_number (keys, "voters") != seats)
+      continue;
+
+    const uint64_t vote = get_number (keys, "vote") & seats;
+    votes |= vote;
+    in_move |= get_number (keys, "staying") == staying ? vote : 0;
   }
-  return votes;
+
+  const struct log_voters voters = { __builtin_popcountll (seats), seats, staying & in_move };
+  return log_voters_suffice (&voters, votes) ? votes : 0;
 }
 
-static bool
-is_majority (uint64_t votes, uint64_t seats)
+/* The same of the voters that the tombstone KEYS names. */
+static uint64_t
+find_enough_for (const GPtrArray *surveys, const char *uuid, GKeyFile *keys)
 {
-  return __builtin_popcountll (votes) > __builtin_popcountll (seats) / 2;
+  return find_enough (surveys, uuid, get_number (keys, "voters"), get_number (keys, "staying"), 0);
+}
+
+bool
+tombstone_would_destroy (const GPtrArray *surveys, const struct log_description *log,
+                         uint64_t votes)
+{
+  return find_enough (surveys, log->uuid, log->super.seats, staying_of (&log->super), votes) != 0;
 }
 
 char *
@@ -203,9 +235,8 @@ tombstone_update (const GPtrArray *surveys, const char *text, const char *uuid, 
   if (keys == NULL)
     return NULL;
 
-  const uint64_t seats = get_number (keys, "voters"),
-                 votes = tombstone_votes (surveys, uuid, seats);
-  if (is_majority (votes, seats))
+  const uint64_t votes = find_enough_for (surveys, uuid, keys);
+  if (votes != 0)
     g_key_file_set_uint64 (keys, DESTROYED, "vote", votes);
   set_former (keys, former);
   return g_key_file_to_data (keys, NULL, NULL);
@@ -234,9 +265,8 @@ tombstone_destroyed (const GPtrArray *surveys, const char *uuid, const struct lo
 {
   for (unsigned int i = 0; i < surveys->len; i++) {
     g_autoptr (GKeyFile) keys = find (surveys, i, uuid);
-    const uint64_t seats = keys != NULL ? get_number (keys, "voters") : 0;
 
-    if (seats != 0 && is_majority (tombstone_votes (surveys, uuid, seats), seats) &&
+    if (keys != NULL && find_enough_for (surveys, uuid, keys) != 0 &&
         (own == NULL || knows_no_more (own, keys)))
       return get_name (keys, DESTROYED);
   }

@@ -9,7 +9,8 @@
  *
  * A volume is destroyed by deleting the copies of the log of its voters.  Each leaves a tombstone
  * that names its vote, so the volume is destroyed once no majority can come together again.  Until
- * then it has only lost votes, and they are renewed under other numbers (Q4).
+ * then it has only lost votes, and they are renewed under other numbers (Q4).  A majority is here
+ * what suffices for a start, which may be half of the voters while a vote moves.
  */
 
 #ifndef DMIO_CLUSTER_TOMBSTONE_H
@@ -58,8 +59,11 @@ tombstone_is_of_voter (const char *text)
   return g_str_has_prefix (text, "[" TOMBSTONE_DESTROYED "]");
 }
 
-/* The numbers of the voters among SEATS that have left such a tombstone in SURVEYS. */
-extern uint64_t tombstone_votes (const GPtrArray *surveys, const char *uuid, uint64_t seats);
+/* True if the volume with that LOG is destroyed once the voters with the numbers in VOTES have left
+ * such a tombstone, beside those in SURVEYS.
+ */
+extern bool tombstone_would_destroy (const GPtrArray *surveys, const struct log_description *log,
+                                     uint64_t votes);
 
 /* The name of the volume UUID if it is destroyed; else NULL.  Also NULL if the copy of its log OWN,
  * which may be NULL, has changes that the volume had not.

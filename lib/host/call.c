@@ -82,15 +82,15 @@ find_server_again (struct callee *c, char **error)
 static bool
 has_old_voters (const struct inventory_volume *v)
 {
-  unsigned int old = 0, others = 0;
+  uint64_t old = 0, others = 0;
 
   for (unsigned int i = 0; i < v->voters->len; i++) {
     const struct inventory_member *m = &g_array_index (v->voters, struct inventory_member, i);
 
     if (m->is_found)
-      *(m->place.machine->survey->version == NULL ? &old : &others) += 1;
+      *(m->place.machine->survey->version == NULL ? &old : &others) |= UINT64_C (1) << i;
   }
-  return old > 0 && others <= v->log->voters / 2;
+  return old != 0 && !inventory_are_enough (v, others);
 }
 
 /* A server without connections may be restarting, or cut off.  So only the voters can tell that the

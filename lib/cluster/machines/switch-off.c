@@ -49,7 +49,7 @@ static void G_GNUC_PRINTF (4, 5)
 static bool
 is_on_one_computer (const struct inventory_volume *v, const struct survey *own)
 {
-  unsigned int found = 0;
+  uint64_t found = 0;
 
   for (unsigned int i = 0; i < v->voters->len; i++) {
     const struct inventory_member *m = MEMBER (v->voters, i);
@@ -57,9 +57,9 @@ is_on_one_computer (const struct inventory_volume *v, const struct survey *own)
 
     if (s != NULL && !zones_same_computer (s, own))
       return false;
-    found += s != NULL;
+    found |= (uint64_t)(s != NULL) << i;
   }
-  return found > v->log->voters / 2;
+  return inventory_are_enough (v, found);
 }
 
 static void

@@ -87,12 +87,12 @@ holds_for_majority (const struct inventory *all, const struct inventory_volume *
                     bool (*test) (const struct inventory *, const struct inventory_volume *,
                                   unsigned int))
 {
-  uint64_t votes = tombstone_votes (all->surveys, v->uuid, v->log->super.seats);
+  uint64_t votes = 0;
 
   for (unsigned int i = 0; i < v->voters->len; i++)
     if (test (all, v, i))
       votes |= vote_of (v, i);
-  return is_majority (v, votes);
+  return tombstone_would_destroy (all->surveys, v->log, votes);
 }
 
 bool
@@ -189,7 +189,7 @@ void
 votes_delete (const struct host *host, const struct inventory *all,
               const struct inventory_volume *v)
 {
-  uint64_t votes = tombstone_votes (all->surveys, v->uuid, v->log->super.seats);
+  uint64_t votes = 0;
   int newest = -1;
 
   for (unsigned int i = 0; i < v->voters->len; i++)
@@ -197,6 +197,6 @@ votes_delete (const struct host *host, const struct inventory *all,
       newest = (int)i;
     else if (can_delete (all, v, i))
       votes |= delete_vote (host, all, v, i);
-  if (newest >= 0 && is_majority (v, votes | vote_of (v, newest)))
+  if (newest >= 0 && tombstone_would_destroy (all->surveys, v->log, votes | vote_of (v, newest)))
     delete_vote (host, all, v, newest);
 }
