@@ -133,8 +133,29 @@ copy_as_variant (const struct dm_log_copy_status *copy)
   return g_variant_builder_end (&object);
 }
 
+/* The places of the voters that are not among the copies of STATUS. */
 static GVariant *
-log_as_variant (const struct dm_mirror_status *status)
+unopened_as_variant (struct dm_log *log, const struct dm_mirror_status *status)
+{
+  g_auto (GStrv) voters = dm_log_voter_places (log);
+  GVariantBuilder list = MESSAGE_LIST;
+
+  for (char **voter = voters; *voter != NULL; voter++) {
+    GVariantBuilder object = MESSAGE_OBJECT;
+    bool is_open = false;
+
+    for (unsigned int i = 0; i < status->log_copies_all; i++)
+      is_open |= g_strcmp0 (status->copies[i].place, *voter) == 0;
+    if (is_open)
+      continue;
+    message_put (&object, "place", message_name (*voter));
+    g_variant_builder_add_value (&list, g_variant_builder_end (&object));
+  }
+  return g_variant_builder_end (&list);
+}
+
+static GVariant *
+log_as_variant (struct dm_log *log, const struct dm_mirror_status *status)
 {
   GVariantBuilder object = MESSAGE_OBJECT, places = MESSAGE_LIST;
   unsigned int i;
@@ -144,6 +165,8 @@ log_as_variant (const struct dm_mirror_status *status)
                                  copy_as_variant (&status->copies[i]));
   put_fields (&object, fields_of_log (status));
   message_put (&object, "places", g_variant_builder_end (&places));
+  if (status->log_voters != 0 && status->log_copies_unopened > 0)
+    message_put (&object, "unopened", unopened_as_variant (log, status));
   return g_variant_builder_end (&object);
 }
 
@@ -428,7 +451,7 @@ status_as_variant (struct volume *volume)
        g_variant_new_boolean (dm_mirror_is_in_sync (mirror)));
   message_put (&object, "writes_refused", message_string (status.refusing));
   message_put (&object, "paused", g_variant_new_boolean (dm_mirror_is_paused (mirror)));
-  message_put (&object, "log", log_as_variant (&status));
+  message_put (&object, "log", log_as_variant (volume_log (volume), &status));
   message_put (&object, "integrity", integrity_as_variant (&status));
   message_put (&object, "scrub", scrub);
   message_put (&object, "health", health_as_variant (&status));

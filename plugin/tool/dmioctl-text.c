@@ -250,11 +250,20 @@ print_speeds (GPtrArray *legs)
   }
 }
 
+GPtrArray *
+text_log_copies (GVariant *log)
+{
+  GPtrArray *copies = value_get_list (log, "places");
+
+  g_ptr_array_extend_and_steal (copies, value_get_list (log, "unopened"));
+  return copies;
+}
+
 /* Returns the places of the copies that are in use, or of those that are not. */
 static char *
 copies_in_line (GVariant *log, bool in_use)
 {
-  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
+  g_autoptr (GPtrArray) copies = text_log_copies (log);
   GString *line = g_string_new (NULL);
   guint i;
 
@@ -301,16 +310,17 @@ void
 text_print_copies (GVariant *status)
 {
   g_autoptr (GVariant) log = value_get_object (status, "log");
-  g_autoptr (GPtrArray) copies = value_get_list (log, "places");
+  g_autoptr (GPtrArray) copies = text_log_copies (log);
   guint i;
 
   if (copies->len == 0)
     printf ("no log: nothing that fails is remembered\n");
   for (i = 0; i < copies->len; i++) {
     g_autofree char *place = value_get_line (copies->pdata[i], "place");
+    g_autofree char *number = g_variant_lookup (copies->pdata[i], "number", "*", NULL) ?
+      g_strdup_printf ("%" PRIu64, value_get_number (copies->pdata[i], "number")) : g_strdup ("-");
 
-    terminal_row ("copy %-4" PRIu64 "  %s  %s",
-            value_get_number (copies->pdata[i], "number"),
+    terminal_row ("copy %-4s  %s  %s", number,
             *place != '\0' ? place : TEXT_NO_PLACE,
             value_get_bool (copies->pdata[i], "in_use") ? "in use" : "not in use");
   }

@@ -63,4 +63,7 @@ extern uint64_t text_left_to_do (GVariant *status);
 extern char *text_time_left (uint64_t bytes, uint64_t rate);
 extern char *text_age (uint64_t seconds);
 
+/* The copies in the object LOG of a status, and then the voters that are not open and so have no number. */
+extern GPtrArray *text_log_copies (GVariant *log);
+
 #endif /* DMIOCTL_TEXT_H */

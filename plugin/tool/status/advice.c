@@ -7,7 +7,9 @@
 
 #include <string.h>
 
+#include "cluster/machine.h"
 #include "tool/status/status-private.h"
+#include "tool/dmioctl-text.h"
 #include "tool/dmioctl-value.h"
 
 #define REPLACE "replace LEG NEW"
@@ -136,6 +138,46 @@ advise_held_up (GVariant *status, const char *cause)
   };
 }
 
+static bool
+has_leg_beside (GVariant *status, const char *place)
+{
+  g_autoptr (GPtrArray) legs = value_get_list (status, "legs");
+
+  for (guint i = 0; i < legs->len; i++) {
+    g_autofree char *vote = machine_log_of (value_get_string (legs->pdata[i], "spec") ?: "");
+
+    if (g_strcmp0 (vote, place) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* The voters that are not open have no number, and share a problem that has none.  Without a
+ * majority no copy is in use, and no vote can move.
+ */
+char *
+advice_lost_witness (GVariant *status, GVariant *problem)
+{
+  g_autoptr (GVariant) log = value_get_object (status, "log");
+  g_autoptr (GPtrArray) copies = text_log_copies (log);
+  char *address = NULL;
+  gint64 wanted = -1;
+
+  if (g_strcmp0 (value_get_string (problem, "cause"), "log-copy-unused") != 0 ||
+      !value_get_bool (log, "majority") || value_get_number (log, "copies") == 0)
+    return NULL;
+  g_variant_lookup (problem, "copy", "x", &wanted);
+  for (guint i = 0; i < copies->len && address == NULL; i++) {
+    const char *place = value_get_string (copies->pdata[i], "place");
+    gint64 number = -1;
+
+    g_variant_lookup (copies->pdata[i], "number", "x", &number);
+    if (number == wanted && place != NULL && !has_leg_beside (status, place))
+      address = machine_address_of (place, REPLICA_LOG);
+  }
+  return address;
+}
+
 struct advice
 advice_for (GVariant *status, GVariant *problem, GVariant *leg)
 {
@@ -143,7 +185,11 @@ advice_for (GVariant *status, GVariant *problem, GVariant *leg)
   const bool is_paused = value_get_bool (status, "paused");
   const struct advice resume = { "Recovery is paused.", "Let it go on:", "resume" };
   g_autoptr (GVariant) guest = value_get_object (status, "guest");
+  g_autofree char *witness = advice_lost_witness (status, problem);
 
+  if (witness != NULL)
+    return (struct advice){ NULL, "Bring that witness back, or give its vote to another machine:",
+                            "replace WITNESS NEW" MACHINE_WITNESS };
   if (leg != NULL && is_dead_replacement (leg))
     return (struct advice){ "The replace waits for it.",
                             "Bring it back, or give the old leg to 'dmioctl replace --cancel', and "

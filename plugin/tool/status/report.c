@@ -151,8 +151,14 @@ print_problem (const struct report *r, GVariant *problem)
     g_autoptr (GString) command = g_string_new (advice.command);
     g_autofree char *number =
       leg != NULL ? g_strdup_printf ("%" PRIu64, value_get_number (leg, "number")) : NULL;
+    g_autofree char *witness = advice_lost_witness (r->status, problem);
 
     g_string_replace (command, "LEG", number ?: "LEG", 0);
+    if (witness != NULL) {
+      g_autofree char *quoted = g_shell_quote (witness), *line = escape_line (quoted);
+
+      g_string_replace (command, "WITNESS", line, 1);
+    }
     print_command (r->name, command->str);
   }
 }

@@ -20,8 +20,11 @@
 struct advice {
   const char *meaning; /* may be NULL, as may the others */
   const char *action;
-  const char *command; /* of dmioctl; LEG stands for the number of the leg */
+  const char *command; /* of dmioctl; LEG stands for the number of the leg, WITNESS as below */
 };
+
+/* The address of the witness that PROBLEM of STATUS calls unused, for g_free; or NULL. */
+extern char *advice_lost_witness (GVariant *status, GVariant *problem);
 
 /* PROBLEM is a problem of STATUS, and LEG the leg that it is about, or NULL. */
 extern struct advice advice_for (GVariant *status, GVariant *problem, GVariant *leg);
