@@ -25,6 +25,7 @@ written ()
 }
 
 mib=${DMIO_SHORT:+100}
+[ -z "$DMIO_PRELOAD" ] || mib=100 # under a sanitizer, one pass over more takes minutes
 mib=${mib:-1000}
 on here
 dmioctl create m --size "${mib}M" legs/a
