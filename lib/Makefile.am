@@ -196,7 +196,6 @@ libdmio_core_la_SOURCES = \
 	dm-log/log-merge.c \
 	dm-log/log-new.c \
 	dm-log/log-overruled.c \
-	dm-log/log-own-epoch.c \
 	dm-log/log-private.h \
 	dm-log/log-probation.c \
 	dm-log/log-quorum.c \

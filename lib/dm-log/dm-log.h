@@ -160,6 +160,11 @@ extern const struct notice_sink *dm_log_sink (const struct dm_log *log);
 extern void dm_log_add_copy (struct dm_log *log,
                              const struct dm_log_copy *copy);
 
+/* Before dm_log_start: the start begins a new epoch, since the copies may be images whose originals
+ * have gone on in the present one (L2).  A majority needs none, as it has terms.
+ */
+extern void dm_log_want_epoch (struct dm_log *log);
+
 /* Before dm_log_start: true if the copy beside the leg, on its device BDEV or on its machine, is
  * older than a copy in use can be.  Then it was restored to an older state, and the leg probably
  * with it.

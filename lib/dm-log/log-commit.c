@@ -85,8 +85,7 @@ new_epoch (struct dm_log *log)
   super->quiet = is_changing (log) ? 0 :
     MIN (super->quiet + 1, super->num_history);
   super->history[0] = super->epoch;
-  super->epoch = log_next_epoch (super, log->replaces_epoch);
-  log->replaces_epoch = false;
+  super->epoch = log_next_epoch (super);
   super->generation++;
   log->may_have_heard_last = log->may_have_heard;
   log->heard = log->may_have_heard = 0;

@@ -343,7 +343,6 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
   const uint32_t version = log->super.version; /* 0: the log is new */
   const bool is_read_only = log->current != 0 &&
     bdev_whole (log->copies[__builtin_ctzl (log->current)].region.bdev)->read_only;
-  const uint64_t generation = log->super.generation;
   unsigned long copies;
   const bool hands_over = log_read_only_copy (log) != NULL;
 
@@ -392,8 +391,6 @@ dm_log_start (struct dm_log *log, unsigned long absent, unsigned long lost)
     r = log_commit (log, true);
   if (r == 0 && log->seats != log->super.seats)
     r = log_commit (log, false);
-  if (r == 0 && version != 0 && log->super.generation == generation)
-    r = log_begin_own_epoch (log);
   log->starting = false;
   pthread_mutex_unlock (&log->lock);
   log_put_labels (log, log->unlabelled & log->current);

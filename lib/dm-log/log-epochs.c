@@ -47,11 +47,17 @@ find_epoch (const struct log_super *super, uint64_t epoch)
 #define MOST_QUIET_SUPERS 1024
 
 uint64_t
-log_next_epoch (const struct log_super *super, bool replaces)
+log_next_epoch (const struct log_super *super)
 {
   const uint64_t beginning = super->era != 0 ? BEGINNING : SHORT_BEGINNING;
 
-  return (log_random () & ~beginning) | ((replaces ? super->epoch : super->sequence + 1) & beginning);
+  return (log_random () & ~beginning) | ((super->sequence + 1) & beginning);
+}
+
+void
+dm_log_want_epoch (struct dm_log *log)
+{
+  log->copy_missing |= log->voters == 0 && log->super.version != 0;
 }
 
 /* How many epochs SUPER alone has in its history, before the newest one that both have. */
@@ -109,9 +115,8 @@ count_supers (const struct log_super *super, unsigned int at, uint64_t sequence)
 {
   const uint64_t next = at == 0 ? super->epoch : super->history[at - 1];
   const uint64_t supers = (sequence + 1 - next) & SHORT_BEGINNING;
-  const bool was_to_replace = ((next ^ super->history[at]) & SHORT_BEGINNING) == 0;
 
-  return !was_to_replace && supers <= sequence ? supers : 0;
+  return supers <= sequence ? supers : 0;
 }
 
 /* How many superblocks SUPER has had since it left history[AT].  0: not known, or not all were quiet. */

@@ -293,8 +293,7 @@ struct dm_log {
   bool is_remade;               /* during log_remake: the last copy is known to lack its superblock */
   unsigned long unread;         /* copies that dm_log_load could not read */
   unsigned long unlabelled;     /* copies in use that have no valid label yet */
-  bool copy_missing;            /* a copy in use was not found at the start */
-  bool replaces_epoch;          /* for the next epoch: see log_next_epoch */
+  bool copy_missing;            /* a copy in use was not found at the start, or a new epoch is due otherwise */
   uint64_t unaccounted;         /* by number: see dm_log_missing_copies */
   bool starting;                /* first commit: write blocks even if disk has them already */
   bool growing;                 /* the same for the commit of dm_log_grow */
@@ -752,12 +751,8 @@ extern bool log_erase (struct dm_log *log, struct log_writer *writer,
  */
 extern bool log_knows_no_more (const struct log_super *super,
                                const struct log_super *other);
-/* A new epoch, for the superblock that follows SUPER.  If it REPLACES that of SUPER, it counts as
- * having begun when that did.
- */
-extern uint64_t log_next_epoch (const struct log_super *super, bool replaces);
-/* Locked, at the end of a start that has begun no epoch: see log-own-epoch.c.  0 or -EIO. */
-extern int log_begin_own_epoch (struct dm_log *log);
+/* A new epoch, for the superblock that follows SUPER. */
+extern uint64_t log_next_epoch (const struct log_super *super);
 /* By generation, and then by sequence number. */
 extern bool log_is_newer (const struct log_super *a, const struct log_super *b);
 /* If only one of two superblocks has recorded changes of the legs that the other has not, it rules, even if the other

@@ -177,14 +177,23 @@ was_left_behind (const struct membership *own, const struct membership *log, uin
   return log->log.voters == 0 && log_description_knows_no_more (&own->log, &log->log);
 }
 
+/* A file may have been moved to another inode since an image of LOG was taken. */
+static bool
+is_same_leg (const struct membership *own, const struct membership *log, unsigned int slot)
+{
+  const struct log_leg_description *ours = &own->log.legs[slot], *known = &log->log.legs[slot];
+
+  return !identity_differs (&own->legs[slot].identity, &log->legs[slot].identity) ||
+         (ours->stamp.valid && known->stamp.valid && ours->number == known->number);
+}
+
 bool
 membership_is_ahead (const struct membership *own, uint64_t mtime, const struct membership *log)
 {
   const int slot = own->log.leg;
   uint64_t sequence;
 
-  if (slot < 0 || !was_left_behind (own, log, &sequence) ||
-      identity_differs (&own->legs[slot].identity, &log->legs[slot].identity))
+  if (slot < 0 || !was_left_behind (own, log, &sequence) || !is_same_leg (own, log, slot))
     return false;
 
   const struct log_leg_description *known = &log->log.legs[slot];

@@ -134,6 +134,8 @@ start_make_mirror (struct volume *v, const struct findings *found, char **error)
     v->sums = options.sums = log_files_attach (
       v->files, v->log, p->integrity_cache ? p->integrity_cache : dm_sum_default_cache ());
     quorum_follow_record (v);
+    if (p->state != NULL && !options.has_state_file && !p->readonly)
+      dm_log_want_epoch (v->log);
     options.labelled = find_labelled (v);
     options.is_thick = legs_are_thick (v->log);
     options.block_size = registry_note_members (v->registry);
