@@ -102,6 +102,7 @@ test_w2_group_commit (struct volume *v, unsigned int unused)
   unsigned int i;
 
   volume_start_quiet (v);
+  g_assert_true (volume_write (v, 1, (CHUNKS - 1) * CHUNK, 1)); /* the first has commits of its own (L2) */
   volume_clear_traces (v);
   volume_hold (v->copies[0], MOCK_WRITE, &v->gate);
   for (i = 0; i < CHUNKS; i++) {
