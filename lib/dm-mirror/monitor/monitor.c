@@ -292,7 +292,7 @@ may_lack_dirty_chunks (struct dm_mirror *m, unsigned int leg)
 }
 
 /* If the server of a written leg was away and is back, use the leg again or drop it.  In an outage
- * there is nothing to compare it with, and the watch job accepts it.
+ * there is nothing to compare it with, and the watch job accepts it, perhaps at this very moment.
  */
 static void
 check_reconnected (struct dm_mirror *m, unsigned int leg)
@@ -300,7 +300,7 @@ check_reconnected (struct dm_mirror *m, unsigned int leg)
   struct block_device *bdev = members_bdev (m, leg);
 
   STORE (bdev_whole (bdev)->check_return, (members_in_sync (m) & ~(1UL << leg)) != 0);
-  if (!bdev_has_returned (bdev) || members_is_outage (m))
+  if (!bdev_has_returned (bdev) || (members_reachable (m) & ~(1UL << leg)) == 0)
     return;
   if (may_lack_dirty_chunks (m, leg)) {
     if (members_reject (m, leg, REJECT_FOR_NOW, "its server was restarted"))
