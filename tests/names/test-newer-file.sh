@@ -86,6 +86,45 @@ wait_for is_left_out
 dmioctl destroy m
 cmp -n 1M data legs/b/leg
 
+# The newer file has got another inode since the copy.
+begin
+dmioctl stop m
+cp -a legs/a old
+mv legs/b legs/before
+cp -a legs/before legs/b
+dmioctl start m
+dmioctl wait --timeout "$patience"
+write_new data
+go_on_from_copy
+mv legs/away legs/b
+wait_for is_left_out
+dmioctl destroy m
+cmp -n 1M data legs/b/leg
+
+# Both files were copied, so none is missing when the mirror goes on.
+begin
+dmioctl stop m
+cp -a legs old
+dmioctl start m
+for _ in 1 2 3; do
+  write_new data
+  dmioctl restart m
+done
+dmioctl destroy m
+mv legs/b legs/away
+cp -a old/. legs
+dmioctl import legs/a/leg
+dmioctl wait --timeout "$patience"
+write_new other
+dmioctl stop m
+rm -r legs/b
+mv legs/away legs/b
+dmioctl start m
+wait_for is_left_out
+serves m other
+dmioctl destroy m
+cmp -n 1M data legs/b/leg
+
 begin
 go_on_without_b
 fork
