@@ -13,10 +13,10 @@
  * it.
  */
 #define MOST_AHEAD 3
-/* The random epochs of an earlier release can feign any lead.  So a greater one than this counts
- * only if the label or the mtime shows it, too.
+/* The random epochs of an earlier release can feign any lead, but hardly one below this.  A greater
+ * one counts only if the label or the mtime shows it, too.
  */
-#define MOST_LEAD 4
+#define MOST_LEAD 1024
 
 /* A running server follows a replica to another address without recording its identity anew.  But
  * an export without a label at the former address is not that replica.
@@ -200,10 +200,12 @@ membership_is_ahead (const struct membership *own, uint64_t mtime, const struct 
   const struct bdev_stamp *stamp = &own->log.legs[slot].stamp;
   const bool has_other_server = !has_same_server (&own->log, &log->log);
   const uint64_t lead = has_other_server ? log_description_lead (&own->log, &log->log) : 0;
+  const bool leads = lead > 0 && lead <= MOST_LEAD;
 
   if (!known->stamp.valid)
-    return known->label != 0 && has_other_server &&
-           (sequence > known->label + MOST_AHEAD || (lead > 0 && lead <= MOST_LEAD));
+    return known->label != 0 && has_other_server && (leads || sequence > known->label + MOST_AHEAD);
+  if (leads && mtime < known->stamp.mtime) /* that stamp is of a restored file */
+    return true;
 
   /* A stamp is recorded only when chunks become clean, so a lead stands in for it.  The file's own
    * mtime counts, too: it goes back if the file has lost its cache.

@@ -173,7 +173,7 @@ make_log (unsigned int member, const char *how)
   struct log_description d = {
     .sequence = strchr (how, 'o') != NULL ? SEQUENCE - 5 : SEQUENCE + 4 * is_used,
     .generation = 1 + is_used,
-    .epoch = 1 + is_used,
+    .epoch = is_used ? SEQUENCE + 1 : 1, /* its lowest bits say where it began */
     .term.number = 1 + is_used,
     .copy = (int)member,
     .leg = member != LOG_ONLY ? (int)member : -1,
