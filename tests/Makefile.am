@@ -229,7 +229,6 @@ plugin_tests = \
 	names/test-destroy-doubts.sh \
 	names/test-destroy-half-moved.sh \
 	names/test-lost-witness.sh \
-	names/test-rebuild-half-moved.sh \
 	names/test-unfinished-voter.sh \
 	names/test-room.sh \
 	names/test-machine-away.sh \

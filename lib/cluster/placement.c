@@ -47,9 +47,9 @@ placement_obstacle (const struct inventory_machine *m, const struct placement_wi
     return "cannot write to its disk";
   if (s->is_drained)
     return "is drained, until 'dmioctl machine add'";
-  if (m != wish->witness && survey_find (s, wish->name) != NULL)
+  if (survey_find (s, wish->name) != NULL)
     return "has a replica of that name";
-  if (m != wish->witness && s->max_replicas != 0 && s->replicas->len >= s->max_replicas)
+  if (s->max_replicas != 0 && s->replicas->len >= s->max_replicas)
     return "has as many replicas as its max-replicas= allows";
   if (s->max_size != 0 && wish->size > s->max_size)
     return "has too small a max-size=";
@@ -136,8 +136,6 @@ is_better (const struct inventory_machine *m, const struct inventory_machine *th
                                     wish->expected + room_for_log (wish->size, wish->expected) };
   const bool is_large_enough = wish->size <= room_largest_leg (m->survey);
 
-  if (m == wish->witness || than == wish->witness)
-    return m == wish->witness;
   if (wish->expected > 0 && has_room (m->survey, wish, need) != has_room (than->survey, wish, need))
     return has_room (m->survey, wish, need);
   if (is_large_enough != (wish->size <= room_largest_leg (than->survey)))
@@ -302,40 +300,8 @@ find_leg_without_vote (const struct search *s)
   return NULL;
 }
 
-/* The witness that was added last, if the leg that leaves has no vote to pass on; or NULL.  A
- * cancelled replace has parted the two, and any other machine would become one more voter.  Older
- * witnesses are the user's choice.  Numbers are given out in turn (Q4).
- */
-static const struct inventory_machine *
-find_vote_without_leg (const struct search *s)
-{
-  const struct inventory_member *newest = NULL;
-  unsigned int latest = 0;
-
-  if (!s->is_leg || placement_member_on (s->v->legs, s->leaving) == NULL ||
-      placement_member_on (s->v->voters, s->leaving) != NULL)
-    return NULL;
-  for (unsigned int i = 0; i < s->v->voters->len; i++) {
-    const struct inventory_member *m = MEMBER (s->v->voters, i);
-
-    if (!m->works || placement_member_on (s->v->legs, m->place.machine) != NULL)
-      continue;
-
-    const unsigned int turn =
-      (m->place.replica->head.number + LOG_MAX_COPIES - s->v->log->super.next_seat) %
-      LOG_MAX_COPIES;
-    if (turn >= latest) {
-      latest = turn;
-      newest = m;
-    }
-  }
-  if (newest == NULL || leftover_has_leg (newest->place) || newest->place.replica->leg.used > 0)
-    return NULL;
-  return newest->place.machine;
-}
-
 static GPtrArray *
-machines_left_out (const struct search *s, const struct inventory_machine *witness)
+machines_left_out (const struct search *s)
 {
   GPtrArray *without = g_ptr_array_new ();
 
@@ -343,7 +309,7 @@ machines_left_out (const struct search *s, const struct inventory_machine *witne
     struct inventory_machine *m = s->all->machines->pdata[i];
 
     if (is_excluded (s, m) || placement_member_on (s->v->legs, m) != NULL ||
-        (m != witness && placement_member_on (s->v->voters, m) != NULL))
+        placement_member_on (s->v->voters, m) != NULL)
       g_ptr_array_add (without, m);
   }
   return without;
@@ -368,15 +334,13 @@ find_best (const struct search *s, const struct placement_wish *wish)
 static const struct inventory_machine *
 find_willing (const struct search *s, bool with_snapshots, char **obstacles)
 {
-  const struct inventory_machine *witness = find_vote_without_leg (s);
-  g_autoptr (GPtrArray) without = machines_left_out (s, witness);
+  g_autoptr (GPtrArray) without = machines_left_out (s);
   g_autoptr (GPtrArray) legs = machines_that_stay (s->v->legs, s->leaving);
   g_autoptr (GPtrArray) voters = machines_that_stay (s->v->voters, s->leaving);
   g_autoptr (GString) refusals = g_string_new (NULL);
   struct placement_wish wish = wish_for_member (s->v, s->is_leg, without);
 
   wish.is_unasked = !s->is_asked;
-  wish.witness = witness;
   wish.legs = legs;
   wish.voters = voters;
   if (!with_snapshots)

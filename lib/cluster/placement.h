@@ -21,9 +21,7 @@ struct placement_wish {
   uint64_t points, cloned_points; /* are needed too, as in struct room_need */
   uint64_t log;                   /* likewise, for the log; 0: as SIZE and NEEDED suggest */
   uint64_t expected;              /* bytes that it may need; machines that lack them come last */
-  /* A witness of the volume, whose replica is no obstacle, and which comes first; or NULL. */
-  const struct inventory_machine *witness;
-  bool is_unasked; /* it leaves headroom for other legs */
+  bool is_unasked;                /* it leaves headroom for other legs */
 };
 
 /* Why M cannot take the replica, as a constant such as "does not answer"; NULL if it can. */
@@ -49,10 +47,9 @@ extern const struct inventory_member *placement_member_on (const GArray *members
 
 /* The machine for a new leg or witness of V in place of that on LEAVING, among those that V does
  * not use and that are not in EXCLUDED; both may be NULL.  But a vote goes to a machine that has a
- * leg and no vote, and a leg without a vote goes to the newest witness if that has room.  Otherwise
- * one with the empty files of an interrupted replace comes first, and one with a retired replica
- * last.  If there is none, *OBSTACLES is set as by placement_explain.  This is for a copy that
- * nobody has asked for.
+ * leg and no vote.  Otherwise one with the empty files of an interrupted replace comes first, and
+ * one with a retired replica last.  If there is none, *OBSTACLES is set as by placement_explain.
+ * This is for a copy that nobody has asked for.
  */
 extern const struct inventory_machine *
 placement_choose_member (const struct inventory *all, const struct inventory_volume *v, bool is_leg,

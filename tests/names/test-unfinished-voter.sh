@@ -31,10 +31,6 @@ for name in "${names[@]}"; do
   dmioctl create "$name" --size 4M "$(at n)" "$(at s)" "$(at w)"
 done
 cp n/ahead/log.img old.img
-dmioctl create behind --size 4M "$(at n)" "$(at s)" "$(at w)"
-dmioctl create failed --size 4M "$(at n)" "$(at s)" "$(at w)"
-dmioctl -m failed fail 2
-dmioctl stop failed
 
 # The copies on w are written anew, and their label blocks say how far the logs have got.
 kill_named w
@@ -42,8 +38,6 @@ for name in "${names[@]}"; do
   bounded nbdcopy --flush data "$(dmioctl uri "$name")"
   wait_for uses_copies "$name" 2
 done
-ask behind "write 0 4096 1" flush
-dmioctl stop behind
 boot w
 for name in "${names[@]}"; do
   wait_for has "$name" 3 3
@@ -70,14 +64,6 @@ exits 1 'bring that machine back' heal healed
 dmioctl start healed
 serves healed data
 dmioctl stop healed
-
-# The leg of a machine that returns is behind, too.  A takeover resyncs it, unless the user has
-# taken it out.
-listed behind '.takeover, .in_sync' 'true 1'
-dmioctl start behind
-ask behind "write 0 4096 1" flush
-dmioctl stop behind
-listed failed .takeover false
 
 dmioctl destroy --data --yes destroyed || :
 [ -z "$(find n w -name destroyed)" ]

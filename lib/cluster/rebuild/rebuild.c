@@ -144,7 +144,7 @@ add_absent_legs (const struct inventory_volume *v, bool with_vote, GPtrArray *ab
 }
 
 /* The absent legs, and then the absent witnesses.  But a leg without a vote comes last: its
- * successor joins a witness or is one more voter, and either may need those to be replaced. */
+ * successor is one more voter, for which those witnesses may be needed. */
 static GPtrArray *
 list_absent (const struct inventory_volume *v)
 {

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "base/io-thread.h"
-#include "cluster/room.h"
 #include "config/config-file.h"
 #include "tool/machines/known.h"
 #include "tool/status/overview.h"
@@ -55,42 +54,13 @@ waits_for_record (const struct inventory_volume *v)
          inventory_count (v, v->voters, NULL) < (unsigned int)__builtin_popcountll (v->log->copies);
 }
 
-/* True if a server would bring the LEG in sync by itself. */
-static bool
-can_catch_up (const struct inventory_volume *v, const struct inventory_member *leg)
-{
-  const struct survey_replica *r = leg->place.replica;
-
-  return leg->is_found && !r->cannot_store && v->log->legs[leg->slot].state == DM_LOG_OUT_OF_SYNC &&
-         (r->description == NULL || log_description_knows_no_more (r->description, v->log)) &&
-         !(inventory_damage (v) & 1U << DAMAGE_UNREADABLE) && room_can_resync (v, leg) &&
-         !room_is_full (leg);
-}
-
-/* A start needs one leg in sync, and resyncs the rest of the quorum at once (Q2, Q11). */
-static bool
-would_serve (const struct inventory_volume *v)
-{
-  uint64_t slots = 0;
-
-  for (unsigned int i = 0; i < v->legs->len; i++) {
-    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
-    const int replaces = v->log->super.legs[leg->slot].replaces;
-
-    if (leg->works || can_catch_up (v, leg))
-      slots |= UINT64_C (1) << (replaces >= 0 ? replaces : leg->slot);
-  }
-  return inventory_has_majority (v, NULL) && inventory_count (v, v->legs, NULL) > 0 &&
-         (unsigned int)__builtin_popcountll (slots) >= v->quorum;
-}
-
 static void
 add_row (struct overview *o, struct overview_row row)
 {
   row.served = where_served (&row);
   row.is_whole = row.volume != NULL && inventory_is_whole (row.volume);
   row.can_take_over = row.volume != NULL && row.volume->rescued_as == NULL &&
-                      would_serve (row.volume) && !waits_for_record (row.volume);
+                      inventory_can_serve (row.volume, NULL) && !waits_for_record (row.volume);
   g_array_append_val (o->rows, row);
 }
 
