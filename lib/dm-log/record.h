@@ -44,7 +44,7 @@ enum record_key {
   RECORD_DISK,     /* see record_hardware */
   RECORD_LOCATION, /* see record_has_location */
   RECORD_RETIRED,  /* see retired.h */
-  RECORD_OWED,     /* the number of each leg that gets its vote back if it stays (Q4) */
+  RECORD_OWED,     /* each leg that gets its vote back if it stays (Q4) */
   RECORD_COPIED,   /* see record_disinherit */
 
   RECORD_SECTOR_SIZE, /* in bytes: the largest that any labelled disk has had (L10) */

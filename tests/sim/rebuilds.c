@@ -197,6 +197,7 @@ announce (void)
 struct expectation {
   char *address;
   bool leg, vote; /* it has that, and that works */
+  bool is_gone;   /* it has to be no member instead */
 };
 
 static bool
@@ -221,6 +222,8 @@ run_check (const struct host *host, void *expectation, char **error)
 
   const struct inventory_machine *m = inventory_machine (all, e->address);
 
+  if (e->is_gone)
+    return !inventory_has_member (v, m) || refuse (error, "%s is still a member", e->address);
   if (!inventory_has_member (v, m))
     return refuse (error, "%s has been replaced", e->address);
   if (e->leg && !works_on (v->legs, m))
@@ -260,7 +263,7 @@ expect_member (void)
   char *address = member_spec (&world.members[index], "");
   const bool leg = choose_flag ("leg", false), vote = choose_flag ("vote", false);
 
-  expect ((struct expectation){ address, leg, vote });
+  expect ((struct expectation){ address, leg, vote, choose_flag ("gone", false) });
 }
 
 const struct act_kind rebuild_acts[] = {

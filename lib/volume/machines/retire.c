@@ -50,10 +50,22 @@ next_id (const struct record *record)
   return id;
 }
 
-static char *
-number_of (const struct volume *v, unsigned int slot)
+/* The line has the number of the leg, and the place to which its vote is about to move. */
+static void
+note_debt (const struct volume *v, struct record *record, unsigned int slot)
 {
-  return g_strdup_printf ("%u", dm_mirror_leg_number (v->mirror, slot));
+  g_auto (GStrv) owed = record_values (record, RECORD_OWED);
+  g_autofree char *number = g_strdup_printf ("%u ", dm_mirror_leg_number (v->mirror, slot));
+  const int successor = dm_mirror_find_replacement (v->mirror, slot);
+  g_autofree char *to =
+    successor >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, successor)) : NULL;
+  g_autofree char *line =
+    g_strconcat (number, to == NULL || cluster_has_vote (v->cluster, to) ? "-" : to, NULL);
+
+  for (char **known = owed; *known != NULL; known++)
+    if (g_str_has_prefix (*known, number))
+      return;
+  record_add (record, RECORD_OWED, line);
 }
 
 void
@@ -68,11 +80,10 @@ retire_record (struct volume *v, const char *location)
   g_autofree char *forgotten = read_forgotten (v), *why = NULL;
   g_autofree char *vote = cluster_vote_of (v->cluster, location);
   const int slot = vote != NULL ? dm_mirror_find_leg (v->mirror, location) : -1;
-  g_autofree char *owed = slot >= 0 ? number_of (v, slot) : NULL;
   struct record *record = registry_begin (v->registry);
 
-  if (owed != NULL && !record_has (record, RECORD_OWED, owed))
-    record_add (record, RECORD_OWED, owed);
+  if (slot >= 0)
+    note_debt (v, record, slot);
   retired_add (record, address, next_id (record));
   retired_forget (record, forgotten);
   if (!registry_end (v->registry, record, &why))
@@ -85,14 +96,31 @@ retire_record (struct volume *v, const char *location)
  * Legs that stay after all
  */
 
+static bool
+is_witness (const struct volume *v, const char *place)
+{
+  struct dm_log_leg leg;
+
+  for (unsigned int slot = 0; dm_log_next_leg (v->log, &slot, &leg); slot++) {
+    g_autofree char *vote = machine_log_of (leg.id);
+
+    if (g_strcmp0 (vote, place) == 0)
+      return false;
+  }
+  return cluster_has_vote (v->cluster, place);
+}
+
 /* The voter in whose place a leg gets its vote back, or NULL.  That is the leg's SUCCESSOR, unless
- * that is -1; or a lost witness, if one more voter would make their number even.
+ * that is -1; or the TAKER of its vote, if that is left as a witness; or a lost witness, if one
+ * more voter would make their number even.
  */
 static char *
-find_donor (const struct volume *v, int successor)
+find_donor (const struct volume *v, int successor, const char *taker)
 {
   if (successor >= 0)
     return cluster_vote_of (v->cluster, dm_mirror_leg_id (v->mirror, successor));
+  if (is_witness (v, taker))
+    return g_strdup (taker);
   if (dm_log_voters (v->log) % 2 == 0)
     return NULL;
 
@@ -109,11 +137,12 @@ find_donor (const struct volume *v, int successor)
   return g_steal_pointer (&witness.log);
 }
 
-/* True if the leg with this NUMBER is owed no vote any more. */
+/* True if the leg of this LINE is owed no vote any more. */
 static bool
-return_vote (struct volume *v, const char *number)
+return_vote (struct volume *v, const char *line)
 {
-  const int slot = dm_mirror_find_leg (v->mirror, number);
+  g_auto (GStrv) words = g_strsplit (line, " ", 2);
+  const int slot = *words != NULL ? dm_mirror_find_leg (v->mirror, words[0]) : -1;
   g_autofree char *to = slot >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, slot)) : NULL;
 
   if (to == NULL)
@@ -132,7 +161,7 @@ return_vote (struct volume *v, const char *number)
   if (!(working & 1UL << slot) || (successor >= 0 && working & 1UL << successor))
     return false;
 
-  g_autofree char *from = find_donor (v, successor), *why = NULL;
+  g_autofree char *from = find_donor (v, successor, words[1]), *why = NULL;
   struct command_context nobody = { .remarks = NULL };
 
   if (cluster_pass_vote (v->cluster, from, to, &nobody, &why))
@@ -143,12 +172,12 @@ return_vote (struct volume *v, const char *number)
 }
 
 static void
-forget_debt (struct volume *v, const char *number)
+forget_debt (struct volume *v, const char *line)
 {
   struct record *record = registry_begin (v->registry);
   g_autofree char *why = NULL;
 
-  record_remove (record, RECORD_OWED, number);
+  record_remove (record, RECORD_OWED, line);
   if (!registry_end (v->registry, record, &why))
     owner_debug (&v->owner, "%s", why);
 }
@@ -172,9 +201,9 @@ retire_return_votes (struct volume *v)
   if (v->cluster == NULL || !dm_log_may_read (v->log, 0, 0) || legs_are_changing (v->legs) ||
       pthread_mutex_trylock (&v->removal_lock) != 0)
     return true;
-  for (char **number = owed; *number != NULL; number++)
-    if (return_vote (v, *number))
-      forget_debt (v, *number);
+  for (char **line = owed; *line != NULL; line++)
+    if (return_vote (v, *line))
+      forget_debt (v, *line);
     else
       is_left = true;
   pthread_mutex_unlock (&v->removal_lock);
