@@ -333,8 +333,25 @@ inventory_has_member (const struct inventory_volume *v, const struct inventory_m
 }
 
 bool
+inventory_is_owed_vote (const struct inventory_volume *v, const struct inventory_member *leg)
+{
+  g_auto (GStrv) owed = record_values (v->log->record, RECORD_OWED);
+  g_autofree char *number = g_strdup_printf ("%u ", v->log->legs[leg->slot].number);
+  bool is_owed = false;
+
+  for (char **line = owed; *line != NULL; line++)
+    is_owed |= g_str_has_prefix (*line, number);
+  for (unsigned int i = 0; i < v->voters->len; i++)
+    is_owed &= MEMBER (v->voters, i)->place.machine != leg->place.machine;
+  return is_owed;
+}
+
+bool
 inventory_is_whole (const struct inventory_volume *v)
 {
+  for (unsigned int i = 0; i < v->legs->len; i++)
+    if (inventory_is_owed_vote (v, MEMBER (v->legs, i)))
+      return false;
   return count (v, v->voters, NULL, true) == v->log->voters &&
          count (v, v->legs, NULL, true) == v->legs->len;
 }

@@ -142,7 +142,10 @@ extern bool inventory_is_remnant (const struct inventory *all, const struct surv
 /* True if a member is on M, or ought to be. */
 extern bool inventory_has_member (const struct inventory_volume *v,
                                   const struct inventory_machine *m);
-/* True if all members are used, and no leg is being replaced. */
+/* True if LEG has lost its vote to a removal that has not taken place, and is to get one (Q4). */
+extern bool inventory_is_owed_vote (const struct inventory_volume *v,
+                                    const struct inventory_member *leg);
+/* True if all members are used, no leg is being replaced, and none is owed a vote. */
 extern bool inventory_is_whole (const struct inventory_volume *v);
 
 /* For the inventory itself: set what V says of its rescue.  ALL has the logs of all volumes, and V

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "backup/replicas.h"
+#include "base/clock.h"
 #include "cluster/rebuild/rebuild.h"
 #include "cluster/room.h"
 #include "config/dictionary.h"
@@ -21,6 +22,9 @@
 #include "host/former.h"
 #include "host/machines.h"
 #include "offline/offline.h"
+
+/* A server gives a leg its vote back within seconds, if it can. */
+#define VOTE_NSEC (60 * NSEC_PER_SEC)
 
 struct lack {
   const struct inventory_machine *silent; /* the machine of a member that does not work; or NULL */
@@ -176,6 +180,57 @@ open_server (const struct host *host, const struct inventory_volume *v, char **e
   return *error == NULL ? g_steal_pointer (&c) : NULL;
 }
 
+struct debt {
+  const char *address; /* of the leg that is owed a vote */
+  uint64_t until;
+};
+
+static bool
+has_entry_at (GVariant *object, const char *list, const char *key, const char *role,
+              const char *address)
+{
+  g_autoptr (GPtrArray) entries = value_get_list (object, list);
+
+  for (unsigned int i = 0; i < entries->len; i++) {
+    g_autofree char *at =
+      machine_address_of (value_get_string (entries->pdata[i], key) ?: "", role);
+
+    if (g_strcmp0 (at, address) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* The leg has its vote, or has left after all; or the time is over. */
+static bool
+is_settled (GVariant *status, const void *debt)
+{
+  const struct debt *d = debt;
+  g_autoptr (GVariant) log = value_get_object (status, "log");
+
+  return clock_now () >= d->until ||
+         !has_entry_at (status, "legs", "spec", REPLICA_LEG, d->address) ||
+         (has_entry_at (log, "places", "place", REPLICA_LOG, d->address) &&
+          is_complete (status, NULL));
+}
+
+static bool
+await_votes (struct callee *c, const struct inventory_volume *v, char **error)
+{
+  for (unsigned int i = 0; i < v->legs->len; i++) {
+    const struct inventory_member *leg = &g_array_index (v->legs, struct inventory_member, i);
+    const struct debt debt = { leg->address, clock_now () + VOTE_NSEC };
+
+    if (inventory_is_owed_vote (v, leg) && !resync_await (c, is_settled, &debt, error))
+      return false;
+    if (clock_now () >= debt.until)
+      return refuse (error,
+                     "%s does not get its vote back; use 'dmioctl add %s" MACHINE_WITNESS "'",
+                     leg->address, leg->address);
+  }
+  return true;
+}
+
 static bool
 heal (const struct host *host, const struct inventory_volume *v, char **error)
 {
@@ -202,7 +257,7 @@ heal (const struct host *host, const struct inventory_volume *v, char **error)
     return resync_await (c, is_complete_on_machines, &lack, error) && refuse_absent (&lack, error);
   if (c != NULL && lack.other != NULL && callee_is_own (c))
     return resync_await (c, is_complete_on_machines, &lack, error) && refuse_other (&lack, error);
-  return c != NULL && resync_await (c, is_complete, NULL, error);
+  return c != NULL && resync_await (c, is_complete, NULL, error) && await_votes (c, v, error);
 }
 
 /* A server goes on using files that were deleted, so the machines have the last word (Q16). */
