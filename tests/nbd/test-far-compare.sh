@@ -59,7 +59,6 @@ dmioctl -m vol wait
 share=$(( ($(sent) - before) * 10000 / size ))
 echo "sent: $share of 10000"
 same data {1,2,3}/vol/leg.img
-# Some messages go by the clock, so the slowness of a sanitizer would count as traffic.
-[ -n "$DMIO_PRELOAD" ] || [ $share -le 300 ]
+[ $share -le 300 ]
 dmioctl stop vol
 stop_named 1 2 3
