@@ -151,6 +151,7 @@ plugin_tests = \
 	backup/test-room.sh \
 	backup/test-servers.sh \
 	backup/test-snapshot-directories.sh \
+	backup/test-snapshot-fenced.sh \
 	backup/test-snapshot-machines.sh \
 	backup/test-snapshot-mounts.sh \
 	backup/test-snapshot-readers.sh \

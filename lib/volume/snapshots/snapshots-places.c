@@ -88,7 +88,8 @@ find_places (const struct snapshots *s)
                  (struct place){ spec->absolute, leg->slot,
                                  leg->state == DM_MIRROR_IN_SYNC && !leg->unreachable,
                                  is_low && !leg->unreachable && leg->oldest_request < NSEC_PER_SEC,
-                                 is_low, .is_successor = leg->replaces >= 0 });
+                                 is_low, .is_successor = leg->replaces >= 0,
+                                 .is_fenced = leg->state == DM_MIRROR_IN_SYNC && leg->is_outbid });
   }
   dm_mirror_status_clear (status);
   for (char **directory = directories; *directory != NULL; directory++)
@@ -502,9 +503,22 @@ describe_fault (struct snapshots *s, const GArray *places, const GArray *catalog
   return fault;
 }
 
+/* A server that is being taken over or is ending does not see its legs.  That says nothing about
+ * the snapshots there, so their health stays as it was.
+ */
+static bool
+is_conclusive (const struct snapshots *s, const GArray *places)
+{
+  FOR_EACH_PLACE (p, places)
+    if (p->is_fenced)
+      return false;
+  return snapshots_may_go_on (s, NULL);
+}
+
 static void
 publish (struct snapshots *s, GArray *places, const GArray *catalog)
 {
+  const bool reports = is_conclusive (s, places);
   bool is_lacking = false;
   g_autofree char *fault = describe_fault (s, places, catalog, &is_lacking);
   g_autofree char *leftover = fault == NULL ? describe_leftover (s, places, catalog) : NULL;
@@ -514,6 +528,8 @@ publish (struct snapshots *s, GArray *places, const GArray *catalog)
   s->places = places;
   s->has_leftover = leftover != NULL;
   pthread_mutex_unlock (&s->lock);
+  if (!reports)
+    return;
   dm_mirror_set_concern (s->v->mirror, DM_MIRROR_SNAPSHOT_DEGRADED, fault ?: leftover);
   dm_mirror_set_concern (
     s->v->mirror, DM_MIRROR_SNAPSHOT_COPYING,

@@ -33,6 +33,7 @@ struct place {
   bool is_low;       /* its leg is short of space */
   bool is_successor; /* its leg is to replace another */
   bool is_former;    /* its leg has left, or it is another mirror's, so it is only read */
+  bool is_fenced;    /* its leg is in sync, but its machine obeys another host */
   int error;         /* of the listing, or 0 */
   char **files;
   uint64_t identity; /* see folder_identity */
