@@ -119,7 +119,7 @@ test_w2_group_commit (struct volume *v, unsigned int unused)
   mock_gate_open (&v->gate);
   for (i = 0; i < CHUNKS; i++)
     g_assert_true (client_finish (&writers[i]));
-  g_assert_cmpuint (mock_count (v->copies[0], MOCK_WRITE), <=, CHUNKS / 2);
+  g_assert_cmpuint (mock_count (v->copies[0], MOCK_WRITE), <=, 2);
 }
 
 /* W7: discard and write zeroes are logged like writes. */
