@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cluster/inventory.h"
+#include "config/retired.h"
 #include "cluster/predecessor.h"
 #include "cluster/tombstone.h"
 #include "dm-log/log-rivals.h"
@@ -335,12 +336,8 @@ inventory_has_member (const struct inventory_volume *v, const struct inventory_m
 bool
 inventory_is_owed_vote (const struct inventory_volume *v, const struct inventory_member *leg)
 {
-  g_auto (GStrv) owed = record_values (v->log->record, RECORD_OWED);
-  g_autofree char *number = g_strdup_printf ("%u ", v->log->legs[leg->slot].number);
-  bool is_owed = false;
+  bool is_owed = retired_owes_vote (v->log->record, v->log->legs[leg->slot].number);
 
-  for (char **line = owed; *line != NULL; line++)
-    is_owed |= g_str_has_prefix (*line, number);
   for (unsigned int i = 0; i < v->voters->len; i++)
     is_owed &= MEMBER (v->voters, i)->place.machine != leg->place.machine;
   return is_owed;

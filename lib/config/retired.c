@@ -70,3 +70,15 @@ retired_forget (struct record *record, const char *note)
     if (retired_is_forgotten (*entry, note))
       record_remove (record, RECORD_RETIRED, *entry);
 }
+
+bool
+retired_owes_vote (const struct record *record, unsigned int number)
+{
+  g_auto (GStrv) owed = record_values (record, RECORD_OWED);
+  g_autofree char *start = g_strdup_printf ("%u ", number);
+
+  for (char **line = owed; *line != NULL; line++)
+    if (g_str_has_prefix (*line, start))
+      return true;
+  return false;
+}

@@ -34,4 +34,9 @@ extern void retired_forget (struct record *record, const char *note);
 extern char *retired_note (const char *entry);
 extern bool retired_is_forgotten (const char *entry, const char *note);
 
+/* True if the leg with that NUMBER gets its vote back if it stays.  Its value of RECORD_OWED is
+ * "NUMBER PLACE", with the place to which the vote was to move, or "-".
+ */
+extern bool retired_owes_vote (const struct record *record, unsigned int number);
+
 #endif /* DMIO_CONFIG_RETIRED_H */

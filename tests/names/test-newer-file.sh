@@ -52,6 +52,15 @@ is_left_out ()
   status m '.legs[1].reason' | grep -E 'split brain|may have writes that this mirror has not'
 }
 
+# b_is_kept [FILE]: b is left out with its newer data, while the volume has that of FILE.
+b_is_kept ()
+{
+  wait_for is_left_out
+  [ $# -eq 0 ] || serves m "$1"
+  dmioctl destroy m
+  cmp -n 1M data legs/b/leg
+}
+
 # fork: the copy was taken while b was away, which has then joined in the same epoch.
 fork ()
 {
@@ -68,10 +77,7 @@ fork ()
   dmioctl stop m
   mv legs/away legs/b
   dmioctl start m
-  wait_for is_left_out
-  serves m other
-  dmioctl destroy m
-  cmp -n 1M data legs/b/leg
+  b_is_kept other
 }
 
 # The server crashes just after the first write that the copy lacks.
@@ -82,9 +88,7 @@ signal_server KILL m
 wait_for eval '! dmioctl -m m status'
 go_on_from_copy
 mv legs/away legs/b
-wait_for is_left_out
-dmioctl destroy m
-cmp -n 1M data legs/b/leg
+b_is_kept
 
 # The newer file has got another inode since the copy.
 begin
@@ -97,9 +101,7 @@ dmioctl wait --timeout "$patience"
 write_new data
 go_on_from_copy
 mv legs/away legs/b
-wait_for is_left_out
-dmioctl destroy m
-cmp -n 1M data legs/b/leg
+b_is_kept
 
 # Both files were copied, so none is missing when the mirror goes on.
 begin
@@ -120,10 +122,7 @@ dmioctl stop m
 rm -r legs/b
 mv legs/away legs/b
 dmioctl start m
-wait_for is_left_out
-serves m other
-dmioctl destroy m
-cmp -n 1M data legs/b/leg
+b_is_kept other
 
 begin
 go_on_without_b

@@ -50,22 +50,18 @@ next_id (const struct record *record)
   return id;
 }
 
-/* The line has the number of the leg, and the place to which its vote is about to move. */
 static void
 note_debt (const struct volume *v, struct record *record, unsigned int slot)
 {
-  g_auto (GStrv) owed = record_values (record, RECORD_OWED);
-  g_autofree char *number = g_strdup_printf ("%u ", dm_mirror_leg_number (v->mirror, slot));
+  const unsigned int number = dm_mirror_leg_number (v->mirror, slot);
   const int successor = dm_mirror_find_replacement (v->mirror, slot);
   g_autofree char *to =
     successor >= 0 ? machine_log_of (dm_mirror_leg_id (v->mirror, successor)) : NULL;
   g_autofree char *line =
-    g_strconcat (number, to == NULL || cluster_has_vote (v->cluster, to) ? "-" : to, NULL);
+    g_strdup_printf ("%u %s", number, to == NULL || cluster_has_vote (v->cluster, to) ? "-" : to);
 
-  for (char **known = owed; *known != NULL; known++)
-    if (g_str_has_prefix (*known, number))
-      return;
-  record_add (record, RECORD_OWED, line);
+  if (!retired_owes_vote (record, number))
+    record_add (record, RECORD_OWED, line);
 }
 
 void
