@@ -82,5 +82,24 @@ dmioctl grow large --size 80G
 ask large "write $(( 79 << 30 )) 4096 1" flush
 [ "$(status large .integrity.copies)" -eq 3 ]
 dmioctl stop large
+
+# So do those of a machine that is away meanwhile, and of one that is yet to get its vote.
+has_all_checksums ()
+{
+  [ "$(status late .integrity.copies)" -eq 3 ]
+}
+boot e
+dmioctl create late --size 4M "$(at n)" "$(at s)" "$(at w)"
+dmioctl pause late
+dmioctl -m late replace "$(at s)" "$(at e)"
+kill_named w
+dmioctl grow late --size 80G
+boot w
+dmioctl resume late
+dmioctl -m late wait
+wait_for has_all_checksums
+kill_named n
+ask late "write $(( 79 << 30 )) 4096 1" flush
+dmioctl stop late
 dmioctl stop vol
-stop_named n s w
+stop_named s w e

@@ -87,6 +87,16 @@ has_room (const struct cluster *c, const char *text, uint64_t size, struct machi
                  address);
 }
 
+static void
+report_refusal (struct cluster *c, struct machine_error *why)
+{
+  if (why->code == MACHINE_REFUSES && g_strcmp0 (why->text, c->last_refusal) != 0) {
+    owner_error (&c->v->owner, "%s", why->text);
+    g_free (c->last_refusal);
+    c->last_refusal = g_steal_pointer (&why->text);
+  }
+}
+
 /* A new replica has no replica label, so it cannot pass for a leg or a voter (Q1, Q4).  The mirror
  * reports a machine that cannot be reached.
  */
@@ -115,11 +125,33 @@ renew (struct cluster *c, const char *text, const char *role, uint64_t size)
       owner_error (&c->v->owner, "%s; 'dmioctl grow --size' with the present size allocates it",
                    why.text);
   }
-  if (why.code == MACHINE_REFUSES && g_strcmp0 (why.text, c->last_refusal) != 0) {
-    owner_error (&c->v->owner, "%s", why.text);
-    g_free (c->last_refusal);
-    c->last_refusal = g_steal_pointer (&why.text);
-  }
+  report_refusal (c, &why);
+}
+
+/* True if the voter at LOCATION lacked room for the checksums of WANTED sectors, and has it now. */
+static bool
+enlarge_voter (struct cluster *c, const char *location, sector_t wanted, unsigned int timeout,
+               struct machine_error *error)
+{
+  g_autofree char *name = machine_volume_of (location, REPLICA_LOG);
+  AUTO_HELD *d = devices_hold_id (c->v->devices, DEVICE_COPY, location);
+
+  return name != NULL && d != NULL && !bdev_is_away (d->region.bdev) &&
+         dm_bdev_sectors (d->region.bdev) < sidecar_area_sectors (wanted) &&
+         machine_enlarge (location, dm_log_uuid (c->v->log), 0,
+                          machine_log_size (wanted * DM_IO_SECTOR_SIZE), timeout, error);
+}
+
+/* A voter has missed a growth if it was away, or had no vote yet. */
+static void
+catch_up (struct cluster *c, const char *location, uint64_t size)
+{
+  AUTO_MACHINE_ERROR why = { MACHINE_OK };
+
+  if (!c->v->params.readonly &&
+      enlarge_voter (c, location, size / DM_IO_SECTOR_SIZE, JOB_TIMEOUT, &why))
+    log_files_measure (c->v->files);
+  report_refusal (c, &why);
 }
 
 /* A copy that has gone stays in use until the next commit, which an idle mirror never makes. */
@@ -237,8 +269,10 @@ renew_job (void *context)
 
   g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
   for (char **location = locations; *location != NULL; location++)
-    if (is_working (status, *location))
+    if (is_working (status, *location)) {
       ask_about_rescue (c, *location);
+      catch_up (c, *location, size);
+    }
     else {
       g_hash_table_add (c->absent, g_strdup (*location));
       c->misses_voter (c->v);
@@ -559,7 +593,7 @@ record_growth (struct cluster *c, sector_t wanted, char **error)
   return registry_end (c->v->registry, record, error);
 }
 
-/* A copy that is away keeps its vote, and gets room for the checksums with the next growth. */
+/* A copy that is away keeps its vote, and gets room for the checksums when it is back. */
 bool
 cluster_prepare_growth (struct cluster *c, sector_t wanted, char **error)
 {
@@ -568,15 +602,9 @@ cluster_prepare_growth (struct cluster *c, sector_t wanted, char **error)
 
   g_auto (GStrv) locations = dm_log_voter_places (c->v->log);
   for (char **location = locations; *location != NULL; location++) {
-    g_autofree char *name = machine_volume_of (*location, REPLICA_LOG);
-    AUTO_HELD *d = devices_hold_id (c->v->devices, DEVICE_COPY, *location);
     AUTO_MACHINE_ERROR why = { MACHINE_OK };
 
-    if (name != NULL && d != NULL && !bdev_is_away (d->region.bdev) &&
-        dm_bdev_sectors (d->region.bdev) < sidecar_area_sectors (wanted) &&
-        !machine_enlarge (*location, dm_log_uuid (c->v->log), 0,
-                          machine_log_size (wanted * DM_IO_SECTOR_SIZE), c->v->params.timeout,
-                          &why) &&
+    if (!enlarge_voter (c, *location, wanted, c->v->params.timeout, &why) &&
         why.code == MACHINE_REFUSES)
       return refuse (error, "%s", why.text);
   }

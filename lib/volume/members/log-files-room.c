@@ -265,6 +265,13 @@ measure_all (struct log_files *f)
     }
 }
 
+void
+log_files_measure (struct log_files *f)
+{
+  LOCK_COPIES (f, NULL);
+  measure_all (f);
+}
+
 static bool
 has_file (const struct log_files *f)
 {

@@ -105,6 +105,8 @@ extern void log_files_pair (struct dm_log *log);
  * after log_files_open, too.
  */
 extern bool log_files_check_sums (struct log_files *f, char **error);
+/* Find out which copies have been enlarged, so that they get the checksums. */
+extern void log_files_measure (struct log_files *f);
 /* Report each copy that has no room for checksums. */
 extern void log_files_report_no_sums (struct log_files *f, struct command_context *cmd);
 /* For legs_grow, with F as CONTEXT: make files larger, and find out what other regions have now. */
