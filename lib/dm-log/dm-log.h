@@ -160,8 +160,8 @@ extern const struct notice_sink *dm_log_sink (const struct dm_log *log);
 extern void dm_log_add_copy (struct dm_log *log,
                              const struct dm_log_copy *copy);
 
-/* Before dm_log_start: the start begins a new epoch, since the copies may be images whose originals
- * have gone on in the present one (L2).  A majority needs none, as it has terms.
+/* Before dm_log_start: the copies may be images.  If a leg is not in sync, the start begins a new epoch, since that leg
+ * may have joined their originals in the present one (L2).  A majority needs none, as it has terms.
  */
 extern void dm_log_want_epoch (struct dm_log *log);
 

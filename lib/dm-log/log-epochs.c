@@ -57,7 +57,12 @@ log_next_epoch (const struct log_super *super)
 void
 dm_log_want_epoch (struct dm_log *log)
 {
-  log->copy_missing |= log->voters == 0 && log->super.version != 0;
+  for (unsigned int i = 0; i < log->super.num_legs; i++) {
+    const enum dm_log_state state = log->super.legs[i].state;
+
+    log->copy_missing |= log->voters == 0 && log->super.version != 0 &&
+      (state == DM_LOG_OUT_OF_SYNC || state == DM_LOG_FAILED);
+  }
 }
 
 /* How many epochs SUPER alone has in its history, before the newest one that both have. */

@@ -103,26 +103,44 @@ go_on_from_copy
 mv legs/away legs/b
 b_is_kept
 
-# Both files were copied, so none is missing when the mirror goes on.
+# Copies of all files are imported for a look.  That does not make them newer than a leg which was added since.
 begin
 dmioctl stop m
 cp -a legs old
 dmioctl start m
-for _ in 1 2 3; do
-  write_new data
-  dmioctl restart m
-done
+mkdir legs/c
+dmioctl add --create legs/c/leg
+dmioctl wait --timeout "$patience"
+write_new data
 dmioctl destroy m
-mv legs/b legs/away
+mv legs/c away
 cp -a old/. legs
 dmioctl import legs/a/leg
+dmioctl destroy m
+mv away legs/c
+dmioctl import legs/c/leg
+serves m data
+dmioctl destroy m
+
+# Limit 8: a mirror that is made from such a copy leaves the newer files alone.
+begin
+dmioctl stop m
+cp -a legs old
+dmioctl start m
+write_new data
+dmioctl destroy m
+mv legs away
+mkdir -p legs/{a,b}
+dmioctl create m --from old/a/leg legs/{a,b}/leg
 dmioctl wait --timeout "$patience"
 write_new other
 dmioctl stop m
 rm -r legs/b
-mv legs/away legs/b
+mv away/b legs/b
 dmioctl start m
-b_is_kept other
+serves m other
+dmioctl destroy m
+cmp -n 1M data legs/b/leg
 
 begin
 go_on_without_b
