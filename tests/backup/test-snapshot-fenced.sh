@@ -24,8 +24,8 @@ describe ()
 
 has_event ()
 {
-  dmioctl events m --since 0 --timeout 0 > events
-  grep "$1" events
+  dmioctl events m --since 0 --timeout 0 > listed
+  grep "$1" listed
 }
 
 for machine in x y z; do
