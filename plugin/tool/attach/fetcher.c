@@ -339,15 +339,17 @@ watch (void *fetcher)
 run (const struct mirror *mirror, int socket)
 {
   static struct fetcher f;
-  pthread_t thread;
+  pthread_t answerer, watcher;
 
   f = (struct fetcher){ .mirror = mirror, .program = program_self (), .socket = socket };
   g_unsetenv ("NOTIFY_SOCKET");
 
-  const int error = create_thread (&thread, answer_relay, &f) ?: create_thread (&thread, watch, &f);
+  const int error =
+    create_thread (&answerer, answer_relay, &f) ?: create_thread (&watcher, watch, &f);
 
   if (error != 0)
     die ("cannot start a thread: %s", g_strerror (error));
+  pthread_detach (answerer); /* it may see the end of the socket first */
   while (poll (&(struct pollfd){ .fd = socket }, 1, -1) <= 0)
     continue;
   _exit (EXIT_SUCCESS);
