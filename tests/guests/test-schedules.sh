@@ -73,6 +73,7 @@ wait_for grep server-gone source.events
 kill $listener
 dmioctl stop vol
 [ -z "$(mails_for source.events)" ]
+dmioctl snapshot scheduled --result=exit-code vol   # the server may also end before it hears of that
 
 host two
 wait_for snapshots_are 'whole whole'

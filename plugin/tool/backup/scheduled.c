@@ -12,6 +12,7 @@
 
 #include "block-device/nbd/nbd-uri.h"
 #include "config/tag.h"
+#include "control/attachment.h"
 #include "control/program.h"
 #include "tool/attach/attach.h"
 #include "tool/backup/schedule-file.h"
@@ -21,6 +22,9 @@
 #include "tool/options.h"
 #include "tool/rpc-client.h"
 #include "tool/tool-private.h"
+
+/* So soon after a guest has moved, a failure needs no event: its new host repeats the work. */
+#define MOVE_SECONDS 60
 
 struct kind {
   const char *name, *verb; /* the words of the command */
@@ -208,7 +212,8 @@ run_or_report (const struct kind *kind, const char *name)
   if (options.result == NULL)
     run (kind, mirror);
   if (strcmp (options.result, "success") != 0 && strcmp (options.result, "exec-condition") != 0 &&
-      !tell_reason (mirror->control, kind->failed, ""))
+      !tell_reason (mirror->control, kind->failed, "") &&
+      !attachment_has_moved (mirror->control, MOVE_SECONDS))
     options.exit_status = EXIT_FAILURE;
 }
 
