@@ -192,11 +192,17 @@ votes_delete (const struct host *host, const struct inventory *all,
   uint64_t votes = 0;
   int newest = -1;
 
-  for (unsigned int i = 0; i < v->voters->len; i++)
-    if (can_delete (all, v, i) && MEMBER (v->voters, i)->place.replica->description == v->log)
+  for (unsigned int i = 0; i < v->voters->len; i++) {
+    if (!can_delete (all, v, i))
+      continue;
+
+    const struct log_description *own = MEMBER (v->voters, i)->place.replica->description;
+
+    if (own != NULL && own == v->log)
       newest = (int)i;
-    else if (can_delete (all, v, i))
+    else
       votes |= delete_vote (host, all, v, i);
+  }
   if (newest >= 0 && tombstone_would_destroy (all->surveys, v->log, votes | vote_of (v, newest)))
     delete_vote (host, all, v, newest);
 }
