@@ -705,18 +705,37 @@ choose_among_peers (struct server *s)
       limit_use (LIMIT_NO_START);
 }
 
-/* A reconciliation for which no leg waits does not end before that.  A resync has to (S7). */
+static bool
+reads_no_block (const struct member *m)
+{
+  const struct sim_medium *leg = m->belongs && m->has_leg ? member_leg (m) : NULL;
+  uint32_t b = 0;
+
+  while (leg != NULL && b < world.blocks && medium_is_bad (leg, leg->leg->offset / BLOCK + b))
+    b++;
+  return b == world.blocks;
+}
+
+/* A reconciliation for which no leg waits does not end before that.  A resync has to (S7), unless a
+ * leg in sync cannot read any block (limit 10).
+ */
 static void
 write_unreadable_blocks (struct server *s, struct damage_list *damage)
 {
   struct damage_range range;
   unsigned int legs = 0;
+  bool has_unreadable_source = false;
 
-  FOR_EACH_MEMBER (m)
+  FOR_EACH_MEMBER (m) {
     legs += m->belongs && m->has_leg;
+    has_unreadable_source |= m->leg_since != 0 && reads_no_block (m);
+  }
   FOR_EACH_MEMBER (m)
-    if (m->belongs && m->has_leg && m->leg_since == 0 && legs > 1 && !m->is_reconciled)
-      return;
+    if (m->belongs && m->has_leg && m->leg_since == 0 && legs > 1 && !m->is_reconciled) {
+      if (!has_unreadable_source)
+        return;
+      limit_use (LIMIT_TOO_FEW);
+    }
   dm_mirror_get_damage (volume_mirror (s->volume), damage);
   for (uint32_t b = 0; b < world.blocks; b++)
     if (blocks[b].is_bad && blocks[b].was_lost &&
