@@ -108,11 +108,11 @@ virsh_on ()
 make_spare_loops ()
 {
   "$python" - << 'END'
-import fcntl, os
+import contextlib, fcntl, os
 LOOP_CTL_ADD = 0x4C80
 control = os.open("/dev/loop-control", os.O_RDWR)
 for number in range(64):
-    if not os.path.exists(f"/dev/loop{number}"):
+    with contextlib.suppress(FileExistsError):
         fcntl.ioctl(control, LOOP_CTL_ADD, number)
 END
 }
