@@ -76,10 +76,18 @@ vm_has_said ()
 # shellcheck disable=SC2034
 patience=600
 
+# vm_must_have_said LINE: else shows its last commands, since the journal that follows them fills the end of the log.
+vm_must_have_said ()
+{
+  grep "^GUEST: $1" guest.log && return
+  grep -a -B 40 '^+ finish' guest.log || :
+  return 1
+}
+
 # wait_vm LINE: until it says so.
 wait_vm ()
 {
-  wait_for vm_has_said "$1" && grep "^GUEST: $1" guest.log
+  wait_for vm_has_said "$1" && vm_must_have_said "$1"
 }
 
 # end_vm: until it switches itself off, all being well.
@@ -90,7 +98,5 @@ end_vm ()
   wait_for has_ended "$pid" || die "the machine does not end"
   vm_pid=
   wait "$pid"
-  grep '^GUEST: success' guest.log && return
-  grep -a -B 40 '^+ finish' guest.log || :      # the journal that follows it fills the end of the log
-  return 1
+  vm_must_have_said success
 }
