@@ -40,7 +40,9 @@
 #define ANSWER 10
 #define PATIENCE 30
 
-/* The end of a server is no warning so soon after its guest has moved. */
+/* The end of a server is no warning so soon after its guest has moved.  The time that it took to tell the
+ * last events does not count, since the end could not be seen meanwhile.
+ */
 #define MOVE_SECONDS 10
 
 /* Which events have been told: those of the server RUN up to number LAST. */
@@ -217,18 +219,22 @@ static void
 follow (GIOStream *stream, struct place *place)
 {
   bool gone = false, more = true;
+  uint32_t busy_seconds = 0;
 
   while (more && stream != NULL) {
     g_autofree char *error = NULL;
     g_autoptr (GVariant) answer = ask (stream, place, &error);
+    const gint64 answered_at = g_get_monotonic_time ();
 
     if (answer != NULL && gone)
       tell_own ("server-back", false, "the server answers again");
     if (answer == NULL && !gone)
-      tell_own ("server-gone", !attachment_has_moved (socket_path, MOVE_SECONDS), error);
+      tell_own ("server-gone", !attachment_has_moved (socket_path, MOVE_SECONDS + busy_seconds), error);
     gone = answer == NULL;
-    if (!gone)
+    if (!gone) {
       more = take (answer, place);
+      busy_seconds = (uint32_t) ((g_get_monotonic_time () - answered_at) / G_USEC_PER_SEC);
+    }
     else {
       g_object_unref (stream);
       stream = connect_again ();

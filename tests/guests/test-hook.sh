@@ -119,8 +119,17 @@ dmioctl destroy vol
 host one
 "$DMIOCTL" events vol --since 0 --timeout 180 > source.events &
 listener=$!
+cat > slow-program << 'END'
+#!/bin/sh
+echo "$DMIO_EVENT warning=$DMIO_WARNING" >> slow.events
+until [ -e go-on ]; do sleep 0.2; done
+END
+chmod +x slow-program
+"$DMIOCTL" events vol --since 0 --timeout 180 --exec ./slow-program &
+slow_listener=$!
 dmioctl snapshot create vol@first
 wait_for test -s source.events
+wait_for test -s slow.events
 host two
 hook migrate vol idle
 hook prepare vol idle
@@ -139,6 +148,13 @@ wait_for has_server two idle
 dmioctl wait vol
 dmioctl events vol --since 0 --timeout 0 > target.events
 ! grep '"warning":true' source.events target.events || die "a migration causes a warning"
+
+# Nor does it if a slow program has kept dmioctl from seeing the end of the server for over 10 s.
+sleep 12
+touch go-on
+wait_for grep server-gone slow.events
+kill $slow_listener
+grep -x 'server-gone warning=0' slow.events
 
 # A device in use stays.  One that has been unplugged from the guest goes with it.
 ! hook release vol || die "a device in use is stopped"
