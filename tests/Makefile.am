@@ -192,6 +192,7 @@ plugin_tests = \
 	nbd/test-terms.sh \
 	nbd/test-replicas-back.sh \
 	nbd/test-replicas-start.sh \
+	nbd/test-slow-fence.sh \
 	nbd/test-stray-term.sh \
 	nbd/test-term-file.sh \
 	crash/test-crash-log-servers.sh \

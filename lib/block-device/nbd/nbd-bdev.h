@@ -431,6 +431,9 @@ extern void nbdev_renew_cache_id (struct block_device *bdev);
 
 /* Ask the server what it has, without a term, and wait a short time for its answer. */
 extern bool nbdev_ask (struct nbdev *nbd, struct nbdev_export *export);
+
+/* The same, but a server that greets within that time is not ending, and gets the timeout of a command. */
+extern bool nbdev_ask_unless_ending (struct nbdev *nbd, struct nbdev_export *export);
 /* Connections with a term have just been closed.  Wait a little until the leg server has noticed: else whoever opens it
  * next is told that it is in use.  The time counts from SINCE (clock_now).  Without the lock.
  */

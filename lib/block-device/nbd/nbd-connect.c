@@ -82,6 +82,7 @@ struct nbdev_attempt {
   int cancel_fd;                /* an eventfd, written to by call_off */
   bool has_thread;
   pthread_t thread;
+  bool is_greeted;              /* atomic */
 
   pthread_mutex_t lock;
   pthread_cond_t has_ended;
@@ -297,6 +298,8 @@ wait_ready (struct nbdev_attempt *a, uint64_t pause_at)
     }
     if (fds[0].revents == 0 && clock_now () >= pause_at)
       return false;
+    if (fds[0].revents & POLLIN)
+      __atomic_store_n (&a->is_greeted, true, __ATOMIC_RELAXED);
     if (fds[0].revents != 0 &&
         !(pause_at == UINT64_MAX ? notify_patiently (a, &fds[0]) : nbdev_notify (nbd, &fds[0]))) {
       failed_in_libnbd (a);
@@ -584,6 +587,12 @@ nbdev_attempt_ended (struct nbdev_attempt *a)
     return true;                /* it hangs */
   call_off (a);
   return false;
+}
+
+bool
+nbdev_attempt_is_greeted (const struct nbdev_attempt *a)
+{
+  return __atomic_load_n (&a->is_greeted, __ATOMIC_RELAXED);
 }
 
 static void

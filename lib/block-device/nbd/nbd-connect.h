@@ -35,6 +35,9 @@ extern bool nbdev_attempt_ended (struct nbdev_attempt *attempt);
  */
 extern uint64_t nbdev_attempt_deadline (const struct nbdev_attempt *attempt);
 
+/* True once the server has begun the handshake. */
+extern bool nbdev_attempt_is_greeted (const struct nbdev_attempt *attempt);
+
 /* Wait until the attempt has ended, or has taken too long, but not beyond UNTIL. */
 extern void nbdev_attempt_wait (struct nbdev_attempt *attempt, uint64_t until);
 

@@ -179,7 +179,7 @@ look_into_shutdown (struct nbdev *nbd)
 
   for (i = 0; i < nbd->connections.n; i++)
     shutdown (nbd->connections.fds[i], SHUT_WR);
-  if (nbdev_ask (nbd, &export) && nbdev_is_superseded (nbd, &export))
+  if (nbdev_ask_unless_ending (nbd, &export) && nbdev_is_superseded (nbd, &export))
     fail_for_now (nbd, g_strdup (nbdev_other_term));
 }
 

@@ -215,21 +215,42 @@ nbdev_is_superseded (struct nbdev *nbd, const struct nbdev_export *export)
   return true;
 }
 
+/* Frees ATTEMPT. */
 static bool
-ask_until (struct nbdev *nbd, uint64_t until, struct nbdev_export *export)
+take_answer (struct nbdev_attempt *attempt, struct nbdev_export *export)
 {
-  struct nbdev_attempt *attempt = nbdev_attempt_begin (uri_without_term (nbd), MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd);
   struct nbdev_connections connections;
   g_autofree char *error = NULL;
 
-  if (attempt == NULL)
-    return false;
-  nbdev_attempt_wait (attempt, until);
   if (nbdev_attempt_end (attempt, &connections, &error) != 0)
     return false;
   nbdev_connections_close (&connections);
   *export = connections.export;
   return true;
+}
+
+static bool
+ask_until (struct nbdev *nbd, uint64_t until, struct nbdev_export *export)
+{
+  struct nbdev_attempt *attempt = nbdev_attempt_begin (uri_without_term (nbd), MIN (nbd->timeout, ASK_SECONDS), nbd->wake_fd);
+
+  if (attempt == NULL)
+    return false;
+  nbdev_attempt_wait (attempt, until);
+  return take_answer (attempt, export);
+}
+
+bool
+nbdev_ask_unless_ending (struct nbdev *nbd, struct nbdev_export *export)
+{
+  struct nbdev_attempt *attempt = nbdev_attempt_begin (uri_without_term (nbd), nbd->timeout, nbd->wake_fd);
+
+  if (attempt == NULL)
+    return false;
+  nbdev_attempt_wait (attempt, clock_now () + ASK_SECONDS * NSEC_PER_SEC);
+  if (nbdev_attempt_is_greeted (attempt))
+    nbdev_attempt_wait (attempt, UINT64_MAX);
+  return take_answer (attempt, export);
 }
 
 bool
