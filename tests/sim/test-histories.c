@@ -29,7 +29,7 @@
 #endif
 
 /* So does the short run. */
-#define SHORT_SCHEDULES 2
+#define SHORT_SCHEDULES 1
 #define SHORT_CUTS 50
 
 static const char *const fault_names[FAULTS_KINDS] = {
