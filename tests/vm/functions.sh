@@ -53,13 +53,19 @@ at_exit kill_vm
 # start_vm NETDEV PARAMETERS ARGUMENT...: PARAMETERS are for init, arguments for
 # qemu.  What the machine says is in guest.log, what qemu says in qemu.log.  A
 # kernel that panics reboots at once, which ends qemu.
+#
+# For each store to a page that has held code, qemu walks the translations of that page, of which
+# there is a set for each address that the code has had.  Under memory pressure such pages are used
+# again, and the kernel then seems to lock up in clearing them.  So programs get the same addresses
+# each time (norandmaps), and pages are cleared by words instead of bytes (erms, fsrm).
 start_vm ()
 {
   local append="console=ttyS0 loglevel=1 panic=-1 mitigations=off nokaslr no_timer_check no_console_suspend"
 
+  append+=" norandmaps"
   rm -f guest.log
   setpriv --pdeathsig KILL \
-    qemu-system-x86_64 -accel tcg -cpu max -smp 2 -m 512 -no-reboot \
+    qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -smp 2 -m 512 -no-reboot \
       -nodefaults -no-user-config -display none -serial file:guest.log \
       -netdev "$1" -device virtio-net-pci,netdev=net,romfile= \
       -kernel "$kernel" -initrd initramfs.cpio.gz -append "$append $2" \
