@@ -123,6 +123,7 @@ step_stack_upgrade ()
 outlives_memory_pressure ()
 {
   local mib=$(( $(sed -n 's/^MemTotal: *\([0-9]*\).*/\1/p' /proc/meminfo) * 4 / 1024 + 1 )) before
+  wait_for systemctl is-active dmio-leg     # the boot may not have ended
   before=$(pids)
   yes | dd of=/plain/large bs=1M count=$mib iflag=fullblock conv=fsync || [ "${PIPESTATUS[1]}" -eq 0 ]
   [ "$(tail -c 2 /plain/large)" = y ]
@@ -158,6 +159,7 @@ step_stack_kernel ()
 
   has_all_lines
   is_flusher dmio@plain
+  wait_for systemctl is-active dmio-leg
   is_flusher dmio-leg
   ctl status --check
   runuser -u nobody dmioctl list | grep '^plain .* ok'
