@@ -130,6 +130,13 @@ runner=$!
 servers+=("$runner")
 wait_for test -s daemon
 kill -STOP $runner
+# But a run in another directory of the same name, as in a chroot, leaves it alone.
+mv runs runs.aside
+cp -a runs.aside runs
+runs 0 ''
+! flock -n alive true || die "a run has ended the test of another"
+rm -r runs
+mv runs.aside runs
 kill -KILL "$(pgrep -P $runner)" $runner
 wait_for has_ended $runner
 forget_server $runner

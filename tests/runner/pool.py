@@ -13,7 +13,7 @@ import time
 
 from tree import Refusal
 
-MARK = "DMIO_JOB_OF"  # in the environment of all processes of a job: the directory of its tree
+MARK = "DMIO_JOB_OF"  # in the environment of all processes of a job: mark_of() its tree
 CLEANUP_SECONDS = 30
 
 
@@ -21,9 +21,15 @@ class Interrupted(Exception):
     """Its argument is the signal."""
 
 
+def mark_of(tree):
+    """The path is not enough, since a run in a chroot or container can have the same one."""
+    found = tree.directory.stat()
+    return f"{found.st_dev}:{found.st_ino}:{tree.directory.resolve()}"
+
+
 def marked(tree):
     """The ids of the processes that jobs of this tree have started."""
-    mark = os.fsencode(f"{MARK}={tree.directory.resolve()}")
+    mark = os.fsencode(f"{MARK}={mark_of(tree)}")
     found = []
     for pid in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError), open(f"/proc/{pid}/environ", "rb") as environment:
@@ -51,7 +57,7 @@ class Pool:
     def __init__(self, tree, environment):
         end_orphans(tree)
         self._tree = tree
-        self._environment = environment | {MARK: str(tree.directory.resolve())}
+        self._environment = environment | {MARK: mark_of(tree)}
         self._cores = len(os.sched_getaffinity(0))
         self._running = {}  # by job, its supervisor and when it began
         self._signal = None
