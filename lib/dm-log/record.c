@@ -174,8 +174,10 @@ format_lines (const struct record *record, enum record_key key)
   GString *text = g_string_new (NULL);
 
   FOR_EACH_LINE (l, record)
-    if (key == RECORD_KEYS || l->key == key)
-      g_string_append (g_string_append (text, l->text), "\n");
+    if (key == RECORD_KEYS || l->key == key) {
+      g_string_append (text, l->text);
+      g_string_append (text, "\n");
+    }
   return g_string_free (text, FALSE);
 }
 
