@@ -254,6 +254,14 @@ on_fallocate (fuse_req_t call, fuse_ino_t inode, int mode, off_t offset, off_t l
     add_zeroing (call, offset, offset + length);
 }
 
+/* Only SEEK_DATA and SEEK_HOLE get here.  The kernel's own answer is that the file has no holes,
+ * and the cp of Debian 13 believes that.  After this refusal, cp looks for zeroes itself. */
+static void
+on_lseek (fuse_req_t call, fuse_ino_t inode, off_t offset, int whence, struct fuse_file_info *info)
+{
+  fuse_reply_err (call, EINVAL);
+}
+
 /*----------------------------------------------------------------------
  * The client
  */
@@ -353,7 +361,8 @@ mount_session (struct file_client *f, const char *directory)
                                                 .read = on_read,
                                                 .write = on_write,
                                                 .fsync = on_fsync,
-                                                .fallocate = on_fallocate };
+                                                .fallocate = on_fallocate,
+                                                .lseek = on_lseek };
   const char *argv[] = { "dmioctl", "-ofsname=dmio,subtype=dmio", NULL };
   struct fuse_args arguments = FUSE_ARGS_INIT (G_N_ELEMENTS (argv) - 1, (char **)argv);
   struct fuse_session *session = fuse_session_new (&arguments, &ops, sizeof ops, f);
