@@ -49,12 +49,12 @@ packages_fuzz=(clang-19 git libclang-rt-19-dev llvm-19)
 # shellcheck disable=SC2034
 packages_long=(build-essential curl debhelper debootstrap fio gdb libvirt-clients lintian nbd-client
                faketime prometheus systemd tzdata valgrind btrfs-progs libjsonrpc-glib-1.0-dev
-               cryptsetup-bin)
+               cryptsetup-bin udev)
 
 # Also needed by the tests of the long run that have a virtual machine.
 # shellcheck disable=SC2034
 packages_machines=(busybox-static cpio dmsetup guestfish kmod libvirt-daemon
-                   libvirt-daemon-driver-qemu linux-image-cloud-amd64 qemu-system-x86 udev)
+                   libvirt-daemon-driver-qemu linux-image-cloud-amd64 qemu-system-x86)
 
 # Also needed by the test of the long run that has a cluster.
 # shellcheck disable=SC2034
