@@ -157,14 +157,19 @@ udev_says ()
   # shellcheck disable=SC2016  # for the inner shell
   bounded unshare -m bash -ec '
     cp -a "$1" node
-    for each in /run /usr/lib/udev/rules.d /usr/local/sbin; do mount -t tmpfs tmpfs $each; done
-    cp "$2/../examples/systemd/59-dmio-member.rules" /usr/lib/udev/rules.d
+    for each in /run /usr/lib/udev /usr/local/sbin; do mount -t tmpfs tmpfs $each; done
+    mkdir /usr/lib/udev/rules.d
+    # On Debian 13, "udevadm test" runs a program only if it has the name of a helper of udev.
+    ln -s /usr/bin/env /usr/lib/udev/ata_id
+    sed -E "s/PROGRAM!?=./&ata_id /" "$2/../examples/systemd/59-dmio-member.rules" \
+      > /usr/lib/udev/rules.d/59-dmio-member.rules
     ln -s "$3" /usr/local/sbin/dmioctl
     cp -a /dev/null /dev/urandom /run
     mount -t tmpfs tmpfs /dev
     mv /run/null /run/urandom /dev
     mv node "$1"
     udevadm test "/sys/class/block/${1##*/}"' - "$1" "$srcdir" "$DMIOCTL" > udev.text || die "udevadm has failed"
+  sed -i 's/^ *//' udev.text
   grep -x "$2" udev.text
 }
 
