@@ -205,7 +205,7 @@ runs 1 '' long
 
 # An interruption does not erase a case that has failed.  awk may wait for a full buffer.
 touch project/other
-echo 'echo 1..2; echo not ok 1 - bad; yes "# more" | head -n 9000; sleep 600' > tap
+echo 'echo 1..2; echo not ok 1 - bad; yes "# more" | head -n 100000; sleep 600' > tap
 rm runs/*/builds/output/*
 bash project/tests/run.sh > interrupted.log 2>&1 &
 runner=$!
