@@ -428,11 +428,22 @@ add_copies (struct volume *v, char **error)
   return true;
 }
 
+/* True if the machines with the log were away when the plan was made, and are back. */
+static bool
+has_planned_without_log (const struct findings *found)
+{
+  const struct dm_log_outlook *o = found->outlook;
+
+  return o != NULL && o->has_leg_servers && o->copy != NULL && found->members.plan->log == NULL;
+}
+
 static bool
 precheck (struct volume *v, const struct findings *found, char **error)
 {
   const struct dm_log_outlook *o = found->outlook;
 
+  if (has_planned_without_log (found))
+    return refuse (error, "no copy of the log could be read when the start began; try again");
   return !o->has_leg_servers || (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
                                  check_guest_before_claim (v, found, error) &&
                                  apply_precheck (&found->members, v, error) &&
@@ -557,7 +568,7 @@ has_lost_a_copy (const struct volume *v, const struct findings *found)
 {
   struct dm_log_copy copies[DM_IO_MAX_REGIONS];
   const unsigned int n = v->files != NULL ? log_files_get (v->files, false, copies) : 0;
-  bool has_lost = false;
+  bool has_lost = has_planned_without_log (found);
 
   if (found->has_claimed || v->params.init != INIT_NOT_SAID)
     return false;
