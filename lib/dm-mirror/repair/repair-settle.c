@@ -31,7 +31,8 @@ find_overruled (const struct repair *r, const struct finding *f)
 
 /* Returns the OVERRULED legs that cannot just have lost a write, and so are at fault.  Even against
  * a sure checksum, a leg that the log has kept in sync while it was away (Q2) may have a write that
- * was in flight, and that no journal in use knows.
+ * was in flight, and that no journal in use knows.  And a leg whose flush has failed may lose a
+ * write of a dirty chunk at any time until it has been rewritten (F1).
  */
 static unsigned long
 find_faulty (const struct repair *r, const struct finding *f, unsigned long overruled)
@@ -42,6 +43,8 @@ find_faulty (const struct repair *r, const struct finding *f, unsigned long over
 
   if (is_excused || overruled == 0)
     return 0;
+  if (overruled & r->comparison.unflushed && compare_is_dirty (&r->comparison, f))
+    overruled &= ~r->comparison.unflushed;
   if (f->verdict == VERDICT_PROVED && compare_may_differ (&r->comparison, f))
     overruled &= ~compare_as_written (&r->comparison, f, overruled);
   return overruled;
