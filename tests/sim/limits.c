@@ -731,8 +731,7 @@ oracle_note_pull (void)
 }
 
 /* Outdated checksums say nothing of a page of the table that has never been stored.  It IS_LOST if
- * its server has ended while no copy had room for it.  A power cut takes the checksum of a write
- * that was not flushed.
+ * its server has ended while no copy had room for it.
  */
 static void
 note_unwritten_blocks (bool is_lost)
@@ -743,8 +742,7 @@ note_unwritten_blocks (bool is_lost)
     if (versions_is_flushed (b) && !versions_match (b, zeroes))
       return;
   for (uint32_t b = 0; b < world.blocks; b++) {
-    blocks[b].is_bare |= !blocks[b].has_taken_write ||
-                         (!is_lost && !versions_is_flushed (b) && !limits_has_kept_cache ());
+    blocks[b].is_bare |= !blocks[b].has_taken_write;
     blocks[b].is_destroyed |= !blocks[b].has_taken_write && is_lost;
   }
 }
