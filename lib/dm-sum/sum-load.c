@@ -152,6 +152,14 @@ find_alike (const struct dm_sum *s, const struct found *f, unsigned long copies,
   return copies;
 }
 
+/* A start can change more pages than the cache holds. */
+static void
+relieve_cache (struct dm_sum *s)
+{
+  if (s->num_dirty > MAX (s->max_pages, 256) && sum_usable (s) != 0)
+    sum_sync_tables (s);
+}
+
 static void
 replay_change (struct dm_sum *s, const struct sum_change *change)
 {
@@ -168,8 +176,7 @@ replay_change (struct dm_sum *s, const struct sum_change *change)
   if (limited.run.trust == DM_SUM_EARLIER && change->run.values != NULL)
     sum_keep_before (s, &change->run);
   sum_apply (s, &limited, s->ticket);
-  if (s->num_dirty > MAX (s->max_pages, 256) && sum_usable (s) != 0)
-    sum_sync_tables (s);
+  relieve_cache (s);
 }
 
 static void
@@ -288,6 +295,21 @@ load_directory (struct dm_sum *s, uint64_t blocks)
   return true;
 }
 
+/* A write that the journal lacks may be anywhere in a dirty chunk. */
+static void
+store_dirty_zeroes (struct dm_sum *s)
+{
+  for (uint64_t i = 0; (i = dm_log_next_dirty (s->log, i)) * s->chunk < s->blocks; i++) {
+    const uint64_t end = sum_pages (MIN ((i + 1) * s->chunk, s->blocks));
+
+    for (uint64_t page = i * s->chunk / SUM_PER_PAGE; page < end; page++)
+      if (sum_listed (s, page) > SUM_PAGE_STORED) {
+        sum_store_page (s, page, false);
+        relieve_cache (s);
+      }
+  }
+}
+
 /* False if the tables cannot be read. */
 static bool
 load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
@@ -306,12 +328,15 @@ load_tables (struct dm_sum *s, const struct found *f, unsigned long copies,
     weaken_all (s);
   if (!load_directory (s, header->blocks))
     return false;
-  /* A page whose first write is only in the journal keeps the checksums of its other blocks. */
+  /* The directory cannot list weak zeroes, so a page that may have had its first write is stored.
+   */
   s->zeroes_lapsed = past->lapsed;
   sum_forget_beyond (s, MIN (header->blocks, s->blocks));
   s->defers = past->recent != NULL && !past->lapsed;
   const enum dm_sum_trust left = replay (s, f, kept, header, past);
 
+  if (past->lapsed && left != DM_SUM_SURE)
+    store_dirty_zeroes (s);
   if (past->lapsed)
     sum_directory_forget_zeroes (s);
   s->zeroes_lapsed = false;

@@ -234,6 +234,26 @@ test_limit_lasts (void)
   sums_close (f);
 }
 
+/* The chunk of the write lies in two pages.  The pages of clean chunks still take no room. */
+static void
+test_lapse_keeps_dirty_zeroes (void)
+{
+  for (uint64_t seed = 1; seed <= 8; seed++) {
+    struct sums *f = sums_make (1, SMALL_CACHE);
+
+    sums_clean (f);
+    sums_write (f, SPAN, 1);
+    sums_crash (f, seed);
+    g_assert_true (sums_try_start (f, DM_SUM_WEAK));
+    for (int starts = 0; starts < 2; starts++) {
+      for (uint64_t i = 0; i < BLOCKS; i++)
+        g_assert_cmpint (sums_entry (f, i).trust, ==, i < 2 * SPAN ? DM_SUM_WEAK : DM_SUM_UNKNOWN);
+      sums_restart (f, seed);
+    }
+    sums_close (f);
+  }
+}
+
 /* The checksum from before a write at a crash is known, until the block has a sure one again. */
 static void
 test_before (void)
@@ -377,6 +397,7 @@ main (int argc, char *argv[])
   g_test_add_data_func ("/sums/doubt-without-room/two-copies", GUINT_TO_POINTER (2),
                         test_doubt_without_room);
   g_test_add_func ("/sums/limit-lasts", test_limit_lasts);
+  g_test_add_func ("/sums/lapse-keeps-dirty-zeroes", test_lapse_keeps_dirty_zeroes);
   g_test_add_func ("/sums/before", test_before);
   g_test_add_func ("/sums/off-and-on", test_off_and_on);
   g_test_add_func ("/sums/grow", test_grow);
