@@ -263,13 +263,13 @@ compare_dirty_chunks (struct dm_mirror *m, struct findings *f, const struct ques
 }
 
 /* After a crash, ask the leg servers which blocks were written last (E7).  That is of no use while
- * the legs are unverified, since they may differ anywhere.
+ * the legs are unverified, since they may have been written without their servers.
  */
 static void
 find_recent (struct dm_mirror *m, struct evidence *e, unsigned long legs)
 {
   e->is_recent_asked = true;
-  if (dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
+  if (dm_log_is_unproven (m->log, 0, mirror_sectors (m)) && !dm_log_is_only_damaged (m->log))
     return;
   FOR_EACH_LEG (i, recent_load (m, legs))
     e->legs[i].facts |= FACT_KNOWS_RECENT;

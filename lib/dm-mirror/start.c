@@ -375,14 +375,11 @@ start_leg (struct dm_mirror *m, const struct findings *f, unsigned int i)
   members_start_leg (m, i, state, state != DM_MIRROR_IN_SYNC ? reason : NULL, is_new);
 }
 
-/* A leg in sync that did not contribute to the recent set may have a write that no other has.  A
- * damaged one may differ anywhere.
- */
+/* A leg in sync that did not contribute to the recent set may have a write that no other has. */
 static void
 check_recent (struct dm_mirror *m, const struct findings *f)
 {
-  if ((f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_KNOWS_RECENT)) == 0 &&
-      f->choice.damaged == 0)
+  if ((f->choice.in_sync & ~evidence_legs (&f->evidence, FACT_KNOWS_RECENT)) == 0)
     return;
   recent_forget (m);
   if (f->sums_loaded)
@@ -438,6 +435,9 @@ start_log (struct dm_mirror *m, struct findings *f, char **error)
   take_over (m, f);
   if ((f->choice.unverified | f->choice.damaged) != 0)
     dm_log_set_unproven (m->log, f->choice.unverified == 0);
+  /* A damaged leg may differ anywhere.  But only the checksums of recent blocks are in doubt. */
+  if (dm_log_is_unproven (m->log, 0, mirror_sectors (m)))
+    recent_forget (m);
   FOR_EACH_LEG (i, f->choice.foreign)
     dm_log_disown (m->log, i);
   FOR_EACH_LEG (i, f->choice.foreign | evidence_legs (&f->evidence, FACT_FOREIGN))
