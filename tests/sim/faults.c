@@ -415,6 +415,13 @@ boot (struct member *m)
   machine_boot (m->machine);
 }
 
+void
+fault_cut_power_until (struct member *m, uint64_t until)
+{
+  machine_cut_power (m->machine);
+  undo_at (until, boot, m);
+}
+
 static void
 cut_power_of_members (void)
 {

@@ -185,13 +185,15 @@ lasting_dead_member (void)
   return NULL;
 }
 
-/* Nothing can be acknowledged while M is alone. */
+/* Nothing can be acknowledged while M is alone.  A command waits for a majority without a limit, so
+ * the power has to return before the user has lost patience with it.
+ */
 static void
 cut_power_of_others (const struct member *m)
 {
   FOR_EACH_MEMBER (other)
     if (other != m && other->belongs)
-      machine_cut_power (other->machine);
+      fault_cut_power_until (other, sim_now + 600 * SECOND);
   sim_sleep (choose_time ("after", SECOND, pick (0, 1000) * MSEC));
 }
 

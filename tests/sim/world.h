@@ -449,6 +449,7 @@ extern void fault_plug_later (struct member *m);
 extern void fault_damage_label (struct member *m, bool is_second);
 extern uint32_t fault_choose_sums_sector (const struct sim_medium *sums, uint64_t offset);
 extern void fault_note_sums_damage (struct member *m, uint32_t sector);
+extern void fault_cut_power_until (struct member *m, uint64_t until);
 extern void faults_end (void);
 
 /* lasting.c.  Its faults last until this time, and lasting_end. */
