@@ -32,7 +32,8 @@ SHORT = [
 ]
 
 LONG = SHORT + [
-    Stage("medium", 4, [Tests("plain", "medium_plain", 5, FEW_ROUNDS),
+    Stage("medium", 6, [Tests("plain", "medium_plain", 5, FEW_ROUNDS),
+                        Tests("asan", "medium_asan", 3, FEW_ROUNDS),
                         Tests("tsan", "medium_tsan", 3, FEW_ROUNDS)]),
     Stage("scripts", 18, [Tests("plain", "backup/test-faults.sh", 5, EACH_FAULT_ONCE),
                           Tests("plain", "long_rounds", 5, FEW_ROUNDS),
