@@ -436,7 +436,7 @@ legs_follow_disk (struct legs *legs, unsigned int slot, struct spec *spec,
     struct block_device *bdev = row != NULL ? row->dev.region.bdev : NULL;
 
     /* A disk that is open under this very name has only failed. */
-    if (bdev != NULL && !bdev_is_released (bdev) &&
+    if (bdev != NULL && !bdev_is_released (bdev) && spec == row->dev.spec &&
         bdev->file->st.st_rdev == seen->medium->st.st_rdev)
       ok = true;
     else if (bdev == NULL || bdev_release (bdev) >= 0)
