@@ -237,6 +237,7 @@ struct dm_log_progress {
   uint64_t generation, epoch, sequence;
   char owner[TERM_OWNER];       /* of this server's term */
   unsigned long in_sync;        /* the legs that it records as in sync */
+  bool is_stuck;                /* no copy can be written now; never with a majority */
 };
 extern struct dm_log_progress dm_log_progress (struct dm_log *log);
 

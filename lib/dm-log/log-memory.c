@@ -448,7 +448,7 @@ dm_log_progress (struct dm_log *log)
 
   pthread_mutex_lock (&log->lock);
   progress = (struct dm_log_progress) { log->known.generation, log->durable_epoch, log->durable_sequence, "",
-                                        log->recorded };
+                                        log->recorded, log->dead && log->voters == 0 };
   g_strlcpy (progress.owner, log->term.owner, sizeof progress.owner);
   pthread_mutex_unlock (&log->lock);
   return progress;

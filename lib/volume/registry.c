@@ -393,11 +393,16 @@ end_write (struct registry *r, const char *why)
   pthread_mutex_unlock (&r->watch_lock);
 }
 
-/* Returns when the next write is due.  A failure is reported once.  EXACTLY: write the latest
- * sequence number.
- */
+/* Which sequence number the state file gets. */
+enum occasion {
+  IN_PASSING, /* one that may lag */
+  AT_CHANGE,  /* the latest */
+  AT_STOP,    /* that of the stop's own commit, even if that has failed */
+};
+
+/* Returns when the next write is due.  A failure is reported once. */
 static uint64_t
-write_file (struct registry *r, bool exactly)
+write_file (struct registry *r, enum occasion occasion)
 {
   g_autofree char *text = NULL, *why = NULL;
   struct dm_log_progress progress;
@@ -405,13 +410,14 @@ write_file (struct registry *r, bool exactly)
 
   pthread_mutex_lock (&r->file_lock);
   progress = dm_log_progress (r->log);
-  if (exactly || progress.in_sync != r->in_sync || clock_now () >= r->sequence_at) {
+  if (occasion != IN_PASSING || progress.in_sync != r->in_sync || clock_now () >= r->sequence_at) {
     r->sequence = progress.sequence;
     r->in_sync = progress.in_sync;
     r->sequence_at = clock_now () + SEQUENCE_NSEC;
   }
   next = r->sequence != progress.sequence ? r->sequence_at : JOB_NEVER;
-  progress.sequence = r->sequence;
+  /* A start accepts a log that is one commit behind, which must not be a change of this server. */
+  progress.sequence = r->sequence + (occasion == AT_STOP && progress.is_stuck);
   text = state_file_compose (r->log, progress);
 
   g_autofree char *mark = g_strconcat (STATE_FILE_VOLUME, dm_log_uuid (r->log), NULL);
@@ -434,7 +440,7 @@ write_file (struct registry *r, bool exactly)
 static uint64_t
 file_job (void *context)
 {
-  return write_file (context, false);
+  return write_file (context, IN_PASSING);
 }
 
 struct registry *
@@ -495,7 +501,7 @@ registry_update (struct registry *r)
   if (!registry_end (r, record, &why)) /* the next start records them; the cause is known */
     owner_debug (r->owner, "the places of the legs: %s", why);
   if (r->path != NULL)
-    write_file (r, true);
+    write_file (r, AT_CHANGE);
 }
 
 uint64_t
@@ -557,7 +563,7 @@ registry_stop (struct registry *r)
     return;
   job_stop (r->job);
   if (r->written != NULL) /* else the start was refused */
-    write_file (r, true);
+    write_file (r, AT_STOP);
 }
 
 void
