@@ -335,6 +335,7 @@ struct dm_mirror_leg_status {
 enum dm_mirror_concern { DM_MIRROR_LABEL_DAMAGED, DM_MIRROR_SPARE_UNUSABLE, DM_MIRROR_COPIES_UNOPENED,
                          DM_MIRROR_STATE_UNWRITABLE, DM_MIRROR_DEVICE_FAILED, DM_MIRROR_DEVICE_MISUSED,
                          DM_MIRROR_SNAPSHOT_COPYING, DM_MIRROR_SNAPSHOT_DEGRADED, DM_MIRROR_ROLLING_BACK,
+                         DM_MIRROR_VOTE_OWED,
                          DM_MIRROR_SPACE_ADVICE, /* no fault: it ends the text for a leg that is short of space */
                          DM_MIRROR_CONCERNS };
 

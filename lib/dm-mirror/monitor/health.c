@@ -402,6 +402,7 @@ assess_concerns (struct health *health, const struct dm_mirror_status *status)
     { DM_MIRROR_SNAPSHOT_COPYING, HEALTH_SNAPSHOT_COPYING },
     { DM_MIRROR_SNAPSHOT_DEGRADED, HEALTH_SNAPSHOT_DEGRADED },
     { DM_MIRROR_ROLLING_BACK, HEALTH_ROLLING_BACK },
+    { DM_MIRROR_VOTE_OWED, HEALTH_LOG_COPY_UNUSED },
   };
 
   for (size_t i = 0; i < G_N_ELEMENTS (rows); i++)

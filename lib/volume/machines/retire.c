@@ -133,9 +133,10 @@ find_donor (const struct volume *v, int successor, const char *taker)
   return g_steal_pointer (&witness.log);
 }
 
-/* True if the leg of this LINE is owed no vote any more. */
+/* True if the leg of this LINE is owed no vote any more.  The first attempt that fails sets
+ * *CONCERN. */
 static bool
-return_vote (struct volume *v, const char *line)
+return_vote (struct volume *v, const char *line, char **concern)
 {
   g_auto (GStrv) words = g_strsplit (line, " ", 2);
   const int slot = *words != NULL ? dm_mirror_find_leg (v->mirror, words[0]) : -1;
@@ -162,8 +163,8 @@ return_vote (struct volume *v, const char *line)
 
   if (cluster_pass_vote (v->cluster, from, to, &nobody, &why))
     owner_message (&v->owner, "%s has a vote again, since its leg stays", to);
-  else
-    owner_debug (&v->owner, "%s", why);
+  else if (*concern == NULL)
+    *concern = g_strdup_printf ("%s has not got its vote back yet: %s", to, why);
   return why == NULL && successor < 0;
 }
 
@@ -190,6 +191,7 @@ bool
 retire_return_votes (struct volume *v)
 {
   g_auto (GStrv) owed = dm_log_voters (v->log) != 0 && !v->params.readonly ? list_owed (v) : NULL;
+  g_autofree char *concern = NULL;
   bool is_left = false;
 
   if (owed == NULL || *owed == NULL)
@@ -198,10 +200,11 @@ retire_return_votes (struct volume *v)
       pthread_mutex_trylock (&v->removal_lock) != 0)
     return true;
   for (char **line = owed; *line != NULL; line++)
-    if (return_vote (v, *line))
+    if (return_vote (v, *line, &concern))
       forget_debt (v, *line);
     else
       is_left = true;
   pthread_mutex_unlock (&v->removal_lock);
+  dm_mirror_set_concern (v->mirror, DM_MIRROR_VOTE_OWED, concern);
   return is_left;
 }

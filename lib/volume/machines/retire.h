@@ -17,7 +17,7 @@ extern void retire_record (struct volume *v, const char *location);
 
 /* A leg that has lost its vote after retire_record, and is not removed after all, gets one again as
  * soon as it works and has no successor that does (Q4).  For a job.  True while a leg waits for
- * that.
+ * that.  The health shows a failed attempt.
  */
 extern bool retire_return_votes (struct volume *v);
 
