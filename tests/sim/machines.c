@@ -253,7 +253,7 @@ machines_try_takeover (void)
 
   struct view view = look (host);
 
-  if (old != NULL && old->process->is_alive)
+  if (old != NULL && old->process->is_alive && old->volume != NULL) /* it may have begun to stop */
     server_call (old, ask_health, &allows);
   /* 'list' waits for dead machines, and the server may have dropped a leg meanwhile. */
   if (old != NULL && view.can_take_over && !allows)
