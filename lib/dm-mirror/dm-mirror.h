@@ -272,6 +272,9 @@ extern bool dm_mirror_flush (struct dm_mirror *mirror,
                              struct dm_mirror_client *client,
                              struct dm_io_result *results);
 
+/* Flush once, for no client.  A leg that has lost writes is dropped then, or else the loss is counted. */
+extern void dm_mirror_check_caches (struct dm_mirror *mirror);
+
 /* Set at most MAX extents, from SECTOR on and in whole blocks, as bdev_extents does for a leg
  * that is in sync there (R1).  They may cover less than COUNT.  Returns how many, or a negative
  * errno.

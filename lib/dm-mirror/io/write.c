@@ -685,6 +685,14 @@ dm_mirror_flush (struct dm_mirror *m, struct dm_mirror_client *client, struct dm
   return (ok || !hold.is_excused) && !members_report_loss (m, client) && ok;
 }
 
+void
+dm_mirror_check_caches (struct dm_mirror *m)
+{
+  struct dm_io_result results[DM_IO_MAX_REGIONS];
+
+  flush_once (m, results);
+}
+
 bool
 dm_mirror_fast_zero (const struct dm_mirror *m)
 {

@@ -69,8 +69,21 @@ copy_all (struct snapshots *s, struct making *m, char **error)
 }
 
 static bool
+has_clone (const struct making *m)
+{
+  for (const struct new_image *image = m->images; image < m->images + m->n; image++)
+    if (image->error == 0 && image->space.can_clone)
+      return true;
+  return false;
+}
+
+static bool
 fill_images (struct snapshots *s, struct making *m, char **error)
 {
+  /* Most clones are not read back, and only a flush shows that a leg has lost a write. */
+  if (has_clone (m))
+    dm_mirror_check_caches (m->mirror);
+
   const bool ok = copy_all (s, m, error);
 
   old_blocks_abandon (m->old_blocks, "it has ended"); /* a write may be waiting */
