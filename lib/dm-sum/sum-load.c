@@ -264,11 +264,15 @@ static enum dm_sum_trust
 replay (struct dm_sum *s, const struct found *f, unsigned long kept,
         const struct sum_header *header, const struct dm_sum_past *past)
 {
+  /* A lead gets the journal before its leg hears of a position, so one that ends earlier is
+   * damaged. */
+  const uint64_t flushed =
+    lead_legs_in_sync (f, kept, past) && past->flushed.run == header->journal_seed ?
+      past->flushed.position :
+      0;
   struct sum_replay *r = sum_replay_read (s, header, &kept);
   const bool has_all = sum_replay_has_memory (r) || lead_all_legs (f, kept);
   const bool has_own = lead_legs_in_sync (f, kept, past);
-  const uint64_t flushed =
-    has_own && past->flushed.run == header->journal_seed ? past->flushed.position : 0;
 
   if (has_all && !past->lapsed)
     give_to_log (s, r, header->journal_seed);
@@ -276,7 +280,7 @@ replay (struct dm_sum *s, const struct found *f, unsigned long kept,
   const enum dm_sum_trust left = sum_replay_run (s, r, has_all || has_own, flushed, replay_change);
 
   s->was_kept = left == DM_SUM_SURE;
-  s->relies_on_legs = has_own && (!has_all || flushed != 0);
+  s->relies_on_legs = (has_own && !has_all) || flushed != 0;
   return left;
 }
 
