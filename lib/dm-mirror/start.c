@@ -478,7 +478,8 @@ assemble_mirror (struct dm_mirror *m, unsigned int num_legs, const struct dm_mir
     return false;
   FOR_EACH_LEG (i, members_all (m))
     start_leg (m, f, i);
-  members_start (m, f->choice.in_doubt, f->late);
+  members_start (m, f->choice.in_doubt, f->late,
+                 !f->evidence.is_dirty && f->choice.unverified == 0);
   FOR_EACH_LEG (i, f->choice.unverified & f->choice.in_sync)
     members_notify (
       m, i, NOTICE_LEG_CHANGED,

@@ -215,14 +215,14 @@ members_set_caches (struct dm_mirror *m, unsigned long stale_cache, unsigned lon
 }
 
 void
-members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late)
+members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late, bool is_settled)
 {
   struct members *ms = m->members;
 
   FOR_EACH_LEG (i, in_doubt)
     begin_doubt (m, i, ms->started + late);
   ms->may_differ = dm_log_next_unreconciled (m->log, 0, mirror_chunks (m)) < mirror_chunks (m);
-  ms->differ_since_start = ms->may_differ;
+  ms->differ_since_start = ms->may_differ && !is_settled;
   FOR_EACH_LEG (i, ms->all & ~ms->in_sync) {
     const struct leg *l = &ms->legs[i];
 

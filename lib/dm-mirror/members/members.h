@@ -181,7 +181,8 @@ extern void members_record_loss (struct dm_mirror *m);
 /* True if chunks may differ between legs in sync; and how many writes all of these legs refused. */
 extern bool members_may_differ (const struct dm_mirror *m);
 extern unsigned int members_differences (const struct dm_mirror *m);
-/* True if the start has found such chunks, and the reconcile has not ended since. */
+/* True if the start has found such chunks, not only for a damaged sample, and the reconcile has not
+ * ended since. */
 extern bool members_differ_since_start (const struct dm_mirror *m);
 /* How many of these sectors come before the first chunk that may differ. */
 extern sector_t members_count_equal (const struct dm_mirror *m, sector_t sector, sector_t count);
@@ -363,12 +364,14 @@ extern void members_init (struct dm_mirror *m, unsigned int num_legs,
 extern void members_fini (struct dm_mirror *m);
 /* Then, with a log: members_give for each leg that the user has named, members_start_leg for the
  * first state of each leg, and at last members_start.  Writes of the last server may still land on
- * the legs IN_DOUBT, for LATE nanoseconds after the start.
+ * the legs IN_DOUBT, for LATE nanoseconds after the start.  IS_SETTLED: the log was clean, and all
+ * legs in sync are verified.
  */
 extern void members_give (struct dm_mirror *m, unsigned int leg, const struct dm_mirror_leg *given);
 extern void members_start_leg (struct dm_mirror *m, unsigned int leg, enum dm_mirror_state state,
                                const char *reason, bool is_new);
-extern void members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late);
+extern void members_start (struct dm_mirror *m, unsigned long in_doubt, uint64_t late,
+                           bool is_settled);
 /* Before members_start: set what the queries about caches return. */
 extern void members_set_caches (struct dm_mirror *m, unsigned long stale_cache, unsigned long kept,
                                 unsigned long lost);
