@@ -32,16 +32,16 @@ SHORT = [
 ]
 
 LONG = SHORT + [
-    Stage("medium", 6, [Tests("plain", "medium_plain", 5, FEW_ROUNDS),
-                        Tests("asan", "medium_asan", 3, FEW_ROUNDS),
-                        Tests("tsan", "medium_tsan", 3, FEW_ROUNDS)]),
+    Stage("medium", 10, [Tests("plain", "medium_plain", 5, FEW_ROUNDS),
+                         Tests("asan", "medium_asan", 3, FEW_ROUNDS),
+                         Tests("tsan", "medium_tsan", 3, FEW_ROUNDS)]),
     Stage("scripts", 18, [Tests("plain", "backup/test-faults.sh", 5, EACH_FAULT_ONCE),
                           Tests("plain", "long_rounds", 5, FEW_ROUNDS),
                           Tests("plain", "long_scripts", 5, FIXED_SEED)]),
     Stage("traffic", 1, [Tests("plain", "long_traffic", 1)]),
     Stage("sanitizers", 6, [Tests("asan", "long_asan", 3, FEW_ROUNDS),
                             Tests("tsan", "long_tsan", 3, FEW_ROUNDS)]),
-    Stage("histories", 4, [Tests("plain", "histories", 1)]),
+    Stage("histories", 17, [Tests("plain", "histories", 1)]),
     Stage("systems", 10, [packages("two_reboots"), Tests("plain", "long_systems", 2, FIXED_SEED)]),
 ]
 
