@@ -4,7 +4,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # 'build.sh NAME [SET...]', in the directory 'builds' of a tree: builds what these sets of tests need,
-# as far as that is not done.  NAME is plain, asan or tsan; or config, which is only configured.
+# as far as that is not done.  NAME is plain, quick, asan or tsan; config is only configured.
 
 set -euo pipefail
 name=$1
@@ -13,6 +13,8 @@ shift
 case $name in
   config) options=() ;;
   plain) options=(CFLAGS='-g1 -O2') ;;
+  # This compiles in two thirds of the time, and the short run spends more on that than on tests.
+  quick) options=(CFLAGS='-g1 -O1') ;;
   asan) options=('--enable-sanitizer=address,undefined' --disable-csi CFLAGS='-g1 -Og') ;;
   tsan) options=(--enable-sanitizer=thread --disable-csi CFLAGS='-g1 -Og') ;;
 esac

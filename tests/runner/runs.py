@@ -26,7 +26,7 @@ def packages(scenarios):
 
 SHORT = [
     Stage("short", 15,
-          [Tests("plain", "short_plain", 5, FEW_ROUNDS),
+          [Tests("quick", "short_plain", 5, FEW_ROUNDS),
            Tests("asan", "short_asan", 3, FEW_ROUNDS)],
           [Check("lint", FEW_ROUNDS, niceness=19)]),
 ]

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 @dataclass
 class Tests:
-    build: str      # plain, asan or tsan
+    build: str      # plain, quick, asan or tsan
     set: str        # one of sets.am, or names of tests
     per_core: int   # so many run at a time on each core: most wait more than they work
     variables: dict = field(default_factory=dict)
