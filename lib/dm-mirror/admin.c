@@ -180,7 +180,7 @@ bool
 dm_mirror_begin_return (struct dm_mirror *m, unsigned int leg)
 {
   JOBS_VISIT (m);
-  return !members_displace (m, leg, BDEV_PULLED) && members_begin_resume (m, leg);
+  return !leg_probes_displace (m, leg, BDEV_PULLED) && members_begin_resume (m, leg);
 }
 
 void

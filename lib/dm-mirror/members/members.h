@@ -224,6 +224,7 @@ extern int members_await_drops (struct dm_mirror *m);
 /* As dm_mirror_fail.  LASTING: also after a restart. */
 extern int members_fail (struct dm_mirror *m, unsigned int leg, bool lasting);
 /* The file or disk of a written leg is gone from its location.  False if it is the last, and stays.
+ * Only leg_probes_displace calls this (Q15).
  */
 extern bool members_displace (struct dm_mirror *m, unsigned int leg, enum bdev_place place);
 
