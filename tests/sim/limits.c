@@ -269,6 +269,9 @@ limits_review_block (uint32_t b, const struct member *misread)
   const bool is_lost = count_right (b, misread) == 0;
 
   block->was_lost |= is_lost;
+  /* Until the legs have been compared, nothing shows that this came after the crash. */
+  block->was_lost_at_crash |=
+    is_lost && limits.is_recovering && block->was_dirty && do_two_agree_wrongly (b);
   block->is_doubted |= is_lost && lacks_quorum (b);
   if (block->is_edited && block->has_old_sum)
     excuse (b, LIMIT_SUMS_DESTROYED);
