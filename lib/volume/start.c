@@ -442,12 +442,15 @@ precheck (struct volume *v, const struct findings *found, char **error)
 {
   const struct dm_log_outlook *o = found->outlook;
 
+  if (!o->has_leg_servers)
+    return true;
+  if (!check_params (v, o->copy, o->uuid_string, o->chunk, error))
+    return false;
+  /* With init= the plan has no log either, but that has just been refused. */
   if (has_planned_without_log (found))
     return refuse (error, "no copy of the log could be read when the start began; try again");
-  return !o->has_leg_servers || (check_params (v, o->copy, o->uuid_string, o->chunk, error) &&
-                                 check_guest_before_claim (v, found, error) &&
-                                 apply_precheck (&found->members, v, error) &&
-                                 cluster_check_rescue (v, o->uuid_string, error));
+  return check_guest_before_claim (v, found, error) && apply_precheck (&found->members, v, error) &&
+         cluster_check_rescue (v, o->uuid_string, error);
 }
 
 /* The plan has checked the state file against the newest copy, which may have gone since. */
