@@ -15,6 +15,7 @@
 . "$srcdir/lib/leg-servers.sh"
 # shellcheck source=lib/machines.sh
 . "$srcdir/lib/machines.sh"
+requires strace strace
 set -x
 
 new_disk n s w
@@ -36,8 +37,11 @@ restart_named w
 wait_in_sync 60
 stop_server
 
+# The mirror reads so slowly that each answer of the handshake is there before it would wait for it.
 stop_named n
 start_leg n --filter=delay delay-open=2500ms
+launcher=(env "ASAN_OPTIONS=detect_leaks=0:${ASAN_OPTIONS:-}" # that check does not work under strace
+          strace -D -f -qq -o /dev/null -e trace=recvfrom -e inject=recvfrom:delay_enter=20ms)
 start_mirror "${line[@]}"
 claim 9 n s w nlog slog wlog
 client "write $block 4096 0x33" flush &

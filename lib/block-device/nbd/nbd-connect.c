@@ -271,6 +271,15 @@ notify_patiently (struct nbdev_attempt *a, const struct pollfd *fd)
   return ok;
 }
 
+/* libnbd reads on for as long as there is something, so the greeting may have come without any
+ * wait for it.  Before version 1.16, only the name of its state shows that.
+ */
+static bool
+has_read_greeting (struct nbd_handle *nbd)
+{
+  return g_str_has_prefix (nbd_connection_state (nbd), "NEWSTYLE");
+}
+
 /* Wait until a->pending is ready for commands, but not beyond PAUSE_AT: then false.  It
  * is not ready if it has failed, with a->err set, or if the attempt was called off.
  */
@@ -281,6 +290,8 @@ wait_ready (struct nbdev_attempt *a, uint64_t pause_at)
   struct pollfd fds[2];
 
   while (!nbd_aio_is_ready (nbd)) {
+    if (has_read_greeting (nbd))
+      __atomic_store_n (&a->is_greeted, true, __ATOMIC_RELAXED);
     fds[0] = (struct pollfd) {
       .fd = nbd_aio_get_fd (nbd), .events = nbdev_poll_events (nbd),
     };

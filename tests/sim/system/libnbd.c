@@ -121,6 +121,13 @@ nbd_aio_get_direction (struct nbd_handle *h)
   return h->state == CONNECTING || h->state == READY ? LIBNBD_AIO_DIRECTION_READ : 0;
 }
 
+/* The whole handshake is one answer here. */
+const char *
+nbd_connection_state (struct nbd_handle *h)
+{
+  return h->state == CONNECTING ? "MAGIC.RECV_MAGIC" : "";
+}
+
 int
 nbd_aio_is_ready (struct nbd_handle *h)
 {
