@@ -115,6 +115,8 @@ mirrors ()
   echo data | dd of=a.img conv=notrunc status=none
   serve r "$@"
   serve l "$@"
+  has_block_status=$(bounded nbdinfo --json --no-content "$(uri_of r)" |
+                       jq '.exports[0].contexts // [] | any(. == "base:allocation")')
   start_mirror a.img "$(uri_of r)" log=a.log.1 "log=$(uri_of l)" integrity=on init=sync
   wait_in_sync 120
   client "write $MiB $(( 7 * MiB )) 0x13" "write,fua 4096 4096 0x14" "zero $MiB 65536" \
@@ -126,6 +128,9 @@ mirrors ()
   not_logged 'fail|lost'
 
   crash r
+  # An export without block status stays thin only if all chunks are resynced (limit 17), and the
+  # first ones may be clean by now.
+  [ "$has_block_status" = true ] || client "write 0 $(( 6 * MiB )) 0x13"
   client "write $(( 9 * MiB )) 4096 0x15" "trim $(( 6 * MiB )) $(( 26 * MiB ))" \
     "write $(( 20 * MiB )) 4096 0x16" flush
   has_state 1 failed out-of-sync
