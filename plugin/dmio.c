@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -175,6 +176,20 @@ on_message (void *unused, GLogLevelFlags level, const char *text)
     g_log (G_LOG_DOMAIN, level, "%s", text);
 }
 
+/* The volume's own threads learn of a takeover, also while it is being freed.  on_takeover keeps this
+ * lock until the process has ended, so it sees the whole volume or none.
+ */
+static pthread_mutex_t volume_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void
+free_volume (void)
+{
+  pthread_mutex_lock (&volume_lock);
+  struct volume *const volume = g_steal_pointer (&dmio.volume);
+  pthread_mutex_unlock (&volume_lock);
+  volume_free (volume);
+}
+
 /* T3.  The process ends as in a crash, which the log is made for.  An end in order would wait until
  * all clients have hung up, and answer their requests with errors meanwhile.  This way they lose
  * their connections, and can send the same requests to the new server.
@@ -182,6 +197,7 @@ on_message (void *unused, GLogLevelFlags level, const char *text)
 G_GNUC_NORETURN static void
 on_takeover (void *unused, const char *text)
 {
+  pthread_mutex_lock (&volume_lock);
   if (device_note_takeover (dmio.volume)) {
     g_message ("%s", text);
     _exit (EXIT_MOVED);
@@ -226,7 +242,7 @@ end_volume (void)
   if (dmio.volume != NULL)
     device_note_stop (dmio.volume);
   control_socket_free (dmio.socket);
-  g_clear_pointer (&dmio.volume, volume_free);
+  free_volume ();
   dmio.control = NULL;
   dmio.socket = NULL;
 }
@@ -242,7 +258,7 @@ dmio_cleanup (void)
 static void
 dmio_unload (void)
 {
-  volume_free (dmio.volume);
+  free_volume ();
   clients_remove_all ();        /* nbdkit does not call .close for connections that are left */
   g_clear_pointer (&dmio.point, point_free);
   g_free (dmio.backup);
