@@ -180,7 +180,7 @@ if [ -n "$DMIO_PRELOAD" ]; then
   # buffer without a lock; each table keeps its own copy, and any value will do.
   printf 'race:%s\n' _dl_deallocate_tls libudev.so > "$tmp/tsan.supp"
   # Nor does it see the atomic operation by which GLib publishes a lock at its first use.
-  echo race:g_rw_lock_ >> "$tmp/tsan.supp"
+  printf 'race:%s\n' g_rw_lock_ g_variant_type_info_get >> "$tmp/tsan.supp"
   # A server that is taken over exits at once.  It does not join the threads of its last client, of
   # its last backups and of its idle connections, which have ended.
   printf 'thread:%s\n' shutdown_add_client start_stream block-device-nbd.c >> "$tmp/tsan.supp"
