@@ -177,7 +177,8 @@ on_message (void *unused, GLogLevelFlags level, const char *text)
 }
 
 /* The volume's own threads learn of a takeover, also while it is being freed.  on_takeover keeps this
- * lock until the process has ended, so it sees the whole volume or none.
+ * lock until the process has ended, so it sees the whole volume or none.  It may hold the lock of
+ * the claim already, so free_volume must take no other lock while it holds this one.
  */
 static pthread_mutex_t volume_lock = PTHREAD_MUTEX_INITIALIZER;
 

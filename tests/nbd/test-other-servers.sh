@@ -4,9 +4,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
 #
 # Mirrors of a file and an export of nbd-server, qemu-nbd, qemu-storage-daemon, or a server that
-# refuses every fast zero; a copy of the log is on the same kind of server.  Neither a resync nor a
-# trim fills the export, no request fails a leg, the legs are equal after the server was restarted
-# (W7), and the checksums are right.
+# refuses every fast zero; a copy of the log is on the same kind of server.  Neither a trim nor a
+# resync fills the export, except for the partial resync of limit 17.  No request fails a leg, the
+# legs are equal after the server was restarted (W7), and the checksums are right.
 
 # shellcheck source=lib/functions.sh
 . "$(dirname "$0")/../lib/functions.sh"
