@@ -75,7 +75,8 @@ replica_parse (const char *text, struct replica_wish *wish)
 {
   struct replica_wish found = { .take = REPLICA_TAKE_NONE };
 
-  if (!g_str_has_prefix (text, ID))
+  /* From the macro g_str_has_prefix of newer GLib, the analyser concludes that TEXT may be NULL. */
+  if (strncmp (text, ID, strlen (ID)) != 0)
     return false;
   text += strlen (ID);
   if (strspn (text, "0123456789abcdef") != ID_DIGITS || text[ID_DIGITS] != ',')
