@@ -359,6 +359,30 @@ rot_after_trim_is_known (void)
   rot_after ((struct client_order){ OLD, 1, .trims = true }, 2);
 }
 
+/* Without the journal of the leg in sync, only what its server remembers tells rot from a write. */
+static void
+rot_beside_a_lost_journal_is_known (void)
+{
+  uint64_t offset;
+
+  begin (SETUP_MACHINES, 2, 1);
+  write_and_flush (OLD);
+  server_kill (server);
+  machine_cut_power (MEMBER (0)->machine);
+  rot (MEMBER (1), OLD);
+  machine_boot (MEMBER (0)->machine);
+  sim_sleep (SECOND);
+  member_sums (MEMBER (1), &offset)->fault =
+    (struct sim_fault){ SIM_READS, 100, EIO, .until = sim_now + SECOND };
+  MEMBER (1)->has_had_errors = true;
+  status_doubt (MEMBER (1), sim_now + SECOND);
+  start_on (MEMBER (1)->machine);
+  read_all ();
+  if (!leg_has_right (MEMBER (1), OLD))
+    sim_fail ("promise: rot passes for a write, although the leg server knows of none (E7)");
+  history_finish ();
+}
+
 static void
 rot_on_two_machines_is_known (void)
 {
@@ -394,14 +418,16 @@ second_damage_is_reported_too (void)
   history_finish ();
 }
 
-/* The checksums lose their last writes in all copies that are in use. */
+/* The checksums lose their last writes in all copies that are in use.  A named mirror would notice
+ * that by its journal in /run, and doubt them.
+ */
 static void
 stale_leg_overrules_none (void)
 {
   struct sim_medium *then[3] = { NULL };
   uint64_t offset;
 
-  begin (SETUP_FILES, 3, 0);
+  begin_with ((struct plan){ SETUP_FILES, .legs = 3, .is_unnamed = true });
   fail_leg (MEMBER (1));
   write_and_flush (NEIGHBOUR);
   for (unsigned int i = 0; i < 3; i += 2)
@@ -3335,6 +3361,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (flush_after_restart_covers_old_writes),
   CASE (rot_after_partial_write_is_known),
   CASE (rot_after_trim_is_known),
+  CASE (rot_beside_a_lost_journal_is_known),
   CASE (rot_on_two_machines_is_known),
   CASE (failed_partial_write_keeps_the_checksum),
   CASE (second_damage_is_reported_too),

@@ -17,8 +17,8 @@ set -e -u -o pipefail
 # RULE FILE FUNCTION TEST, and what that function does instead; or a substitution within it.
 switches='
 E6 dm-mirror/start.c has_own_sums late_disk_serves_no_rot return false;
-E7 dm-mirror/repair/recent-set.c recent_blocks dead_machine_costs_little return NULL;
-E7 dm-mirror/repair/remote-compare.c remote_compare_written rot_after_trim_is_known return false;
+E7 dm-mirror/repair/recent-set.c recent_blocks killed-start-on-a-full-machine-widens-doubt.history return NULL;
+E7 dm-mirror/repair/remote-compare.c remote_compare_written rot_beside_a_lost_journal_is_known return false;
 E8 dm-mirror/repair/unverified.c unverified_add power_cut_blesses_no_rot return;
 E8 dm-mirror/repair/compare.c must_dispute stale_leg_overrules_none return false;
 E9 dm-mirror/repair/recent-set.c recent_skip takeover_costs_little return 0;
@@ -59,11 +59,11 @@ H4 cluster/machines/switch-off.c check_server serving_machine_stays_on return;
 L7 devices/write-gate.c permit_of_log stranger_comes_during_a_start return permit_of_user (NULL);
 L7 assemble/judge.c judge_copy stranger_for_log_disk_is_left_alone return NULL;
 L8 assemble/plan-history.c is_wrong_disk start_leaves_a_clone_alone return false;
-L8 assemble/judge.c judge_is_clone search_leaves_a_clone_alone return false;
+L8 volume/members/returns.c is_clone_of search_leaves_a_clone_alone return false;
 L8 assemble/judge.c judge_is_clone clone_of_spare_is_left_alone return false;
 L9 devices/devices.c devices_are_read_only source_is_read_as_a_volume return false;
 L9 devices/sum-files.c open_sums_to_read source_is_read_as_a_volume return -ENOTSUP;
-L10 volume/members/labels.c labels_verify damaged_label_is_mended return;
+L10 volume/members/labels.c labels_verify damaged_label_is_mended return true;
 P1 block-device/file/timeout/timeout-calls.c locate_again returned_disk_may_flush_for_long return result;
 P2 block-device/file/timeout/timeout-inline.c timeout_call_handlers inline_writes_pass_a_hung_file return;
 P2 block-device/file/timeout/timeout-watchdog.c check start_passes_a_hung_disk return;
