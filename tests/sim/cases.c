@@ -2304,7 +2304,7 @@ maintenance_loses_each_race (void)
   server_await_start (server);
   sim_sleep (5 * SECOND);
   if (!server->process->is_alive || racers[1]->process->is_alive)
-    sim_fail ("a start loses to maintenance: %s", server->refusal ?: "");
+    sim_fail ("promise: a start loses to maintenance: %s", server->refusal ?: "");
   write_and_flush (OLD);
   history_finish ();
 }

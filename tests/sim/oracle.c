@@ -1046,7 +1046,7 @@ oracle_taken_over (const struct server *s)
   if (!s->is_contested && !world.has_dead_claimant && !is_too_slow (s))
     sim_fail ("server %u ends for a takeover, and there was none", s->number);
   if (may_have_it_back (s))
-    sim_fail ("server %u ends for a claimant that has committed nothing", s->number);
+    sim_fail ("promise: server %u ends for a claimant that has committed nothing", s->number);
 }
 
 /* On machines the next server has to announce a loss.  Elsewhere the clients go with the server. */

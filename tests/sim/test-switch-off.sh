@@ -65,9 +65,9 @@ L9 devices/devices.c devices_are_read_only source_is_read_as_a_volume return fal
 L9 devices/sum-files.c open_sums_to_read source_is_read_as_a_volume return -ENOTSUP;
 L10 volume/members/labels.c labels_verify damaged_label_is_mended return true;
 P1 block-device/file/timeout/timeout-calls.c locate_again returned_disk_may_flush_for_long return result;
-P2 block-device/file/timeout/timeout-inline.c timeout_call_handlers inline_writes_pass_a_hung_file return;
+P2 block-device/file/timeout/timeout-inline.c timeout_call_handlers inline_writes_pass_a_hung_file s/i < INLINE_SLOTS/false/
 P2 block-device/file/timeout/timeout-watchdog.c check start_passes_a_hung_disk return;
-P2 block-device/file/timeout/probe.c is_overdue start_passes_a_hung_disk return false;
+P2 block-device/file/timeout/probe.c get_settings start_passes_a_hung_disk return (struct settings){ 0 };
 Q11 cluster/claim.c may_wait killed_claimant_costs_only_time return false;
 Q14 cluster/predecessor.c gives_way maintenance_loses_each_race return false;
 Q4 dm-log/log-voters.c log_seat new-voter-dies-while-a-gone-one-is-replaced.history s/if (leaving != 0)/if (false)/
