@@ -418,16 +418,16 @@ second_damage_is_reported_too (void)
   history_finish ();
 }
 
-/* The checksums lose their last writes in all copies that are in use.  A named mirror would notice
- * that by its journal in /run, and doubt them.
+/* The checksums lose their last writes in all copies that are in use.  A named mirror notices that
+ * by its journal in /run, and doubts them; another has to dispute them (E8).
  */
 static void
-stale_leg_overrules_none (void)
+lose_last_checksums (bool is_unnamed)
 {
   struct sim_medium *then[3] = { NULL };
   uint64_t offset;
 
-  begin_with ((struct plan){ SETUP_FILES, .legs = 3, .is_unnamed = true });
+  begin_with ((struct plan){ SETUP_FILES, .legs = 3, .is_unnamed = is_unnamed });
   fail_leg (MEMBER (1));
   write_and_flush (NEIGHBOUR);
   for (unsigned int i = 0; i < 3; i += 2)
@@ -440,6 +440,18 @@ stale_leg_overrules_none (void)
     oracle_garble (MEMBER (i), 0, 0);
   }
   history_finish ();
+}
+
+static void
+stale_leg_overrules_none (void)
+{
+  lose_last_checksums (true);
+}
+
+static void
+stale_leg_overrules_no_named_mirror (void)
+{
+  lose_last_checksums (false);
 }
 
 /* The server is killed within NSEC after it has given the checksums of M another header. */
@@ -3366,6 +3378,7 @@ const struct scripted_case scripted_cases[] = {
   CASE (failed_partial_write_keeps_the_checksum),
   CASE (second_damage_is_reported_too),
   CASE (stale_leg_overrules_none),
+  CASE (stale_leg_overrules_no_named_mirror),
   CASE (absent_copy_misses_no_checksum),
   CASE (waiting_trim_is_no_difference),
   CASE (takeover_costs_little),
