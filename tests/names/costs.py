@@ -14,7 +14,8 @@ TARGET is an NBD URI or a block device.  A disk is a block device or a directory
 
 Calls that wait, send or receive are not counted, since their number depends on the scheduler, and
 on the versions of nbdkit and libnbd.  Each figure is the lower quartile of many requests, which
-leaves out what timers add: on a busy machine they fire during half of them.
+leaves out what timers add.  One timer connects to each machine with TLS, and on a busy host those
+handshakes can overlap more than 30 requests in a row, so there must be several times as many.
 """
 
 import argparse
@@ -31,7 +32,7 @@ from pathlib import Path
 import nbd
 
 BLOCK, MIB = 4096, 1 << 20
-WARM_UP, SAMPLES = 8, 41
+WARM_UP, SAMPLES = 8, 161
 PATIENCE = 120
 SECTORS_WRITTEN, FLUSHES = 6, 15  # fields of a disk's stat
 
